@@ -23,7 +23,6 @@ mod retire;
 mod run;
 mod session;
 mod status;
-mod stuck;
 mod watch;
 
 use std::fs::{self, File};

@@ -5,7 +5,6 @@ use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::thread;
 use std::time::Duration;
 
-use super::stuck;
 use crate::cli::LockArgs;
 use crate::config::Settings;
 use crate::lease::acquire::{Acquisition, Granted, Patience, Refusal, Wanted};
@@ -65,12 +64,6 @@ pub(super) fn obtain(
     if let Err(refusal) = &answer {
         if let Refusal::Busy(rows) = refusal {
             events.ask(Call::Skip(Skip::of(&args.key, rows)));
-            let warning = console
-                .quiet
-                .then(|| stuck::warning(&args.key, rows, events));
-            if let Some(warning) = warning.flatten() {
-                console.say(&warning);
-            }
         }
         events.dismiss_store();
     }

@@ -296,8 +296,6 @@ impl Acquisition {
             | Reply::Released(_)
             | Reply::Recorded(_)
             | Reply::Skipped(_)
-            | Reply::Skips(_)
-            | Reply::History(_)
             | Reply::Forgot(_) => Step::Wait,
         }
     }

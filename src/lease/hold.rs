@@ -338,8 +338,6 @@ impl HeldLease {
             | Reply::Waited(_)
             | Reply::Recorded(_)
             | Reply::Skipped(_)
-            | Reply::Skips(_)
-            | Reply::History(_)
             | Reply::Forgot(_) => {}
         }
         None

@@ -84,8 +84,6 @@ fn work(mut store: Box<dyn Store>, calls: &mpsc::Receiver<Call>, answers: Answer
             }
             Call::Record(entry) => Reply::Recorded(store.record(&entry)),
             Call::Skip(skip) => Reply::Skipped(store.skip(&skip)),
-            Call::Skips(key, limit) => Reply::Skips(store.skips(&[key], None, limit)),
-            Call::History(query) => Reply::History(store.history(&query)),
             Call::Wait(waiter, limit) => Reply::Waited(store.wait(&waiter, limit)),
             Call::Forget(key, owners) => Reply::Forgot(store.forget(&key, &owners)),
         };

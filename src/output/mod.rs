@@ -22,7 +22,7 @@ pub(crate) use console::{
 };
 pub(crate) use page::page;
 pub(crate) use screen::{Screen, redrawn};
-pub(crate) use sentences::{HeldBy, Waiting, has_no_end, identify, skipped_again, why_ended};
+pub(crate) use sentences::{HeldBy, Waiting, has_no_end, identify, why_ended};
 pub(crate) use status::{Overview, ScheduleRow, card, overview};
 pub(crate) use tables::{
     AcquiredReport, HistoryRow, RunReport, SkipsRow, StatusRow, at_present, config_table, findings,

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 use std::time::Duration;
 
 use super::status::silent;
-use super::text::{moment, plain, rough, zone};
+use super::text::{plain, rough};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
 use crate::lock::{Holder, Key, Kind, State, Who, foremost};
@@ -113,30 +113,6 @@ impl Display for Alive<'_> {
             (_, Kind::Acquire | Kind::Block) => write!(f, ", {} left", rough(row.remaining)),
         }
     }
-}
-
-/// Returns a warning about a holder that seems to be stuck, after so many `skips` of
-/// its key. `usual` is how long its job usually takes, and `now` this host's time of
-/// day in milliseconds since 1970 UTC.
-#[must_use]
-pub(crate) fn skipped_again(row: &Holder, skips: u64, usual: Option<Duration>, now: i64) -> String {
-    let ending = match (skips % 10, skips % 100) {
-        (_, 11..=13) => "th",
-        (1, _) => "st",
-        (2, _) => "nd",
-        (3, _) => "rd",
-        _ => "th",
-    };
-    let since = now.saturating_sub(i64::try_from(row.held.as_millis()).unwrap_or(i64::MAX));
-    let (host, key) = (&row.claimant.host, &row.grant.key);
-    let usual = usual.map_or(String::new(), |usual| {
-        format!(" (usually {})", rough(usual))
-    });
-    format!(
-        "\"{key}\" skipped for the {skips}{ending} time: {host} has held it since {} {}{usual}",
-        moment(since, now),
-        zone(since)
-    )
 }
 
 /// Says who revoked a lease.

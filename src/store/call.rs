@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Acquired, Connected, End, Released, Renewed, StoreError, Waited};
-use crate::lock::{Entry, Grant, Holder, Key, Owner, Query, Request, Skip, Skips, Ttl, Waiter};
+use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, Ttl, Waiter};
 use crate::system::clock::Tick;
 
 /// A call to the store.
@@ -21,10 +21,6 @@ pub enum Call {
     Record(Box<Entry>),
     /// Count an attempt that gave up.
     Skip(Skip),
-    /// Read the latest counters of a key's skips, at most this many.
-    Skips(Key, u32),
-    /// Read the history.
-    History(Query),
     /// Wait for the key, up to this time.
     Wait(Waiter, Duration),
     /// Remove what attempts with an unknown outcome may have left.
@@ -46,10 +42,6 @@ pub enum Reply {
     Recorded(Result<(), StoreError>),
     /// To [`Call::Skip`].
     Skipped(Result<(), StoreError>),
-    /// To [`Call::Skips`].
-    Skips(Result<Vec<Skips>, StoreError>),
-    /// To [`Call::History`].
-    History(Result<Vec<Entry>, StoreError>),
     /// To [`Call::Wait`].
     Waited(Result<Waited, StoreError>),
     /// To [`Call::Forget`].

@@ -144,9 +144,9 @@ fn a_database_that_cannot_be_reached_is_told_to_a_command() {
     run.job("true").run().code(69).says(&["error\n"]);
 }
 
-/// Who wants to read nothing about a busy key is told of a holder that hangs.
+/// Under cron, each line would be a mail from each host.
 #[test]
-fn a_stuck_holder_is_reported_in_spite_of_quiet() {
+fn quiet_is_silent_even_about_a_stuck_holder() {
     let store = TestStore::embedded();
     let run = || store.run("k").args(["--quiet", "--busy-exit", "0"]);
     for _ in 0..3 {
@@ -162,11 +162,9 @@ fn a_stuck_holder_is_reported_in_spite_of_quiet() {
     }
     let earlier = "granted_at = granted_at - 90000, acquired_at = acquired_at - 90000";
     store.query(&format!("UPDATE dblock_lock SET {earlier}"));
-    skip().one_line(&[
-        "\"k\" skipped for the 4th time: ",
-        " has held it since ",
-        "(usually ",
-    ]);
+    skip().quiet();
+    let check = ["status", "--check", "--max-skips", "3", "k"];
+    store.dblock().args(check).run().code(1);
     gate.open();
     holder.wait().code(0);
 }
