@@ -80,6 +80,7 @@ const NAMES: &[(&str, ValueKind)] = &[
     ("ssl-cert", ValueKind::Text),
     ("ssl-key", ValueKind::Text),
     ("server-public-key-path", ValueKind::Text),
+    ("get-server-public-key", ValueKind::Flag),
     ("connect-timeout", ValueKind::Length),
     ("history", ValueKind::Flag),
     ("history-keep", ValueKind::Length),

@@ -215,6 +215,9 @@ fn from_file(file: &ConfigFile) -> Result<Fields, ConfigError> {
         let place = file.place(entry);
         match (Field::named(&entry.name), &entry.value) {
             (Some(field), Scalar::Text(text)) => fields.set(field, text, &place),
+            (Some(field), Scalar::Flag(on)) => {
+                fields.set(field, if *on { "1" } else { "0" }, &place)
+            }
             (None, Scalar::Text(path)) if entry.name == PASSWORD_FILE => {
                 if file.get(Field::Password.name()).is_some() {
                     return Err(ConfigError::Config(format!(

@@ -61,7 +61,8 @@ pub(super) fn to_peer(
     let greeted = Packets::greet(stream, peer, &server.tls);
     let (packets, greeting) = greeted.map_err(|error| at_login(&error, server, false))?;
     let encrypted = packets.is_encrypted();
-    Conn::log_in(packets, &greeting, server).map_err(|error| at_login(&error, server, encrypted))
+    Conn::log_in(packets, &greeting, server, peer)
+        .map_err(|error| at_login(&error, server, encrypted))
 }
 
 fn at_login(error: &mysql::Error, server: &Server, encrypted: bool) -> Failure {

@@ -116,6 +116,15 @@ fn privileges(link: &mut Link, facts: &mut doctor::Facts) -> Result<(), StoreErr
 pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>, StoreError> {
     let facts = facts(link)?;
     let mut findings = doctor::judge(&facts);
+    if link.relies_on_cache() {
+        findings.push(Finding::warning(
+            "password",
+            "the login works only while the server has the password cached",
+            "after a restart of the server, running jobs are stopped and no new one starts",
+            "use TLS, or set server-public-key-path to a copy of its public_key.pem;\n\
+             on a trusted network, set get-server-public-key = true in config.toml",
+        ));
+    }
     if facts.has_lost_its_cluster() {
         return Ok(findings);
     }

@@ -279,6 +279,13 @@ impl Link {
         self.lacks
     }
 
+    /// Returns whether the login would fail after a restart of the server.
+    pub(super) fn relies_on_cache(&self) -> bool {
+        self.open
+            .as_ref()
+            .is_some_and(|open| open.conn.relies_on_cache)
+    }
+
     /// Returns whether the open connection has the baton.
     pub(super) fn has_baton(&self) -> bool {
         self.open.as_ref().is_some_and(|open| open.baton)

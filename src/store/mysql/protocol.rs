@@ -27,7 +27,7 @@ use super::packet::StatementResult;
 use super::public_key::{self, ServerKey};
 use super::server::Server;
 use crate::store::Secret;
-use crate::store::net::{Peer, Site, Stream, Tls};
+use crate::store::net::{Peer, Stream, Tls};
 use crate::system::clock::{self, Tick};
 
 /// Largest packet of an answer, in bytes.
@@ -147,19 +147,30 @@ impl Packets {
         ))
     }
 
+    /// Returns whether nobody else can read what is sent.
+    fn is_private(&self, peer: &Peer) -> bool {
+        self.is_encrypted() || matches!(peer, Peer::Socket(_))
+    }
+
     /// Returns the answer to a server that wants the password itself.
-    fn protect(&mut self, password: &str, challenge: &[u8], server: &Server) -> Result<Vec<u8>> {
-        if self.is_encrypted() || matches!(server.site, Site::Socket(_)) {
+    fn protect(
+        &mut self,
+        password: &str,
+        challenge: &[u8],
+        key: &ServerKey,
+        peer: &Peer,
+    ) -> Result<Vec<u8>> {
+        if self.is_private(peer) {
             return Ok([password.as_bytes(), &[0]].concat());
         }
-        let encrypted = match &server.public_key {
+        let encrypted = match key {
             ServerKey::Known(key) => public_key::encrypt(password, challenge, key),
-            ServerKey::Requested => {
+            _ if key.may_request(peer) => {
                 self.write(&[2])?;
                 let sent = public_key::parse(&self.read()?[1..]);
                 sent.and_then(|key| public_key::encrypt(password, challenge, &key))
             }
-            ServerKey::None => None,
+            _ => None,
         };
         encrypted.ok_or_else(|| {
             let refusal = MySqlError {
@@ -239,6 +250,8 @@ pub(super) struct Conn {
     packets: Packets,
     /// The server's number of the connection.
     pub(super) number: u32,
+    /// Whether the login worked only because the server had the password in its cache.
+    pub(super) relies_on_cache: bool,
     /// Whether the server has more to answer.
     has_more: bool,
 }
@@ -248,7 +261,12 @@ impl Conn {
         mut packets: Packets,
         greeting: &HandshakePacket<'_>,
         server: &Server,
+        peer: &Peer,
     ) -> Result<Self> {
+        let key = &server.public_key;
+        let can_protect =
+            packets.is_private(peer) || key.may_request(peer) || matches!(key, ServerKey::Known(_));
+        let mut relies_on_cache = false;
         let password = server.password.as_ref().map(Secret::reveal);
         let mut demand = Demand::of_greeting(greeting);
         packets.introduce(server, &demand)?;
@@ -265,9 +283,12 @@ impl Conn {
                     }
                 }
                 // The server knows the password, and the login is complete.
-                ([1, 3], AuthPlugin::CachingSha2Password) => continue,
+                ([1, 3], AuthPlugin::CachingSha2Password) => {
+                    relies_on_cache = !can_protect;
+                    continue;
+                }
                 ([1, 4], AuthPlugin::CachingSha2Password) => {
-                    packets.protect(password.unwrap_or_default(), &demand.challenge, server)?
+                    packets.protect(password.unwrap_or_default(), &demand.challenge, key, peer)?
                 }
                 (parameters, plugin @ AuthPlugin::MariadbParsec { .. }) => {
                     let parameters = parameters.strip_prefix(&[1]).unwrap_or(parameters);
@@ -285,6 +306,7 @@ impl Conn {
         Ok(Self {
             packets,
             number: greeting.connection_id(),
+            relies_on_cache,
             has_more: false,
         })
     }

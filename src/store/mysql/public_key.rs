@@ -7,7 +7,7 @@ use mysql_common::num_bigint::BigUint;
 use rustls::pki_types::SubjectPublicKeyInfoDer;
 use rustls::pki_types::pem::PemObject as _;
 
-use crate::store::net::PemFile;
+use crate::store::net::{Peer, PemFile};
 use crate::store::{Field, Fields, UrlError};
 
 /// The key that may encrypt the password.
@@ -15,6 +15,8 @@ use crate::store::{Field, Fields, UrlError};
 pub(super) enum ServerKey {
     /// None. The password is sent only over TLS or a Unix socket.
     None,
+    /// The one that a server on this host sends: no network lies in between.
+    RequestedOnLoopback,
     /// The one that the server sends, whoever that is.
     Requested,
     /// The one that the user has named.
@@ -40,10 +42,23 @@ impl ServerKey {
             })?;
             return Ok(Self::Known(Arc::new(key)));
         }
-        Ok(match fields.is_on(Field::GetServerPublicKey)? {
-            true => Self::Requested,
-            false => Self::None,
+        let field = Field::GetServerPublicKey;
+        Ok(match (fields.get(field), fields.is_on(field)?) {
+            (None, _) => Self::RequestedOnLoopback,
+            (Some(_), true) => Self::Requested,
+            (Some(_), false) => Self::None,
         })
+    }
+
+    /// Returns whether the key that this peer sends is trusted.
+    pub(super) fn may_request(&self, peer: &Peer) -> bool {
+        match (self, peer) {
+            (Self::Requested, _) => true,
+            (Self::RequestedOnLoopback, Peer::Address(_, address)) => {
+                address.ip().to_canonical().is_loopback()
+            }
+            _ => false,
+        }
     }
 }
 
@@ -90,6 +105,21 @@ pub(super) fn encrypt(password: &str, challenge: &[u8], key: &PublicKey) -> Opti
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn by_default_only_this_host_is_asked_for_its_key() {
+        let default = ServerKey::new(&Fields::default()).expect("no settings");
+        for (address, is_local) in [
+            ("127.0.0.1:1", true),
+            ("[::1]:1", true),
+            ("192.0.2.1:1", false),
+        ] {
+            let peer = Peer::Address("localhost".into(), address.parse().expect("an address"));
+            assert_eq!(default.may_request(&peer), is_local, "{address}");
+            assert!(ServerKey::Requested.may_request(&peer));
+            assert!(!ServerKey::None.may_request(&peer));
+        }
+    }
 
     const KEY: &str = "-----BEGIN PUBLIC KEY-----
 MIIBIjANBgkqhkiG9w0BAQEFAAOCAQ8AMIIBCgKCAQEAxSKOcxiet8lLMn8ImyUE

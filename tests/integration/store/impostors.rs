@@ -21,8 +21,10 @@ fn answered_by(impostor: impl FnOnce(TcpStream) -> io::Result<()> + Send + 'stat
         client.set_read_timeout(Some(wait::LIMIT))?;
         impostor(client)
     });
+    // Distrust it like a server on another host.
+    let url = format!("mysql://jobs@127.0.0.1:{port}/ops?get-server-public-key=0");
     let output = Dblock::unconfigured()
-        .env("DBLOCK_URL", format!("mysql://jobs@127.0.0.1:{port}/ops"))
+        .env("DBLOCK_URL", url)
         .env(PASSWORD_VARIABLE, PASSWORD)
         .args(["run", "--key", "k", "--connect-timeout", "1s", "--", "true"])
         .run();

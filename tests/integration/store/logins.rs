@@ -361,7 +361,11 @@ fn attempt(
         status.env(PASSWORD_VARIABLE, PASSWORD).run().code(0);
     }
     let port = server.port();
-    let url = format!("mysql://{name}@localhost:{port}/{}", database.name());
+    // Distrust it like a server on another host.
+    let url = format!(
+        "mysql://{name}@localhost:{port}/{}?get-server-public-key=0",
+        database.name()
+    );
     let mut run = Dblock::unconfigured()
         .env("DBLOCK_URL", url)
         .env(PASSWORD_VARIABLE, PASSWORD)
@@ -429,6 +433,38 @@ fn every_way_into_mysql() {
     let without_tls = Server::start_mysql(&["--tls-version="]);
     let table = table(&stage, &without_tls, &MYSQL_LOGINS);
     check_document("mysql", &table);
+}
+
+#[test]
+#[ignore = "needs a MySQL, which tests/matrix fetches"]
+fn a_restart_of_mysql_without_tls_is_harmless_or_announced() {
+    let server = Server::start_mysql(&["--tls-version="]);
+    let store = TestStore::on(&server);
+    let url = store.url().replace("&get-server-public-key=1", "");
+    let config = store.file("config.toml");
+    for (setting, warns, status) in [
+        ("", false, 0),
+        ("get-server-public-key = true", false, 0),
+        ("get-server-public-key = false", true, 78),
+    ] {
+        std::fs::write(&config, setting).expect("a file");
+        let call = |command| {
+            store
+                .dblock()
+                .args([command, "--url", &url, "--config"])
+                .arg(&config)
+                .run()
+        };
+        store.dblock().arg("status").run().code(0);
+        let doctor = call("doctor");
+        assert_eq!(
+            doctor.text().contains("password cached"),
+            warns,
+            "{doctor:?}"
+        );
+        server.execute("FLUSH PRIVILEGES");
+        call("status").code(status);
+    }
 }
 
 /// A reconnect works as the first connection did, also if the server has
