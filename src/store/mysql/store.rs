@@ -581,7 +581,7 @@ impl Store for MysqlStore {
     }
 
     fn init(&mut self) -> Result<Initialized, StoreError> {
-        schema::init(&mut self.link)
+        schema::init(&mut self.link, self.row_lock.is_some())
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>, StoreError> {

@@ -97,3 +97,15 @@ fn the_printed_statements_create_all_that_a_job_needs() {
     mariadb().stdin(&login).run().code(0);
     run().code(0).quiet();
 }
+
+#[test]
+fn the_jobs_account_can_repeat_init_without_an_optional_table() {
+    let store = TestStore::on_one_server();
+    store.query("DROP TABLE IF EXISTS dblock_row_lock");
+    store
+        .dblock()
+        .arg("init")
+        .run()
+        .code(0)
+        .one_line(&["up to date"]);
+}
