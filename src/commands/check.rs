@@ -27,13 +27,10 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
     let why = match outer.and_then(|outer| outer.place.as_ref()) {
         Some(place) => match place.read(&owner) {
             Reading::Held(record, left) => {
-                return held(
-                    session.console,
-                    args,
-                    &record.grant,
-                    left,
-                    record.fence.as_deref(),
-                );
+                // The job may have been started by a dblock that wrote only the table.
+                let from_table = || store::fence(record.table.as_ref()?, &record.grant);
+                let fence = record.fence.or_else(from_table);
+                return held(session.console, args, &record.grant, left, fence.as_deref());
             }
             Reading::Not(ended) => {
                 let why = over(&key, ended);

@@ -126,6 +126,7 @@ fn run_locked(
             slots: lock.slots,
             ttl: lock.ttl.get(),
             fence: settings.endpoint.fence(&granted.grant),
+            table: settings.endpoint.table(),
         },
         lease_file,
         outers,

@@ -53,6 +53,8 @@ pub(crate) struct Record {
     /// The statement that proves the lease in a transaction of the job's own, if
     /// there is one.
     pub fence: Option<String>,
+    /// The lock table, quoted for SQL, if the job can reach it.
+    pub table: Option<String>,
 }
 
 impl Record {
@@ -76,10 +78,14 @@ impl Record {
             to_millis(self.ttl),
             to_millis(expires.since_boot()),
         );
-        let fence = self.fence.as_deref().unwrap_or_default();
-        if !fence.is_empty() && !fence.contains(char::is_control) {
-            // Writing to a string cannot fail.
-            writeln!(text, "fence {fence}").ok();
+        for (name, value) in [("table", &self.table), ("fence", &self.fence)] {
+            if let Some(value) = value
+                .as_ref()
+                .filter(|value| !value.contains(char::is_control))
+            {
+                // Writing to a string cannot fail.
+                writeln!(text, "{name} {value}").ok();
+            }
         }
         text
     }
@@ -106,6 +112,7 @@ impl Record {
             slots: value("slots")?.parse().ok()?,
             ttl: millis("ttl_ms")?,
             fence: value("fence").map(str::to_owned),
+            table: value("table").map(str::to_owned),
         };
         let standing = match value("state")? {
             "held" => JobLease::Held(Tick::from_boot(millis("expires_ms")?)),
@@ -323,6 +330,7 @@ mod tests {
             slots: 3,
             ttl: Duration::from_secs(30),
             fence: Some("SELECT 1 FROM `a b`.dblock_lock".to_owned()),
+            table: Some("`a b`.dblock_lock".to_owned()),
         }
     }
 

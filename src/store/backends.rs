@@ -14,6 +14,7 @@ use super::sqlite;
 use super::url::UrlError;
 #[cfg(feature = "zookeeper")]
 use super::zookeeper;
+use crate::lock::Grant;
 
 /// How to log in to a store, and so which sources besides its URL may contain the
 /// login.
@@ -150,4 +151,17 @@ pub fn refusal(endpoint: &dyn Endpoint, needs: &[(&'static str, Need)]) -> Optio
     let (own, all) = (endpoint.offers(), offers());
     let refusal = |(option, need): &(&str, Need)| own.refusal(option, *need, &all);
     needs.iter().find_map(refusal)
+}
+
+/// Returns [`Endpoint::fence`] for a lock table in MySQL, if this build includes that store.
+#[must_use]
+#[cfg_attr(
+    not(feature = "mysql"),
+    expect(unused_variables, reason = "only MySQL needs them")
+)]
+pub fn fence(table: &str, grant: &Grant) -> Option<String> {
+    #[cfg(feature = "mysql")]
+    return Some(mysql::fence(table, grant));
+    #[cfg(not(feature = "mysql"))]
+    None
 }

@@ -58,6 +58,11 @@ pub trait Endpoint: Debug + Send + Sync {
         self.offers().schema.map(str::to_owned)
     }
 
+    /// Returns the lock table, quoted for the job's own SQL, if that can reach the store.
+    fn table(&self) -> Option<String> {
+        None
+    }
+
     /// Returns the statement that fails unless the lease is held, for the job's own
     /// transactions, if these can reach the store.
     fn fence(&self, _grant: &Grant) -> Option<String> {

@@ -56,7 +56,7 @@ mod zookeeper;
 pub use crate::lock::{Acquired, End, Released, Renewed, Revive};
 pub use address::{Address, endpoint};
 pub use answers::{Connected, Initialized, Page, Place, Swept, Turn, Waited};
-pub use backends::{Login, offers, refusal};
+pub use backends::{Login, fence, offers, refusal};
 pub use call::{Answer, Call, Reply};
 pub use contract::{Canceller, Store, WAITER_FORGOTTEN};
 pub use endpoint::{Endpoint, Limits};

@@ -43,7 +43,15 @@ impl Endpoint for Server {
         Some(schema::script(&self.database, self.user.as_deref(), host))
     }
 
+    fn table(&self) -> Option<String> {
+        // Valid in any database and `sql_mode`.
+        Some(format!(
+            "`{}`.dblock_lock",
+            self.database.replace('`', "``")
+        ))
+    }
+
     fn fence(&self, grant: &Grant) -> Option<String> {
-        Some(locks::fence(&self.database, grant))
+        Some(locks::fence(&self.table()?, grant))
     }
 }

@@ -369,9 +369,7 @@ pub(super) fn delete_over(grant: &Grant) -> String {
 /// The lock is a shared one: it blocks changes to the row, but no other transaction
 /// that does the same. It must be inside the subquery, because the lock of an outer
 /// query does not cover the subquery's tables.
-pub(super) fn fence(database: &str, grant: &Grant) -> String {
-    // Valid in any database and `sql_mode`.
-    let table = format!("`{}`.dblock_lock", database.replace('`', "``"));
+pub(in crate::store) fn fence(table: &str, grant: &Grant) -> String {
     format!(
         "SELECT (SELECT n FROM (SELECT 1 AS n UNION ALL SELECT 0) AS one_or_two WHERE n>=\
          (SELECT COUNT(*) FROM {table} WHERE {} AND state='held' AND expire_at>{NOW} \

@@ -43,4 +43,5 @@ mod sql;
 mod store;
 
 pub(super) use endpoint::{OFFERS, endpoint};
+pub(super) use locks::fence;
 pub(super) use server::read_url;
