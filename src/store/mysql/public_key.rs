@@ -7,7 +7,7 @@ use mysql_common::num_bigint::BigUint;
 use rustls::pki_types::SubjectPublicKeyInfoDer;
 use rustls::pki_types::pem::PemObject as _;
 
-use crate::store::net::{Peer, PemFile};
+use crate::store::net::{KeyFile, Peer};
 use crate::store::{Field, Fields, UrlError};
 
 /// The key that may encrypt the password.
@@ -31,7 +31,7 @@ impl ServerKey {
     /// Returns an error if a value is invalid or the file contains no key.
     pub(super) fn new(fields: &Fields) -> Result<Self, UrlError> {
         let field = Field::ServerPublicKeyPath;
-        if let Some(file) = PemFile::new(fields, field)? {
+        if let Some(file) = KeyFile::new(fields, field)? {
             let key = parse(&file.text).ok_or_else(|| {
                 let path = file.path.display();
                 let why = format!(

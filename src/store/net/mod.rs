@@ -27,5 +27,5 @@ pub(super) use operation::{Opener, Operation};
 pub(super) use place::{Defaults, Site};
 pub(super) use reach::{Cause, Failure, Peer, Route, open, reach};
 pub(super) use stream::{Stream, is_timeout};
-pub(super) use tls::{PemFile, Tls, TlsFault, explain};
+pub(super) use tls::{KeyFile, Tls, TlsFault, explain};
 pub(super) use url::read_url;

@@ -68,7 +68,7 @@ impl Tls {
     ///
     /// Returns an error if a value or file is invalid.
     pub(in crate::store) fn new(fields: &Fields) -> Result<Self, UrlError> {
-        let authority = PemFile::new(fields, Field::SslCa)?;
+        let authority = KeyFile::new(fields, Field::SslCa)?;
         let mode = match fields.get(Field::SslMode) {
             Some(name) => mode(name).map_err(|why| fields.wrong(Field::SslMode, &why))?,
             None if authority.is_some() => Mode::VerifyIdentity,
@@ -79,8 +79,8 @@ impl Tls {
             return Err(fields.wrong(Field::SslMode, &why));
         }
         let identity = match (
-            PemFile::new(fields, Field::SslCert)?,
-            PemFile::new(fields, Field::SslKey)?,
+            KeyFile::new(fields, Field::SslCert)?,
+            KeyFile::new(fields, Field::SslKey)?,
         ) {
             (Some(certificate), Some(key)) => Some((certificate, key)),
             // As with MySQL's clients, one file may contain both.
@@ -135,14 +135,14 @@ impl Tls {
     }
 }
 
-/// A file in PEM format, and what it contains.
+/// A file with certificates or a key, and what it contains.
 #[derive(Clone, PartialEq, Eq)]
-pub(in crate::store) struct PemFile {
+pub(in crate::store) struct KeyFile {
     pub(in crate::store) path: PathBuf,
     pub(in crate::store) text: Vec<u8>,
 }
 
-impl PemFile {
+impl KeyFile {
     /// Reads the file in a field, if there is one.
     pub(in crate::store) fn new(fields: &Fields, field: Field) -> Result<Option<Self>, UrlError> {
         let path = fields.get(field).filter(|path| !path.is_empty());
@@ -162,13 +162,13 @@ impl PemFile {
 /// The files in `ssl-ca`, and in `ssl-cert` and `ssl-key`.
 #[derive(PartialEq, Eq)]
 pub(in crate::store) struct Files {
-    pub(in crate::store) authority: Option<PemFile>,
-    pub(in crate::store) identity: Option<(PemFile, PemFile)>,
+    pub(in crate::store) authority: Option<KeyFile>,
+    pub(in crate::store) identity: Option<(KeyFile, KeyFile)>,
 }
 
 impl Files {
     fn read_again(&self) -> io::Result<Self> {
-        let again = |file: &PemFile| PemFile::read(file.path.clone());
+        let again = |file: &KeyFile| KeyFile::read(file.path.clone());
         Ok(Self {
             authority: self.authority.as_ref().map(again).transpose()?,
             identity: match &self.identity {

@@ -12,7 +12,7 @@ use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
 };
 
-use super::tls::{Files, Mode, PemFile};
+use super::tls::{Files, KeyFile, Mode};
 use crate::store::Field;
 
 /// Returns the settings for TLS.
@@ -39,8 +39,7 @@ pub(in crate::store) fn config(mode: Mode, files: &Files) -> Result<ClientConfig
         Some((chain, key)) if mode != Mode::Disabled => {
             let chain = certificates(&chain.text).map_err(|why| (Field::SslCert, why))?;
             let in_key = |why: String| (Field::SslKey, why);
-            let key =
-                PrivateKeyDer::from_pem_slice(&key.text).map_err(|error| in_key(reason(&error)))?;
+            let key = private_key(&key.text).map_err(in_key)?;
             let config = config.with_client_auth_cert(chain, key);
             config.map_err(|error| in_key(error.to_string()))
         }
@@ -48,7 +47,7 @@ pub(in crate::store) fn config(mode: Mode, files: &Files) -> Result<ClientConfig
     }
 }
 
-fn roots(mode: Mode, authority: Option<&PemFile>) -> Result<RootCertStore, String> {
+fn roots(mode: Mode, authority: Option<&KeyFile>) -> Result<RootCertStore, String> {
     let mut roots = RootCertStore::empty();
     match authority.filter(|_| mode.verifies()) {
         Some(file) => {
@@ -61,17 +60,26 @@ fn roots(mode: Mode, authority: Option<&PemFile>) -> Result<RootCertStore, Strin
     Ok(roots)
 }
 
-fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    match all {
-        Ok(all) if all.is_empty() => Err(reason(&pem::Error::NoItemsFound)),
-        all => all.map_err(|error| reason(&error)),
+/// Reads certificates in PEM format, or a single one in DER.
+fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
+    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(file).collect();
+    match (all.map_err(|error| reason(&error))?, file) {
+        (all, _) if !all.is_empty() => Ok(all),
+        // A SEQUENCE of more than 127 bytes, which no text begins with.
+        (_, [0x30, 0x81..=0x83, ..]) => Ok(vec![file.to_vec().into()]),
+        _ => Err(reason(&pem::Error::NoItemsFound)),
     }
+}
+
+/// Reads a key in PEM or DER format.
+fn private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
+    PrivateKeyDer::from_pem_slice(file)
+        .or_else(|error| PrivateKeyDer::try_from(file.to_vec()).map_err(|_| reason(&error)))
 }
 
 fn reason(error: &pem::Error) -> String {
     match error {
-        pem::Error::NoItemsFound => "the file does not contain it in PEM format".to_owned(),
+        pem::Error::NoItemsFound => "the file does not contain it in DER or PEM format".to_owned(),
         other => format!("invalid PEM file: {other}"),
     }
 }
@@ -145,7 +153,7 @@ mod tests {
     #[test]
     fn a_named_authority_is_the_only_one() {
         let authority = rcgen::generate_simple_self_signed([]).expect("a certificate");
-        let file = PemFile {
+        let file = KeyFile {
             path: "ca.pem".into(),
             text: authority.cert.pem().into_bytes(),
         };
@@ -154,5 +162,16 @@ mod tests {
         }
         let browsers = roots(Mode::VerifyIdentity, None).expect("they are built in");
         assert!(browsers.len() > 50);
+    }
+
+    #[test]
+    fn der_gives_the_same_as_pem() {
+        let made = rcgen::generate_simple_self_signed(["db".to_owned()]).expect("a certificate");
+        let from_pem = certificates(made.cert.pem().as_bytes()).expect("PEM");
+        assert_eq!(certificates(made.cert.der()), Ok(from_pem));
+        let key = made.signing_key;
+        let from_pem = private_key(key.serialize_pem().as_bytes()).expect("PEM");
+        assert_eq!(private_key(&key.serialize_der()), Ok(from_pem));
+        assert!(certificates(b"0 is no certificate").is_err());
     }
 }
