@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use nix::errno::Errno;
+use nix::unistd::{AccessFlags, eaccess};
 use rusqlite::{Error, ErrorCode, ffi};
 
 use crate::store::StoreError;
@@ -41,6 +43,13 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
         }
         Some(ErrorCode::ReadOnly) => {
             StoreError::ReadOnly(format!("the lock file {file} is read-only: {error}"))
+        }
+        Some(ErrorCode::CannotOpen) if eaccess(path, AccessFlags::R_OK) == Err(Errno::EACCES) => {
+            StoreError::Denied(format!(
+                "cannot open the lock file {file}: it is closed to other users, because a reader \
+                 can block all locks; to trust a group, give it {file}* with mode 640 (660 to run \
+                 jobs) and access to the directory"
+            ))
         }
         Some(ErrorCode::CannotOpen | ErrorCode::PermissionDenied) => {
             StoreError::Denied(format!("cannot open the lock file {file}: {error}"))

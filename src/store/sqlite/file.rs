@@ -5,10 +5,10 @@
 //! `-shm` and `-wal`. A process that finds other ones there excludes nobody. So a
 //! file that can be reached without them is refused.
 
-use std::fs::{self, File, OpenOptions, Permissions};
+use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
@@ -23,8 +23,8 @@ use nix::sys::statvfs::fstatvfs;
 /// to the main file.
 const LOG_SPACE: u64 = 1 << 20;
 
-/// Creates a file that only its owner can open, unless it exists. Whoever opens the
-/// file next reports any error.
+/// Creates a file that only its owner can open, unless it exists: a reader could block
+/// everybody with a lock. Whoever opens the file next reports any error.
 pub(super) fn create(path: &Path) {
     // Not by opening it, because closing the descriptor would release the locks of
     // other threads of this process on the file (fcntl_locking(2)).
@@ -61,7 +61,14 @@ pub(super) fn unsafe_because(path: &Path) -> io::Result<Option<String>> {
     let kind = fstatfs(&file)?.filesystem_type().0;
     // The width and sign of this type depend on the architecture.
     let kind = kind as u32;
-    Ok(shared_by_hosts(kind).map(|name| {
+    let shared = match kind {
+        FUSE => {
+            let mounts = fs::read("/proc/self/mountinfo").unwrap_or_default();
+            mount(&file).and_then(|id| shared_fuse(&String::from_utf8_lossy(&mounts), &id))
+        }
+        kind => shared_by_hosts(kind),
+    };
+    Ok(shared.map(|name| {
         format!(
             "is on a file system that other hosts may share ({name}), but its locks work on one \
              host only: choose a local directory"
@@ -96,8 +103,6 @@ fn shared_by_hosts(kind: u32) -> Option<&'static str> {
         0x6969 => "NFS",
         0x517b | 0xfe53_4d42 | 0xff53_4d42 => "SMB",
         0x0102_1997 => "9p",
-        // Anything may be behind it: sshfs, virtiofs, GlusterFS.
-        0x6573_5546 => "FUSE",
         0x00c3_6400 => "Ceph",
         0x5346_414f | 0x6b41_4653 => "AFS",
         0x7375_7245 => "Coda",
@@ -112,39 +117,46 @@ fn shared_by_hosts(kind: u32) -> Option<&'static str> {
     })
 }
 
-/// Removes the permissions on the file, and on those next to it, of users who may
-/// read but not write it. They have no use for it, but could block everybody with a
-/// lock.
-pub(super) fn close_to_readers(path: &Path) {
-    for path in [beside(path, "-wal"), beside(path, "-shm"), path.to_owned()] {
-        let Ok(found) = fs::symlink_metadata(&path) else {
-            continue;
-        };
-        if found.is_file() && for_writers(found.mode()) != found.mode() {
-            // Only its owner can close another user's file.
-            restrict(&path).ok();
-        }
-    }
-}
+/// The type of all file systems in user space, local and remote alike.
+const FUSE: u32 = 0x6573_5546;
 
-fn restrict(path: &Path) -> io::Result<()> {
-    // The name may lead elsewhere by now, but the descriptor cannot.
-    let file = look_at(path)?;
-    let mode = Permissions::from_mode(for_writers(file.metadata()?.mode()));
-    fs::set_permissions(format!("/proc/self/fd/{}", file.as_raw_fd()), mode)
-}
+/// Those of them that reach the files of other hosts.
+const SHARED_FUSE: &[&str] = &[
+    "blobfuse",
+    "blobfuse2",
+    "ceph-fuse",
+    "curlftpfs",
+    "gcsfuse",
+    "glusterfs",
+    "goofys",
+    "grpcfuse",
+    "gvfsd-fuse",
+    "juicefs",
+    "lizardfs",
+    "mfs",
+    "mountpoint-s3",
+    "osxfs",
+    "rclone",
+    "s3fs",
+    "seaweedfs",
+    "smbnetfs",
+    "sshfs",
+    "virtiofs",
+    "vmhgfs-fuse",
+];
 
-/// Returns a file's mode without the permissions of its group, or of all others, if
-/// they may not write.
-fn for_writers(mode: u32) -> u32 {
-    let useless = |class: u32| {
-        if mode & (0o2 << class) == 0 {
-            0o7 << class
-        } else {
-            0
-        }
+/// Returns the name of the FUSE mount with this id, if hosts share it. A driver gives its
+/// name as the subtype or as the source (proc_pid_mountinfo(5)).
+fn shared_fuse(mounts: &str, id: &str) -> Option<&'static str> {
+    let line = mounts
+        .lines()
+        .find(|line| line.split(' ').next() == Some(id))?;
+    let mut fields = line.split_once(" - ")?.1.split(' ');
+    let name = match fields.next()? {
+        "fuse" => fields.next()?.split('#').next()?,
+        kind => kind.trim_start_matches("fuse."),
     };
-    mode & !useless(0) & !useless(3)
+    SHARED_FUSE.iter().copied().find(|known| *known == name)
 }
 
 /// The write-ahead log, for dblock's own use besides SQLite's.
@@ -153,10 +165,10 @@ pub(super) struct Log(File);
 
 impl Log {
     /// Opens the log of a database that has been read from.
-    pub(super) fn open(path: &Path) -> io::Result<Self> {
+    pub(super) fn open(path: &Path, writable: bool) -> io::Result<Self> {
         // SQLite has no locks on this file that a close could release.
         let mut options = OpenOptions::new();
-        options.read(true).write(true);
+        options.read(true).write(writable);
         options.open(beside(path, "-wal")).map(Self)
     }
 
@@ -242,21 +254,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_may_read_but_not_write_loses_the_file() {
-        for (mode, closed) in [
-            (0o644, 0o600),
-            (0o664, 0o660),
-            (0o666, 0o666),
-            (0o660, 0o660),
-            (0o640, 0o600),
-            (0o600, 0o600),
-        ] {
-            assert_eq!(
-                for_writers(0o100_000 | mode),
-                0o100_000 | closed,
-                "{mode:o}"
-            );
-        }
+    fn fuse_is_judged_by_its_driver() {
+        let mounts = "1 0 0:1 / / rw - fuse.fuse-overlayfs fuse-overlayfs rw\n\
+                      12 1 0:2 / /a rw shared:1 - fuse.sshfs me@far:/ rw\n\
+                      13 1 0:3 / /b rw - virtiofs home rw\n\
+                      14 1 0:4 / /c rw - fuse mfs#master:9421 rw\n\
+                      15 1 8:1 / /d rw - fuseblk /dev/sda1 rw";
+        let found = ["1", "12", "13", "14", "15"].map(|id| shared_fuse(mounts, id));
+        assert_eq!(
+            found,
+            [None, Some("sshfs"), Some("virtiofs"), Some("mfs"), None]
+        );
     }
 
     #[test]
@@ -284,7 +292,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("locks.db");
         fs::write(beside(&path, "-wal"), "").expect("a file");
-        let open = || Log::open(&path).expect("a log");
+        let open = || Log::open(&path, true).expect("a log");
         let (holder, other) = (open(), open());
         let token = 1_700_000_000_000_000;
         holder.mark(token);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rusqlite::config::DbConfig;
 use rusqlite::{
-    Connection, DEFAULT_NAME, FileControl, OpenFlags, Transaction, TransactionBehavior,
+    Connection, DEFAULT_NAME, FileControl, MAIN_DB, OpenFlags, Transaction, TransactionBehavior,
 };
 
 use super::fault::{fault, unavailable};
@@ -68,16 +68,22 @@ pub(super) fn open(path: &Path, patience: Duration) -> Result<(OpenFile, Initial
     let in_file = |error| fault(path, &error);
     let mut connection = connect(path, patience).map_err(in_file)?;
     let real = connection.path().map_or_else(|| path.into(), PathBuf::from);
-    file::close_to_readers(&real);
     let identity = identify(path, &real, &connection)?;
     let known = schema::known(&connection).map_err(in_file)?;
     if let Some(why) = schema::refusal(&connection, &known).map_err(in_file)? {
         return Err(StoreError::Schema(format!("{} {why}", path.display())));
     }
-    set_up(&connection).map_err(in_file)?;
-    let state = schema::complete(&mut connection, &known).map_err(in_file)?;
-    let log = Log::open(&real).map_err(|error| unavailable(path, &error.to_string()))?;
-    keep_empty_pages(&connection, &log).map_err(in_file)?;
+    // SQLite falls back to reading, which is enough for a monitoring account.
+    let writable = !connection.is_readonly(MAIN_DB).map_err(in_file)?;
+    let mut state = Initialized::Unchanged;
+    if writable {
+        set_up(&connection).map_err(in_file)?;
+        state = schema::complete(&mut connection, &known).map_err(in_file)?;
+    }
+    let log = Log::open(&real, writable).map_err(|error| unavailable(path, &error.to_string()))?;
+    if writable {
+        keep_empty_pages(&connection, &log).map_err(in_file)?;
+    }
     let open = OpenFile {
         connection,
         log,

@@ -318,7 +318,9 @@ impl Store for SqliteStore {
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>, StoreError> {
-        match self.transaction(|_| Ok(())) {
+        // Changes nothing, but fails for a user who may only read.
+        let write = "DELETE FROM dblock_lock WHERE 0";
+        match self.transaction(|file| file.execute(write, []).map(drop)) {
             Err(error) if !error.may_pass() => Ok(vec![Finding::failure(
                 WRITABLE,
                 error.to_string(),

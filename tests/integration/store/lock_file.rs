@@ -54,18 +54,51 @@ fn nobody_else_can_open_it() {
     };
     run();
     assert_eq!(mode(&folder), 0o700);
-    // Earlier versions left their files to the umask.
-    for left_at in [0o600, 0o644] {
-        for file in &files {
-            fs::set_permissions(file, fs::Permissions::from_mode(left_at)).expect("chmod");
-        }
-        run();
-        assert_eq!(files.each_ref().map(|file| mode(file)), [0o600; 3]);
+    assert_eq!(files.each_ref().map(|file| mode(file)), [0o600; 3]);
+}
+
+#[test]
+fn a_monitoring_account_reads_it_if_its_mode_allows() {
+    if !geteuid().is_root() {
+        return skipped("only root can be somebody else");
     }
-    // A group that is to share it does.
-    fs::set_permissions(&files[0], fs::Permissions::from_mode(0o660)).expect("chmod");
-    run();
-    assert_eq!(mode(&files[0]), 0o660);
+    let store = TestStore::embedded();
+    store
+        .dblock()
+        .args(["acquire", "--key", "k", "--ttl", "1h"])
+        .run()
+        .code(0);
+    // Without its capabilities, root is a stranger to the files of others.
+    let monitor = |command: &str| {
+        store
+            .shell(&format!(
+                "exec setpriv --bounding-set -all dblock {command}"
+            ))
+            .run()
+    };
+    let change = |how: &str| {
+        store
+            .shell(&format!("{how} \"${{DBLOCK_URL#sqlite:}}\"*"))
+            .run()
+            .code(0)
+    };
+    change("chown 65534");
+    monitor("status k")
+        .code(78)
+        .one_line(&["mode 640", "can block"]);
+    change("chmod 640");
+    store.run("j").job("true").run().code(0).quiet();
+    for command in [
+        "status k",
+        "status --check --max-age 1h j",
+        "metrics j",
+        "history",
+    ] {
+        monitor(command).code(0).quiet();
+    }
+    monitor("run --key j -- true")
+        .code(78)
+        .one_line(&["read-only"]);
 }
 
 #[test]
