@@ -256,13 +256,16 @@ pub(super) fn schedule(entry: &Entry, every: Duration) -> String {
         ("pid", "0".to_owned()),
         ("user_name", "''".to_owned()),
         ("command", "''".to_owned()),
-        ("state", "'released'".to_owned()),
+        // No version shows or obeys a block that has ended, and no `gc` deletes a row
+        // before `keep_until`, even one that knows no schedules.
+        ("state", "'blocked'".to_owned()),
+        ("keep_until", i64::MAX.to_string()),
         ("ttl_ms", to_millis(every).to_string()),
         ("acquired_at", "UTC_TIMESTAMP(3)".to_owned()),
         ("host", text(host)),
     ];
-    let changed = if succeeded { 3 } else { 1 };
-    let changes = row[11..][..changed].iter();
+    let changed = if succeeded { 5 } else { 3 };
+    let changes = row[10..][..changed].iter();
     let changes: Vec<_> = changes
         .map(|(name, value)| format!("{name}={value}"))
         .collect();

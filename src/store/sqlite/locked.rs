@@ -21,6 +21,7 @@ pub(super) struct Locked<'a> {
     day: OnceCell<i64>,
     pub(super) boot_id: &'a str,
     pub(super) log: &'a Log,
+    pub(super) trusts_copies: bool,
     /// Whether the commit has to be on the disk before the call returns, because a reboot
     /// must not undo it. No lease outlives a reboot.
     pub(super) must_last: Cell<bool>,
@@ -39,6 +40,7 @@ impl<'a> Locked<'a> {
             day: OnceCell::new(),
             boot_id: &open.boot_id,
             log: &open.log,
+            trusts_copies: open.trusts_copies,
             must_last: Cell::new(false),
         })
     }

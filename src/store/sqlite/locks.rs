@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rusqlite::params;
 
 use super::locked::{Locked, signed};
-use super::schema::{COUNTER, Columns, LOCK};
+use super::schema::{Columns, LOCK, SCHEDULE_COPY};
 use crate::lock::rules::Rows;
 use crate::lock::{
     Holder, Key, Kind, Now, Phase, Revocation, Row, SCHEDULE_SLOT, State, Token, to_millis,
@@ -26,9 +26,7 @@ impl Locked<'_> {
         key: &Key,
         rule: impl FnOnce(&mut Rows) -> T,
     ) -> rusqlite::Result<T> {
-        let sql = LOCK.select("WHERE lock_key = ?1");
-        let read = |columns: &mut Columns<'_>| self.read(columns).map(Some);
-        let before = self.select(&sql, [key.as_str()], usize::MAX, read)?;
+        let before = self.stored(Some(key))?;
         let by_slot = |stored: Stored| (stored.0.grant.slot, stored);
         let before: BTreeMap<u16, Stored> = before.into_iter().map(by_slot).collect();
         let rows = before.iter().map(|(slot, (row, _))| (*slot, row.clone()));
@@ -49,7 +47,33 @@ impl Locked<'_> {
         Ok(answer)
     }
 
+    /// Reads the rows of all keys, or of one, by key and slot.
+    fn stored(&self, key: Option<&Key>) -> rusqlite::Result<Vec<Stored>> {
+        let which = key.map_or("WHERE ?1 IS NULL", |_| "WHERE lock_key = ?1");
+        let copies = self.trusts_copies.then_some(SCHEDULE_COPY);
+        let mut found = BTreeMap::new();
+        for table in copies.into_iter().chain([LOCK]) {
+            let sql = table.select(which);
+            found.extend(
+                self.select(&sql, [key.map(Key::as_str)], usize::MAX, |columns| {
+                    let (row, boot_id) = self.read(columns)?;
+                    Ok(Some((
+                        (row.grant.key.clone(), row.grant.slot),
+                        (row, boot_id),
+                    )))
+                })?,
+            );
+        }
+        Ok(found.into_values().collect())
+    }
+
     fn remove(&self, key: &Key, slot: u16) -> rusqlite::Result<()> {
+        if slot == SCHEDULE_SLOT {
+            self.execute(
+                "DELETE FROM dblock_schedule WHERE lock_key = ?1",
+                [key.as_str()],
+            )?;
+        }
         let sql = "DELETE FROM dblock_lock WHERE lock_key = ?1 AND slot = ?2";
         self.execute(sql, params![key.as_str(), slot]).map(drop)
     }
@@ -94,6 +118,9 @@ impl Locked<'_> {
             row.keep_until,
             row.done_until,
         ];
+        if grant.slot == SCHEDULE_SLOT {
+            self.execute(&SCHEDULE_COPY.write("REPLACE"), values)?;
+        }
         self.execute(&LOCK.write("REPLACE"), values).map(drop)
     }
 
@@ -151,11 +178,10 @@ impl Locked<'_> {
         key: Option<&Key>,
         meaning: impl Fn(Row, Now) -> Option<T>,
     ) -> rusqlite::Result<Vec<T>> {
-        let which = key.map_or("?1 IS NULL", |_| "lock_key = ?1");
-        let sql = LOCK.select(&format!("WHERE {which} ORDER BY lock_key, slot"));
-        self.select(&sql, [key.map(Key::as_str)], usize::MAX, |columns| {
-            Ok(meaning(self.read(columns)?.0, self.now()))
-        })
+        let rows = self.stored(key)?.into_iter();
+        Ok(rows
+            .filter_map(|(row, _)| meaning(row, self.now()))
+            .collect())
     }
 
     pub(super) fn page(&self, after: Option<&(Key, u16)>, limit: u32) -> rusqlite::Result<Page> {
@@ -199,7 +225,8 @@ impl Locked<'_> {
     /// Returns the token of the next grant. The first one of a boot is larger than all that
     /// the last moments before a crash of the host may have lost.
     pub(super) fn next_token(&self) -> rusqlite::Result<Token> {
-        let mut statement = self.transaction.prepare_cached(&COUNTER.select(""))?;
+        let sql = "SELECT token, dblock_boot.boot_id FROM dblock_counter, dblock_boot";
+        let mut statement = self.transaction.prepare_cached(sql)?;
         let (last, boot_id) = statement.query_row([], |row| {
             let mut columns = Columns::of(row);
             Ok((columns.count()?, columns.get::<String>()?))
@@ -213,9 +240,9 @@ impl Locked<'_> {
 
     /// Records that a token was granted.
     pub(super) fn take_token(&self, token: Token) -> rusqlite::Result<()> {
-        let sql = "UPDATE dblock_counter SET token = ?1, boot_id = ?2";
-        self.execute(sql, params![signed(token.0), self.boot_id])
-            .map(drop)
+        self.execute("UPDATE dblock_counter SET token = ?1", [signed(token.0)])?;
+        let sql = "UPDATE dblock_boot SET boot_id = ?1 WHERE boot_id <> ?1";
+        self.execute(sql, [self.boot_id]).map(drop)
     }
 }
 

@@ -41,6 +41,8 @@ pub(super) struct OpenFile {
     pub(super) boot_id: String,
     /// See [`file::clock_shift`].
     pub(super) clock_shift: i64,
+    /// See [`schema::trusts_copies`].
+    pub(super) trusts_copies: bool,
 }
 
 impl OpenFile {
@@ -91,6 +93,7 @@ pub(super) fn open(path: &Path, patience: Duration) -> Result<(OpenFile, Initial
         identity,
         boot_id: boot_id.trim().to_owned(),
         clock_shift: file::clock_shift(),
+        trusts_copies: schema::trusts_copies(&known),
     };
     Ok((open, state))
 }

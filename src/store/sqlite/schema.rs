@@ -27,7 +27,7 @@ pub(super) struct Table {
     rest: &'static str,
 }
 
-const TABLES: [Table; 5] = [LOCK, WAITER, HISTORY, SKIP, COUNTER];
+const TABLES: [Table; 7] = [LOCK, SCHEDULE_COPY, WAITER, HISTORY, SKIP, COUNTER, BOOT];
 
 /// Earlier versions rely on this order, so new columns come last.
 pub(super) const LOCK: Table = Table {
@@ -60,6 +60,13 @@ pub(super) const LOCK: Table = Table {
         ("done_until", "INTEGER NOT NULL DEFAULT 0"),
     ],
     rest: ", PRIMARY KEY (lock_key, slot)) WITHOUT ROWID",
+};
+
+/// A copy of the schedules in [`LOCK`]. The `gc` of the first release knows no schedules,
+/// and deletes them there.
+pub(super) const SCHEDULE_COPY: Table = Table {
+    name: "dblock_schedule",
+    ..LOCK
 };
 
 /// The waiters, for people. No row here decides anything. The file itself assigns the
@@ -126,15 +133,19 @@ pub(super) const SKIP: Table = Table {
     rest: ", PRIMARY KEY (lock_key, hour_at, cause)) WITHOUT ROWID",
 };
 
-/// The last granted token, and the boot in which it was granted. Tokens start at the
-/// current time in microseconds, so that they stay above all earlier ones if the file is
-/// removed and created again.
-pub(super) const COUNTER: Table = Table {
+/// The boot in which the last token was granted.
+const BOOT: Table = Table {
+    name: "dblock_boot",
+    columns: &[("boot_id", "TEXT NOT NULL")],
+    rest: "); INSERT INTO dblock_boot VALUES ('')",
+};
+
+/// The last granted token. Tokens start at the current time in microseconds, so that they
+/// stay above all earlier ones if the file is removed and created again. The `init` of the
+/// first release fails if this table has a second column.
+const COUNTER: Table = Table {
     name: "dblock_counter",
-    columns: &[
-        ("token", "INTEGER NOT NULL"),
-        ("boot_id", "TEXT NOT NULL DEFAULT ''"),
-    ],
+    columns: &[("token", "INTEGER NOT NULL")],
     rest: "); INSERT INTO dblock_counter (token) SELECT CAST(unixepoch('subsec') * 1000000 AS INTEGER)",
 };
 
@@ -175,6 +186,16 @@ pub(super) fn known(connection: &Connection) -> rusqlite::Result<Known> {
         known.entry(row.get(0)?).or_default().push(row.get(1)?);
     }
     Ok(known)
+}
+
+/// Returns whether a schedule counts that only [`SCHEDULE_COPY`] has. It does not once the
+/// second release has used the file, whose `retire` leaves the copy behind. That release is
+/// the only one that adds a column to [`COUNTER`].
+pub(super) fn trusts_copies(known: &Known) -> bool {
+    known.contains_key(SCHEDULE_COPY.name)
+        && known
+            .get(COUNTER.name)
+            .is_some_and(|columns| columns.len() == 1)
 }
 
 fn version(connection: &Connection) -> rusqlite::Result<i64> {
