@@ -107,6 +107,29 @@ pub(crate) struct ScheduleRow<'a> {
     #[serde(serialize_with = "serialize_millis")]
     every_ms: Duration,
     last_success_at: Option<String>,
+    kind: &'static str,
+    #[serde(flatten)]
+    lease: NoLease,
+}
+
+/// The other fields of a lease, because scripts expect them in every object.
+#[derive(Debug, Default, Serialize)]
+struct NoLease {
+    slot: (),
+    slots: (),
+    owner: (),
+    token: (),
+    pid: (),
+    user: (),
+    command: (),
+    note: (),
+    acquired_at: (),
+    held_ms: u64,
+    remaining_ms: u64,
+    ttl_ms: u64,
+    renewals: u64,
+    reason: (),
+    waiters: [(); 0],
 }
 
 impl<'a> ScheduleRow<'a> {
@@ -121,6 +144,8 @@ impl<'a> ScheduleRow<'a> {
             host,
             every_ms: schedule.every,
             last_success_at: ended_at.and_then(rfc3339),
+            kind: "schedule",
+            lease: NoLease::default(),
         }
     }
 }

@@ -133,6 +133,11 @@ fn an_overdue_job_is_trouble_until_it_is_retired(store: &TestStore) {
     // Whoever holds it is named.
     let mut holder = store.run("k").job("echo $$; exec sleep 60").start();
     holder.job();
+    let objects = dblock("status --json").code(0).json();
+    assert_eq!(objects[1]["kind"], "schedule");
+    for field in objects[0].as_object().expect("a lease").keys() {
+        assert!(objects[1].get(field).is_some(), "no {field} in {objects}");
+    }
     let check = dblock("status --check").code(2);
     assert!(
         check.text().contains("due every 1h: held by "),
