@@ -36,6 +36,12 @@ pub mod system;
 
 #[doc(hidden)] // The tests compare it with my_print_defaults(1).
 pub use config::option_file;
+#[doc(hidden)] // The paths of the first release.
+pub use {
+    client::legacy::{acquisition, inbox, keeper},
+    lock as ledger,
+    system::{clock, signals},
+};
 
 use std::ffi::OsString;
 use std::panic;
@@ -46,7 +52,6 @@ use clap::{ArgMatches, FromArgMatches as _, Parser as _};
 use cli::Cli;
 use exit::{Exit, Status};
 use output::Console;
-use system::signals;
 
 /// Does what the command line says and returns how the process is to end.
 pub fn run(args: impl IntoIterator<Item = OsString>) -> Exit {

@@ -132,7 +132,7 @@ pub(crate) fn request() -> Request {
         terms: Terms::default(),
         ttl: Ttl::new(LIMIT).expect("a TTL"),
         owner: Owner::generate(),
-        earlier_attempts: Vec::new(),
+        former: Vec::new(),
         yields: false,
         kind: Kind::Run,
         claimant: Claimant::default(),

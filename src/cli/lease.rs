@@ -45,7 +45,7 @@ pub struct LockArgs {
     /// Skip the run if an earlier one with this option succeeded and was granted less than D ago
     #[arg(long, value_name = "D", value_parser = up_to_a_year)]
     pub once_per: Option<Duration>,
-    /// See [`Terms::early`](crate::lock::Terms::early).
+    /// A success no longer counts once no more than this is left of its time.
     #[arg(skip)]
     pub early: Duration,
     /// If the lease is lost, keep the key closed for a further D

@@ -313,7 +313,7 @@ fn live(
     let Granted {
         grant,
         sent,
-        earlier_attempts,
+        former,
         ..
     } = won.map_err(refused)?;
     let worker = Worker {
@@ -325,7 +325,7 @@ fn live(
             bell,
         }),
         ttl,
-        earlier_attempts,
+        former,
         claimant,
         waited: sent - asked_at,
         granted_at: sent,
@@ -343,7 +343,7 @@ struct Worker {
     shared: Arc<Shared>,
     ttl: Ttl,
     /// Earlier attempts of unknown outcome, which a server may yet carry out.
-    earlier_attempts: Vec<Owner>,
+    former: Vec<Owner>,
     claimant: Claimant,
     /// Time from the question to the grant.
     waited: Duration,
@@ -411,10 +411,9 @@ impl Worker {
             Some(StoreRequest::Renew) => self.events.ask(Call::Renew(grant.clone(), self.ttl)),
             Some(StoreRequest::Record) => self.events.ask(Call::Record(Box::new(self.entry()))),
             Some(StoreRequest::Release(end)) => {
-                let earlier_attempts = std::mem::take(&mut self.earlier_attempts);
-                if !earlier_attempts.is_empty() {
-                    self.events
-                        .ask(Call::Forget(grant.key.clone(), earlier_attempts));
+                let former = std::mem::take(&mut self.former);
+                if !former.is_empty() {
+                    self.events.ask(Call::Forget(grant.key.clone(), former));
                 }
                 let entry = Box::new(self.entry());
                 self.events

@@ -142,6 +142,7 @@
 //! the request, or why the store has no answer.
 
 mod lease;
+pub(crate) mod legacy;
 
 use std::ffi::OsString;
 use std::io;
@@ -166,8 +167,11 @@ use crate::system::clock::{self, Tick};
 
 pub use crate::lease::hold::Loss;
 pub use crate::lease::obtain::CancelHandle;
-use crate::lease::obtain::{give_back_unused, obtain};
+use crate::lease::obtain::{self, give_back_unused};
 pub use lease::{Ended, Lease, Standing, Watch};
+#[doc(hidden)]
+#[expect(deprecated, reason = "programs of the first release use it")]
+pub use {crate::lease::obtain::Surroundings, legacy::obtain};
 
 /// Limit for a connection while no lease is held, unless set otherwise.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -531,12 +535,12 @@ impl Lock {
             ..Limits::for_command(self.client.connect_timeout)
         });
         let mut events = Events::new(None, store)?;
-        let granted = match obtain(wanted, &mut events, &mut self.cancel.as_ref())? {
+        let granted = match obtain::obtain(wanted, &mut events, &mut self.cancel.as_ref())? {
             Ok(granted) => granted,
             Err(refusal) => return refused(refusal),
         };
-        if !granted.earlier_attempts.is_empty() {
-            events.ask(Call::Forget(key, granted.earlier_attempts));
+        if !granted.former.is_empty() {
+            events.ask(Call::Forget(key, granted.former));
         }
         // Whoever gets it must have time to use it.
         if !line.may_start(granted.sent, clock::now()) {
@@ -565,6 +569,7 @@ impl Lock {
             key: self.key.clone(),
             ttl,
             terms: self.terms,
+            early: Duration::ZERO,
             slot: self.slot_by.as_ref().map(|value| slot_of(value, slots)),
             kind,
             claimant: config::claimant(&[program()], self.note.clone()),

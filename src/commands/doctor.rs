@@ -289,7 +289,7 @@ fn lease(store: &mut dyn Store) -> Result<Trial, StoreError> {
         ttl,
         terms: Terms::default(),
         owner,
-        earlier_attempts: Vec::new(),
+        former: Vec::new(),
         yields: false,
         kind: Kind::Acquire,
         claimant: config::claimant(&[], Some("dblock doctor".to_owned())),

@@ -49,9 +49,9 @@ pub(super) fn acquire(mut session: Session, args: &AcquireArgs) -> Result<Exit, 
         Ok(granted) => granted,
         Err(refusal) => return Ok(Refused::of(refusal, lock).tell(console)),
     };
-    if !granted.earlier_attempts.is_empty() {
-        let earlier_attempts = granted.earlier_attempts;
-        events.ask(Call::Forget(lock.key.clone(), earlier_attempts));
+    if !granted.former.is_empty() {
+        let former = granted.former;
+        events.ask(Call::Forget(lock.key.clone(), former));
     }
     let (grant, sent) = (granted.grant, granted.sent);
     let Err((status, why)) = hand_over(args, &grant, sent)? else {

@@ -39,6 +39,7 @@ pub(super) fn obtain(
         key: args.key.clone(),
         ttl: args.ttl,
         terms: terms(args),
+        early: args.early,
         slot: asked_slot(args),
         kind,
         claimant,
@@ -77,7 +78,6 @@ pub(super) fn terms(args: &LockArgs) -> Terms {
         at_least: args.at_least,
         once_per: args.once_per,
         lock_delay: args.lock_delay,
-        early: args.early,
     }
 }
 

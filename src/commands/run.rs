@@ -355,13 +355,10 @@ impl<'a> Runner<'a> {
                     .ask(Call::Renew(self.granted.grant.clone(), self.args.lock.ttl));
             }
             Action::Release(end) => {
-                let earlier_attempts: Vec<Owner> =
-                    std::mem::take(&mut self.granted.earlier_attempts);
-                if !earlier_attempts.is_empty() {
-                    self.events.ask(Call::Forget(
-                        self.granted.grant.key.clone(),
-                        earlier_attempts,
-                    ));
+                let former: Vec<Owner> = std::mem::take(&mut self.granted.former);
+                if !former.is_empty() {
+                    self.events
+                        .ask(Call::Forget(self.granted.grant.key.clone(), former));
                 }
                 let entry = outcome.map(|outcome| Box::new(self.entry(outcome)));
                 self.events

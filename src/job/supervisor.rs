@@ -441,8 +441,8 @@ impl Supervisor {
             matches!(&self.phase, RunPhase::Running(Some(stopping)) if stopping.since.is_some());
         if !killing {
             // Its row is still ours, and is deleted at the end.
-            self.lease.lose(Loss::GUARD);
-            self.stop_for(Loss::GUARD, now, now, actions);
+            self.lease.lose(Loss::GuardDied);
+            self.stop_for(Loss::GuardDied, now, now, actions);
         }
     }
 

@@ -13,7 +13,7 @@ use crate::system::signals::Sig;
 
 /// How long to wait for a key that is busy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Patience {
+pub enum Patience {
     /// Not at all.
     None,
     /// Up to this time from the start on.
@@ -31,6 +31,8 @@ pub(crate) struct Wanted {
     pub ttl: Ttl,
     /// What else is asked for.
     pub terms: Terms,
+    /// A success no longer counts if no more than this is left of its time at the start.
+    pub early: Duration,
     /// The one slot to take; without it any that is free.
     pub slot: Option<u16>,
     /// What the lease will be held by.
@@ -60,20 +62,20 @@ pub(crate) enum Step {
 
 /// A lease that was just granted.
 #[derive(Debug)]
-pub(crate) struct Granted {
+pub struct Granted {
     /// The grant.
     pub grant: Grant,
     /// When the request was sent: the lease counts from here.
     pub sent: Tick,
     /// Earlier attempts of unknown outcome, which a server may yet carry out.
-    pub earlier_attempts: Vec<Owner>,
+    pub former: Vec<Owner>,
     /// The wait that others were shown, to be taken out of the table.
     pub waiter: Option<Owner>,
 }
 
 /// Why there is no lease.
 #[derive(Debug)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     /// Others hold the key, or it is kept shut.
     Busy(Vec<Holder>),
     /// Others use the key with another number of slots.
@@ -111,7 +113,7 @@ const SLEEP_IF_FREE: Duration = Duration::from_secs(1);
 
 /// The state of the attempt.
 #[derive(Debug)]
-pub(crate) struct Acquisition {
+pub struct Acquisition {
     wanted: Wanted,
     started: Tick,
     /// When the last attempt at the key was made.
@@ -129,7 +131,9 @@ pub(crate) struct Acquisition {
     seen: bool,
     last_error: Option<StoreError>,
     holders: Vec<Holder>,
-    earlier_attempts: Vec<Owner>,
+    former: Vec<Owner>,
+    /// The success of an earlier due time, whose row the next attempt replaces.
+    outdated: Option<Owner>,
     /// Whether others who wait already go first.
     yields: bool,
     /// The wait, since it was shown to others.
@@ -198,7 +202,8 @@ impl Acquisition {
             seen: false,
             last_error: None,
             holders: Vec::new(),
-            earlier_attempts: Vec::new(),
+            former: Vec::new(),
+            outdated: None,
             waiter: None,
             place: None,
             ending: None,
@@ -210,28 +215,28 @@ impl Acquisition {
 
     /// Returns who held the key at the last look.
     #[must_use]
-    pub(crate) fn holders(&self) -> &[Holder] {
+    pub fn holders(&self) -> &[Holder] {
         &self.holders
     }
 
     /// Returns where among those who wait this one stands, as far as is known.
     #[must_use]
-    pub(crate) fn place(&self) -> Option<Place> {
+    pub fn place(&self) -> Option<Place> {
         self.place
     }
 
     /// Returns since when an attempt at the key waits for the answer.
     #[must_use]
-    pub(crate) fn asking_since(&self) -> Option<Tick> {
+    pub fn asking_since(&self) -> Option<Tick> {
         match &self.activity {
             Activity::Asking { owner: Some(_), .. } => Some(self.asked),
             _ => None,
         }
     }
 
-    /// Returns when [`Acquisition::timer`] must be called at the latest.
+    /// Returns when the machine needs the timer.
     #[must_use]
-    pub(crate) fn wake_at(&self) -> Option<Tick> {
+    pub fn wake_at(&self) -> Option<Tick> {
         match &self.activity {
             Activity::Asking { give_up, .. } => *give_up,
             Activity::Pausing { until, .. } => Some(*until),
@@ -253,12 +258,12 @@ impl Acquisition {
                 None => Step::Granted(Granted {
                     grant,
                     sent,
-                    earlier_attempts: std::mem::take(&mut self.earlier_attempts),
+                    former: std::mem::take(&mut self.former),
                     waiter: self.waiter.take().map(|waiter| waiter.id),
                 }),
                 Some(_) => {
                     let refusal = self.no_answer();
-                    self.earlier_attempts
+                    self.former
                         .extend(self.waiter.take().map(|waiter| waiter.id));
                     self.tidy(Call::Release(grant, End::Dropped, None), refusal, now)
                 }
@@ -275,7 +280,7 @@ impl Acquisition {
             Reply::Acquired(Ok(Acquired::Busy(holders))) => {
                 // Something on the way has sent the attempt twice.
                 let own = |owner: &Owner| holders.iter().any(|row| row.grant.owner == *owner);
-                self.earlier_attempts.extend(asked.filter(own));
+                self.former.extend(asked.filter(own));
                 self.busy(holders, now)
             }
             Reply::Acquired(Ok(Acquired::Queued(holders))) => {
@@ -285,7 +290,7 @@ impl Acquisition {
             Reply::Looked(Ok(holders)) => self.busy(holders, now),
             Reply::Acquired(Err(error)) => {
                 if error.outcome_unknown() {
-                    self.earlier_attempts.extend(asked);
+                    self.former.extend(asked);
                 }
                 self.failed(error, now)
             }
@@ -308,7 +313,7 @@ impl Acquisition {
         let rows = std::mem::take(rows);
         // If it could not be given back, the next attempt removes it.
         if !matches!(reply, Reply::Released(Ok(_))) {
-            self.earlier_attempts.push(owner.clone());
+            self.former.push(owner.clone());
         }
         match reply {
             Reply::Gone => Step::End(Refusal::ThreadDied),
@@ -426,9 +431,9 @@ impl Acquisition {
             key: self.wanted.key.clone(),
             slot,
             ttl: self.wanted.ttl,
-            terms: self.terms(now),
+            terms: self.wanted.terms,
             owner,
-            earlier_attempts: self.earlier_attempts.clone(),
+            former: self.former.iter().chain(&self.outdated).cloned().collect(),
             yields: self.yields,
             kind: self.wanted.kind,
             claimant: self.wanted.claimant.clone(),
@@ -524,16 +529,6 @@ impl Acquisition {
         self.deadline().map(|moment| moment.max(now) + last_word)
     }
 
-    /// Returns the terms of an attempt at this moment. What counted as done when the
-    /// waiting began still does.
-    fn terms(&self, now: Tick) -> Terms {
-        let terms = self.wanted.terms;
-        Terms {
-            early: terms.early.saturating_sub(now - self.started),
-            ..terms
-        }
-    }
-
     /// Returns until when errors are ridden out. The first contact has its
     /// own limit; a waiter that has had an answer is patient to the end.
     fn deadline(&self) -> Option<Tick> {
@@ -572,10 +567,14 @@ impl Acquisition {
             let refusal = self.no_answer();
             return self.end(refusal, now);
         }
-        let terms = self.terms(now);
+        let terms = self.wanted.terms;
+        let early = self.wanted.early.saturating_sub(now - self.started);
+        let is_outdated = |row: &Holder| row.state == State::Done && row.remaining <= early;
+        let outdated = holders.iter().find(|row| is_outdated(row));
+        self.outdated = outdated.map(|row| row.grant.owner.clone());
         let mut taken: Vec<Holder> = holders
             .into_iter()
-            .filter(|row| row.excludes(&terms))
+            .filter(|row| row.excludes(&terms) && !is_outdated(row))
             .collect();
         let differ = |row: &Holder| row.state.takes_slot() && row.slots != terms.slots;
         if taken.iter().any(differ) {
@@ -588,7 +587,7 @@ impl Acquisition {
         let blocked = taken.iter().any(|row| row.state == State::Blocked);
         let own_leftover = taken
             .iter()
-            .any(|row| self.earlier_attempts.contains(&row.grant.owner));
+            .any(|row| self.former.contains(&row.grant.owner));
         // Nobody, or only a earlier attempt of ours, stands in the way.
         let free = self.free_slot(&taken).filter(|_| !blocked);
         let others_first = others_first && !self.is_over(now);
@@ -688,14 +687,14 @@ impl Acquisition {
 
     /// Ends, after what earlier attempts may have left was removed.
     fn end(&mut self, refusal: Refusal, now: Tick) -> Step {
-        self.earlier_attempts
+        self.former
             .extend(self.waiter.take().map(|waiter| waiter.id));
-        if self.earlier_attempts.is_empty() {
+        if self.former.is_empty() {
             return Step::End(refusal);
         }
-        let earlier_attempts = std::mem::take(&mut self.earlier_attempts);
+        let former = std::mem::take(&mut self.former);
         let key = self.wanted.key.clone();
-        self.tidy(Call::Forget(key, earlier_attempts), refusal, now)
+        self.tidy(Call::Forget(key, former), refusal, now)
     }
 
     fn tidy(&mut self, call: Call, refusal: Refusal, now: Tick) -> Step {

@@ -28,7 +28,7 @@ const FAR_AWAY: Duration = Duration::from_secs(1 << 32);
 
 /// Something that happened.
 #[derive(Debug)]
-pub(crate) enum Incoming {
+pub enum Incoming {
     /// A signal reached this process.
     Signal(Sig),
     /// The guard, or whoever else is listened to, has something to report.

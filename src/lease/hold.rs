@@ -33,16 +33,10 @@ pub enum Loss {
     Revoked(Revocation),
     /// It could not be renewed in time; the last error, if there was one.
     Late(Option<String>),
-    /// What keeps it has died, which this names: a fault of dblock itself, or
-    /// somebody has killed it.
-    Died(&'static str),
-}
-
-impl Loss {
-    /// The thread that renews a lease.
-    pub(crate) const THREAD: Self = Self::Died("renewing thread");
-    /// The process that guards a job.
-    pub(crate) const GUARD: Self = Self::Died("guard process");
+    /// The thread that renews it has died: a fault of dblock itself.
+    Died,
+    /// The guard of a job has died. Only `dblock run` has one.
+    GuardDied,
 }
 
 impl std::error::Error for Loss {}
@@ -57,7 +51,8 @@ impl fmt::Display for Loss {
             Self::Revoked(revocation) => write!(f, "the lease was {revocation}"),
             Self::Late(Some(why)) => write!(f, "the lease was not renewed in time: {why}"),
             Self::Late(None) => f.write_str("the lease was not renewed in time"),
-            Self::Died(who) => write!(f, "the {who} died"),
+            Self::Died => f.write_str("the renewing thread died"),
+            Self::GuardDied => f.write_str("the guard process died"),
         }
     }
 }
@@ -495,10 +490,10 @@ impl HeldLease {
         self.gone = true;
         self.renew_at = None;
         match &self.phase {
-            LeasePhase::Proving { .. } => self.unfit(Loss::THREAD.to_string(), now),
-            LeasePhase::Held => self.lose(Loss::THREAD),
+            LeasePhase::Proving { .. } => self.unfit(Loss::Died.to_string(), now),
+            LeasePhase::Held => self.lose(Loss::Died),
             LeasePhase::Releasing(_) => {
-                self.keep_row(StoreError::Unavailable(Loss::THREAD.to_string()));
+                self.keep_row(StoreError::Unavailable(Loss::Died.to_string()));
             }
             LeasePhase::Leaving | LeasePhase::Done => {}
         }

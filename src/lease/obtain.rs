@@ -78,7 +78,7 @@ pub(crate) fn bell() -> io::Result<EventFd> {
 }
 
 /// What is around an attempt to take a lock.
-pub(crate) trait Surroundings {
+pub trait Surroundings {
     /// Returns a descriptor whose readiness is to be looked at, too; it comes
     /// in as [`Incoming::Guard`].
     fn bell(&self) -> Option<BorrowedFd<'_>> {

@@ -20,7 +20,7 @@ pub use history::{Cause, Ending, Ends, Entry, HOUR, Query, Skip, Skips, skipped_
 pub use holder::{Holder, Revocation, State, Waiter, foremost};
 pub use key::{KEY_MAX_BYTES, Key, KeyError};
 pub use request::{BLOCK_SLOT, Claimant, Kind, Request, SLOTS_MAX, TEXT_MAX_CHARS, Terms, slot_of};
-pub use row::{Now, Phase, Row, millis};
+pub use row::{Moments, Now, Phase, Row, millis};
 pub use schedule::{SCHEDULE_SLOT, Schedule};
 pub(crate) use who::Who;
 

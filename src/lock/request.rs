@@ -97,9 +97,6 @@ pub struct Terms {
     /// No grant if a run that was granted less than this long ago, with the same
     /// term, has succeeded.
     pub once_per: Option<Duration>,
-    /// An earlier success no longer counts once no more than this is left of its
-    /// time.
-    pub early: Duration,
     /// How long the slot stays closed after the lease has expired.
     pub lock_delay: Duration,
 }
@@ -110,7 +107,7 @@ impl Default for Terms {
             slots: 1,
             at_least: Duration::ZERO,
             once_per: None,
-            early: Duration::ZERO,
+
             lock_delay: Duration::ZERO,
         }
     }
@@ -144,9 +141,9 @@ pub struct Request {
     pub terms: Terms,
     /// The owner id of this attempt, never used for a second one.
     pub owner: Owner,
-    /// Owner ids of this process's earlier attempts with an unknown outcome. The
-    /// store removes what they may have left.
-    pub earlier_attempts: Vec<Owner>,
+    /// Owner ids whose rows the store removes first: those of this process's earlier
+    /// attempts with an unknown outcome, and that of a success that no longer counts.
+    pub former: Vec<Owner>,
     /// Whether to give way to those who already wait in the store's queue, if it has
     /// one.
     pub yields: bool,

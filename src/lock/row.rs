@@ -186,21 +186,15 @@ impl Row {
     /// The stores' conditions for a grant must agree with this.
     #[must_use]
     pub fn state(&self, now: Now) -> Option<(State, Duration)> {
-        let lease = self.expires_at.saturating_sub(now.clock);
-        let keep = self.keep_until.saturating_sub(now.clock);
-        let done = self.done_until.saturating_sub(now.day);
-        let closed = lease.saturating_add(self.delay).max(keep);
-        let (state, left) = match self.phase {
-            Phase::Blocked if lease > 0 => (State::Blocked, lease),
-            Phase::Blocked => return None,
-            Phase::Held if lease > 0 => (State::Held, lease),
-            Phase::Revoked if lease > 0 => (State::Revoked, lease),
-            _ if closed > 0 => (State::Closing, closed),
-            Phase::Done if done > 0 => (State::Done, done),
-            Phase::Held | Phase::Revoked => (State::Expired, 0),
-            Phase::Released | Phase::Done => return None,
+        let moments = Moments {
+            phase: self.phase,
+            lease: self.expires_at.saturating_sub(now.clock),
+            delay: self.delay,
+            keep: self.keep_until.saturating_sub(now.clock),
+            done: self.done_until.saturating_sub(now.day),
         };
-        Some((state, millis(left)))
+        let (state, left) = moments.state()?;
+        Some((state, Duration::from_millis(left)))
     }
 
     /// Returns the row as people and programs see it, or `None` if it is obsolete.
@@ -220,6 +214,47 @@ impl Row {
             renewals: self.renewals,
             revocation: self.revocation,
         })
+    }
+}
+
+/// What decides the state of a row, in milliseconds from now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Moments {
+    /// The row's phase.
+    pub phase: Phase,
+    /// Until [`Row::expires_at`].
+    pub lease: i64,
+    /// See [`Row::delay`].
+    pub delay: i64,
+    /// Until [`Row::keep_until`].
+    pub keep: i64,
+    /// Until [`Row::done_until`].
+    pub done: i64,
+}
+
+impl Moments {
+    /// Returns the state and its remaining milliseconds, or `None` if the row is obsolete.
+    #[must_use]
+    pub fn state(&self) -> Option<(State, u64)> {
+        let Self {
+            phase,
+            lease,
+            delay,
+            keep,
+            done,
+        } = *self;
+        let closed = lease.saturating_add(delay).max(keep);
+        let (state, left) = match phase {
+            Phase::Blocked if lease > 0 => (State::Blocked, lease),
+            Phase::Blocked => return None,
+            Phase::Held if lease > 0 => (State::Held, lease),
+            Phase::Revoked if lease > 0 => (State::Revoked, lease),
+            _ if closed > 0 => (State::Closing, closed),
+            Phase::Done if done > 0 => (State::Done, done),
+            Phase::Held | Phase::Revoked => (State::Expired, 0),
+            Phase::Released | Phase::Done => return None,
+        };
+        Some((state, left.unsigned_abs()))
     }
 }
 

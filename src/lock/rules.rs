@@ -20,11 +20,7 @@ impl Holder {
     /// Returns whether the row prevents a grant.
     #[must_use]
     pub fn excludes(&self, terms: &Terms) -> bool {
-        match self.state {
-            State::Held | State::Revoked | State::Closing | State::Blocked => true,
-            State::Done => terms.once_per.is_some() && self.remaining > terms.early,
-            State::Expired => false,
-        }
+        self.state.excludes(terms)
     }
 
     /// Returns whether this run serves for another one that is due every `every` and has
@@ -41,6 +37,16 @@ impl Holder {
 }
 
 impl State {
+    /// Returns whether a row in this state prevents a grant.
+    #[must_use]
+    pub fn excludes(self, terms: &Terms) -> bool {
+        match self {
+            Self::Held | Self::Revoked | Self::Closing | Self::Blocked => true,
+            Self::Done => terms.once_per.is_some(),
+            Self::Expired => false,
+        }
+    }
+
     /// Returns whether a lease in this state belongs to its holder.
     #[must_use]
     pub fn is_live(self) -> bool {
@@ -70,7 +76,7 @@ pub fn acquire(
     token: Token,
     now: Now,
 ) -> (Acquired, Option<Holder>) {
-    forget(rows, &request.earlier_attempts);
+    forget(rows, &request.former);
     let before = rows.get(&request.slot).cloned();
     let before = before.and_then(|row| row.holder(now));
     if let Some(row) = &before
@@ -291,32 +297,6 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_is_due_again_does_not_wait_for_the_end_of_a_success() {
-        tell(
-            "0      A acquires --once-per 60                 granted      held 10
-             1      A succeeds                               released     done 59
-             29     B acquires --once-per 60 --early 30      busy         done 31
-             30     B acquires --once-per 60 --early 30      granted      held 10",
-        );
-    }
-
-    /// A daily job in hours: the clocks are set forward on the first night, and back on
-    /// the second, when cron may start it twice. Then the database is away for a night.
-    #[test]
-    fn a_daily_run_follows_the_clocks_of_its_hosts() {
-        tell(
-            "0      A acquires --once-per 24 --early 12      granted      held 10
-             1      A succeeds                               released     done 23
-             23     B acquires --once-per 24 --early 12      granted      held 10
-             24     B succeeds                               released     done 23
-             48     C acquires --once-per 24 --early 12      granted      held 10
-             48     C succeeds                               released     done 24
-             49     D acquires --once-per 24 --early 12      busy         done 23
-             96     D acquires --once-per 24 --early 12      granted      held 10",
-        );
-    }
-
-    #[test]
     fn only_a_run_of_the_same_interval_serves_for_another() {
         let key = Key::from_store("k".into());
         let minute = Duration::from_secs(60);
@@ -502,10 +482,9 @@ mod tests {
                 at_least: length("--at-least").unwrap_or_default(),
                 once_per: length("--once-per"),
                 lock_delay: length("--lock-delay").unwrap_or_default(),
-                early: length("--early").unwrap_or_default(),
             },
             owner: Owner::from_store(owner.into()),
-            earlier_attempts: earlier.into_iter().collect(),
+            former: earlier.into_iter().collect(),
             yields: false,
             kind: Kind::Run,
             claimant: Claimant::default(),

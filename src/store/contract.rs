@@ -186,6 +186,12 @@ pub trait Store: Debug + Send {
         Ok(None)
     }
 
+    /// The former name of [`cluster_id`](Store::cluster_id).
+    #[deprecated(since = "0.2.0", note = "use `cluster_id`")]
+    fn realm(&mut self) -> Result<Option<String>, StoreError> {
+        self.cluster_id()
+    }
+
     /// Describes the sessions that currently block the tables, one line each. If none
     /// is visible and some queries were refused, [`StoreError::Denied`] names the
     /// missing privileges.

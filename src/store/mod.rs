@@ -67,3 +67,7 @@ pub use offers::{Feature, Need, Offers};
 pub use url::{Secret, UrlError};
 
 use {answers::SWEEP, fields::Said};
+
+/// The statements that create the tables in MySQL.
+#[deprecated(since = "0.2.0", note = "use `Endpoint::schema`")]
+pub const MYSQL_SCHEMA: &str = include_str!("../../schema.sql");

@@ -573,7 +573,7 @@ fn a_renewal_that_dies_is_told() {
     let store = TestStore::embedded();
     let lock = faulty(&store, vec![Fault::Pass, Fault::Die]);
     let lease = held(lock.ttl(SECOND).acquire());
-    assert_eq!(told(&lease), Loss::Died("renewing thread"));
+    assert_eq!(told(&lease), Loss::Died);
     let ended = lease.release().expect("it is known");
-    assert_eq!(ended, Ended::Lost(Loss::Died("renewing thread")));
+    assert_eq!(ended, Ended::Lost(Loss::Died));
 }

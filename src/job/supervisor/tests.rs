@@ -489,7 +489,7 @@ fn a_dead_guard_ends_the_job_and_frees_the_lock() {
     assert_eq!(machine.step(Event::JobEnded(killed), at(110)), []);
     assert_eq!(machine.step(Event::JobGone, at(110)), [FAILED]);
     let end = machine.step(released(Ok(Released::Released)), at(111));
-    let outcome = Outcome::Lost(Loss::GUARD, Some(killed));
+    let outcome = Outcome::Lost(Loss::GuardDied, Some(killed));
     assert_eq!(end, [Action::Finish(outcome)]);
 }
 
@@ -644,7 +644,7 @@ fn a_guard_that_is_too_slow_at_killing_changes_no_status() {
     let mut machine = timed_out();
     assert_eq!(deeds(machine.step(Event::GuardDied, at(1100))), [TREE]);
     let end = end_of(&mut machine, 1200);
-    let outcome = Outcome::Lost(Loss::GUARD, Some(killed));
+    let outcome = Outcome::Lost(Loss::GuardDied, Some(killed));
     assert_eq!(end, [Action::Finish(outcome)]);
 }
 

@@ -10,6 +10,7 @@ fn wanted(patience: Patience) -> Wanted {
         key: Key::new("k").expect("a key"),
         ttl: Ttl::new(30 * SECOND).expect("a TTL"),
         terms: Terms::default(),
+        early: Duration::ZERO,
         slot: None,
         kind: Kind::Run,
         claimant: Claimant::default(),
@@ -285,11 +286,10 @@ fn what_has_been_done_is_not_waited_for() {
 fn what_counted_as_done_when_the_waiting_began_still_does() {
     let terms = Terms {
         once_per: Some(60 * SECOND),
-        early: 30 * SECOND,
         ..Terms::default()
     };
-    let (mut machine, first) = with_terms(Patience::For(30 * SECOND), terms);
-    assert_eq!(first.terms.early, 30 * SECOND);
+    let (mut machine, _) = with_terms(Patience::For(30 * SECOND), terms);
+    machine.wanted.early = 30 * SECOND;
     machine.answer(at(0), busy(30 * SECOND), at(0));
     machine.answer(at(0), waited(Turn::Look, 0), at(20_000));
     let mut done = beside(State::Done, 0, 1);
@@ -316,7 +316,7 @@ fn a_grant_that_cannot_be_given_back_is_removed_by_the_next_attempt() {
     assert!(matches!(step, Step::Ask(Call::Wait(..))));
     machine.answer(at(2), waited(Turn::Look, 0), at(3));
     let next = request(machine.answer(at(3), Reply::Looked(Ok(Vec::new())), at(4)));
-    assert_eq!(next.earlier_attempts, [first.owner]);
+    assert_eq!(next.former, [first.owner]);
 }
 
 #[test]
@@ -341,7 +341,7 @@ fn a_row_that_just_went_is_tried_again_at_once() {
     let (mut machine, first) = begin(Patience::None);
     let second = request(machine.answer(at(0), busy(Duration::ZERO), at(5)));
     assert_ne!(first.owner, second.owner, "an owner id is for one attempt");
-    assert!(second.earlier_attempts.is_empty(), "busy is an answer");
+    assert!(second.former.is_empty(), "busy is an answer");
 }
 
 #[test]
@@ -442,12 +442,12 @@ fn an_unknown_outcome_is_tried_anew_and_cleaned_up() {
     ));
     let now = machine.wake_at().expect("a moment");
     let second = request(machine.timer(now));
-    assert_eq!(second.earlier_attempts, std::slice::from_ref(&first.owner));
+    assert_eq!(second.former, std::slice::from_ref(&first.owner));
     assert_ne!(second.owner, first.owner);
     // Its own leftover is not "busy".
     let own = Reply::Acquired(Ok(Acquired::Busy(vec![row(&first.owner, SECOND)])));
     let third = request(machine.answer(now, own, now));
-    assert_eq!(third.earlier_attempts, std::slice::from_ref(&first.owner));
+    assert_eq!(third.former, std::slice::from_ref(&first.owner));
     // Before it gives up it removes what it may have left.
     let step = machine.answer(now, busy(SECOND), now);
     assert!(matches!(step, Step::Ask(Call::Forget(_, owners)) if owners == [first.owner]));
@@ -460,7 +460,7 @@ fn its_own_row_is_recognised() {
     let (mut machine, first) = begin(Patience::None);
     let own = Reply::Acquired(Ok(Acquired::Busy(vec![row(&first.owner, SECOND)])));
     let second = request(machine.answer(at(0), own, at(5)));
-    assert_eq!(second.earlier_attempts, [first.owner]);
+    assert_eq!(second.former, [first.owner]);
 }
 
 #[test]

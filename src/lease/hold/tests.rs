@@ -213,10 +213,10 @@ fn a_lost_row_stays_if_others_are_to_wait_for_longer() {
 fn a_thread_that_dies_is_a_loss() {
     let mut lease = held();
     lease.answer(at(100), Reply::Gone, at(100));
-    assert_eq!(lease.loss(at(100)), Some(&Loss::THREAD));
+    assert_eq!(lease.loss(at(100)), Some(&Loss::Died));
     assert_eq!(lease.wake_at(), None, "there is nobody to ask");
     lease.die(at(101));
-    assert!(matches!(lease.take_outcome(), Some(LeaseEnd::Lost(loss)) if loss == Loss::THREAD));
+    assert!(matches!(lease.take_outcome(), Some(LeaseEnd::Lost(loss)) if loss == Loss::Died));
 }
 
 #[derive(Clone, Copy, Debug)]

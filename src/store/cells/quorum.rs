@@ -229,8 +229,8 @@ impl<C: Cells> Store for Quorum<C> {
     /// All who compete ask the same server first, so that one of them gets the others.
     fn acquire(&mut self, request: &Request) -> Result<Acquired, StoreError> {
         let deadline = clock::now() + self.limit;
-        if !request.earlier_attempts.is_empty() {
-            self.forget(&request.key, &request.earlier_attempts)?;
+        if !request.former.is_empty() {
+            self.forget(&request.key, &request.former)?;
         }
         let mut round = 0;
         loop {

@@ -287,7 +287,7 @@ impl<C: Cells> Store for CellStore<C> {
             }
         }
         // What is not seen cannot be removed.
-        let start = match request.earlier_attempts.is_empty() {
+        let start = match request.former.is_empty() {
             true => Start::Remembered,
             false => Start::Read,
         };
@@ -301,7 +301,7 @@ impl<C: Cells> Store for CellStore<C> {
                 return (Acquired::Busy(holders), Vec::new());
             }
             let mut changes = seen.changes(&rows);
-            changes.extend(seen.without(&request.earlier_attempts));
+            changes.extend(seen.without(&request.former));
             (answer, changes)
         })?;
         self.acquired(request, answer, &seen)

@@ -192,7 +192,7 @@ fn request(terms: Terms) -> Request {
         ttl: ttl(10),
         terms,
         owner: Owner::generate(),
-        earlier_attempts: Vec::new(),
+        former: Vec::new(),
         yields: false,
         kind: Kind::Run,
         claimant: Claimant::default(),
@@ -240,7 +240,7 @@ fn an_attempt_of_unknown_outcome_is_removed_by_the_next() {
     assert!(error.outcome_unknown());
     assert!(is_busy(&mut memory.open()), "it was carried out");
     let second = Request {
-        earlier_attempts: vec![first.owner],
+        former: vec![first.owner],
         ..request(Terms::default())
     };
     let answer = store.acquire(&second).expect("an answer");

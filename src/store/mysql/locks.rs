@@ -16,10 +16,7 @@ use crate::store::{End, Revive, StoreError};
 fn is_free(terms: &Terms) -> String {
     let mut condition = format!("expire_at<={NOW}-delay_ms AND keep_until<={NOW}");
     if terms.once_per.is_some() {
-        let early = to_millis(terms.early);
-        condition.push_str(&format!(
-            " AND (state<>'done' OR done_until<={NOW}+{early})"
-        ));
+        condition.push_str(&format!(" AND (state<>'done' OR done_until<={NOW})"));
     }
     condition
 }
@@ -404,7 +401,7 @@ mod tests {
             ttl: Ttl::new(Duration::from_secs(30)).expect("a TTL"),
             terms: Terms::default(),
             owner: Owner::generate(),
-            earlier_attempts: Vec::new(),
+            former: Vec::new(),
             yields: false,
             kind: crate::lock::Kind::Run,
             claimant: Claimant::default(),

@@ -153,8 +153,8 @@ impl MysqlStore {
         let mut packet = Packet::default();
         let described =
             matches!(self.tables, Tables::Unknown).then(|| schema::describe(&mut packet));
-        if !request.earlier_attempts.is_empty() {
-            packet.push(locks::forget(key, &request.earlier_attempts));
+        if !request.former.is_empty() {
+            packet.push(locks::forget(key, &request.former));
         }
         let waited_for = self.queue.yields(request).then(|| {
             let rows = packet.push(locks::holders(Some(key)));

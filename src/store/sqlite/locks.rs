@@ -284,7 +284,7 @@ mod tests {
                     ..Terms::default()
                 },
                 owner: Owner::generate(),
-                earlier_attempts: Vec::new(),
+                former: Vec::new(),
                 yields: false,
                 kind: Kind::Run,
                 claimant: Claimant::default(),

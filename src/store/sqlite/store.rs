@@ -124,7 +124,7 @@ impl Store for SqliteStore {
     fn acquire(&mut self, request: &Request) -> Result<Acquired, StoreError> {
         let history = self.limits.history;
         let (answer, own) = self.transaction(|file| {
-            file.forget_waiters(&request.earlier_attempts)?;
+            file.forget_waiters(&request.former)?;
             let token = file.next_token()?;
             let (answer, before) = file.change(&request.key, |rows| {
                 rules::acquire(rows, request, token, file.now())
@@ -356,7 +356,7 @@ mod tests {
                 terms: Terms::default(),
                 ttl: Ttl::new(Ttl::MAX).expect("a TTL"),
                 owner: Owner::generate(),
-                earlier_attempts: Vec::new(),
+                former: Vec::new(),
                 yields: false,
                 kind: Kind::Run,
                 claimant: Claimant::default(),

@@ -119,7 +119,7 @@ pub(super) fn request(name: &str, ttl: Ttl) -> Request {
         ttl,
         terms: Terms::default(),
         owner: Owner::generate(),
-        earlier_attempts: Vec::new(),
+        former: Vec::new(),
         yields: false,
         kind: Kind::Run,
         claimant: Claimant {
@@ -685,9 +685,9 @@ fn the_next_attempt_removes_what_a_lost_one_left(bench: &dyn Bench) {
         assert_promise!(grant.token > last, "a token does not rise");
         last = grant.token;
         // From here on nobody knows that it was granted.
-        let unknown = [attempt.earlier_attempts, vec![attempt.owner]].concat();
+        let unknown = [attempt.former, vec![attempt.owner]].concat();
         attempt = Request {
-            earlier_attempts: unknown,
+            former: unknown,
             ..request("k", long())
         };
         store = bench.open();
@@ -697,20 +697,20 @@ fn the_next_attempt_removes_what_a_lost_one_left(bench: &dyn Bench) {
     assert_eq!(only(store.holders(None).expect("an answer")).grant, grant);
 }
 
-fn earlier_attempts_have_no_say_over_others(bench: &dyn Bench) {
+fn former_have_no_say_over_others(bench: &dyn Bench) {
     let mut store = bench.open();
     let holder = acquire(store.as_mut(), &request("k", long()));
     // The same owner under another key: not this key's affair.
     let elsewhere = request("other", long());
     let other = acquire(store.as_mut(), &elsewhere);
     let attempt = Request {
-        earlier_attempts: vec![Owner::generate(), elsewhere.owner.clone()],
+        former: vec![Owner::generate(), elsewhere.owner.clone()],
         ..request("k", long())
     };
     let before = store.holders(None).expect("an answer");
     assert_eq!(only(busy(store.as_mut(), &attempt)).grant, holder);
     store
-        .forget(&attempt.key, &attempt.earlier_attempts)
+        .forget(&attempt.key, &attempt.former)
         .expect("an answer");
     assert_untouched(&before, &store.holders(None).expect("an answer"));
     release(store.as_mut(), &other);
@@ -1600,7 +1600,7 @@ macro_rules! contract {
                 a_second_release_finds_nothing,
                 a_renewal_may_be_repeated,
                 the_next_attempt_removes_what_a_lost_one_left,
-                earlier_attempts_have_no_say_over_others,
+                former_have_no_say_over_others,
                 forgetting_removes_what_lost_attempts_left,
                 an_obstructed_call_ends_in_time_and_has_done_nothing,
                 keys_of_different_bytes_are_different_locks,

@@ -188,7 +188,7 @@ fn an_attempt_whose_answer_was_lost_is_removed_by_the_next() {
         wait::check(is_held, format!("{rows:?}"))
     });
     let next = Request {
-        earlier_attempts: vec![lost.owner],
+        former: vec![lost.owner],
         ..contract::request("k", ttl)
     };
     let next = store.acquire(&next).expect("an answer");

@@ -39,15 +39,12 @@ enum Deed {
 fn terms() -> impl Strategy<Value = Terms> {
     let few = || select(vec![0, 0, 1, 3]);
     let once_per = proptest::option::of(0..4u32);
-    (1..3u16, few(), once_per, few(), 0..3u32).prop_map(
-        |(slots, at_least, once_per, lock_delay, early)| Terms {
-            slots,
-            at_least: at_least * UNIT,
-            once_per: once_per.map(|length| length * UNIT),
-            lock_delay: lock_delay * UNIT,
-            early: early * UNIT,
-        },
-    )
+    (1..3u16, few(), once_per, few()).prop_map(|(slots, at_least, once_per, lock_delay)| Terms {
+        slots,
+        at_least: at_least * UNIT,
+        once_per: once_per.map(|length| length * UNIT),
+        lock_delay: lock_delay * UNIT,
+    })
 }
 
 fn deed() -> impl Strategy<Value = Deed> {
@@ -145,7 +142,7 @@ impl Twins<'_> {
                 let request = Request {
                     slot: (*slot).min(terms.slots - 1),
                     terms: *terms,
-                    earlier_attempts: earlier.map(|grant| grant.owner).into_iter().collect(),
+                    former: earlier.map(|grant| grant.owner).into_iter().collect(),
                     ..request(&self.key, ttl(*units))
                 };
                 self.acquire(&request);

@@ -1,0 +1,111 @@
+//! [`obtain`] and the types of its arguments, as the first release had them. The crate's
+//! root exports these modules under their old paths. Nothing in dblock uses them.
+
+use std::io;
+
+use crate::lease::acquire::{self, Granted, Refusal};
+use crate::lease::obtain::Surroundings;
+
+/// The request and the answer of `obtain`.
+pub mod acquisition {
+    use std::time::Duration;
+
+    pub use crate::lease::acquire::{Acquisition, Granted as Won, Patience, Refusal};
+    use crate::lock::{Claimant, Key, Kind, Terms, Ttl};
+
+    /// The lock to acquire.
+    #[derive(Clone, Debug)]
+    #[expect(missing_docs, reason = "`Lock` documents each of them")]
+    pub struct Wanted {
+        pub key: Key,
+        pub ttl: Ttl,
+        pub terms: Terms,
+        pub slot: Option<u16>,
+        pub kind: Kind,
+        pub claimant: Claimant,
+        pub patience: Patience,
+        pub contact: Duration,
+    }
+}
+
+/// The events that `obtain` waits for.
+pub mod inbox {
+    use std::cell::Cell;
+    use std::io;
+
+    pub use crate::lease::events::Incoming;
+    use crate::system::signals::Relay;
+
+    /// The signals that may end a wait.
+    pub struct Inbox(Cell<Option<Relay>>);
+
+    /// Connects an inbox to its keeper.
+    #[derive(Debug)]
+    pub struct Postbox(pub(super) Option<Relay>);
+
+    impl Inbox {
+        /// Returns an inbox that receives signals.
+        pub fn new(relay: Relay) -> io::Result<Self> {
+            Ok(Self(Cell::new(Some(relay))))
+        }
+
+        /// Returns one that leaves signals to the program.
+        pub fn without_signals() -> io::Result<Self> {
+            Ok(Self(Cell::new(None)))
+        }
+
+        /// Returns the connection for its keeper.
+        pub fn postbox(&self) -> Postbox {
+            Postbox(self.0.take())
+        }
+    }
+}
+
+/// The thread that calls the store for `obtain`.
+pub mod keeper {
+    use std::io;
+
+    use super::inbox::Postbox;
+    use crate::lease::events::Events;
+    use crate::store::Store;
+
+    /// The handle of the thread.
+    #[derive(Debug)]
+    pub struct Keeper(pub(super) Events);
+
+    impl Keeper {
+        /// Starts the thread.
+        pub fn start(store: Box<dyn Store>, post: Postbox) -> io::Result<Self> {
+            Events::new(post.0, store).map(Self)
+        }
+    }
+}
+
+/// Acquires a lock, or returns why not.
+///
+/// # Errors
+///
+/// Returns an error if the system cannot wait.
+#[deprecated(
+    since = "0.2.0",
+    note = "use `Lock::acquire` or `Lock::acquire_by_hand`"
+)]
+pub fn obtain(
+    wanted: acquisition::Wanted,
+    _: &mut inbox::Inbox,
+    keeper: &mut keeper::Keeper,
+    around: &mut impl Surroundings,
+) -> io::Result<Result<Granted, Refusal>> {
+    let wanted = acquire::Wanted {
+        key: wanted.key,
+        ttl: wanted.ttl,
+        terms: wanted.terms,
+        early: std::time::Duration::ZERO,
+        slot: wanted.slot,
+        kind: wanted.kind,
+        claimant: wanted.claimant,
+        patience: wanted.patience,
+        contact: wanted.contact,
+    };
+    crate::lease::obtain::obtain(wanted, &mut keeper.0, around)
+}
