@@ -23,6 +23,7 @@ mod retire;
 mod run;
 mod session;
 mod status;
+mod versions;
 mod watch;
 
 use std::fs::{self, File};

@@ -6,7 +6,7 @@ use anyhow::Error;
 
 use super::listing::{self, RowFilter, read, schedules, waiters};
 use super::session::Session;
-use super::watch;
+use super::{versions, watch};
 use crate::cli::StatusArgs;
 use crate::exit::{Exit, Status};
 use crate::lock::{Ends, Key, Query, State, foremost};
@@ -30,6 +30,9 @@ pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Er
         output::print(&text)?;
         all_held
     };
+    if session.console.verbose {
+        versions::log(&mut session, &wanted)?;
+    }
     Ok(if all_held {
         Exit::SUCCESS
     } else {

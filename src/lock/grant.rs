@@ -25,7 +25,34 @@ impl Owner {
     /// Returns a new, unique owner id.
     #[must_use]
     pub fn generate() -> Self {
-        Self(uuid::Uuid::new_v4().hyphenated().to_string())
+        Self::from_random(uuid::Uuid::new_v4().into_bytes())
+    }
+
+    /// Returns a UUID of version 8 (RFC 9562) with 98 random bits, whose last three bytes
+    /// are dblock's version. So every store and the history show which host runs what,
+    /// without a column for it.
+    pub(crate) fn from_random(mut bytes: [u8; 16]) -> Self {
+        let version = [
+            env!("CARGO_PKG_VERSION_MAJOR"),
+            env!("CARGO_PKG_VERSION_MINOR"),
+            env!("CARGO_PKG_VERSION_PATCH"),
+        ];
+        bytes[13..].copy_from_slice(&version.map(|number| number.parse().unwrap_or(u8::MAX)));
+        Self(
+            uuid::Builder::from_custom_bytes(bytes)
+                .into_uuid()
+                .to_string(),
+        )
+    }
+
+    /// Returns the version of the dblock that made the id: major, minor and patch.
+    pub(crate) fn dblock_version(&self) -> Option<[u8; 3]> {
+        let id = uuid::Uuid::try_parse(&self.0).ok()?;
+        match id.get_version()? {
+            uuid::Version::Random => Some([0, 1, 0]),
+            uuid::Version::Custom => id.as_bytes().last_chunk().copied(),
+            _ => None,
+        }
     }
 
     /// Returns the owner id of a row, even if it is not a UUID: people must be able

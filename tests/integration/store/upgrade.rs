@@ -109,3 +109,17 @@ fn the_jobs_account_can_repeat_init_without_an_optional_table() {
         .code(0)
         .one_line(&["up to date"]);
 }
+
+#[test]
+fn status_shows_which_host_runs_which_version() {
+    let store = TestStore::embedded();
+    store.run("k").job("true").run().code(0);
+    let old = uuid::Uuid::new_v4();
+    store.query(&format!(
+        "UPDATE dblock_history SET host = 'web-9', owner_id = '{old}'"
+    ));
+    store.run("k").job("true").run().code(0);
+    let status = store.dblock().args(["status", "-v"]).run().code(0);
+    let own = format!("version {} on ", env!("CARGO_PKG_VERSION"));
+    status.says(&["version 0.1.0 on web-9\n", &own]);
+}
