@@ -29,6 +29,7 @@ mod support;
 mod client;
 mod exit_codes;
 mod generated;
+mod library;
 mod packaging;
 mod recipes;
 mod rooms;
