@@ -33,6 +33,7 @@ mod library;
 mod packaging;
 mod recipes;
 mod rooms;
+mod surface;
 
 mod system {
     mod adverse;
