@@ -27,6 +27,7 @@
 mod support;
 
 mod client;
+mod compat;
 mod exit_codes;
 mod generated;
 mod library;

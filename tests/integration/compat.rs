@@ -1,0 +1,68 @@
+//! Released versions beside this one, on every store that both have.
+//!
+//! `tests/compat` builds the releases and runs these tests. A new release needs its
+//! commit there, and a module here.
+
+mod cross;
+mod fleet;
+mod hosts;
+mod options;
+mod stored;
+mod upgrade;
+
+/// Makes the tests of one release: each case on each of its stores.
+macro_rules! beside {
+    ($release:literal, [$($name:ident: $store:ident),+], $cases:tt) => {
+        #[test]
+        #[ignore = "needs the released programs; run tests/compat"]
+        fn every_option_is_still_accepted() {
+            super::options::every_option_is_still_accepted($release);
+        }
+
+        $(mod $name {
+            cases!($release, $store, $cases);
+            cases!($release, $store, [
+                cross::a_waiter_is_served,
+                cross::a_job_is_stopped_by_force,
+                cross::the_job_of_a_killed_holder_is_dead_before_the_next,
+                cross::slots_are_shared,
+                fleet::one_job_runs_at_a_time,
+                stored::locks_and_history_stay,
+                stored::schedules_survive_an_old_host,
+                upgrade::a_running_job_goes_on,
+                upgrade::init_needs_no_more_rights
+            ]);
+        })+
+    };
+}
+
+macro_rules! cases {
+    ($release:literal, $store:ident, [$($file:ident::$case:ident),*]) => {
+        $(#[test]
+        #[ignore = "needs the released programs; run tests/compat"]
+        fn $case() {
+            use crate::compat::hosts::{Pairing, Store};
+            crate::compat::$file::$case(Pairing { release: $release, store: Store::$store });
+        })*
+    };
+}
+
+mod beside_b7f870a {
+    beside!("b7f870a", [sqlite: Sqlite, mariadb: MariaDb], []);
+}
+
+mod beside_19563c4 {
+    beside!(
+        "19563c4",
+        [
+            sqlite: Sqlite,
+            mariadb: MariaDb,
+            row_lock: RowLock,
+            etcd: Etcd,
+            redis: Redis,
+            redis_quorum: RedisQuorum,
+            zookeeper: ZooKeeper
+        ],
+        [fleet::a_scheduled_job_runs_once, stored::schedules_stay]
+    );
+}

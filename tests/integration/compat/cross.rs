@@ -1,0 +1,64 @@
+//! One version acts on a lock that the other holds.
+
+use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
+
+use super::hosts::Pairing;
+use crate::support::assert_promise;
+
+/// A job that runs until it is stopped.
+const ENDLESS: &str = "echo $$; exec sleep 60";
+
+/// The lease outlasts the test's limit, so only the release can serve the waiter.
+pub(super) fn a_waiter_is_served(pairing: Pairing) {
+    pairing.both_ways(|first, second| {
+        let mut holder = first.call("run -k k -t 60s").job(ENDLESS).start();
+        holder.job();
+        let waiter = second.call("run -k k --wait 60s echo ran").start();
+        first.await_waiter("k");
+        holder.signal(SIGTERM);
+        holder.wait().signal(SIGTERM);
+        waiter.wait().code(0).stdout("ran\n");
+    });
+}
+
+pub(super) fn a_job_is_stopped_by_force(pairing: Pairing) {
+    pairing.both_ways(|first, second| {
+        let mut holder = first.call("run -k k -t 6s").job(ENDLESS).start();
+        let job = holder.job();
+        second.ok("force-release k --yes --reason maintenance");
+        assert_promise!(
+            !job.is_alive(),
+            "the job outlived its lock: {}",
+            holder.facts()
+        );
+        holder.wait().code(76).says(&["maintenance"]);
+        second.assert_runs("-k k");
+    });
+}
+
+pub(super) fn the_job_of_a_killed_holder_is_dead_before_the_next(pairing: Pairing) {
+    pairing.both_ways(|first, second| {
+        let mut holder = first.call("run -k k -t 4s").job(ENDLESS).start();
+        let is_dead = format!("! kill -0 {}", holder.job().pid());
+        let next = second.call("run -k k --wait 60s").job(&is_dead).start();
+        second.await_waiter("k");
+        holder.signal(SIGKILL);
+        next.wait().code(0);
+    });
+}
+
+pub(super) fn slots_are_shared(pairing: Pairing) {
+    pairing.both_ways(|first, second| {
+        let hold = "run -k k --slots 2";
+        let mut one = first.call(hold).job(ENDLESS).start();
+        one.job();
+        second.call("run -k k --slots 3 true").run().code(78);
+        let mut other = second.call(hold).job(ENDLESS).start();
+        other.job();
+        first.assert_busy("-k k --slots 2");
+        second.assert_busy("-k k --slots 2");
+
+        let by_hash = "run -k hashed --slots 100 --slot-by tenant printenv DBLOCK_SLOT";
+        second.ok(by_hash).stdout(first.ok(by_hash).text());
+    });
+}

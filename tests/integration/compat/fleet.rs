@@ -1,0 +1,67 @@
+//! Hosts of both versions compete for one key.
+
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use super::hosts::{Host, Pairing};
+use crate::support::turns::assert_in_pairs;
+use crate::support::{cleanup, soak};
+
+/// Competitors of each version.
+const HOSTS: usize = 3;
+
+/// The pause gives a second holder time to show.
+const WITNESS: &str = "echo begin $DBLOCK_TOKEN >> tokens; echo $VERSION >> versions; \
+                       sleep 0.01; echo end $DBLOCK_TOKEN >> tokens";
+
+pub(super) fn one_job_runs_at_a_time(pairing: Pairing) {
+    pairing.old_then_new(|old, new| {
+        let files = cleanup::directory();
+        let length = soak::seconds().unwrap_or(Duration::from_secs(4));
+        let compete = |host: &Host, version: &str| {
+            let end = Instant::now() + length / 2;
+            while Instant::now() < end {
+                let run = host.call("run -k k --wait 60s").env("VERSION", version);
+                run.cwd(files.path()).job(WITNESS).run().code(0);
+            }
+        };
+        let contest = || {
+            thread::scope(|scope| {
+                for _ in 0..HOSTS {
+                    scope.spawn(|| compete(old, "old"));
+                    scope.spawn(|| compete(new, "new"));
+                }
+            });
+        };
+        contest();
+        new.init();
+        contest();
+
+        let runs = assert_in_pairs(&files.path().join("tokens"));
+        let versions = fs::read_to_string(files.path().join("versions")).expect("the jobs wrote");
+        let by_old = versions.matches("old").count();
+        let handovers = versions.matches("old\nnew").count() + versions.matches("new\nold").count();
+        assert!(handovers >= 2, "the versions never took turns: {versions}");
+        let Pairing { release, store } = pairing;
+        soak::tell(&format!(
+            "\n{release} on {store:?}: {runs} runs ({by_old} old), \
+             {handovers} handovers between versions, no overlap, tokens rise"
+        ));
+    });
+}
+
+pub(super) fn a_scheduled_job_runs_once(pairing: Pairing) {
+    pairing.both_ways(|first, second| {
+        // A waiter of 19563c4 that just misses the success sleeps for a whole TTL.
+        let start = |host: &Host| host.call("run -k k -t 5s --every 1h echo ran").start();
+        let crowd: Vec<_> = [first, second]
+            .repeat(HOSTS)
+            .into_iter()
+            .map(start)
+            .collect();
+        let printed = crowd
+            .into_iter()
+            .map(|run| run.wait().code(0).quiet().text().to_owned());
+        assert_eq!(printed.collect::<String>(), "ran\n");
+    });
+}

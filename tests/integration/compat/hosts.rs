@@ -1,0 +1,189 @@
+//! Two hosts with different versions of dblock, and the store that they share.
+
+use std::env;
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use serde_json::Value;
+
+use crate::support::database::Database;
+use crate::support::dblock::{Dblock, Output, PROGRAM};
+use crate::support::etcd::Etcd;
+use crate::support::redis::{Redis, quorum};
+use crate::support::server::Server;
+use crate::support::zookeeper::ZooKeeper;
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, wait};
+
+/// Shared by all tests, because Java is slow to start.
+static ZOOKEEPER: LazyLock<ZooKeeper> = LazyLock::new(ZooKeeper::start);
+
+/// Returns the program of a released commit.
+pub(super) fn released(commit: &str) -> PathBuf {
+    let cache = env::var_os("DBLOCK_TEST_RELEASES").expect("tests/compat names the programs");
+    Path::new(&cache).join(commit)
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Store {
+    Sqlite,
+    MariaDb,
+    RowLock,
+    Etcd,
+    Redis,
+    RedisQuorum,
+    ZooKeeper,
+}
+
+impl Store {
+    pub(super) fn is_sql_server(self) -> bool {
+        matches!(self, Self::MariaDb | Self::RowLock)
+    }
+
+    pub(super) fn has_history(self) -> bool {
+        self.is_sql_server() || self == Self::Sqlite
+    }
+}
+
+/// A release, and the kind of store on which it meets the new program.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pairing {
+    pub(super) release: &'static str,
+    pub(super) store: Store,
+}
+
+impl Pairing {
+    /// Runs a case with an old and a new host, on a store that the old one has set up.
+    pub(super) fn old_then_new(self, case: impl Fn(&Host, &Host)) {
+        self.on_fresh_store([released(self.release), PROGRAM.into()], case);
+    }
+
+    /// Runs a case as [`Self::old_then_new`] does, and again with the roles swapped.
+    pub(super) fn both_ways(self, case: impl Fn(&Host, &Host)) {
+        self.old_then_new(&case);
+        self.on_fresh_store([PROGRAM.into(), released(self.release)], case);
+    }
+
+    fn on_fresh_store(self, programs: [PathBuf; 2], case: impl Fn(&Host, &Host)) {
+        let set_up = |url: &str, admin_url: &str| {
+            let hosts = programs.clone().map(|program| Host {
+                program,
+                store: self.store,
+                url: url.to_owned(),
+                admin_url: admin_url.to_owned(),
+            });
+            hosts[0].init();
+            hosts
+        };
+        let run_on = |url: &str| {
+            let [first, second] = set_up(url, url);
+            case(&first, &second);
+        };
+        match self.store {
+            Store::MariaDb | Store::RowLock => {
+                let database = Database::without_tables(Server::alone());
+                let (host, name) = (database.server().host(), database.name());
+                let query = if self.store == Store::RowLock {
+                    "?lock=row"
+                } else {
+                    ""
+                };
+                let url = |user: &str| format!("mysql://{user}@{host}/{name}{query}");
+                let [first, second] = set_up(&url(database.user()), &url("admin"));
+                grant_by_table(&database);
+                case(&first, &second);
+            }
+            Store::Sqlite => {
+                let files = cleanup::directory();
+                run_on(&format!("sqlite:{}/locks.db", files.path().display()));
+            }
+            Store::Etcd => run_on(&Etcd::start(&[]).url()),
+            Store::Redis => run_on(&Redis::start(&[]).url(0)),
+            Store::RedisQuorum => {
+                let servers = [(); 3].map(|()| Redis::start(&[]));
+                run_on(&quorum(&servers, 0, "0s"));
+            }
+            Store::ZooKeeper => run_on(&ZOOKEEPER.url(&fastrand::u64(..).to_string())),
+        }
+    }
+}
+
+/// Gives the jobs' account the documented rights, which do not extend to tables that
+/// a later version adds.
+fn grant_by_table(database: &Database<'_>) {
+    let user = database.user();
+    database.query(&format!("REVOKE ALL PRIVILEGES, GRANT OPTION FROM {user}"));
+    for table in database.query("SHOW TABLES").concat() {
+        let rights = match table.as_str() {
+            "dblock_meta" => "SELECT",
+            _ => "SELECT, INSERT, UPDATE, DELETE",
+        };
+        database.query(&format!("GRANT {rights} ON {table} TO {user}"));
+    }
+}
+
+/// One version of dblock, configured for a store.
+#[derive(Clone, Debug)]
+pub(super) struct Host {
+    pub(super) program: PathBuf,
+    pub(super) store: Store,
+    url: String,
+    admin_url: String,
+}
+
+impl Host {
+    /// Returns a call with the words of `line` as its arguments.
+    pub(super) fn call(&self, line: &str) -> Dblock {
+        let mut dblock = Dblock::program(&self.program).env("DBLOCK_URL", &self.url);
+        if !matches!(self.store, Store::Sqlite | Store::Etcd | Store::ZooKeeper) {
+            dblock = dblock.env(PASSWORD_VARIABLE, PASSWORD);
+        }
+        dblock.args(line.split_whitespace())
+    }
+
+    /// Makes a call that has to succeed.
+    #[track_caller]
+    pub(super) fn ok(&self, line: &str) -> Output {
+        self.call(line).run().code(0)
+    }
+
+    /// Checks that a run with these options finds its key busy.
+    #[track_caller]
+    pub(super) fn assert_busy(&self, options: &str) {
+        self.call(&format!("run {options} echo ran"))
+            .run()
+            .code(75)
+            .stdout("");
+    }
+
+    /// Checks that a run with these options starts its job, and gives cron nothing to mail.
+    #[track_caller]
+    pub(super) fn assert_runs(&self, options: &str) {
+        self.ok(&format!("run {options} echo ran"))
+            .stdout("ran\n")
+            .quiet();
+    }
+
+    /// Runs `init` as the administrator.
+    #[track_caller]
+    pub(super) fn init(&self) {
+        self.call("init")
+            .env("DBLOCK_URL", &self.admin_url)
+            .run()
+            .code(0);
+    }
+
+    /// Returns what `status` says about the first row of a key.
+    #[track_caller]
+    pub(super) fn row(&self, key: &str) -> Value {
+        self.call("status --json").arg(key).run().json()[0].clone()
+    }
+
+    /// Waits until this host sees somebody wait for a key.
+    #[track_caller]
+    pub(super) fn await_waiter(&self, key: &str) {
+        wait::until("a waiter", || {
+            let row = self.row(key);
+            wait::check(row["waiters"][0].is_object(), row.to_string())
+        });
+    }
+}
