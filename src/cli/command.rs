@@ -31,6 +31,7 @@ pub struct Cli {
 }
 
 #[derive(Debug, Subcommand)]
+#[expect(clippy::large_enum_variant, reason = "a process has one")]
 pub enum Command {
     /// Run a command while holding a lock
     Run(RunArgs),
@@ -87,7 +88,7 @@ pub enum Command {
     Unblock(KeyOnlyArgs),
     /// Stop expecting runs of a job
     ///
-    /// The first run with --every makes dblock expect a success at that interval:
+    /// The first run with --every makes dblock expect a success whenever one is due:
     /// without one, the key is overdue in 'dblock status', its --check, and
     /// 'dblock metrics'. Retire a key when its job is gone. The next run with --every
     /// starts anew.

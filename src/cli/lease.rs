@@ -7,12 +7,11 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 
 use super::values::{
-    duration, exit_status, interval, key, positive_duration, slots, ttl, up_to_a_month,
-    up_to_a_year,
+    duration, every, exit_status, key, positive_duration, slots, ttl, up_to_a_month, up_to_a_year,
 };
 use super::{KeyArgs, StoreArgs};
 use crate::exit::Status;
-use crate::lock::{Key, Owner, Ttl};
+use crate::lock::{Every, Key, Owner, Ttl};
 
 /// The lock, and how to wait for it.
 #[derive(Debug, Clone, Args)]
@@ -45,9 +44,6 @@ pub struct LockArgs {
     /// Skip the run if an earlier one with this option succeeded and was granted less than D ago
     #[arg(long, value_name = "D", value_parser = up_to_a_year)]
     pub once_per: Option<Duration>,
-    /// A success no longer counts once no more than this is left of its time.
-    #[arg(skip)]
-    pub early: Duration,
     /// If the lease is lost, keep the key closed for a further D
     #[arg(long, value_name = "D", default_value = "0s", value_parser = up_to_a_month)]
     pub lock_delay: Duration,
@@ -71,10 +67,16 @@ pub enum WakeArg {
 pub struct RunArgs {
     #[command(flatten)]
     pub lock: LockArgs,
-    /// Run the job once every D, on the first host that comes; for crontabs that are the same everywhere
-    #[arg(long, value_name = "D", value_parser = interval, help_heading = "Lock",
+    /// Run the job once for each time it is due, on the first host that comes: the five fields of its crontab line in quotes, or an interval
+    #[arg(long, value_name = "WHEN", value_parser = every, help_heading = "Lock",
         conflicts_with_all = ["once_per", "wait", "no_wait", "slots", "slot_by", "reentrant"])]
-    pub every: Option<Duration>,
+    pub every: Option<Every>,
+    /// With --every, let at most N runs fail for one due time; default: every host tries
+    #[arg(long, value_name = "N", value_parser = slots, help_heading = "Lock")]
+    pub tries: Option<u16>,
+    /// Exit statuses that count as a success besides 0, such as 1,24
+    #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = exit_status, help_heading = "Job")]
+    pub success_exit: Vec<u8>,
     /// Time the job has to stop before it is killed; default: a quarter of the TTL, at most 10s
     #[arg(long, value_name = "D", value_parser = duration, help_heading = "Job")]
     pub kill_after: Option<Duration>,
@@ -112,22 +114,6 @@ pub struct RunArgs {
         help_heading = "Job"
     )]
     pub command: Vec<OsString>,
-}
-
-impl RunArgs {
-    /// Returns the arguments with the meaning of `--every`: a success counts for those
-    /// who come less than half an interval after its grant, and for those who have
-    /// waited for it since then.
-    #[must_use]
-    pub fn settled(&self) -> Self {
-        let mut args = self.clone();
-        if let Some(every) = self.every {
-            args.lock.once_per = Some(every);
-            args.lock.early = every / 2;
-            args.lock.wait = Some(Some(every / 2));
-        }
-        args
-    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

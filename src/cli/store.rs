@@ -56,7 +56,7 @@ pub struct StoreArgs {
     /// Time limit for connecting, login included, while no lease is held; default: 5s
     #[arg(long, value_name = "D", value_parser = positive_duration)]
     pub connect_timeout: Option<Duration>,
-    /// Print nothing about a busy key
+    /// Print nothing about a busy key, or about a check that is OK
     #[arg(short, long, conflicts_with = "verbose", help_heading = "Messages")]
     pub quiet: bool,
     /// Print progress messages

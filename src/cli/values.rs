@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::lock::{Key, SLOTS_MAX, Ttl};
+use crate::lock::{Every, Key, SLOTS_MAX, Ttl};
 
 pub(super) fn key(text: &str) -> Result<Key, crate::lock::KeyError> {
     Key::new(text)
@@ -28,12 +28,22 @@ pub(super) fn up_to_a_year(text: &str) -> Result<Duration, String> {
     positive_duration(text).and_then(|_| up_to(366, text))
 }
 
-pub(super) fn interval(text: &str) -> Result<Duration, String> {
-    let length = up_to_a_year(text)?;
-    if length < Duration::from_secs(60) {
-        return Err("must be at least 1m".to_owned());
+pub(super) fn every(text: &str) -> Result<Every, String> {
+    let starts_with_number = text.split_whitespace().next().is_some_and(|word| {
+        word.chars()
+            .all(|c| c.is_ascii_digit() || "-,/".contains(c))
+    });
+    if text.contains(['*', '@', '=']) || (starts_with_number && duration(text).is_err()) {
+        return text.trim().parse().map(Every::Calendar);
     }
-    Ok(length)
+    if text.contains('M') {
+        return Err("M is ambiguous: write m for minutes, or mo for months".to_owned());
+    }
+    let length = duration(text).map_err(|why| format!("{why}, nor five crontab fields"))?;
+    if length < Duration::from_secs(60) {
+        return Err("must be at least 1m, or five crontab fields in quotes".to_owned());
+    }
+    up_to_a_year(text).map(Every::Interval)
 }
 
 fn up_to(days: u64, text: &str) -> Result<Duration, String> {
@@ -82,6 +92,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         (Some(unit), Ok(number)) if is_one_number => {
             Duration::try_from_secs_f64(number * unit).ok()
         }
+        _ if text.ends_with("mo") => humantime::parse_duration(&format!("{number}months")).ok(),
         _ => humantime::parse_duration(text).ok(),
     };
     read.ok_or_else(|| "not a duration, such as 10s, '1m 30s' or 500ms".to_owned())

@@ -100,7 +100,7 @@ pub fn obtain(
         key: wanted.key,
         ttl: wanted.ttl,
         terms: wanted.terms,
-        early: std::time::Duration::ZERO,
+        due: None,
         slot: wanted.slot,
         kind: wanted.kind,
         claimant: wanted.claimant,

@@ -569,7 +569,7 @@ impl Lock {
             key: self.key.clone(),
             ttl,
             terms: self.terms,
-            early: Duration::ZERO,
+            due: None,
             slot: self.slot_by.as_ref().map(|value| slot_of(value, slots)),
             kind,
             claimant: config::claimant(&[program()], self.note.clone()),
@@ -590,7 +590,7 @@ fn program() -> OsString {
 /// Returns the answer for a request that was not granted.
 fn refused<T>(refusal: Refusal) -> Result<Attempt<T>, Error> {
     match refusal {
-        Refusal::Busy(holders) => Ok(Attempt::Busy(holders)),
+        Refusal::Busy(holders) | Refusal::Excused(_, holders) => Ok(Attempt::Busy(holders)),
         Refusal::Interrupted(_) => Ok(Attempt::Cancelled),
         Refusal::SlotsDiffer(holders) => Err(Error::SlotsDiffer(holders)),
         Refusal::Failed(error) => Err(error.into()),

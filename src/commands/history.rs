@@ -103,10 +103,10 @@ fn current(session: &mut Session, args: &HistoryArgs) -> Result<Overview, Error>
             Ok(())
         })?;
     }
-    let mut schedules = session.see(|store| store.schedules(None))?;
-    schedules.retain(|schedule| {
-        let is_asked_for = keys.is_empty() || keys.contains(&schedule.key);
-        is_asked_for && args.host.is_none() && schedule.is_overdue()
+    let mut schedules = session.logbooks(None)?;
+    schedules.retain(|book| {
+        let is_asked_for = keys.is_empty() || keys.contains(&book.schedule.key);
+        is_asked_for && args.host.is_none() && book.is_overdue()
     });
     Ok(Overview {
         rows,

@@ -41,6 +41,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireArgs) -> Result<Exit, 
     let granted = match obtain(
         lock,
         Kind::Acquire,
+        None,
         claimant,
         settings,
         &mut events,

@@ -7,7 +7,7 @@ use wildmatch::WildMatch;
 
 use super::session::{Session, last_grant};
 use crate::cli::StatusArgs;
-use crate::lock::{self, Ends, Entry, Holder, Key, Query, Schedule, State, Waiter};
+use crate::lock::{self, Ends, Entry, Holder, Key, Logbook, Query, State, Waiter};
 use crate::output::{self, Overview};
 
 /// Most rows of a table: nobody reads more, and its columns must be known as a
@@ -46,12 +46,12 @@ impl RowFilter {
             && (!self.expired || row.state == State::Expired)
     }
 
-    fn shows_schedule(&self, schedule: &Schedule) -> bool {
-        let key = &schedule.key;
+    fn shows_schedule(&self, book: &Logbook) -> bool {
+        let key = &book.schedule.key;
         let pattern = self.pattern.as_ref();
         (self.keys.is_empty() || self.keys.contains(key))
             && pattern.is_none_or(|pattern| pattern.matches(key.as_str()))
-            && (self.host.is_none() || self.host == schedule.host)
+            && (self.host.is_none() || self.host == book.schedule.host)
             && !self.expired
     }
 
@@ -106,13 +106,13 @@ pub(super) fn waiters(
 }
 
 /// Returns the schedules of the wanted keys.
-pub(super) fn schedules(session: &mut Session, wanted: &RowFilter) -> Result<Vec<Schedule>, Error> {
+pub(super) fn schedules(session: &mut Session, wanted: &RowFilter) -> Result<Vec<Logbook>, Error> {
     let key = match &wanted.keys[..] {
         [key] => Some(key),
         _ => None,
     };
-    let mut schedules = session.ask(|store| store.schedules(key))?;
-    schedules.retain(|schedule| wanted.shows_schedule(schedule));
+    let mut schedules = session.logbooks(key)?;
+    schedules.retain(|book| wanted.shows_schedule(book));
     Ok(schedules)
 }
 
@@ -147,7 +147,7 @@ pub(super) fn text(session: &mut Session, wanted: &RowFilter) -> Result<(String,
     }
     if wanted.host.is_none() && !wanted.expired {
         let keys = seen.rows.iter().map(|row| &row.grant.key);
-        let keys = keys.chain(seen.schedules.iter().map(|schedule| &schedule.key));
+        let keys = keys.chain(seen.schedules.iter().map(|book| &book.schedule.key));
         let used: BTreeSet<&Key> = keys.collect();
         let free = wanted.keys.iter().filter(|key| !used.contains(key));
         seen.free = free.cloned().collect();

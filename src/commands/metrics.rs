@@ -5,7 +5,7 @@ use anyhow::Error;
 use super::session::Session;
 use crate::cli::MetricsArgs;
 use crate::exit::Exit;
-use crate::lock::{Ends, Query, Schedule};
+use crate::lock::{Ends, Logbook, Query};
 use crate::output;
 use crate::output::metrics::{Figures, OfKey};
 
@@ -17,7 +17,7 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
     })?;
     let waiters = session.see(|store| store.waiters(None))?;
     figures.set_waiters(waiters.len() as u64);
-    let schedules = session.ask(|store| store.schedules(None))?;
+    let schedules = session.logbooks(None)?;
     figures.count_schedules(&schedules);
     for key in args.keys.get() {
         let mut last = |ends| {
@@ -32,8 +32,8 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
             rows: session.rows(&key)?,
             overdue: schedules
                 .iter()
-                .find(|schedule| schedule.key == key)
-                .map(Schedule::is_overdue),
+                .find(|book| book.schedule.key == key)
+                .map(Logbook::is_overdue),
             waiters: waiters.count() as u64,
             skipped: session.skipped_in_a_row(&key)?,
             last,

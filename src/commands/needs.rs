@@ -10,7 +10,7 @@ pub(super) fn of(command: &Command) -> Vec<(&'static str, Need)> {
     let lock = |args: &LockArgs| Need::of_lock(args.ttl, &terms(args));
     let only = |name, feature| vec![(name, Need::Feature(feature))];
     match command {
-        Command::Run(args) => lock(&args.settled().lock),
+        Command::Run(args) => lock(&args.lock),
         Command::Acquire(args) => {
             let mut needs = only("'dblock acquire'", Feature::ByHand);
             needs.extend(lock(&args.lock));

@@ -10,7 +10,7 @@ use crate::config::Settings;
 use crate::lease::acquire::{Acquisition, Granted, Patience, Refusal, Wanted};
 use crate::lease::events::{Events, Incoming};
 use crate::lease::obtain::{self, Surroundings};
-use crate::lock::{Claimant, Key, Kind, Skip, Terms, slot_of};
+use crate::lock::{Cause, Claimant, Due, Excuse, Key, Kind, Skip, Terms, slot_of};
 use crate::output::{Console, Waiting};
 use crate::store::{Call, Endpoint, Limits};
 use crate::system::clock::{self, Tick};
@@ -29,6 +29,7 @@ const TELL_AGAIN: Duration = Duration::from_secs(30);
 pub(super) fn obtain(
     args: &LockArgs,
     kind: Kind,
+    due: Option<&Due>,
     claimant: Claimant,
     settings: &Settings,
     events: &mut Events,
@@ -39,7 +40,7 @@ pub(super) fn obtain(
         key: args.key.clone(),
         ttl: args.ttl,
         terms: terms(args),
-        early: args.early,
+        due: None,
         slot: asked_slot(args),
         kind,
         claimant,
@@ -50,10 +51,15 @@ pub(super) fn obtain(
         },
         contact,
     };
+    let wanted = match due {
+        Some(due) => wanted.scheduled(due.clone()),
+        None => wanted,
+    };
     let mut command = WaitingCommand {
         key: args.key.clone(),
         console,
         tell_at: None,
+        attended: due.is_some_and(|due| due.attended),
         blocker_probe: BlockerProbe {
             endpoint: &*settings.endpoint,
             contact,
@@ -63,8 +69,12 @@ pub(super) fn obtain(
     };
     let answer = obtain::obtain(wanted, events, &mut command)?;
     if let Err(refusal) = &answer {
-        if let Refusal::Busy(rows) = refusal {
-            events.ask(Call::Skip(Skip::of(&args.key, rows)));
+        if let Refusal::Busy(rows) | Refusal::Excused(_, rows) = refusal {
+            let mut skip = Skip::of(&args.key, rows);
+            if let Refusal::Excused(Excuse::Done { .. } | Excuse::OutOfTries(_), _) = refusal {
+                skip.cause = Cause::Done;
+            }
+            events.ask(Call::Skip(skip));
         }
         events.dismiss_store();
     }
@@ -144,6 +154,8 @@ struct WaitingCommand<'a> {
     console: Console,
     /// When people are to be told again, once they were.
     tell_at: Option<Tick>,
+    /// Whether a person waits who has not asked for a wait, and needs a reason at once.
+    attended: bool,
     blocker_probe: BlockerProbe<'a>,
 }
 
@@ -165,24 +177,34 @@ impl Surroundings for WaitingCommand<'_> {
 
     fn show(&mut self, machine: &Acquisition) -> Option<Tick> {
         let now = clock::now();
-        if !machine.holders().is_empty() && self.tell_at.is_none_or(|moment| now >= moment) {
-            let line = Waiting {
-                key: &self.key,
-                holders: machine.holders(),
-                place: machine.place(),
+        if self.tell_at.is_none_or(|moment| now >= moment) {
+            let at_once = self.attended || self.tell_at.is_some();
+            let line = match (
+                machine.last_error().filter(|_| self.attended),
+                machine.holders(),
+            ) {
+                (Some(error), _) => Some(format!("{error}; waiting for the store")),
+                (None, []) => None,
+                (None, holders) => Some(
+                    Waiting {
+                        key: &self.key,
+                        holders,
+                        place: machine.place(),
+                    }
+                    .to_string(),
+                ),
             };
-            // At first only to those who want to know all; after a while to
-            // everybody who has not asked for silence.
-            match self.tell_at {
-                None => self.console.tell(&line),
-                Some(_) => self.console.busy(&line),
+            self.tell_at = line.as_ref().map(|_| now + TELL_AGAIN);
+            match line {
+                Some(line) if at_once => self.console.waiting(&line),
+                Some(line) => self.console.tell(&line),
+                None => {}
             }
-            self.tell_at = Some(now + TELL_AGAIN);
         }
         let (found, look_at) = self.blocker_probe.look(machine.asking_since(), now);
         for one in found {
             let line = format!("dblock's tables are blocked by {one}");
-            self.console.busy(&line);
+            self.console.waiting(&line);
         }
         self.tell_at.into_iter().chain(look_at).min()
     }

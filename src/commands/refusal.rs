@@ -16,15 +16,16 @@ use crate::exit::{Exit, Status};
 use crate::job::child::JobSpec;
 use crate::lease::acquire::Refusal;
 use crate::lease::events::Events;
-use crate::lock::{Holder, State, Who, foremost, to_millis};
+use crate::lock::{Due, Excuse, Holder, State, Who, foremost, to_millis};
 use crate::output::{self, Console, HeldBy, RunReport, StatusRow};
+use crate::system::shell::quote;
 use crate::system::signals::Inherited;
 use crate::system::terminal;
 
 /// Why somebody who asked for a lock ends without a lease of his own.
 pub(super) struct Refused {
     /// The report's word for it.
-    word: &'static str,
+    word: Word,
     /// How dblock ends.
     exit: Exit,
     /// Why, for people.
@@ -35,11 +36,35 @@ pub(super) struct Refused {
     advice: String,
 }
 
+/// The outcomes of a run without a job.
+#[derive(Clone, Copy)]
+enum Word {
+    Busy,
+    Served,
+    /// Busy, but no cause for a mail.
+    Overrun,
+    OutOfTries,
+    Interrupted,
+    Error,
+}
+
+impl Word {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::Busy | Self::Overrun => "busy",
+            Self::Served => "served",
+            Self::OutOfTries => "out-of-tries",
+            Self::Interrupted => "interrupted",
+            Self::Error => "error",
+        }
+    }
+}
+
 impl Refused {
     /// Returns what a refusal means.
     pub(super) fn of(refusal: Refusal, lock: &LockArgs) -> Self {
         match refusal {
-            Refusal::Busy(holders) => {
+            Refusal::Busy(holders) | Refusal::Excused(_, holders) => {
                 let holders = &holders;
                 let key = &lock.key;
                 let reason = HeldBy { key, holders }.to_string();
@@ -52,7 +77,7 @@ impl Refused {
                 Self::error(Status::Config.into(), slots_differ(lock, &holders))
             }
             Refusal::Interrupted(sig) => Self {
-                word: "interrupted",
+                word: Word::Interrupted,
                 exit: Exit::Signal(sig.number()),
                 reason: None,
                 holder: None,
@@ -66,29 +91,41 @@ impl Refused {
         }
     }
 
-    /// Returns what a refusal means for a run that has waited for so long. With
-    /// `--every` it is a success if another host's run serves for this one.
-    pub(super) fn of_run(refusal: Refusal, args: &RunArgs, waited: Duration) -> Self {
-        let is_served = match (&refusal, args.every) {
-            (Refusal::Busy(rows), Some(every)) => {
-                foremost(rows).is_some_and(|row| row.serves(every, waited))
+    /// Returns what a refusal means for a scheduled job.
+    pub(super) fn of_scheduled(refusal: Refusal, args: &RunArgs, due: &Due) -> Self {
+        let lock = &args.lock;
+        match refusal {
+            Refusal::Excused(excuse, rows) => {
+                let reason = output::excused(&lock.key, due, &excuse, &rows);
+                let busy = Self::busy(lock, reason, rows.first());
+                let (word, exit) = match excuse {
+                    Excuse::Done { .. } | Excuse::Running => (Word::Served, Exit::SUCCESS),
+                    Excuse::Overrun => (Word::Overrun, busy.exit),
+                    Excuse::OutOfTries(_) => (Word::OutOfTries, busy.exit),
+                };
+                Self { word, exit, ..busy }
             }
-            _ => false,
-        };
-        let refused = Self::of(refusal, &args.lock);
-        if is_served {
-            return Self {
-                word: "served",
-                exit: Exit::SUCCESS,
-                ..refused
-            };
+            refusal => {
+                let mut refused = Self::of(refusal, lock);
+                refused.reason = refused
+                    .reason
+                    .map(|why| output::not_run(&lock.key, due, &why));
+                let key = quote(lock.key.as_str());
+                refused.advice = match refused.word {
+                    Word::Busy => format!("; see 'dblock status {key}'"),
+                    _ => {
+                        let command = config::claimant(&args.command, None).command;
+                        format!("; once that is mended: dblock run --key {key} -- {command}")
+                    }
+                };
+                refused
+            }
         }
-        refused
     }
 
     pub(super) fn busy(lock: &LockArgs, reason: String, holder: Option<&Holder>) -> Self {
         Self {
-            word: "busy",
+            word: Word::Busy,
             exit: Exit::Code(lock.busy_exit),
             reason: Some(reason),
             holder: holder.cloned().map(Box::new),
@@ -98,7 +135,7 @@ impl Refused {
 
     pub(super) fn error(exit: Exit, reason: String) -> Self {
         Self {
-            word: "error",
+            word: Word::Error,
             exit,
             reason: Some(reason),
             holder: None,
@@ -108,13 +145,13 @@ impl Refused {
 
     /// Says why, and returns how dblock ends.
     pub(super) fn tell(&self, console: Console) -> Exit {
-        match &self.reason {
-            Some(reason) if self.word == "served" => console.tell(reason),
-            Some(reason) if self.word == "busy" => {
-                console.busy(&format_args!("{reason}{}", self.advice));
+        if let Some(reason) = &self.reason {
+            let line = format!("{reason}{}", self.advice);
+            match self.word {
+                Word::Served | Word::Overrun | Word::OutOfTries => console.waiting(&line),
+                Word::Busy => console.busy(&line),
+                Word::Interrupted | Word::Error => console.say(&line),
             }
-            Some(reason) => console.say(reason),
-            None => {}
         }
         self.exit
     }
@@ -131,7 +168,7 @@ impl Refused {
     ) -> Exit {
         self.tell(console);
         let report = RunReport {
-            outcome: self.word,
+            outcome: self.word.as_str(),
             status: self.exit.status(),
             signal: self.exit.signal(),
             key: &args.lock.key,
@@ -147,8 +184,8 @@ impl Refused {
         };
         write_report(args, console, &report);
         let (option, command) = match self.word {
-            "busy" => ("--on-busy", &args.on_busy),
-            "error" => ("--on-failure", &args.on_failure),
+            Word::Busy | Word::Overrun => ("--on-busy", &args.on_busy),
+            Word::Error => ("--on-failure", &args.on_failure),
             _ => return self.exit,
         };
         if let Some(command) = command {
@@ -167,7 +204,7 @@ impl Refused {
     fn variables(&self, args: &RunArgs, waited: Duration) -> Vec<(&'static str, String)> {
         let mut variables = vec![
             ("DBLOCK_KEY", args.lock.key.to_string()),
-            ("DBLOCK_OUTCOME", self.word.to_owned()),
+            ("DBLOCK_OUTCOME", self.word.as_str().to_owned()),
             ("DBLOCK_REASON", self.reason.clone().unwrap_or_default()),
             ("DBLOCK_WAITED_MS", to_millis(waited).to_string()),
         ];

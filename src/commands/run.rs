@@ -18,13 +18,13 @@ use crate::exit::Exit;
 use crate::job::guard::{Guard, Report};
 use crate::job::lease_file::{LeaseFile, Record};
 use crate::job::nesting::{self, Outer};
-use crate::job::outcome::Outcome;
+use crate::job::outcome::{Accepted, Outcome};
 use crate::job::supervisor::{Action, Event, Leftovers, Naming, Note, RunPlan, Supervisor};
 use crate::lease::Timeline;
 use crate::lease::acquire::Granted;
 use crate::lease::events::{Events, Incoming};
 use crate::lease::hold::LeasePlan;
-use crate::lock::{Claimant, Entry, Kind, Owner, fit, to_millis};
+use crate::lock::{Claimant, Due, Entry, Every, Kind, Owner, fit, to_millis};
 use crate::output::{self, Console, RunReport};
 use crate::store::{Call, Limits, Released, Reply};
 use crate::system::clock::{self, Tick};
@@ -37,7 +37,6 @@ const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
 pub(super) fn run(mut session: Session, args: &RunArgs) -> Result<Exit, Error> {
     let console = session.console;
-    let args = &args.settled();
     let line = Timeline::new(args.lock.ttl, args.kill_after)?;
     let outers = config::outer_leases()?;
     let candidates = nesting::candidates(&outers, &args.lock.key);
@@ -82,6 +81,11 @@ fn run_locked(
     mut guard: Guard,
 ) -> Result<Exit, Error> {
     let lock = &args.lock;
+    let due = due(args);
+    let console = Console {
+        mailed: due.as_ref().is_some_and(|due| !due.attended),
+        ..console
+    };
     // Before any thread, connection or job: from here on no signal is lost.
     let relay = Relay::install().context("cannot install signal handlers")?;
     let store = settings.endpoint.open(Limits {
@@ -101,13 +105,24 @@ fn run_locked(
         settings.endpoint, lock.key
     ));
     let kind = Kind::Run;
-    let answer = obtain(lock, kind, claimant.clone(), settings, &mut events, console)?;
+    let answer = obtain(
+        lock,
+        kind,
+        due.as_ref(),
+        claimant.clone(),
+        settings,
+        &mut events,
+        console,
+    )?;
     let waited = clock::now() - started;
     let granted = match answer {
         Ok(granted) => granted,
         Err(refusal) => {
             guard.dismiss();
-            let refused = Refused::of_run(refusal, args, waited);
+            let refused = match &due {
+                Some(due) => Refused::of_scheduled(refusal, args, due),
+                None => Refused::of(refusal, lock),
+            };
             return Ok(refused.end_run(args, console, waited, Some(&mut events)));
         }
     };
@@ -128,6 +143,7 @@ fn run_locked(
             fence: settings.endpoint.fence(&granted.grant),
             table: settings.endpoint.table(),
         },
+        due,
         lease_file,
         outers,
         granted,
@@ -144,6 +160,18 @@ fn run_locked(
         gone_at: None,
     };
     runner.run(plan(args, line))
+}
+
+/// Returns the due time that this start belongs to, if the job is a scheduled one.
+fn due(args: &RunArgs) -> Option<Due> {
+    let every = match args.every.clone()? {
+        Every::Calendar(calendar) => Every::Calendar(calendar.or_in(config::cron_zone())),
+        interval => interval,
+    };
+    let mut due = Due::new(every, output::now());
+    due.attended = output::is_attended();
+    due.tries = args.tries;
+    Some(due)
 }
 
 fn lease_file() -> Result<LeaseFile, Error> {
@@ -164,6 +192,7 @@ fn plan(args: &RunArgs, line: Timeline) -> RunPlan {
             delays_after_loss: !args.lock.lock_delay.is_zero(),
         },
         timeout: args.timeout,
+        accepted: Accepted::new(&args.success_exit),
         leftovers: match args.leftovers {
             LeftoversArg::Wait => Leftovers::Wait,
             LeftoversArg::Kill => Leftovers::Kill,
@@ -177,6 +206,7 @@ struct Runner<'a> {
     args: &'a RunArgs,
     console: Console,
     record: Record,
+    due: Option<Due>,
     lease_file: LeaseFile,
     /// The leases of the jobs around this run.
     outers: Vec<Outer>,
@@ -361,8 +391,10 @@ impl<'a> Runner<'a> {
                         .ask(Call::Forget(self.granted.grant.key.clone(), former));
                 }
                 let entry = outcome.map(|outcome| Box::new(self.entry(outcome)));
-                self.events
-                    .ask(Call::Release(self.granted.grant.clone(), end, entry));
+                self.events.ask(match (&self.due, entry) {
+                    (Some(due), Some(entry)) => Call::Conclude(Box::new(due.clone()), end, entry),
+                    (_, entry) => Call::Release(self.granted.grant.clone(), end, entry),
+                });
             }
             Action::Forward(Sig::Cont) | Action::Resume => {
                 self.hand_terminal_over();
@@ -426,6 +458,10 @@ impl<'a> Runner<'a> {
         output::why_ended(&self.granted.grant.key, timeout, outcome)
     }
 
+    fn is_accepted(&self, outcome: &Outcome) -> bool {
+        Accepted::new(&self.args.success_exit).contains(outcome)
+    }
+
     /// Returns what the history is to tell of it.
     fn entry(&self, outcome: &Outcome) -> Entry {
         let exit = Exit::after(outcome);
@@ -436,11 +472,14 @@ impl<'a> Runner<'a> {
             ending: outcome.ending(),
             status: exit.status(),
             signal: exit.signal(),
-            reason: self.why(outcome).map(|reason| fit(&reason)),
+            reason: match self.is_accepted(outcome) {
+                true => Some(Entry::ACCEPTED.to_owned()),
+                false => self.why(outcome).map(|reason| fit(&reason)),
+            },
             waited: Some(self.waited),
             held: self.held(),
             renewals: self.renewals,
-            every: self.args.every,
+            every: None,
             acquired_at: None,
             ended_at: None,
             reported_by_others: false,
@@ -456,6 +495,7 @@ impl<'a> Runner<'a> {
     fn hook(&self, outcome: &Outcome) -> Option<Hook<'a>> {
         let (option, command) = match outcome {
             Outcome::Ended(Ended::Exited(0)) | Outcome::Interrupted(_) => return None,
+            _ if self.is_accepted(outcome) => return None,
             Outcome::Lost(..) => ("--on-lost", &self.args.on_lost),
             Outcome::Ended(_)
             | Outcome::Timeout(_)

@@ -6,7 +6,7 @@ use anyhow::Error;
 
 use crate::cli::StoreArgs;
 use crate::config::{self, ConfigError, Settings};
-use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Query, Token};
+use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Logbook, Query, Token};
 use crate::output::Console;
 use crate::store::{self, End, Limits, Need, Page, Released, Store, StoreError, retry};
 
@@ -48,6 +48,7 @@ impl Session {
             console: Console {
                 quiet: args.quiet,
                 verbose: args.verbose,
+                mailed: false,
             },
             args: args.clone(),
             needs,
@@ -127,6 +128,17 @@ impl Session {
     /// Returns the rows of a key.
     pub(super) fn rows(&mut self, key: &Key) -> Result<Vec<Holder>, Error> {
         self.ask(|store| store.holders(Some(key)))
+    }
+
+    /// Returns the logbook of a key, or of all keys. Those that would be overdue know of a
+    /// run in progress.
+    pub(super) fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>, Error> {
+        let mut books = self.ask(|store| store.logbooks(key))?;
+        for book in books.iter_mut().filter(|book| book.is_overdue()) {
+            let rows = self.rows(&book.schedule.key)?;
+            book.running = rows.iter().find(|row| row.is_running()).map(|row| row.held);
+        }
+        Ok(books)
     }
 
     /// Gives the rows of all keys to `each`, a page at a time.

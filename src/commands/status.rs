@@ -8,9 +8,10 @@ use super::listing::{self, RowFilter, read, schedules, waiters};
 use super::session::Session;
 use super::{versions, watch};
 use crate::cli::StatusArgs;
+use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lock::{Ends, Key, Query, State, foremost};
-use crate::output::alarm::{Obstacle, Success, Verdict};
+use crate::output::alarm::{Level, Obstacle, Success, Verdict};
 use crate::output::{self, ScheduleRow, StatusRow};
 
 pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Error> {
@@ -54,8 +55,8 @@ fn print_json(session: &mut Session, wanted: &RowFilter) -> Result<bool, Error> 
         Ok(output::print(&text)?)
     })?;
     let now = output::now();
-    for schedule in schedules(session, wanted)? {
-        output::print(&array.element(&ScheduleRow::new(&schedule, now))?)?;
+    for book in schedules(session, wanted)? {
+        output::print(&array.element(&ScheduleRow::new(&book, now))?)?;
     }
     output::print(&array.end())?;
     Ok(all_held)
@@ -69,7 +70,7 @@ fn print_keys(session: &mut Session, wanted: &RowFilter) -> Result<bool, Error> 
         Ok(())
     })?;
     let schedules = schedules(session, wanted)?;
-    keys.extend(schedules.into_iter().map(|schedule| schedule.key));
+    keys.extend(schedules.into_iter().map(|book| book.schedule.key));
     let lines = keys.iter().map(|key| format!("{key}\n"));
     output::print(&lines.collect::<String>())?;
     Ok(all_held)
@@ -80,6 +81,9 @@ fn print_keys(session: &mut Session, wanted: &RowFilter) -> Result<bool, Error> 
 fn check(session: Session, args: &StatusArgs, wanted: &RowFilter) -> Result<Exit, Error> {
     let verdict =
         judge(session, args, wanted).unwrap_or_else(|error| Verdict::unknown(format!("{error:#}")));
+    if args.store.quiet && verdict.level() == Level::Ok {
+        return Ok(Exit::SUCCESS);
+    }
     // What follows a bar is performance data to a monitoring system.
     let line = output::plain(&verdict.to_string()).replace('|', "\u{a6}");
     output::print(&format!("{line}{}\n", verdict.performance()))?;
@@ -104,11 +108,20 @@ fn judge(mut session: Session, args: &StatusArgs, wanted: &RowFilter) -> Result<
         Ok(())
     })?;
     let schedules = schedules(&mut session, wanted)?;
-    for schedule in schedules.iter().filter(|schedule| schedule.is_overdue()) {
+    // A check that runs as a scheduled job fails with each alarm, and would then keep
+    // reporting itself.
+    let own = config::surrounding_lease()
+        .ok()
+        .map(|(key, _)| key)
+        .filter(|_| wanted.keys.is_empty());
+    let others = schedules
+        .iter()
+        .filter(|book| Some(&book.schedule.key) != own.as_ref());
+    for book in others.filter(|book| book.is_overdue()) {
         // With a limit of its own, the key is judged below.
         if args.max_age.is_none() {
-            let why = why(&mut session, &schedule.key)?;
-            verdict.add_overdue(schedule, why);
+            let why = why(&mut session, &book.schedule.key)?;
+            verdict.add_overdue(book, why);
         }
     }
     if let Some(max_age) = args.max_age {

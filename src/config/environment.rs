@@ -3,6 +3,8 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use jiff::tz::TimeZone;
+
 use super::ConfigError;
 use super::secret::read_password;
 use crate::store::Secret;
@@ -39,6 +41,12 @@ pub(super) fn variable(name: &str) -> Option<OsString> {
 /// directory.
 fn folder(name: &str) -> Option<OsString> {
     variable(name).filter(|path| Path::new(path).is_absolute())
+}
+
+/// Returns the time zone of the crontab that has started dblock.
+pub(crate) fn cron_zone() -> TimeZone {
+    let named = variable("CRON_TZ").and_then(|name| TimeZone::get(name.to_str()?).ok());
+    named.unwrap_or_else(TimeZone::system)
 }
 
 impl Environment {

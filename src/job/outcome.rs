@@ -84,6 +84,25 @@ impl Outcome {
     }
 }
 
+/// The exit statuses that count as a success besides 0.
+#[derive(Clone, Copy, Debug, Default, Hash)]
+pub(crate) struct Accepted([u128; 2]);
+
+impl Accepted {
+    pub(crate) fn new(statuses: &[u8]) -> Self {
+        let mut bits = [0; 2];
+        for status in statuses {
+            bits[usize::from(status / 128)] |= 1 << (status % 128);
+        }
+        Self(bits)
+    }
+
+    /// Returns whether the job ended by itself with one of them.
+    pub(crate) fn contains(self, outcome: &Outcome) -> bool {
+        matches!(*outcome, Outcome::Ended(Ended::Exited(status @ 1..)) if self.0[usize::from(status / 128)] >> (status % 128) & 1 == 1)
+    }
+}
+
 /// What the job may assume about its lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum JobLease {

@@ -13,7 +13,7 @@
 
 use std::time::Duration;
 
-use crate::job::outcome::{JobLease, Outcome, StartFault, Unstarted};
+use crate::job::outcome::{Accepted, JobLease, Outcome, StartFault, Unstarted};
 use crate::lease::Loss;
 use crate::lease::hold::{HeldLease, LeasePlan, Renewal, StoreRequest};
 use crate::store::{End, Reply};
@@ -122,6 +122,8 @@ pub(crate) struct RunPlan {
     pub(crate) timeout: Option<Duration>,
     /// What to do with the processes that the job leaves behind.
     pub(crate) leftovers: Leftovers,
+    /// The other exit statuses of a success.
+    pub(crate) accepted: Accepted,
 }
 
 /// A message for people.
@@ -513,7 +515,11 @@ impl Supervisor {
         // A revoked lease is released as after a normal end, because somebody waits
         // for it.
         let lost = matches!(&outcome, Outcome::Lost(loss, _) if !matches!(loss, Loss::Revoked(_)));
-        self.lease.give_back(outcome.end(), lost, now);
+        let end = match self.plan.accepted.contains(&outcome) {
+            true => End::Finished { succeeded: true },
+            false => outcome.end(),
+        };
+        self.lease.give_back(end, lost, now);
         self.phase = RunPhase::Over(outcome);
     }
 

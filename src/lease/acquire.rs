@@ -6,7 +6,10 @@
 
 use std::time::Duration;
 
-use crate::lock::{Claimant, Grant, Holder, Key, Kind, Owner, Request, State, Terms, Ttl, Waiter};
+use crate::lock::{
+    Claimant, Due, Excuse, Grant, Holder, Key, Kind, Logbook, Owner, Request, State, Terms, Ttl,
+    Waiter,
+};
 use crate::store::{Acquired, Call, End, Place, Reply, StoreError, Turn, Waited};
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
@@ -31,8 +34,8 @@ pub(crate) struct Wanted {
     pub ttl: Ttl,
     /// What else is asked for.
     pub terms: Terms,
-    /// A success no longer counts if no more than this is left of its time at the start.
-    pub early: Duration,
+    /// The due time that the lease is for, if the job is a scheduled one.
+    pub due: Option<Due>,
     /// The one slot to take; without it any that is free.
     pub slot: Option<u16>,
     /// What the lease will be held by.
@@ -43,6 +46,16 @@ pub(crate) struct Wanted {
     pub patience: Patience,
     /// How long the database may take to answer at all while nothing is held.
     pub contact: Duration,
+}
+
+impl Wanted {
+    /// Returns the same for a scheduled job, whose due time decides how long to wait.
+    pub(crate) fn scheduled(mut self, due: Due) -> Self {
+        self.terms.once_per = Some(due.remaining());
+        self.patience = Patience::For(due.patience());
+        self.due = Some(due);
+        self
+    }
 }
 
 /// What to do next.
@@ -78,6 +91,8 @@ pub struct Granted {
 pub enum Refusal {
     /// Others hold the key, or it is kept shut.
     Busy(Vec<Holder>),
+    /// A scheduled job is not to be run here. These rows prevent a grant, if any do.
+    Excused(Excuse, Vec<Holder>),
     /// Others use the key with another number of slots.
     SlotsDiffer(Vec<Holder>),
     /// The store has no answer.
@@ -111,6 +126,10 @@ const RETRY_WAITING: Duration = Duration::from_millis(3200);
 const SLEEP: Duration = Duration::from_secs(60);
 const SLEEP_IF_FREE: Duration = Duration::from_secs(1);
 
+/// How many attempts with an unknown outcome are remembered during a long outage. The row
+/// of an older one expires by itself.
+const FORMER_MAX: usize = 100;
+
 /// The state of the attempt.
 #[derive(Debug)]
 pub struct Acquisition {
@@ -132,8 +151,10 @@ pub struct Acquisition {
     last_error: Option<StoreError>,
     holders: Vec<Holder>,
     former: Vec<Owner>,
-    /// The success of an earlier due time, whose row the next attempt replaces.
-    outdated: Option<Owner>,
+    /// Successes for earlier due times, whose rows the next attempt removes.
+    outdated: Vec<Owner>,
+    /// What waits for the logbook.
+    pending: Option<Pending>,
     /// Whether others who wait already go first.
     yields: bool,
     /// The wait, since it was shown to others.
@@ -141,6 +162,15 @@ pub struct Acquisition {
     place: Option<Place>,
     /// Why to end after the call that is under way.
     ending: Option<LastCall>,
+}
+
+/// What a scheduled job has found, and cannot judge without its logbook.
+#[derive(Clone, Debug)]
+enum Pending {
+    /// A grant, and when its request was sent.
+    Grant(Grant, Tick),
+    /// Rows that end the wait.
+    Rows(Vec<Holder>),
 }
 
 /// Why the call that is under way is the last one.
@@ -203,7 +233,8 @@ impl Acquisition {
             last_error: None,
             holders: Vec::new(),
             former: Vec::new(),
-            outdated: None,
+            outdated: Vec::new(),
+            pending: None,
             waiter: None,
             place: None,
             ending: None,
@@ -217,6 +248,11 @@ impl Acquisition {
     #[must_use]
     pub fn holders(&self) -> &[Holder] {
         &self.holders
+    }
+
+    /// Returns the error that is being retried.
+    pub(crate) fn last_error(&self) -> Option<&StoreError> {
+        self.last_error.as_ref()
     }
 
     /// Returns where among those who wait this one stands, as far as is known.
@@ -255,19 +291,18 @@ impl Acquisition {
         };
         match reply {
             Reply::Acquired(Ok(Acquired::Granted(grant))) => match self.ending {
-                None => Step::Granted(Granted {
-                    grant,
-                    sent,
-                    former: std::mem::take(&mut self.former),
-                    waiter: self.waiter.take().map(|waiter| waiter.id),
-                }),
+                None if self.wanted.due.is_some() => {
+                    // Until the logbook has answered, every way out removes the grant.
+                    self.former.push(grant.owner.clone());
+                    self.consult(Pending::Grant(grant, sent), now)
+                }
+                None => self.granted(grant, sent),
                 Some(_) => {
                     let refusal = self.no_answer();
-                    self.former
-                        .extend(self.waiter.take().map(|waiter| waiter.id));
                     self.tidy(Call::Release(grant, End::Dropped, None), refusal, now)
                 }
             },
+            Reply::Logbook(Ok(book)) => self.consulted(book.as_deref(), now),
             Reply::Acquired(Ok(Acquired::Contested(grant, rows))) => {
                 let owner = grant.owner.clone();
                 let rows = rows.into_iter().filter(|row| row.grant.owner != owner);
@@ -295,13 +330,71 @@ impl Acquisition {
                 self.failed(error, now)
             }
             Reply::Waited(Ok(waited)) => self.waited(waited, now),
-            Reply::Looked(Err(error)) | Reply::Waited(Err(error)) => self.failed(error, now),
+            Reply::Looked(Err(error)) | Reply::Logbook(Err(error)) | Reply::Waited(Err(error)) => {
+                self.failed(error, now)
+            }
             Reply::Gone => Step::End(Refusal::ThreadDied),
             Reply::Renewed(_)
             | Reply::Released(_)
             | Reply::Recorded(_)
             | Reply::Skipped(_)
             | Reply::Forgot(_) => Step::Wait,
+        }
+    }
+
+    fn granted(&mut self, grant: Grant, sent: Tick) -> Step {
+        Step::Granted(Granted {
+            grant,
+            sent,
+            former: std::mem::take(&mut self.former),
+            waiter: self.waiter.take().map(|waiter| waiter.id),
+        })
+    }
+
+    /// Ends because of these rows, unless they mean something else to a scheduled job.
+    fn refused_by(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
+        match self.wanted.due {
+            Some(_) => self.consult(Pending::Rows(rows), now),
+            None => self.end(Refusal::Busy(rows), now),
+        }
+    }
+
+    fn consult(&mut self, pending: Pending, now: Tick) -> Step {
+        self.answered = true;
+        self.pending = Some(pending);
+        self.activity = Activity::Asking {
+            give_up: self.limit(now),
+            owner: None,
+        };
+        Step::Ask(Call::Logbook(self.wanted.key.clone()))
+    }
+
+    fn consulted(&mut self, book: Option<&Logbook>, now: Tick) -> Step {
+        let (Some(due), Some(pending), None) = (&self.wanted.due, self.pending.take(), self.ending)
+        else {
+            let refusal = self.no_answer();
+            return self.end(refusal, now);
+        };
+        let waited = now - self.started;
+        match pending {
+            Pending::Grant(grant, sent) => {
+                self.former.retain(|owner| *owner != grant.owner);
+                let Some(excuse) = due.excuse(book, &[], waited) else {
+                    return self.granted(grant, sent);
+                };
+                let refusal = Refusal::Excused(excuse, Vec::new());
+                self.tidy(Call::Release(grant, End::Dropped, None), refusal, now)
+            }
+            Pending::Rows(rows) => {
+                if let Some(excuse) = due.excuse(book, &rows, waited) {
+                    return self.end(Refusal::Excused(excuse, rows), now);
+                }
+                let Some(success) = rows.iter().find(|row| row.state == State::Done) else {
+                    return self.end(Refusal::Busy(rows), now);
+                };
+                self.outdated.push(success.grant.owner.clone());
+                self.busy(rows, now)
+            }
         }
     }
 
@@ -530,9 +623,13 @@ impl Acquisition {
     }
 
     /// Returns until when errors are ridden out. The first contact has its
-    /// own limit; a waiter that has had an answer is patient to the end.
+    /// own limit; a waiter that has had an answer is patient to the end, and so is a
+    /// scheduled job, which nobody would start again.
     fn deadline(&self) -> Option<Tick> {
         match self.wanted.patience {
+            Patience::For(length) if self.wanted.due.is_some() => {
+                Some(self.started + length.max(self.wanted.contact))
+            }
             Patience::For(length) if self.answered => Some(self.started + length),
             Patience::Forever if self.answered => None,
             _ => Some(self.started + self.wanted.contact),
@@ -568,13 +665,9 @@ impl Acquisition {
             return self.end(refusal, now);
         }
         let terms = self.wanted.terms;
-        let early = self.wanted.early.saturating_sub(now - self.started);
-        let is_outdated = |row: &Holder| row.state == State::Done && row.remaining <= early;
-        let outdated = holders.iter().find(|row| is_outdated(row));
-        self.outdated = outdated.map(|row| row.grant.owner.clone());
         let mut taken: Vec<Holder> = holders
             .into_iter()
-            .filter(|row| row.excludes(&terms) && !is_outdated(row))
+            .filter(|row| row.excludes(&terms) && !self.outdated.contains(&row.grant.owner))
             .collect();
         let differ = |row: &Holder| row.state.takes_slot() && row.slots != terms.slots;
         if taken.iter().any(differ) {
@@ -582,7 +675,7 @@ impl Acquisition {
         }
         // What has been done already is not waited for: it would be done again.
         if taken.iter().any(|row| row.state == State::Done) {
-            return self.end(Refusal::Busy(taken), now);
+            return self.refused_by(taken, now);
         }
         let blocked = taken.iter().any(|row| row.state == State::Blocked);
         let own_leftover = taken
@@ -607,10 +700,17 @@ impl Acquisition {
         if let Some(slot) = self.wanted.slot {
             taken.retain(|row| row.state == State::Blocked || row.grant.slot == slot);
         }
+        if let Some(due) = &self.wanted.due
+            && let Some(run) = taken
+                .iter()
+                .find(|row| due.is_run_by(row, now - self.started))
+        {
+            self.wanted.patience = Patience::For(due.standby(run.ttl));
+        }
         self.holders = taken;
         if self.is_over(now) {
             let holders = std::mem::take(&mut self.holders);
-            return self.end(Refusal::Busy(holders), now);
+            return self.refused_by(holders, now);
         }
         self.looks = self.looks.saturating_add(1);
         self.queue(now)
@@ -640,12 +740,16 @@ impl Acquisition {
         };
         // Who has never seen it written to does not wait for ever.
         let deadline = match &error {
-            StoreError::ReadOnly(_) if !self.seen => Some(self.started + self.wanted.contact),
+            StoreError::ReadOnly(_) if !self.seen && self.wanted.due.is_none() => {
+                Some(self.started + self.wanted.contact)
+            }
             _ => self.deadline(),
         };
         if hopeless || deadline.is_some_and(|moment| now >= moment) {
             return self.end(Refusal::Failed(error), now);
         }
+        self.former
+            .drain(..self.former.len().saturating_sub(FORMER_MAX));
         self.last_error = Some(error);
         self.failures = self.failures.saturating_add(1);
         self.pause(self.failures, now)

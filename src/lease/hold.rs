@@ -330,6 +330,7 @@ impl HeldLease {
             Reply::Gone => self.thread_died(now),
             Reply::Acquired(_)
             | Reply::Looked(_)
+            | Reply::Logbook(_)
             | Reply::Waited(_)
             | Reply::Recorded(_)
             | Reply::Skipped(_)

@@ -13,7 +13,7 @@ use std::thread;
 use std::time::Duration;
 
 use super::events::AnswerSender;
-use crate::store::{Answer, Call, Canceller, Reply, Revive, Store};
+use crate::store::{Answer, Call, Canceller, Reply, Store};
 use crate::system::clock;
 
 /// The handle of the thread. Dropping it lets the thread end when it has
@@ -75,18 +75,7 @@ fn work(mut store: Box<dyn Store>, calls: &mpsc::Receiver<Call>, answers: Answer
     let answers = Farewell(answers);
     while let Some(call) = next(&mut *store, calls) {
         let sent = clock::now();
-        let reply = match call {
-            Call::Acquire(request) => Reply::Acquired(store.acquire(&request)),
-            Call::Look(key) => Reply::Looked(store.holders(Some(&key))),
-            Call::Renew(grant, ttl) => Reply::Renewed(store.renew(&grant, ttl, Revive::Allowed)),
-            Call::Release(grant, end, entry) => {
-                Reply::Released(store.release(&grant, end, entry.as_deref()))
-            }
-            Call::Record(entry) => Reply::Recorded(store.record(&entry)),
-            Call::Skip(skip) => Reply::Skipped(store.skip(&skip)),
-            Call::Wait(waiter, limit) => Reply::Waited(store.wait(&waiter, limit)),
-            Call::Forget(key, owners) => Reply::Forgot(store.forget(&key, &owners)),
-        };
+        let reply = call.make(&mut *store);
         let connected = store.take_connected();
         answers.0.send(Answer {
             sent,

@@ -155,10 +155,15 @@ impl Entry {
         Some(Self::reported_by_others(row, ending, None))
     }
 
-    /// Returns whether it is about a job that ended with status 0.
+    /// The reason of a job whose exit status is not 0, but counts as a success.
+    pub(crate) const ACCEPTED: &str = "accepted by --success-exit";
+
+    /// Returns whether it is about a job that ended with status 0, or with another one that
+    /// counts as a success.
     #[must_use]
     pub fn succeeded(&self) -> bool {
-        self.ending == Ending::Exited && self.status == Some(0)
+        self.ending == Ending::Exited
+            && (self.status == Some(0) || self.reason.as_deref() == Some(Self::ACCEPTED))
     }
 }
 

@@ -35,6 +35,18 @@ pub struct Holder {
     pub revocation: Option<Revocation>,
 }
 
+impl Holder {
+    /// Returns the time since the last renewal, or since the grant.
+    pub(crate) fn silent(&self) -> Duration {
+        self.ttl.saturating_sub(self.remaining)
+    }
+
+    /// Returns whether a job runs under this lease, and no renewal is missing.
+    pub(crate) fn is_running(&self) -> bool {
+        self.state == State::Held && self.kind == Kind::Run && self.silent() <= self.ttl * 2 / 3
+    }
+}
+
 /// The state of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {

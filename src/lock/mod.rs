@@ -4,10 +4,13 @@
 //! This module must not know the command line, SQL or any store.
 
 mod answer;
+mod calendar;
+mod due;
 mod grant;
 mod history;
 mod holder;
 mod key;
+pub(crate) mod logbook;
 mod request;
 mod row;
 pub mod rules;
@@ -15,10 +18,13 @@ pub mod schedule;
 mod who;
 
 pub use answer::{Acquired, End, Released, Renewed, Revive};
+pub use calendar::Calendar;
+pub use due::{Due, Every};
 pub use grant::{Grant, Owner, OwnerError, Token, Ttl, TtlError, to_millis};
 pub use history::{Cause, Ending, Ends, Entry, HOUR, Query, Skip, Skips, skipped_in_a_row};
 pub use holder::{Holder, Revocation, State, Waiter, foremost};
 pub use key::{KEY_MAX_BYTES, Key, KeyError};
+pub use logbook::{Excuse, Logbook};
 pub use request::{BLOCK_SLOT, Claimant, Kind, Request, SLOTS_MAX, TEXT_MAX_CHARS, Terms, slot_of};
 pub use row::{Moments, Now, Phase, Row, millis};
 pub use schedule::{SCHEDULE_SLOT, Schedule};

@@ -1,5 +1,5 @@
-//! The schedule of a key: the interval of its job, and the last success. It is for
-//! people and monitoring, and decides nothing.
+//! The schedule of a key: the interval of its job, and the last success. This is the
+//! part of a [`Logbook`](crate::lock::Logbook) that every version of dblock understands.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::lock::{Claimant, Entry, Grant, Key, Kind, Now, Owner, Phase, Row, mil
 pub const SCHEDULE_SLOT: u16 = u16::MAX - 1;
 
 /// A job that is due at regular intervals.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Schedule {
     /// The key.
     pub key: Key,
@@ -84,18 +84,31 @@ impl Row {
     }
 }
 
-/// Notes the end of a job in the schedule of its key, if it is due at intervals.
+/// Notes the end of a job in the schedule of its key. Any success counts, also that of a
+/// run out of turn.
 pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
-    let Some(every) = entry.every else {
-        return;
-    };
-    match rows.get_mut(&SCHEDULE_SLOT) {
-        // The last success still counts.
-        Some(row) if !entry.succeeded() => row.ttl = every,
-        _ => {
-            rows.insert(SCHEDULE_SLOT, Row::schedule(entry, every, now));
-        }
+    let known = rows.get(&SCHEDULE_SLOT).map(|row| row.ttl);
+    if let Some(every) = entry.every.or(known) {
+        note(rows, entry, every, now);
     }
+}
+
+/// Returns the schedule's row after the end of a job.
+pub(super) fn note<'a>(
+    rows: &'a mut Rows,
+    entry: &Entry,
+    every: Duration,
+    now: Now,
+) -> &'a mut Row {
+    let mut new = Row::schedule(entry, every, now);
+    let row = rows.entry(SCHEDULE_SLOT).or_insert_with(|| new.clone());
+    if entry.succeeded() {
+        new.claimant.command = std::mem::take(&mut row.claimant.command);
+        new.claimant.note = row.claimant.note.take();
+        *row = new;
+    }
+    row.ttl = every;
+    row
 }
 
 /// Removes the schedule. Returns whether there was one.

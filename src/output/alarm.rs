@@ -7,7 +7,9 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::lock::{Holder, Key, Schedule, State, Who};
+use super::status::rhythm;
+use super::text::moment_in_zone;
+use crate::lock::{Holder, Key, Logbook, State, Who};
 use crate::output::{local, rough};
 
 /// The severity.
@@ -98,12 +100,20 @@ impl Verdict {
     }
 
     /// Adds a job that has missed its time.
-    pub(crate) fn add_overdue(&mut self, schedule: &Schedule, why: Option<Obstacle>) {
+    pub(crate) fn add_overdue(&mut self, book: &Logbook, why: Option<Obstacle>) {
         self.overdue += 1;
-        let (key, every, ago) = (&schedule.key, rough(schedule.every), rough(schedule.ago));
-        let text = format!("no success of \"{key}\" for {ago}, due every {every}");
-        self.findings
-            .push((Level::Critical, with_reason(text, why)));
+        let (key, ago) = (&book.schedule.key, rough(book.schedule.ago));
+        let tried = moment_in_zone(book.tried_at(), book.now);
+        let why = match (why, book.failed_at()) {
+            (Some(obstacle), _) => obstacle.to_string(),
+            (None, Some(_)) => format!("the last run failed at {tried}"),
+            (None, None) => format!("no host has tried since {tried}"),
+        };
+        let text = format!(
+            "no success of \"{key}\" for {ago}, due {}: {why}",
+            rhythm(book)
+        );
+        self.findings.push((Level::Critical, text));
     }
 
     /// Adds the finding about a key's last success, with what stands in the way of the

@@ -29,6 +29,8 @@ pub(crate) struct Console {
     pub quiet: bool,
     /// Print progress messages.
     pub verbose: bool,
+    /// Whether each line becomes a mail from cron, so that only a call to act is worth one.
+    pub mailed: bool,
 }
 
 /// The common part of all lines, if they are JSON objects.
@@ -104,6 +106,24 @@ impl Console {
         }
     }
 
+    /// Reports why a job does not run yet, or not here.
+    pub(crate) fn waiting(self, line: &dyn Display) {
+        if self.mailed {
+            self.tell(line);
+        } else {
+            self.busy(line);
+        }
+    }
+
+    /// Reports trouble that may pass by itself.
+    fn passing(self, line: &dyn Display) {
+        if self.mailed {
+            self.tell(line);
+        } else {
+            self.say(line);
+        }
+    }
+
     /// Prints a line if the user wants progress messages.
     pub(crate) fn tell(self, line: &dyn Display) {
         if self.verbose {
@@ -158,11 +178,11 @@ impl Console {
             Note::RenewalFailed(why) => {
                 self.tell(&format_args!("renewing \"{key}\" failed: {why}"));
             }
-            Note::RenewalsFailing(why, left) => self.say(&format_args!(
+            Note::RenewalsFailing(why, left) => self.passing(&format_args!(
                 "cannot renew \"{key}\", still trying; the job will be stopped in {}: {why}",
                 rough(*left)
             )),
-            Note::Recovered => self.say(&format_args!("renewing \"{key}\" works again")),
+            Note::Recovered => self.passing(&format_args!("renewing \"{key}\" works again")),
             Note::Stopping(loss) => {
                 self.tell(&format_args!(
                     "\"{key}\" is lost ({loss}), stopping the job"
@@ -320,6 +340,11 @@ pub(crate) fn deliver(text: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     out.write_all(text.as_bytes())?;
     out.flush()
+}
+
+/// Returns whether a person has started dblock in a terminal.
+pub(crate) fn is_attended() -> bool {
+    can_ask() || io::stderr().is_terminal()
 }
 
 /// Returns whether there is a terminal to ask on.

@@ -7,7 +7,7 @@
 
 use std::fmt::{self, Display};
 
-use crate::lock::{Entry, Holder, Key, Schedule, State};
+use crate::lock::{Entry, Holder, Key, Logbook, State};
 use crate::output::plain;
 
 /// All states, in the order of the output.
@@ -66,8 +66,8 @@ impl Figures {
     }
 
     /// Counts jobs that are due at intervals.
-    pub(crate) fn count_schedules(&mut self, schedules: &[Schedule]) {
-        let overdue = schedules.iter().filter(|schedule| schedule.is_overdue());
+    pub(crate) fn count_schedules(&mut self, schedules: &[Logbook]) {
+        let overdue = schedules.iter().filter(|book| book.is_overdue());
         self.scheduled = [schedules.len() as u64, overdue.count() as u64];
     }
 

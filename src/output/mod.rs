@@ -18,11 +18,11 @@ pub(crate) mod timeline;
 
 pub(crate) use chart::chart;
 pub(crate) use console::{
-    Console, JsonLog, Progress, ask, can_ask, deliver, explain, log_as_json, print,
+    Console, JsonLog, Progress, ask, can_ask, deliver, explain, is_attended, log_as_json, print,
 };
 pub(crate) use page::page;
 pub(crate) use screen::{Screen, redrawn};
-pub(crate) use sentences::{HeldBy, Waiting, has_no_end, identify, why_ended};
+pub(crate) use sentences::{HeldBy, Waiting, excused, has_no_end, identify, not_run, why_ended};
 pub(crate) use status::{Overview, ScheduleRow, card, overview};
 pub(crate) use tables::{
     AcquiredReport, HistoryRow, RunReport, SkipsRow, StatusRow, at_present, config_table, findings,

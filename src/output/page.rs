@@ -338,11 +338,8 @@ fn path<'a>(
 /// states.
 fn trouble_now(timeline: &HistoryChart<'_>, mut seen: Overview) -> Vec<(Key, String)> {
     let rows = seen.rows.iter().map(|row| &row.grant.key);
-    let overdue = seen
-        .schedules
-        .iter()
-        .filter(|schedule| schedule.is_overdue());
-    let overdue: Vec<&Key> = overdue.map(|schedule| &schedule.key).collect();
+    let overdue = seen.schedules.iter().filter(|book| book.is_overdue());
+    let overdue: Vec<&Key> = overdue.map(|book| &book.schedule.key).collect();
     let keys: BTreeSet<Key> = rows.chain(overdue.iter().copied()).cloned().collect();
     for bar in timeline.lanes.iter().flat_map(|lane| &lane.bars) {
         if let Lease::Ended(entry) = bar.lease

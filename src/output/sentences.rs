@@ -3,11 +3,10 @@
 use std::fmt::{self, Display};
 use std::time::Duration;
 
-use super::status::silent;
-use super::text::{plain, rough};
+use super::text::{after, moment_in_zone, now, plain, rough};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
-use crate::lock::{Holder, Key, Kind, State, Who, foremost};
+use crate::lock::{Due, Every, Excuse, Holder, Key, Kind, State, Who, foremost, to_millis};
 use crate::store::Place;
 use crate::system::processes::Ended;
 
@@ -37,6 +36,43 @@ pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Opti
             format!("the lease on \"{key}\" could not be confirmed, no job was started: {why}")
         }
     })
+}
+
+/// Explains why this host does not run a scheduled job.
+pub(crate) fn excused(key: &Key, due: &Due, excuse: &Excuse, holders: &[Holder]) -> String {
+    let held_by = HeldBy { key, holders };
+    match excuse {
+        Excuse::Done { host, ago, next_in } => {
+            let ended = moment_in_zone(now().saturating_sub_unsigned(to_millis(*ago)), now());
+            let next = match due.every {
+                Every::Calendar(_) => moment_in_zone(due.next, now()),
+                Every::Interval(length) => format!(
+                    "{} (a start after {} runs it)",
+                    after(*next_in),
+                    after(next_in.saturating_sub(length / 2))
+                ),
+            };
+            format!(
+                "\"{key}\" was already done by {host} at {ended}, due again at {next}; leave out \
+                 --every to run it now"
+            )
+        }
+        Excuse::Running => held_by.to_string(),
+        Excuse::Overrun => not_run(key, due, &held_by.to_string()),
+        Excuse::OutOfTries(count) => not_run(
+            key,
+            due,
+            &format!("its tries have failed ({count}); leave out --tries to run it now"),
+        ),
+    }
+}
+
+/// Says that this host has given up on a due time, and why.
+pub(crate) fn not_run(key: &Key, due: &Due, why: &str) -> String {
+    format!(
+        "\"{key}\" was due at {} and did not run here: {why}",
+        moment_in_zone(due.at, now())
+    )
 }
 
 /// Says why a key is not available: who holds it and for how long, or what keeps it
@@ -107,7 +143,7 @@ impl Display for Alive<'_> {
         match (row.state, row.kind) {
             (State::Expired, _) => f.write_str(", but the lease has expired"),
             (_, Kind::Run) => {
-                let (seen, command) = (rough(silent(row)), &row.claimant.command);
+                let (seen, command) = (rough(row.silent()), &row.claimant.command);
                 write!(f, ", alive {seen} ago, running {command}")
             }
             (_, Kind::Acquire | Kind::Block) => write!(f, ", {} left", rough(row.remaining)),

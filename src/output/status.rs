@@ -11,8 +11,9 @@ use super::sentences::has_no_end;
 use super::table::{Column, Table, column};
 use super::tables::{outcome, rfc3339};
 use super::text::moment_in_zone;
+use crate::lock::logbook::is_usual;
 use crate::lock::{
-    Claimant, Entry, Holder, Key, Kind, Schedule, State, Waiter, serialize_millis, to_millis,
+    Claimant, Entry, Holder, Key, Kind, Logbook, State, Waiter, serialize_millis, to_millis,
 };
 use crate::system::shell::quote;
 
@@ -22,7 +23,7 @@ pub(crate) struct Overview {
     /// The rows, by key and slot.
     pub rows: Vec<Holder>,
     /// The schedules, by key.
-    pub schedules: Vec<Schedule>,
+    pub schedules: Vec<Logbook>,
     /// Number of rows that were left out.
     pub more: usize,
     /// Keys that the user named, but that have neither.
@@ -52,8 +53,8 @@ impl Overview {
 
     /// Returns whether somebody should look at a row.
     pub(crate) fn is_trouble(&self, row: &Holder) -> bool {
-        let late = row.kind == Kind::Run && silent(row) > row.ttl * 2 / 3;
-        let long = |usual| row.held > usual * 3 + Duration::from_secs(60);
+        let late = row.kind == Kind::Run && !row.is_running();
+        let long = |usual| !is_usual(row.held, Some(usual));
         match row.state {
             State::Expired => true,
             State::Held => late || self.usual(&row.grant.key).is_some_and(long),
@@ -62,25 +63,20 @@ impl Overview {
     }
 
     /// Returns the schedules of the keys whose rows do not say more.
-    fn idle(&self) -> impl Iterator<Item = &Schedule> {
+    fn idle(&self) -> impl Iterator<Item = &Logbook> {
         let says_more = |row: &Holder| !matches!(row.state, State::Done | State::Blocked);
         let busy = self.rows.iter().filter(|row| says_more(row));
         let busy: HashSet<&Key> = busy.map(|row| &row.grant.key).collect();
         let schedules = self.schedules.iter();
-        schedules.filter(move |schedule| !busy.contains(&schedule.key))
+        schedules.filter(move |book| !busy.contains(&book.schedule.key))
     }
-}
-
-/// Returns the time since the last renewal, or since the grant.
-pub(super) fn silent(row: &Holder) -> Duration {
-    row.ttl.saturating_sub(row.remaining)
 }
 
 /// A line of the table: the rows of a key in the same state, or its schedule.
 #[derive(Default)]
 struct Line<'a> {
     rows: Vec<&'a Holder>,
-    schedule: Option<&'a Schedule>,
+    book: Option<&'a Logbook>,
     trouble: bool,
 }
 
@@ -107,6 +103,8 @@ pub(crate) struct ScheduleRow<'a> {
     #[serde(serialize_with = "serialize_millis")]
     every_ms: Duration,
     last_success_at: Option<String>,
+    cron: Option<String>,
+    due_at: Option<String>,
     kind: &'static str,
     #[serde(flatten)]
     lease: NoLease,
@@ -135,15 +133,17 @@ struct NoLease {
 impl<'a> ScheduleRow<'a> {
     /// Returns the JSON form of a schedule. `now` is in milliseconds since 1970 UTC.
     #[must_use]
-    pub(crate) fn new(schedule: &'a Schedule, now: i64) -> Self {
-        let host = schedule.host.as_deref();
-        let ended_at = host.and(Some(before(now, schedule.ago)));
+    pub(crate) fn new(book: &'a Logbook, now: i64) -> Self {
+        let host = book.schedule.host.as_deref();
+        let ended_at = host.and(Some(before(now, book.schedule.ago)));
         Self {
-            key: &schedule.key,
-            state: state(schedule),
+            key: &book.schedule.key,
+            state: state(book),
             host,
-            every_ms: schedule.every,
+            every_ms: book.schedule.every,
             last_success_at: ended_at.and_then(rfc3339),
+            cron: book.calendar.as_ref().map(ToString::to_string),
+            due_at: rfc3339(book.due_at()),
             kind: "schedule",
             lease: NoLease::default(),
         }
@@ -159,10 +159,10 @@ const STATES: [&str; 7] = [
 #[must_use]
 pub(crate) fn overview(seen: &Overview, screen: Option<Screen>) -> String {
     let mut lines: BTreeMap<(&Key, &str), Line<'_>> = BTreeMap::new();
-    for schedule in seen.idle() {
-        let line = lines.entry((&schedule.key, state(schedule))).or_default();
-        line.schedule = Some(schedule);
-        line.trouble = schedule.is_overdue();
+    for book in seen.idle() {
+        let line = lines.entry((&book.schedule.key, state(book))).or_default();
+        line.book = Some(book);
+        line.trouble = book.is_overdue();
     }
     let scheduled: HashSet<&Key> = lines.keys().map(|(key, _)| *key).collect();
     for row in &seen.rows {
@@ -220,21 +220,25 @@ fn summary<'a>(lines: impl Iterator<Item = (&'a str, &'a Line<'a>)>) -> String {
 }
 
 /// Returns the word for a key that nobody holds and whose job is due at intervals.
-fn state(schedule: &Schedule) -> &'static str {
-    if schedule.is_overdue() {
-        "overdue"
-    } else {
-        "idle"
+fn state(book: &Logbook) -> &'static str {
+    if book.is_overdue() { "overdue" } else { "idle" }
+}
+
+/// Returns when a job is due: `every 1d`, or `every '0 2 * * *'`.
+pub(super) fn rhythm(book: &Logbook) -> String {
+    match &book.calendar {
+        Some(calendar) => format!("every '{}'", calendar.fields()),
+        None => format!("every {}", rough(book.schedule.every)),
     }
 }
 
 /// Returns when and where a job has succeeded last, and when it is due.
-pub(super) fn last_success(schedule: &Schedule, now: i64) -> String {
-    let at = moment_in_zone(before(now, schedule.ago), now);
-    let every = rough(schedule.every);
-    match &schedule.host {
-        Some(host) => format!("last ok {at} on {host}, due every {every}"),
-        None => format!("no success since {at}, due every {every}"),
+pub(super) fn last_success(book: &Logbook, now: i64) -> String {
+    let at = moment_in_zone(before(now, book.schedule.ago), now);
+    let every = rhythm(book);
+    match &book.schedule.host {
+        Some(host) => format!("last ok {at} on {host}, due {every}"),
+        None => format!("no success since {at}, due {every}"),
     }
 }
 
@@ -261,9 +265,9 @@ impl Line<'_> {
             slots => format!("{key} {}/{slots}", self.rows.len()),
         };
         let mut cells = vec![mark.to_owned(), name, state.to_owned()];
-        if let Some(schedule) = self.schedule {
-            let age = schedule.late().unwrap_or(schedule.ago);
-            cells.extend([rough(age), last_success(schedule, seen.now)]);
+        if let Some(book) = self.book {
+            let age = book.late().unwrap_or(book.schedule.ago);
+            cells.extend([rough(age), last_success(book, seen.now)]);
         }
         let Some(row) = self.rows.first() else {
             return cells;
@@ -286,7 +290,7 @@ impl Line<'_> {
             }
             State::Held | State::Revoked | State::Expired => {}
         }
-        let oldest = self.rows.iter().map(|row| silent(row)).max();
+        let oldest = self.rows.iter().map(|row| row.silent()).max();
         let alive = match row.state {
             State::Expired => "silent".to_owned(),
             _ => format!("{} ago", rough(oldest.unwrap_or_default())),
@@ -351,10 +355,11 @@ pub(crate) fn card(
             text += &labelled(name, &value);
         }
     }
-    let schedule = seen.schedules.iter().find(|schedule| schedule.key == *key);
+    let book = seen.schedules.iter().find(|book| book.schedule.key == *key);
     if seen.rows.is_empty() {
         text = match (last, similar) {
-            _ if schedule.is_some_and(Schedule::is_overdue) => format!("{key}: overdue\n"),
+            _ if book.is_some_and(Logbook::is_overdue) => format!("{key}: overdue\n"),
+            _ if book.is_some() => format!("{key}: free\n"),
             (None, Some(similar)) => {
                 format!("{key}: never seen; did you mean {similar}?\n")
             }
@@ -389,8 +394,8 @@ pub(crate) fn card(
     if let Some(entry) = success {
         text += &labelled("last ok", &ended(entry, seen.now));
     }
-    if let Some(schedule) = schedule {
-        text += &due(schedule);
+    if let Some(book) = book {
+        text += &due(book);
     }
     for row in &seen.rows {
         if let Some((remedy, effect)) = remedy(key, row, waiters) {
@@ -403,12 +408,13 @@ pub(crate) fn card(
 }
 
 /// Returns when a job is due, and what to do if it is overdue for good.
-fn due(schedule: &Schedule) -> String {
-    let every = format!("every {}", rough(schedule.every));
-    let Some(late) = schedule.late() else {
-        return labelled("due", &every);
+fn due(book: &Logbook) -> String {
+    let every = rhythm(book);
+    let Some(late) = book.late() else {
+        let next = moment_in_zone(book.due_at(), book.now);
+        return labelled("due", &format!("{next}, {every}"));
     };
-    let key = quote(schedule.key.as_str());
+    let key = quote(book.schedule.key.as_str());
     labelled("due", &format!("{every}; overdue for {}", rough(late)))
         + &labelled("to end it", &format!("dblock retire {key}"))
         + &labelled("", "if the job is no longer wanted")
@@ -446,6 +452,15 @@ pub(super) fn headline(row: &Holder, seen: &Overview) -> String {
             rough(row.held)
         ),
         State::Closing => format!("closed until {} after a run of {who}", until()),
+        // Its logbook knows when a scheduled job is due.
+        State::Done
+            if seen
+                .schedules
+                .iter()
+                .any(|book| book.schedule.key == row.grant.key) =>
+        {
+            format!("done by {who}")
+        }
         State::Done => format!("done by {who}; not due before {}", until()),
         State::Blocked if has_no_end(row) => format!("blocked by {who}"),
         State::Blocked => format!("blocked until {} by {who}", until()),
@@ -455,7 +470,7 @@ pub(super) fn headline(row: &Holder, seen: &Overview) -> String {
 fn details(row: &Holder) -> Vec<(&'static str, String)> {
     let mut details = Vec::new();
     if row.state.is_live() {
-        let ago = rough(silent(row));
+        let ago = rough(row.silent());
         let event = if row.renewals == 0 {
             "granted"
         } else {

@@ -361,6 +361,7 @@ pub(crate) fn history_line(entry: &Entry) -> String {
 pub(super) fn outcome(entry: &Entry) -> String {
     match (entry.ending, entry.status, entry.signal) {
         (Ending::Exited, Some(0), _) => "ok".to_owned(),
+        (_, Some(status), _) if entry.succeeded() => format!("ok ({status})"),
         (Ending::Exited, Some(status), _) => format!("failed ({status})"),
         (Ending::Signaled | Ending::Interrupted, _, Some(signal)) => {
             format!("{} ({})", entry.ending.as_str(), signals::name(signal))
@@ -401,9 +402,9 @@ pub(crate) fn at_present(key: &Key, seen: &Overview) -> Option<String> {
         },
         None => {
             let mut schedules = seen.schedules.iter();
-            let schedule = schedules.find(|schedule| schedule.key == *key);
-            match schedule.filter(|schedule| schedule.is_overdue()) {
-                Some(schedule) => format!("overdue; {}", last_success(schedule, seen.now)),
+            let book = schedules.find(|book| book.schedule.key == *key);
+            match book.filter(|book| book.is_overdue()) {
+                Some(book) => format!("overdue; {}", last_success(book, seen.now)),
                 None if skipped == 0 => return None,
                 None => "free".to_owned(),
             }

@@ -38,7 +38,7 @@ impl Mark {
     #[must_use]
     pub(crate) fn of(entry: &Entry) -> Self {
         match entry.ending {
-            Ending::Exited if entry.status == Some(0) => Self::Well,
+            Ending::Exited if entry.succeeded() => Self::Well,
             Ending::Released => Self::ByHand,
             Ending::Exited
             | Ending::Signaled

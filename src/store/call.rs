@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::{Acquired, Connected, End, Released, Renewed, StoreError, Waited};
-use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, Ttl, Waiter};
+use super::{Acquired, Connected, End, Released, Renewed, Revive, Store, StoreError, Waited};
+use crate::lock::{Due, Entry, Grant, Holder, Key, Logbook, Owner, Request, Skip, Ttl, Waiter};
 use crate::system::clock::Tick;
 
 /// A call to the store.
@@ -17,6 +17,10 @@ pub enum Call {
     Renew(Grant, Ttl),
     /// Release the lease, and record its end.
     Release(Grant, End, Option<Box<Entry>>),
+    /// Note the end of a scheduled run, and then do the same.
+    Conclude(Box<Due>, End, Box<Entry>),
+    /// Read the key's logbook.
+    Logbook(Key),
     /// Record the end of a lease that is already over.
     Record(Box<Entry>),
     /// Count an attempt that gave up.
@@ -25,6 +29,38 @@ pub enum Call {
     Wait(Waiter, Duration),
     /// Remove what attempts with an unknown outcome may have left.
     Forget(Key, Vec<Owner>),
+}
+
+impl Call {
+    /// Makes the call.
+    pub(crate) fn make(self, store: &mut dyn Store) -> Reply {
+        match self {
+            Self::Acquire(request) => Reply::Acquired(store.acquire(&request)),
+            Self::Look(key) => Reply::Looked(store.holders(Some(&key))),
+            Self::Renew(grant, ttl) => Reply::Renewed(store.renew(&grant, ttl, Revive::Allowed)),
+            Self::Release(grant, end, entry) => {
+                Reply::Released(store.release(&grant, end, entry.as_deref()))
+            }
+            Self::Record(entry) => Reply::Recorded(store.record(&entry)),
+            Self::Skip(skip) => Reply::Skipped(store.skip(&skip)),
+            Self::Wait(waiter, limit) => Reply::Waited(store.wait(&waiter, limit)),
+            Self::Forget(key, owners) => Reply::Forgot(store.forget(&key, &owners)),
+            Self::Conclude(due, end, entry) => {
+                Reply::Released(match store.note_run(&entry, &due) {
+                    // The next holder must find the note, unless it can never be written.
+                    Ok(()) | Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
+                        store.release(&entry.grant, end, Some(&entry))
+                    }
+                    Err(error) => Err(error),
+                })
+            }
+            Self::Logbook(key) => Reply::Logbook(
+                store
+                    .logbooks(Some(&key))
+                    .map(|mut found| found.pop().map(Box::new)),
+            ),
+        }
+    }
 }
 
 /// The answer to a call.
@@ -36,8 +72,10 @@ pub enum Reply {
     Looked(Result<Vec<Holder>, StoreError>),
     /// To [`Call::Renew`].
     Renewed(Result<Renewed, StoreError>),
-    /// To [`Call::Release`].
+    /// To [`Call::Release`] and [`Call::Conclude`].
     Released(Result<Released, StoreError>),
+    /// To [`Call::Logbook`].
+    Logbook(Result<Option<Box<Logbook>>, StoreError>),
     /// To [`Call::Record`].
     Recorded(Result<(), StoreError>),
     /// To [`Call::Skip`].

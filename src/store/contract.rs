@@ -9,8 +9,8 @@ use super::endpoint::{Endpoint, Limits};
 use super::error::StoreError;
 use super::finding::Finding;
 use crate::lock::{
-    Acquired, Claimant, End, Entry, Grant, Holder, Key, Owner, Query, Released, Renewed, Request,
-    Revive, Revocation, Schedule, Skip, Skips, Ttl, Waiter,
+    Acquired, Claimant, Due, End, Entry, Grant, Holder, Key, Logbook, Owner, Query, Released,
+    Renewed, Request, Revive, Revocation, Schedule, Skip, Skips, Ttl, Waiter,
 };
 
 /// A database that holds locks.
@@ -47,9 +47,8 @@ pub trait Store: Debug + Send {
     /// Extends a lease to `ttl` from now, by the store's clock.
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed, StoreError>;
 
-    /// Releases a lease, and records its end in the history and in the key's schedule,
-    /// in one transaction.
-    /// Without a history nothing is recorded; see [`Limits::history`].
+    /// Releases a lease, and records its end in the history and in the key's schedule.
+    /// The history may be off; see [`Limits::history`].
     fn release(
         &mut self,
         grant: &Grant,
@@ -115,10 +114,20 @@ pub trait Store: Debug + Send {
         Ok(false)
     }
 
-    /// Returns the schedule of a key, or of all keys, by key. [`release`](Store::release)
-    /// keeps it up to date.
-    fn schedules(&mut self, _key: Option<&Key>) -> Result<Vec<Schedule>, StoreError> {
+    /// Returns the logbook of a key, or of all keys, by key.
+    fn logbooks(&mut self, _key: Option<&Key>) -> Result<Vec<Logbook>, StoreError> {
         Ok(Vec::new())
+    }
+
+    /// Notes the end of a scheduled run in the logbook of its key, before the release.
+    fn note_run(&mut self, _entry: &Entry, _due: &Due) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    /// Returns the schedule in each of [`logbooks`](Store::logbooks).
+    fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Schedule>, StoreError> {
+        let books = self.logbooks(key)?.into_iter();
+        Ok(books.map(|book| book.schedule).collect())
     }
 
     /// Removes the schedule of a key. Returns whether there was one.

@@ -24,6 +24,7 @@ const DROPPED: Action = Action::Release(End::Dropped);
 
 fn plan(timeout: Option<Duration>, leftovers: Leftovers) -> RunPlan {
     RunPlan {
+        accepted: Accepted::default(),
         lease: LeasePlan {
             line: line(),
             delays_after_loss: false,

@@ -10,7 +10,7 @@ fn wanted(patience: Patience) -> Wanted {
         key: Key::new("k").expect("a key"),
         ttl: Ttl::new(30 * SECOND).expect("a TTL"),
         terms: Terms::default(),
-        early: Duration::ZERO,
+        due: None,
         slot: None,
         kind: Kind::Run,
         claimant: Claimant::default(),
@@ -284,17 +284,15 @@ fn what_has_been_done_is_not_waited_for() {
 
 #[test]
 fn what_counted_as_done_when_the_waiting_began_still_does() {
-    let terms = Terms {
-        once_per: Some(60 * SECOND),
-        ..Terms::default()
-    };
-    let (mut machine, _) = with_terms(Patience::For(30 * SECOND), terms);
-    machine.wanted.early = 30 * SECOND;
+    let due = Due::new(crate::lock::Every::Interval(60 * SECOND), 0);
+    let wanted = wanted(Patience::None).scheduled(due);
+    let (mut machine, _) = Acquisition::begin(wanted, fastrand::Rng::with_seed(7), at(0));
     machine.answer(at(0), busy(30 * SECOND), at(0));
     machine.answer(at(0), waited(Turn::Look, 0), at(20_000));
     let mut done = beside(State::Done, 0, 1);
     done.remaining = 11 * SECOND;
-    let step = machine.answer(at(20_000), Reply::Looked(Ok(vec![done])), at(20_000));
+    machine.answer(at(20_000), Reply::Looked(Ok(vec![done])), at(20_000));
+    let step = machine.answer(at(20_000), Reply::Logbook(Ok(None)), at(20_000));
     // It takes itself out of the queue, and ends.
     assert!(matches!(step, Step::Ask(Call::Forget(..))), "{step:?}");
 }

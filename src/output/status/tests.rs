@@ -215,11 +215,16 @@ fn a_lease_that_is_not_renewed_is_trouble() {
 
 #[test]
 fn a_schedule_fills_the_gaps_between_runs() {
-    let schedule = |key: &str, hours: u64, host: Option<&str>| Schedule {
-        key: Key::from_store(key.into()),
-        every: seconds(86_400),
-        host: host.map(str::to_owned),
-        ago: seconds(hours * 3600),
+    let schedule = |key: &str, hours: u64, host: Option<&str>| {
+        Logbook::new(
+            crate::lock::Schedule {
+                key: Key::from_store(key.into()),
+                every: seconds(86_400),
+                host: host.map(str::to_owned),
+                ago: seconds(hours * 3600),
+            },
+            NOW,
+        )
     };
     let seen = Overview {
         rows: vec![

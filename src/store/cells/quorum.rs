@@ -16,7 +16,8 @@ use std::time::Duration;
 use super::contract::Cells;
 use super::store::CellStore;
 use crate::lock::{
-    Claimant, Entry, Grant, Holder, Key, Kind, Owner, Request, Revocation, Schedule, Ttl, Waiter,
+    Claimant, Due, Entry, Grant, Holder, Key, Kind, Logbook, Owner, Request, Revocation, Ttl,
+    Waiter,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Released, Renewed, Revive, Store, StoreError,
@@ -347,13 +348,17 @@ impl<C: Cells> Store for Quorum<C> {
         Ok(unblocked.answers.contains(&true))
     }
 
-    /// A server may have missed the last success.
-    fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Schedule>, StoreError> {
-        let all = self.ask(|server| server.schedules(key))?.answers;
-        let mut all: Vec<Schedule> = all.into_iter().flatten().collect();
-        all.sort_by(|a, b| (&a.key, a.ago).cmp(&(&b.key, b.ago)));
-        all.dedup_by(|next, last| next.key == last.key);
+    /// A server may have missed the last runs.
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>, StoreError> {
+        let all = self.ask(|server| server.logbooks(key))?.answers;
+        let mut all: Vec<Logbook> = all.into_iter().flatten().collect();
+        all.sort_by_key(|book| (book.schedule.key.clone(), book.staleness()));
+        all.dedup_by(|next, last| next.schedule.key == last.schedule.key);
         Ok(all)
+    }
+
+    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<(), StoreError> {
+        self.ask(|server| server.note_run(entry, due)).map(drop)
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool, StoreError> {

@@ -6,8 +6,8 @@ use super::contract::{Cells, Change, Changed, Seen};
 use super::record::UNKNOWN;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
-    Claimant, Entry, Grant, Holder, Key, Kind, Now, Owner, Request, Revocation, Row, SCHEDULE_SLOT,
-    Schedule, State, Token, Ttl, Waiter, schedule, to_millis,
+    Claimant, Due, Entry, Grant, Holder, Key, Kind, Logbook, Now, Owner, Request, Revocation, Row,
+    SCHEDULE_SLOT, State, Token, Ttl, Waiter, logbook, schedule, to_millis,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Page, Place, Released, Renewed, Revive, SWEEP,
@@ -446,13 +446,17 @@ impl<C: Cells> Store for CellStore<C> {
         Ok(was_blocked)
     }
 
-    fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Schedule>, StoreError> {
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>, StoreError> {
         let all = self.all(key)?;
-        let schedules = all.iter().flat_map(|seen| {
-            let rows = seen.rows().into_values();
-            rows.filter_map(|row| row.as_schedule(seen.moment()))
-        });
-        Ok(schedules.collect())
+        let book = |seen: &Seen| Logbook::of(seen.rows().remove(&SCHEDULE_SLOT)?, seen.moment());
+        Ok(all.iter().filter_map(book).collect())
+    }
+
+    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<(), StoreError> {
+        self.begin();
+        let note = |rows: &mut Rows, now| logbook::note_run(rows, entry, due, now);
+        self.apply(&entry.grant.key, Start::Read, &[], note)
+            .map(drop)
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool, StoreError> {

@@ -79,11 +79,12 @@ pub(super) fn history(query: &Query) -> String {
     if let Some(since) = query.since {
         which.push_str(&format!(" AND ended_at>={NOW}-{}", to_millis(since)));
     }
-    which.push_str(match query.ends {
-        Ends::All => "",
-        Ends::Succeeded => " AND outcome='exited' AND status=0",
-        Ends::Failed => " AND (outcome NOT IN ('exited','released') OR status<>0)",
-    });
+    let accepted = format!("(status=0 OR reason<=>{})", text(Entry::ACCEPTED));
+    which += &match query.ends {
+        Ends::All => String::new(),
+        Ends::Succeeded => format!(" AND outcome='exited' AND {accepted}"),
+        Ends::Failed => format!(" AND (outcome NOT IN ('exited','released') OR NOT {accepted})"),
+    };
     format!(
         "SELECT * FROM dblock_history WHERE {which} ORDER BY ended_at DESC, token DESC LIMIT {}",
         query.limit

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::schema::{LOCKS, Missing};
 use super::sql::{ColumnValue, Columns, NOW, claimant, optional, owner, owners, text, upsert};
 use crate::lock::{
-    BLOCK_SLOT, Claimant, Entry, Grant, Key, Now, Owner, Phase, Request, Revocation, Row,
-    SCHEDULE_SLOT, Terms, Ttl, to_millis,
+    BLOCK_SLOT, Claimant, Grant, Key, Now, Owner, Phase, Request, Revocation, Row, SCHEDULE_SLOT,
+    Terms, Ttl, to_millis,
 };
 use crate::store::{End, Revive, StoreError};
 
@@ -237,36 +237,41 @@ pub(super) fn unblock(key: &Key) -> [String; 2] {
     ]
 }
 
-/// Notes the end of a job in the schedule of its key, like
-/// [`note_end`](crate::lock::schedule::note_end).
-pub(super) fn schedule(entry: &Entry, every: Duration) -> String {
-    let succeeded = entry.succeeded();
-    let host = if succeeded { &*entry.claimant.host } else { "" };
-    let row = [
-        ("lock_key", text(entry.grant.key.as_str())),
-        ("slot", SCHEDULE_SLOT.to_string()),
-        ("owner_id", owner(&Owner::generate())),
-        ("token", entry.grant.token.to_string()),
-        ("expire_at", "0".to_owned()),
-        ("slots", "0".to_owned()),
-        ("kind", "'run'".to_owned()),
-        ("pid", "0".to_owned()),
-        ("user_name", "''".to_owned()),
-        ("command", "''".to_owned()),
+/// Writes the row of a schedule, unless somebody has changed it since it was `before`.
+pub(super) fn write_schedule(row: &Row, before: Option<&Row>) -> String {
+    let mut values = vec![
+        ("ttl_ms", to_millis(row.ttl).to_string()),
         // No version shows or obeys a block that has ended, and no `gc` deletes a row
         // before `keep_until`, even one that knows no schedules.
         ("state", "'blocked'".to_owned()),
+        ("expire_at", "0".to_owned()),
         ("keep_until", i64::MAX.to_string()),
-        ("ttl_ms", to_millis(every).to_string()),
-        ("acquired_at", "UTC_TIMESTAMP(3)".to_owned()),
-        ("host", text(host)),
     ];
-    let changed = if succeeded { 5 } else { 3 };
-    let changes = row[10..][..changed].iter();
-    let changes: Vec<_> = changes
+    values.extend(claimant(&row.claimant));
+    if before.is_none_or(|before| before.grant != row.grant) {
+        values.push(("owner_id", owner(&row.grant.owner)));
+        values.push(("acquired_at", "UTC_TIMESTAMP(3)".to_owned()));
+    }
+    let Some(before) = before else {
+        values.extend([
+            ("lock_key", text(row.grant.key.as_str())),
+            ("slot", SCHEDULE_SLOT.to_string()),
+            ("token", row.grant.token.to_string()),
+            ("slots", "0".to_owned()),
+            ("kind", "'run'".to_owned()),
+        ]);
+        return insert_once(&values);
+    };
+    let changes: Vec<_> = values
+        .iter()
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
-    upsert(LOCKS, &row, &changes)
+    format!(
+        "UPDATE dblock_lock SET {} WHERE {} AND note<=>{}",
+        changes.join(","),
+        is(&before.grant),
+        optional(before.claimant.note.as_deref())
+    )
 }
 
 /// Selects the schedule of a key, or of all keys, for [`read_row`].

@@ -9,11 +9,12 @@ use super::queue::{self, Queue};
 use super::row_lock::{self, RowLock};
 use super::schema::{self, Described, Missing};
 use super::server::Server;
-use super::sql::{Columns, read};
+use super::sql::{Columns, NOW, read};
 use super::{doctor, examine, history};
+use crate::lock::rules::Rows;
 use crate::lock::{
-    Claimant, Ending, Entry, Grant, Holder, Key, Now, Owner, Query, Request, Revocation, Row,
-    Schedule, Skip, Skips, State, Ttl, Waiter,
+    Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query, Request,
+    Revocation, Row, SCHEDULE_SLOT, Skip, Skips, State, Ttl, Waiter, logbook, schedule,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Limits, Page, Released, Renewed,
@@ -28,6 +29,8 @@ pub(super) struct MysqlStore {
     /// The history entry of the previous holder, whose lease expired, until it is
     /// recorded.
     untold: Option<Entry>,
+    /// Whether the key of the last grant has a schedule that does not know of its end yet.
+    is_scheduled: bool,
     queue: Queue,
     /// The locked row beside the lease, if there is to be one.
     row_lock: Option<RowLock>,
@@ -93,6 +96,7 @@ impl MysqlStore {
                 History::Off
             },
             untold: None,
+            is_scheduled: false,
             queue: Queue::new(limits.queue),
         }
     }
@@ -204,6 +208,10 @@ impl MysqlStore {
             return Ok(Acquired::Busy(rows));
         };
         self.link.set_holding(true);
+        let schedules = exchange
+            .get(attempt.rows)
+            .and_then(|rows| meanings(rows, Row::as_schedule).ok());
+        self.is_scheduled = schedules.is_none_or(|found| !found.is_empty());
         // The grant counts even if this cannot be read.
         let before = attempt.expired.and_then(|place| exchange.get(place));
         let before = before.and_then(|answer| holders(answer).ok());
@@ -266,10 +274,7 @@ impl MysqlStore {
     fn release_packet(&self, grant: &Grant, end: End, entry: Option<&Entry>) -> ReleasePacket {
         let entries = entry.into_iter().chain(&self.untold);
         let entries = entries.filter(|_| self.history == History::Told);
-        let mut entries: Vec<_> = entries.map(|entry| self.record_of(entry)).collect();
-        let scheduled = entry.filter(|_| self.history == History::Told);
-        let scheduled = scheduled.and_then(|entry| Some(locks::schedule(entry, entry.every?)));
-        entries.extend(scheduled);
+        let entries: Vec<_> = entries.map(|entry| self.record_of(entry)).collect();
         // One commit for all. The key's row comes last, so that a locked history does
         // not make others wait for this row as well.
         let tells = !entries.is_empty();
@@ -344,6 +349,47 @@ impl MysqlStore {
             schema::check_tokens(&mut self.link)?;
         }
         Ok(None)
+    }
+
+    /// Applies a rule to the schedule of a key, without keeping a row locked meanwhile.
+    fn change_schedule(
+        &mut self,
+        key: &Key,
+        rule: impl FnOnce(&mut Rows, Now),
+    ) -> Result<(), StoreError> {
+        let answers = self.link.exchange_all(&[
+            locks::schedules(Some(key)),
+            format!("SELECT {NOW} AS now_ms"),
+        ])?;
+        let before = meanings(&answers[0], |row, _| Some(row))?.pop();
+        let now = read(&answers[1], |row| row.get("now_ms"))?
+            .pop()
+            .unwrap_or(0);
+        let mut rows: Rows = before
+            .iter()
+            .map(|row| (SCHEDULE_SLOT, row.clone()))
+            .collect();
+        rule(
+            &mut rows,
+            Now {
+                clock: now,
+                day: now,
+            },
+        );
+        if let Some(row) = rows.get(&SCHEDULE_SLOT)
+            && Some(row) != before.as_ref()
+            && self
+                .link
+                .ask(locks::write_schedule(row, before.as_ref()))?
+                .affected
+                == 0
+        {
+            return Err(StoreError::Transient(format!(
+                "another host is changing the schedule of \"{key}\""
+            )));
+        }
+        self.is_scheduled = false;
+        Ok(())
     }
 
     /// Removes what a refused table let us insert. The refusal stands even if this
@@ -440,6 +486,14 @@ impl Store for MysqlStore {
             }
             _ => false,
         };
+        if let Some(entry) = entry
+            && (gone || closed)
+            && (self.is_scheduled || entry.every.is_some())
+        {
+            // The lease is released, whatever becomes of this.
+            self.change_schedule(&grant.key, |rows, now| schedule::note_end(rows, entry, now))
+                .ok();
+        }
         self.link.set_holding(false);
         Ok(if gone || closed {
             Released::Released
@@ -506,8 +560,14 @@ impl Store for MysqlStore {
         Ok(answers[0].affected > 0)
     }
 
-    fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Schedule>, StoreError> {
-        meanings(&self.link.ask(locks::schedules(key))?, Row::as_schedule)
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>, StoreError> {
+        meanings(&self.link.ask(locks::schedules(key))?, Logbook::of)
+    }
+
+    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<(), StoreError> {
+        self.change_schedule(&entry.grant.key, |rows, now| {
+            logbook::note_run(rows, entry, due, now)
+        })
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool, StoreError> {

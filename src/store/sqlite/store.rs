@@ -12,8 +12,8 @@ use super::file::{self, Log};
 use super::locked::Locked;
 use super::open::{OpenFile, SPARE, empty_pages, open};
 use crate::lock::{
-    Claimant, Ending, Entry, Grant, Holder, Key, Now, Owner, Query, Request, Revocation, Row,
-    Schedule, Skip, Skips, Ttl, Waiter, rules, schedule,
+    Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query, Request,
+    Revocation, Row, Skip, Skips, Ttl, Waiter, logbook, rules, schedule,
 };
 use crate::store::{
     Acquired, Canceller, End, Finding, Initialized, Limits, Page, Place, Released, Renewed, Revive,
@@ -181,11 +181,12 @@ impl Store for SqliteStore {
         end: End,
         entry: Option<&Entry>,
     ) -> Result<Released, StoreError> {
-        let entry = entry.filter(|_| self.limits.history);
+        let history = self.limits.history;
         self.look(Released::NotHeld, |file| {
             // The entry is for people. A lack of space for it must not keep a key
             // closed.
             if let Some(entry) = entry
+                && history
                 && (file.log.has_room(SPARE) || empty_pages(&file.transaction)? > 1)
             {
                 file.record(entry)?;
@@ -200,8 +201,16 @@ impl Store for SqliteStore {
         })
     }
 
-    fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Schedule>, StoreError> {
-        self.look(Vec::new(), |file| file.rows(key, Row::as_schedule))
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>, StoreError> {
+        self.look(Vec::new(), |file| file.rows(key, Logbook::of))
+    }
+
+    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<(), StoreError> {
+        self.look((), |file| {
+            file.change(&entry.grant.key, |rows| {
+                logbook::note_run(rows, entry, due, file.now())
+            })
+        })
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool, StoreError> {

@@ -1,0 +1,200 @@
+//! The times of crontab lines. Moments are milliseconds since 1970 UTC.
+
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::str::FromStr;
+
+use croner::Cron;
+use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, ZonedDateTime};
+
+/// Longest text, in bytes. With the name of a zone it fits in a column.
+const TEXT_MAX: usize = 200;
+
+/// The time fields of one crontab line, or of several with `;` between them, in a time zone:
+/// `CRON_TZ=Europe/Berlin 0 2 * * 1-5; 0 6 * * 0,6`.
+#[derive(Clone, Debug)]
+pub struct Calendar {
+    fields: String,
+    lines: Vec<Cron>,
+    /// `None` is the zone of whoever uses the calendar.
+    zone: Option<TimeZone>,
+}
+
+impl Calendar {
+    /// Returns the text without the zone.
+    pub(crate) fn fields(&self) -> &str {
+        &self.fields
+    }
+
+    /// Sets the zone, unless the text has named one.
+    pub(crate) fn or_in(mut self, zone: TimeZone) -> Self {
+        self.zone.get_or_insert(zone);
+        self
+    }
+
+    /// Returns the last due time at or before `moment`.
+    pub(crate) fn last(&self, moment: i64) -> i64 {
+        let found = self.search(moment, |line, from| {
+            line.find_previous_occurrence(from, true).ok()
+        });
+        found.max().unwrap_or(moment)
+    }
+
+    /// Returns the first due time after `moment`.
+    pub(crate) fn next(&self, moment: i64) -> i64 {
+        let found = self.search(moment, |line, from| {
+            line.find_next_occurrence(from, false).ok()
+        });
+        found.min().unwrap_or(i64::MAX)
+    }
+
+    fn search(
+        &self,
+        moment: i64,
+        find: impl Fn(&Cron, &ZonedDateTime) -> Option<ZonedDateTime>,
+    ) -> impl Iterator<Item = i64> {
+        let zone = self.zone.clone().unwrap_or_else(TimeZone::system);
+        let from = Timestamp::from_second(moment.div_euclid(1000)).ok();
+        let from = from.map(|from| from.to_zoned_datetime(zone));
+        let found = self
+            .lines
+            .iter()
+            .filter_map(move |line| find(line, from.as_ref()?));
+        found.map(|due| due.timestamp().as_millisecond())
+    }
+}
+
+impl FromStr for Calendar {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let named = text
+            .strip_prefix("CRON_TZ=")
+            .and_then(|rest| rest.split_once(' '));
+        let (zone, text) = match named {
+            Some((name, rest)) => {
+                let zone = TimeZone::get(name).map_err(|_| format!("unknown time zone {name}"))?;
+                (Some(zone), rest)
+            }
+            None => (None, text),
+        };
+        let lines: Vec<Vec<&str>> = text
+            .split(';')
+            .map(|line| line.split_whitespace().collect())
+            .collect();
+        let fields: Vec<String> = lines.iter().map(|line| line.join(" ")).collect();
+        let fields = fields.join("; ");
+        if fields.len() > TEXT_MAX {
+            return Err(format!("longer than {TEXT_MAX} characters"));
+        }
+        let lines = lines
+            .iter()
+            .map(|line| parse_line(line))
+            .collect::<Result<_, _>>()?;
+        Ok(Self {
+            fields,
+            lines,
+            zone,
+        })
+    }
+}
+
+fn parse_line(fields: &[&str]) -> Result<Cron, String> {
+    let needs_both_days = match fields {
+        [name] if name.starts_with('@') => false,
+        // Either day will do only if neither begins with a star (crontab(5)).
+        [_, _, day, _, weekday] => day.starts_with('*') || weekday.starts_with('*'),
+        _ => return Err("a crontab line has five time fields, such as '0 2 * * 1-5'".to_owned()),
+    };
+    let parser = CronParser::builder()
+        .seconds(Seconds::Disallowed)
+        .year(Year::Disallowed)
+        .dom_and_dow(needs_both_days)
+        .sloppy_ranges(true)
+        .fixed_time_rule(FixedTimeRule::NoWildcard)
+        .build();
+    let line = parser.parse(&fields.join(" ")).map_err(|_| {
+        "expected minute (0-59), hour (0-23), day (1-31), month (1-12) and weekday (0-7), or a \
+         name such as @daily"
+    })?;
+    let start = Timestamp::UNIX_EPOCH.to_zoned_datetime(TimeZone::UTC);
+    line.find_next_occurrence(&start, true)
+        .map_err(|_| "this date never comes")?;
+    Ok(line)
+}
+
+impl fmt::Display for Calendar {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(name) = self.zone.as_ref().and_then(TimeZone::iana_name) {
+            write!(f, "CRON_TZ={name} ")?;
+        }
+        f.write_str(&self.fields)
+    }
+}
+
+impl Hash for Calendar {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.fields.hash(state);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_start_lies_between_two_due_times() {
+        let berlin = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").expect("a zone");
+        let table = "\
+            0 2 * * *              | 01-08 02:00:00+01 | 01-08 02:00+01 | 01-09 02:00+01
+            0 2 * * *              | 01-08 01:59:59+01 | 01-07 02:00+01 | 01-08 02:00+01
+            0 2 * * 1-5            | 01-10 12:00:00+01 | 01-08 02:00+01 | 01-11 02:00+01
+            */15 8-18 * * mon-fri  | 01-08 18:45:01+01 | 01-08 18:45+01 | 01-11 08:00+01
+            0 3 1 * *              | 02-20 00:00:00+01 | 02-01 03:00+01 | 03-01 03:00+01
+            0 2 * * 1-5; 0 6 * * 7 | 01-09 12:00:00+01 | 01-08 02:00+01 | 01-10 06:00+01
+            0 0 13 * 5             | 01-14 00:00:00+01 | 01-13 00:00+01 | 01-15 00:00+01
+            0 0 */2 * 5            | 01-09 00:00:00+01 | 01-01 00:00+01 | 01-15 00:00+01
+            @daily                 | 01-08 12:00:00+01 | 01-08 00:00+01 | 01-09 00:00+01
+            CRON_TZ=UTC 0 2 * * *  | 01-08 12:00:00+01 | 01-08 03:00+01 | 01-09 03:00+01
+            30 2 * * *             | 03-28 03:00:00+02 | 03-28 03:00+02 | 03-29 02:30+02
+            30 2 * * *             | 03-28 03:00:05+02 | 03-28 03:00+02 | 03-29 02:30+02
+            30 2 * * *             | 10-31 02:30:01+02 | 10-31 02:30+02 | 11-01 02:30+01
+            30 2 * * *             | 10-31 02:10:00+01 | 10-31 02:30+02 | 11-01 02:30+01
+            30 2 * * *             | 10-31 02:30:01+01 | 10-31 02:30+02 | 11-01 02:30+01
+            30 2,14 * * *          | 10-31 02:30:01+01 | 10-31 02:30+02 | 10-31 14:30+01
+            */30 * * * *           | 10-31 02:30:01+02 | 10-31 02:30+02 | 10-31 02:00+01
+            */30 * * * *           | 10-31 02:00:01+01 | 10-31 02:00+01 | 10-31 02:30+01";
+        for line in table.lines() {
+            let cells: Vec<&str> = line.split('|').map(str::trim).collect();
+            let calendar: Calendar = cells[0].parse().expect(line);
+            let calendar = calendar.or_in(berlin.clone());
+            let [start, last, next] = [1, 2, 3].map(|cell| {
+                let moment: Timestamp = format!("2027-{}", cells[cell]).parse().expect(line);
+                moment.as_millisecond()
+            });
+            assert_eq!(
+                (calendar.last(start), calendar.next(start)),
+                (last, next),
+                "{line}"
+            );
+        }
+    }
+
+    #[test]
+    fn what_cron_would_never_start_is_refused() {
+        for text in [
+            "",
+            "0 2 * *",
+            "0 0 2 * * *",
+            "60 2 * * *",
+            "0 0 30 2 *",
+            "@reboot",
+            "@daily;",
+            "CRON_TZ=Nowhere @daily",
+        ] {
+            assert!(text.parse::<Calendar>().is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,286 @@
+//! The rules of `run --every`, as pure functions: what a store remembers of a scheduled job,
+//! whether a host has to run it, and when it is overdue.
+//!
+//! The logbook is the row of a key's [`Schedule`]. A host reads it after its grant and
+//! writes it before its release, so the lock protects it like any other data.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::calendar::Calendar;
+use super::due::{Due, Every, Stamp};
+use super::row::after;
+use super::rules::Rows;
+use super::{
+    Ending, Entry, Holder, Kind, Now, Row, SCHEDULE_SLOT, Schedule, State, millis, schedule,
+    to_millis,
+};
+
+const MINUTE: Duration = Duration::from_secs(60);
+const HOUR: Duration = Duration::from_secs(3600);
+
+/// How long a run in a terminal counts for cron's starts of an interval.
+const TRIAL: Duration = Duration::from_secs(300);
+
+/// The JSON in the row's note, which earlier versions ignore.
+#[derive(Clone, Debug, Default, Hash, Serialize, Deserialize)]
+#[serde(default)]
+struct Notes {
+    /// The token of the last run.
+    token: u64,
+    /// The latest due time that a host has tried.
+    due: Option<Stamp>,
+    /// Whether a run for it has succeeded, and how many have failed.
+    done: bool,
+    failures: u16,
+    /// Whether a person started the last run.
+    attended: bool,
+    /// The length of the last successful run, in milliseconds.
+    took: Option<u64>,
+    /// The end of the last unsuccessful run, by the store's clock.
+    failed_at: Option<i64>,
+}
+
+impl Notes {
+    fn of(row: &Row) -> Self {
+        let text = row.claimant.note.as_deref().unwrap_or_default();
+        serde_json::from_str(text).unwrap_or_default()
+    }
+
+    fn cover(&self, due: &Due, now: i64) -> bool {
+        self.due.is_some_and(|stamp| due.is_covered_by(stamp, now))
+    }
+}
+
+/// Notes the end of a run. A note that arrives twice, or after that of a later run, takes
+/// nothing back.
+pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
+    let mut notes = rows.get(&SCHEDULE_SLOT).map(Notes::of).unwrap_or_default();
+    let (token, is_covered) = (entry.grant.token.0, notes.cover(due, now.day));
+    let settles = entry.succeeded() && !notes.done && notes.due == Some(due.stamp());
+    if token <= notes.token && is_covered && !settles {
+        return;
+    }
+    if !is_covered || (notes.done && matches!(due.every, Every::Interval(_))) {
+        (notes.due, notes.done, notes.failures) = (Some(due.stamp()), false, 0);
+    }
+    (notes.token, notes.attended) = (token, due.attended);
+    if entry.succeeded() {
+        (notes.done, notes.took, notes.failed_at) = (true, Some(to_millis(entry.held)), None);
+    } else {
+        // A lost lease or a missing command is the host's fault, and uses up no try.
+        let is_try = matches!(
+            entry.ending,
+            Ending::Exited | Ending::Signaled | Ending::Timeout
+        );
+        notes.failures = notes
+            .failures
+            .saturating_add(u16::from(is_try && !due.attended));
+        notes.failed_at = Some(now.day);
+    }
+    let row = schedule::note(rows, entry, due.period(), now);
+    row.claimant.note = serde_json::to_string(&notes).ok();
+    row.claimant.command = match &due.every {
+        Every::Interval(_) => String::new(),
+        Every::Calendar(calendar) => calendar.to_string(),
+    };
+}
+
+/// Why a host does not run a job that is due.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Excuse {
+    /// A run for this due time has succeeded.
+    Done {
+        /// Its host.
+        host: String,
+        /// Time since its end.
+        ago: Duration,
+        /// Time until the job is due again.
+        next_in: Duration,
+    },
+    /// Another host is running it for this due time.
+    Running,
+    /// The run for an earlier due time goes on, and has not taken unusually long.
+    Overrun,
+    /// This many runs have failed, and no more are allowed.
+    OutOfTries(u16),
+}
+
+impl Due {
+    /// Decides whether to run the job, after waiting for `waited`: `None` if it is still to
+    /// be done. `rows` are those that prevent a grant.
+    pub(crate) fn excuse(
+        &self,
+        book: Option<&Logbook>,
+        rows: &[Holder],
+        waited: Duration,
+    ) -> Option<Excuse> {
+        let current = book.filter(|book| book.notes.cover(self, book.now));
+        let success = rows
+            .iter()
+            .find(|row| row.state == State::Done && self.is_done_by(row, book, waited));
+        let next_in = match self.every {
+            Every::Interval(_) => success.map(|row| row.remaining),
+            Every::Calendar(_) => {
+                let is_done = success.is_some() || current.is_some_and(|book| book.notes.done);
+                is_done.then(|| self.remaining().saturating_sub(waited))
+            }
+        };
+        if let Some(next_in) = next_in {
+            let noted =
+                book.and_then(|book| Some((book.schedule.host.clone()?, book.schedule.ago)));
+            let granted = success.map(|row| (row.claimant.host.clone(), row.held));
+            let (host, ago) = noted.or(granted).unwrap_or_default();
+            return Some(Excuse::Done { host, ago, next_in });
+        }
+        let failures = current
+            .filter(|book| !book.notes.done)
+            .map_or(0, |book| book.notes.failures);
+        if !self.attended && self.tries.is_some_and(|tries| failures >= tries) {
+            return Some(Excuse::OutOfTries(failures));
+        }
+        let run = rows.iter().find(|row| row.is_running())?;
+        if self.is_run_by(run, waited) {
+            return Some(Excuse::Running);
+        }
+        is_usual(run.held, book.and_then(Logbook::took)).then_some(Excuse::Overrun)
+    }
+
+    /// Returns whether a lease was granted to a run for this due time.
+    pub(crate) fn is_run_by(&self, row: &Holder, waited: Duration) -> bool {
+        let window = waited + millis(self.started - self.earliest());
+        row.state == State::Held && row.kind == Kind::Run && row.held < window
+    }
+
+    /// Returns whether the row that a success has left counts for this start. Such a row is
+    /// all that hosts with an earlier version write and read.
+    fn is_done_by(&self, row: &Holder, book: Option<&Logbook>, waited: Duration) -> bool {
+        let notes = book
+            .map(|book| &book.notes)
+            .filter(|notes| notes.token == row.grant.token.0);
+        match self.every {
+            Every::Interval(length) => {
+                let age_at_start = length.saturating_sub(row.remaining + waited);
+                let was_trial = !self.attended && notes.is_some_and(|notes| notes.attended);
+                age_at_start < length / 2 && (!was_trial || age_at_start < TRIAL)
+            }
+            Every::Calendar(_) => notes.is_none() && row.acquired_at > Some(self.earliest()),
+        }
+    }
+}
+
+/// Returns whether a run of this length is no cause for alarm, if the job `usually` takes
+/// so long.
+pub(crate) fn is_usual(held: Duration, usually: Option<Duration>) -> bool {
+    held <= usually.map_or(24 * HOUR, |usual| usual * 3 + MINUTE)
+}
+
+/// What a store remembers of a scheduled job.
+#[derive(Clone, Debug, Hash)]
+pub struct Logbook {
+    pub(crate) schedule: Schedule,
+    pub(crate) calendar: Option<Calendar>,
+    /// The store's time of day.
+    pub(crate) now: i64,
+    /// The age of the run in progress, if the reader has found one.
+    pub(crate) running: Option<Duration>,
+    notes: Notes,
+}
+
+impl Logbook {
+    /// Returns the logbook of an interval, without notes.
+    pub(crate) fn new(schedule: Schedule, now: i64) -> Self {
+        Self {
+            schedule,
+            calendar: None,
+            now,
+            running: None,
+            notes: Notes::default(),
+        }
+    }
+
+    /// Returns the logbook in a row, if the row is one.
+    pub(crate) fn of(row: Row, now: Now) -> Option<Self> {
+        if row.grant.slot != SCHEDULE_SLOT {
+            return None;
+        }
+        Some(Self {
+            notes: Notes::of(&row),
+            calendar: row.claimant.command.parse().ok(),
+            ..Self::new(row.as_schedule(now)?, now.day)
+        })
+    }
+
+    /// Orders copies of one logbook, the most recent first.
+    #[cfg(feature = "net")]
+    pub(crate) fn staleness(&self) -> impl Ord + use<> {
+        (std::cmp::Reverse(self.notes.token), self.schedule.ago)
+    }
+
+    /// Returns the length of the last successful run.
+    pub(crate) fn took(&self) -> Option<Duration> {
+        self.notes.took.map(Duration::from_millis)
+    }
+
+    /// Returns the end of the last success, or else of the first failure.
+    fn since(&self) -> i64 {
+        self.now
+            .saturating_sub_unsigned(to_millis(self.schedule.ago))
+    }
+
+    /// Returns the end of the last run, if it failed.
+    pub(crate) fn failed_at(&self) -> Option<i64> {
+        match self.schedule.host {
+            Some(_) => self.notes.failed_at.filter(|at| *at >= self.since()),
+            None => self.notes.failed_at.or(Some(self.since())),
+        }
+    }
+
+    /// Returns the end of the last run.
+    pub(crate) fn tried_at(&self) -> i64 {
+        self.failed_at().unwrap_or(self.since())
+    }
+
+    /// Returns the first due time without a success, which may lie in the future.
+    pub(crate) fn due_at(&self) -> i64 {
+        let since = self.since();
+        let Some(calendar) = &self.calendar else {
+            // An interval counts from the start of a run, unless the run has outlasted it.
+            let every = self.schedule.every;
+            let took = self.took().filter(|took| *took < every);
+            return after(since, every - took.unwrap_or_default());
+        };
+        if self.schedule.host.is_none() {
+            return calendar.last(since);
+        }
+        let first = Due::new(Every::Calendar(calendar.clone()), calendar.next(since));
+        // A host whose clock is ahead ends its run before the store finds it due.
+        match self.notes.done && self.notes.cover(&first, self.now) {
+            true => first.next,
+            false => first.at,
+        }
+    }
+
+    /// Returns how long ago the job was due, if that is cause for alarm. It is none while
+    /// a run that began in time goes on as usual.
+    pub(crate) fn late(&self) -> Option<Duration> {
+        let (late, period) = match &self.calendar {
+            None => (self.schedule.late()?, self.schedule.every),
+            Some(calendar) => {
+                let due = self.due_at();
+                let period = millis(calendar.next(due).saturating_sub(due));
+                let late = millis(self.now.saturating_sub(due));
+                (late > (period / 4).clamp(MINUTE, HOUR)).then_some((late, period))?
+            }
+        };
+        let is_under_way = |held| late < held + period / 2 && is_usual(held, self.took());
+        (!self.running.is_some_and(is_under_way)).then_some(late)
+    }
+
+    /// Returns whether the job has missed its time.
+    pub(crate) fn is_overdue(&self) -> bool {
+        self.late().is_some()
+    }
+}
