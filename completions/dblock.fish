@@ -56,7 +56,9 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l lock-delay -d 'If 
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l wake -d 'How to wait for a busy key' -r -f -a "auto\t'Sleep in a queue on the server, if it has one'
 poll\t'Check at intervals whether it is free'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l note -d 'Text to show in \'dblock status\', such as the URL of a CI job' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l every -d 'Run the job once every D, on the first host that comes; for crontabs that are the same everywhere' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l every -d 'Run the job once for each time it is due, on the first host that comes: the five fields of its crontab line in quotes, or an interval' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l tries -d 'With --every, let at most N runs fail for one due time; default: every host tries' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l success-exit -d 'Exit statuses that count as a success besides 0, such as 1,24' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l kill-after -d 'Time the job has to stop before it is killed; default: a quarter of the TTL, at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l timeout -d 'Stop the job if it takes longer than D, and exit with status 124' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l leftovers -d 'What to do with processes left in the job\'s process group when its first process ends' -r -f -a "wait\t'Keep the lock until they end'
@@ -88,7 +90,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l reentrant -d 'If t
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l pass-credentials -d 'Keep the variables with dblock\'s credentials in the job\'s environment'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand run" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s k -l key -d 'Key of the lock: 1 to 255 bytes of UTF-8' -r
@@ -124,7 +126,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s n -l no-wait -
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l json -d 'Print a JSON object instead of the owner id'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s k -l key -d 'Key of the lock, as an option' -r
@@ -149,7 +151,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand renew" -l log-format -d 'F
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand release" -s k -l key -d 'Key of the lock, as an option' -r
@@ -173,7 +175,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand release" -l log-format -d 
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand release" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand release" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand release" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand release" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s k -l key -d 'Key of the lock, as an option' -r
@@ -199,7 +201,7 @@ json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l print-sql -d 'If the lease is held, print a SQL statement that fails in a transaction once it is not'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand check" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand check" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s k -l key -d 'Key to show; may be repeated' -r
@@ -232,7 +234,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand status" -l watch -d 'Print
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l check -d 'Print one line for a monitoring system; status 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand status" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand status" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s k -l key -d 'Key to show; may be repeated' -r
@@ -265,7 +267,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand history" -l json -d 'Print
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s f -l follow -d 'Keep printing leases as they end, until Ctrl-C'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand history" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand history" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s k -l key -d 'Key to show; may be repeated' -r
@@ -289,7 +291,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l log-format -d 
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s k -l key -d 'Key of the lock, as an option' -r
@@ -318,7 +320,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l now -d '
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s y -l yes -d 'Do not ask for confirmation'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s k -l key -d 'Key of the lock, as an option' -r
@@ -343,7 +345,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand block" -l log-format -d 'F
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand block" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand block" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s k -l key -d 'Key of the lock, as an option' -r
@@ -366,7 +368,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l log-format -d 
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s k -l key -d 'Key of the lock, as an option' -r
@@ -389,7 +391,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand retire" -l log-format -d '
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l keep -d 'How long to keep the history; default: 90d' -r
@@ -412,7 +414,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand gc" -l log-format -d 'Form
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
@@ -435,7 +437,7 @@ json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l print-sql -d 'Print the SQL statements and the minimal grants instead of running anything'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand init" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand init" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s t -l ttl -d 'TTL of your jobs, to check whether the server is fast enough for it' -r
@@ -459,7 +461,7 @@ json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l json -d 'Print a JSON array'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and not __fish_seen_subcommand_from show help" -s h -l help -d 'Print help'
@@ -486,7 +488,7 @@ json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l json -d 'Print a JSON array'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l no-defaults -d 'Read no MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s q -l quiet -d 'Print nothing about a busy key, unless its holder seems to be stuck'
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from help" -f -a "show" -d 'Show the settings in force and their sources'

@@ -284,3 +284,6 @@ impl Logbook {
         self.late().is_some()
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -94,6 +94,7 @@ mod commands {
     mod history;
     mod hooks;
     mod lease;
+    mod nights;
     mod run;
     mod watch;
 }

@@ -4,6 +4,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
+use std::sync::LazyLock;
 
 use tempfile::TempDir;
 
@@ -12,6 +13,9 @@ use crate::support::dblock::{Dblock, search_path};
 use crate::support::server::Server;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, cleanup};
+
+/// The hour in UTC at which the tests began.
+static HOUR: LazyLock<i64> = LazyLock::new(|| jiff::Timestamp::now().as_second() / 3600 % 24);
 
 const PAGE: &str = include_str!("../../docs/recipes.md");
 const README: &str = include_str!("../../README.md");
@@ -80,7 +84,10 @@ impl Host {
     fn call(&self, script: &str) -> Dblock {
         let path = format!("{}:{}", self.programs.display(), search_path().display());
         let call = self.store.shell(script).cwd(&self.programs);
-        call.env("PATH", path)
+        // About noon, so that no recipe becomes due again during its test.
+        let zone = format!("AAA{}", *HOUR - 12);
+        call.env("TZ", zone)
+            .env("PATH", path)
             .env("CALLS", self.store.file("calls"))
     }
 
@@ -151,6 +158,23 @@ fn the_same_crontab_on_ten_hosts() {
         run.wait().code(0);
     }
     assert_eq!(host.calls(), "report.sh \n");
+}
+
+#[test]
+fn an_alarm_by_mail() {
+    let command = cron_command(recipe("An alarm by mail")[0]);
+    for (hours, mails) in [(1, 0), (48, 1)] {
+        let host = Host::new(&[]);
+        host.call("dblock run --every 1d --key report -- true")
+            .run()
+            .code(0);
+        host.store.age_schedules(hours * 3600);
+        let started = [(); 3].map(|()| host.call(&command).start());
+        let sent = started
+            .map(|run| run.wait().quiet().text().to_owned())
+            .concat();
+        assert_eq!(sent.lines().count(), mails, "{sent}");
+    }
 }
 
 #[test]
@@ -268,7 +292,9 @@ fn a_ping_for_each_success_and_each_failure() {
     host.call("dblock force-release --yes report; dblock retire report")
         .run();
     host.program("report.sh", "exit 3");
-    host.call(&command.replace("--every 1d ", "")).run().code(3);
+    host.call(&command.replace("--every '0 2 * * *' ", ""))
+        .run()
+        .code(3);
     assert!(host.calls().ends_with(&format!("{ping}/fail\n")));
 }
 

@@ -1,0 +1,117 @@
+//! An hourly job. Times are minutes since 1970.
+
+use super::*;
+use crate::lock::{Claimant, Grant, Key, Owner, Token};
+
+fn now(minute: u32) -> Now {
+    let day = i64::from(minute) * 60_000;
+    Now { clock: day, day }
+}
+
+fn due(minute: u32) -> Due {
+    let hourly = "CRON_TZ=UTC 0 * * * *".parse().expect("a calendar");
+    Due::new(Every::Calendar(hourly), now(minute).day)
+}
+
+fn run(token: u64, minutes: u32) -> Holder {
+    Holder {
+        grant: Grant {
+            key: Key::from_store("k".into()),
+            slot: 0,
+            owner: Owner::generate(),
+            token: Token(token),
+        },
+        state: State::Held,
+        kind: Kind::Run,
+        slots: 1,
+        claimant: Claimant {
+            host: "web-1".into(),
+            ..Claimant::default()
+        },
+        acquired_at: None,
+        held: minutes * MINUTE,
+        remaining: MINUTE,
+        ttl: MINUTE,
+        renewals: 0,
+        revocation: None,
+    }
+}
+
+fn ended(run: &Holder, status: u8) -> Entry {
+    Entry {
+        status: Some(status),
+        ..Entry::reported_by_others(run, Ending::Exited, None)
+    }
+}
+
+fn book(rows: &Rows, minute: u32) -> Logbook {
+    Logbook::of(rows[&SCHEDULE_SLOT].clone(), now(minute)).expect("a logbook")
+}
+
+#[test]
+fn a_long_run_is_no_trouble_while_its_length_is_usual() {
+    let mut rows = Rows::new();
+    note_run(&mut rows, &ended(&run(1, 100), 0), &due(60), now(160));
+    for (minute, excuse) in [
+        (180, Some(Excuse::Running)),
+        (240, Some(Excuse::Overrun)),
+        (480, None),
+    ] {
+        let running = run(2, minute + 30 - 180);
+        let mut book = book(&rows, minute + 30);
+        assert!(book.is_overdue(), "without the run");
+        book.running = Some(running.held);
+        assert_eq!(book.is_overdue(), excuse.is_none());
+        assert_eq!(
+            due(minute).excuse(Some(&book), &[running], 30 * MINUTE),
+            excuse
+        );
+    }
+}
+
+#[test]
+fn a_silent_holder_is_no_excuse() {
+    let mut dying = run(1, 30);
+    dying.remaining = MINUTE / 10;
+    assert_eq!(due(60).excuse(None, &[dying], 30 * MINUTE), None);
+}
+
+#[test]
+fn a_repeated_or_late_note_takes_nothing_back() {
+    let mut rows = Rows::new();
+    let failure = ended(&run(1, 1), 3);
+    for _ in 0..2 {
+        note_run(&mut rows, &failure, &due(60), now(61));
+    }
+    assert_eq!(book(&rows, 61).notes.failures, 1);
+    note_run(&mut rows, &ended(&run(2, 1), 0), &due(120), now(121));
+    let before = rows.clone();
+    note_run(&mut rows, &failure, &due(60), now(122));
+    assert_eq!(rows, before);
+}
+
+#[test]
+fn a_clock_that_is_ahead_raises_no_alarm_and_a_broken_one_cancels_no_run() {
+    let mut rows = Rows::new();
+    note_run(&mut rows, &ended(&run(1, 1), 0), &due(60), now(56));
+    assert!(!book(&rows, 119).is_overdue());
+    note_run(&mut rows, &ended(&run(2, 1), 0), &due(600_000), now(119));
+    assert_eq!(
+        due(120).excuse(Some(&book(&rows, 120)), &[], Duration::ZERO),
+        None
+    );
+}
+
+#[test]
+fn the_notes_fit_in_their_column() {
+    let notes = Notes {
+        token: u64::MAX,
+        due: Some(due(u32::MAX / 2).stamp()),
+        failures: u16::MAX,
+        took: Some(u64::MAX),
+        failed_at: Some(i64::MIN),
+        ..Notes::default()
+    };
+    let text = serde_json::to_string(&notes).expect("JSON");
+    assert!(text.len() <= crate::lock::TEXT_MAX_CHARS, "{text}");
+}

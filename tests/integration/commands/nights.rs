@@ -1,0 +1,429 @@
+//! What a night may bring to a line in every crontab, on each kind of store. The hosts'
+//! clocks are set to 2027, in which 8 January is a Friday.
+
+use std::sync::LazyLock;
+
+use jiff::Timestamp;
+use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
+
+use crate::support::dblock::{Dblock, Output};
+use crate::support::etcd::Etcd;
+use crate::support::faketime::FalseClock;
+use crate::support::jobs::quoted;
+use crate::support::proxy::Proxy;
+use crate::support::redis::{Redis, quorum};
+use crate::support::running::Running;
+use crate::support::server::{Server, free_port};
+use crate::support::store::TestStore;
+use crate::support::wait;
+use crate::support::zookeeper::ZooKeeper;
+
+const NIGHTLY: &str = "--every '0 2 * * *'";
+
+macro_rules! nights {
+    ($($test:ident),+ $(,)?) => {
+        $(mod $test {
+            use super::Fleet;
+            #[test] fn embedded() { super::$test(&Fleet::embedded()); }
+            #[test] fn on_server() { super::$test(&Fleet::on_server()); }
+            #[test] fn etcd() { super::$test(&Fleet::etcd()); }
+            #[test] fn redis() { super::$test(&Fleet::redis(1)); }
+            #[test] fn redis_quorum() { super::$test(&Fleet::redis(3)); }
+            #[test] fn zookeeper() { super::$test(&Fleet::zookeeper()); }
+        })+
+    };
+}
+
+nights!(
+    each_due_time_has_one_run,
+    a_person_is_told_and_cancels_no_night,
+    any_success_ends_the_alarm,
+    statuses_and_tries_limit_the_runs,
+    the_run_follows_a_dead_host_and_a_block,
+    nothing_piles_up_behind_a_long_run,
+);
+
+/// Hosts in Berlin that share a store, and a key of their own in it.
+struct Fleet<'server> {
+    store: TestStore<'server>,
+    url: String,
+    key: String,
+    clock: FalseClock,
+}
+
+impl<'server> Fleet<'server> {
+    fn on(store: TestStore<'server>) -> Self {
+        Self {
+            url: store.url(),
+            store,
+            key: format!("job-{}", fastrand::u64(..)),
+            clock: FalseClock::new(),
+        }
+    }
+
+    fn embedded() -> Self {
+        Self::on(TestStore::embedded())
+    }
+
+    fn on_server() -> Self {
+        Self::on(TestStore::on_server())
+    }
+
+    fn at_url(url: String) -> Self {
+        Self {
+            url,
+            ..Self::embedded()
+        }
+    }
+
+    fn etcd() -> Self {
+        static SERVER: LazyLock<Etcd> = LazyLock::new(|| Etcd::start(&[]));
+        Self::at_url(SERVER.url())
+    }
+
+    fn redis(count: usize) -> Self {
+        static SERVERS: LazyLock<[Redis; 3]> =
+            LazyLock::new(|| [(); 3].map(|()| Redis::start(&[])));
+        Self::at_url(match count {
+            1 => SERVERS[0].url(0),
+            _ => quorum(&*SERVERS, 1, "0s"),
+        })
+    }
+
+    fn zookeeper() -> Self {
+        static SERVER: LazyLock<ZooKeeper> = LazyLock::new(ZooKeeper::start);
+        Self::at_url(SERVER.url("nights"))
+    }
+
+    /// Sets the clock to a day and a time, which is in winter unless it ends with `+02`.
+    fn at(&self, time: &str) -> &Self {
+        let offset = if time.contains('+') { "" } else { "+01" };
+        let moment: Timestamp = format!("2027-{time}{offset}").parse().expect(time);
+        self.clock.set_to(moment.as_second() + 1);
+        self
+    }
+
+    fn shell(&self, command: &str) -> Dblock {
+        let call = self
+            .store
+            .shell(&format!("exec {command}"))
+            .env("DBLOCK_URL", &self.url)
+            .env("K", &self.key);
+        self.clock
+            .on_the_host_of(call.env("TZ", "CET-1CEST,M3.5.0,M10.5.0/3"))
+    }
+
+    fn dblock(&self, words: &str) -> Output {
+        self.shell(&format!("dblock {words}")).run()
+    }
+
+    /// Starts the line as cron does.
+    fn cron(&self, options: &str, job: &str) -> Running {
+        self.shell(&format!(
+            "dblock run --key $K {options} -- sh -c {}",
+            quoted(job)
+        ))
+        .start()
+    }
+
+    /// Returns whether the job ran, on a night without mail.
+    #[track_caller]
+    fn runs(&self, options: &str) -> bool {
+        ran(self.cron(options, "echo ran"))
+    }
+
+    /// Returns what a person sees who types the line.
+    #[track_caller]
+    fn typed(&self, options: &str) -> String {
+        let line = quoted(&format!("dblock run --key $K {options} -- echo ran"));
+        let output = self
+            .shell(&format!("script -qec {line} /dev/null"))
+            .run()
+            .code(0);
+        output.text().trim().to_owned()
+    }
+
+    fn wait_for_waiters(&self, count: usize) {
+        wait::until("the hosts to wait", || {
+            let rows = self.dblock("status --json $K").json();
+            let waiting = rows[0]["waiters"].as_array().map(Vec::len);
+            wait::check(waiting == Some(count), rows.to_string())
+        });
+    }
+}
+
+#[track_caller]
+fn ran(host: Running) -> bool {
+    host.wait().code(0).quiet().text() == "ran\n"
+}
+
+fn each_due_time_has_one_run(fleet: &Fleet) {
+    let table = "\
+        01-04 02:00    | 0 2 * * *         | runs  | the first host
+        01-04 02:00    | 0 2 * * *         | skips | a clock that is behind, however far
+        01-04 02:05    | 0 2 * * *         | skips | a staggered start
+        01-04 02:10    | 10 2 * * *        | skips | a staggered line
+        01-04 03:00    | CRON_TZ=UTC 0 2 * * * | skips | a host in another zone
+        01-04 07:00    | 0 2 * * *         | skips | booted late
+        01-04 23:00    | 0 2 * * *         | skips | booted very late
+        01-05 23:00    | 0 2 * * *         | runs  | late, but the only one
+        01-06 02:00    | 0 2 * * *         | runs  | the next night all the same
+        01-06 04:00    | 0 4 * * *         | runs  | a second line for the key
+        01-06 04:00    | 0 4 * * *         | skips |
+        01-08 18:30    | */15 8-18 * * 1-5 | runs  |
+        01-08 18:45    | */15 8-18 * * 1-5 | runs  |
+        01-08 18:30    | */15 8-18 * * 1-5 | skips | a clock that is a whole period behind
+        01-08 19:00    | 0 19 * * *        | runs  | close to another line, and not staggered
+        02-01 03:00    | 0 3 1 * *         | runs  |
+        02-28 03:00    | 0 3 1 * *         | skips |
+        03-01 03:00    | 0 3 1 * *         | runs  | after a short month
+        03-27 02:30    | 30 2 * * *        | runs  |
+        03-28 03:00+02 | 30 2 * * *        | runs  | there is no 02:30
+        03-28 03:30+02 | 30 2 * * *        | skips |
+        10-31 02:30+02 | 30 2 * * *        | runs  | there are two
+        10-31 02:30    | 30 2 * * *        | skips |
+        11-01 02:30    | 30 2 * * *        | runs  |";
+    for line in table.lines() {
+        let cells: Vec<&str> = line.split('|').map(str::trim).collect();
+        let runs = fleet.at(cells[0]).runs(&format!("--every '{}'", cells[1]));
+        assert_eq!(runs, cells[2] == "runs", "{line}");
+    }
+}
+
+fn a_person_is_told_and_cancels_no_night(fleet: &Fleet) {
+    assert_eq!(fleet.at("01-07 15:00").typed(NIGHTLY), "ran");
+    assert!(fleet.at("01-08 02:00").runs(NIGHTLY));
+    let told = fleet.at("01-08 09:00").typed(NIGHTLY);
+    assert!(
+        told.ends_with("due again at Sat 02:00 CET; leave out --every to run it now"),
+        "{told}"
+    );
+    assert_eq!(fleet.typed(""), "ran");
+    assert!(!fleet.runs(NIGHTLY), "a run out of turn erases no success");
+}
+
+fn any_success_ends_the_alarm(fleet: &Fleet) {
+    // By the real time, which the servers have: due about twelve hours ago.
+    let hour = (Timestamp::now().as_second() / 3600 + 12) % 24;
+    let every = format!("--every 'CRON_TZ=UTC 0 {hour} * * *'");
+    for repair in ["", &every] {
+        fleet.cron(&every, "exit 3").wait().code(3).quiet();
+        let alarm = fleet.dblock("status --check --quiet $K").code(2);
+        assert!(
+            alarm.text().contains("the last run failed at "),
+            "{alarm:?}"
+        );
+        assert!(fleet.runs(repair));
+        fleet.dblock("status --check --quiet $K").code(0).stdout("");
+        let rows = fleet.dblock("status --json $K").json();
+        let due = rows
+            .as_array()
+            .and_then(|rows| rows.last()?["due_at"].as_str());
+        assert!(
+            due.is_some_and(|due| due.contains(&format!("T{hour:02}:00:00"))),
+            "{rows}"
+        );
+        fleet.dblock("retire $K").code(0);
+    }
+}
+
+fn statuses_and_tries_limit_the_runs(fleet: &Fleet) {
+    let night = |time, options: &str| {
+        fleet.at(time);
+        let hosts = [(); 4].map(|()| fleet.cron(options, "exit 1"));
+        let mut statuses = hosts.map(|host| crate::support::outcome::status(&host.wait().quiet()));
+        statuses.sort_unstable();
+        statuses
+    };
+    assert_eq!(
+        night("01-03 02:00", "--every 1d --tries 1"),
+        [1, 75, 75, 75]
+    );
+    assert_eq!(night("01-04 02:00", NIGHTLY), [1; 4]);
+    let tries = format!("{NIGHTLY} --tries 2");
+    for time in ["01-05 02:00", "01-06 02:00"] {
+        assert_eq!(night(time, &tries), [1, 1, 75, 75]);
+    }
+    assert_eq!(fleet.typed(&tries), "ran", "a person may always try");
+    let accepted = format!("{NIGHTLY} --success-exit 1,24 --on-failure 'echo no >&2'");
+    assert_eq!(night("01-07 02:00", &accepted), [0, 0, 0, 1]);
+}
+
+fn the_run_follows_a_dead_host_and_a_block(fleet: &Fleet) {
+    let mut first = fleet
+        .at("01-07 02:00")
+        .cron(&format!("{NIGHTLY} --ttl 6s"), "echo $$; exec sleep 60");
+    first.job();
+    let others = [(); 2].map(|()| fleet.cron(NIGHTLY, "echo ran"));
+    fleet.wait_for_waiters(2);
+    first.signal(SIGKILL);
+    let [second, third] = others.map(ran);
+    assert_ne!(second, third);
+
+    fleet.at("01-08 02:00").dblock("block $K").code(0);
+    let hosts = [(); 2].map(|()| fleet.cron(NIGHTLY, "echo ran"));
+    fleet.wait_for_waiters(2);
+    fleet.dblock("unblock $K").code(0);
+    let [first, second] = hosts.map(ran);
+    assert_ne!(first, second);
+}
+
+fn nothing_piles_up_behind_a_long_run(fleet: &Fleet) {
+    let gate = fleet.store.gate();
+    let mut long = fleet
+        .at("01-07 02:00")
+        .cron(NIGHTLY, &format!("echo $$; {}", gate.wait()));
+    long.job();
+    assert!(
+        !fleet.at("01-08 01:59:50").runs(NIGHTLY),
+        "it leaves before the next start"
+    );
+    fleet.at("01-09 02:00");
+    let hosts = [(); 2].map(|()| fleet.cron(NIGHTLY, "echo ran"));
+    fleet.wait_for_waiters(2);
+    gate.open();
+    long.wait().code(0).quiet();
+    let [first, second] = hosts.map(ran);
+    assert_ne!(first, second);
+}
+
+#[test]
+fn hosts_wait_for_a_store_that_is_away() {
+    for mut fleet in [
+        Fleet::on(TestStore::on_one_server()),
+        Fleet::etcd(),
+        Fleet::redis(1),
+        Fleet::zookeeper(),
+    ] {
+        let port = fleet
+            .url
+            .rsplit(':')
+            .next()
+            .and_then(|rest| rest.split('/').next())
+            .expect("a port");
+        let proxy = Proxy::start(port.parse().expect("a number"));
+        fleet.url = fleet
+            .url
+            .replace(&format!(":{port}"), &format!(":{}", proxy.port()));
+        proxy.refuse();
+        fleet.at("01-08 02:00");
+        let hosts =
+            [(); 2].map(|()| fleet.cron(&format!("{NIGHTLY} --connect-timeout 1s"), "echo ran"));
+        fleet
+            .cron("--wait --connect-timeout 2s", "true")
+            .wait()
+            .code(69);
+        proxy.pass();
+        let [first, second] = hosts.map(ran);
+        assert_ne!(first, second, "{}", fleet.url);
+    }
+}
+
+#[test]
+fn a_store_that_stays_away_costs_one_line() {
+    let fleet = Fleet::at_url(format!("mysql://jobs@127.0.0.1:{}/ops", free_port()));
+    let host = fleet.at("01-09 01:59:45").cron(NIGHTLY, "true");
+    host.wait().code(69).one_line(&[
+        "was due at Fri 02:00 CET and did not run here",
+        "dblock run --key job-",
+    ]);
+    // A person hears of it at once.
+    let mut typed = fleet
+        .shell("script -qec 'dblock run -k k --every 1d true' /dev/null")
+        .start();
+    assert!(typed.lines(1)[0].contains("waiting for the store"));
+    typed.signal(SIGTERM);
+    typed.wait();
+}
+
+#[test]
+fn a_long_wait_sends_no_mail() {
+    let fleet = Fleet::embedded();
+    let gate = fleet.store.gate();
+    let mut first = fleet
+        .at("01-08 02:00")
+        .cron(NIGHTLY, &format!("echo $$; {}", gate.wait()));
+    first.job();
+    let second = fleet.cron(NIGHTLY, "echo ran");
+    fleet.wait_for_waiters(1);
+    // A plain waiter reports after half a minute.
+    let plain = fleet.cron("--wait", "true");
+    wait::within(4 * wait::LIMIT, "a report", || {
+        wait::check(plain.facts().contains("; waiting"), plain.facts())
+    });
+    gate.open();
+    assert!(!ran(second));
+    for other in [first, plain] {
+        other.wait().code(0);
+    }
+}
+
+/// These need a store whose clock follows that of the hosts.
+#[test]
+fn the_alarm_knows_weekends_and_lost_crontabs() {
+    let clock = FalseClock::new();
+    let server = Server::start_under(&clock, "UTC");
+    for fleet in [
+        Fleet::embedded(),
+        Fleet {
+            clock,
+            ..Fleet::on(TestStore::on(&server))
+        },
+    ] {
+        let weekdays = "--every '0 2 * * 1-5'";
+        let check = |time| fleet.at(time).dblock("status --check");
+        assert!(fleet.at("01-07 02:00").runs(weekdays));
+        check("01-08 02:30").code(0);
+        let alarm = check("01-08 08:00").code(2);
+        assert!(
+            alarm
+                .text()
+                .contains("no host has tried since Thu 02:00 CET"),
+            "{alarm:?}"
+        );
+        assert!(fleet.runs(weekdays));
+        check("01-09 10:00").code(0);
+        check("01-11 01:00").code(0);
+        let card = fleet.dblock("status $K");
+        assert!(
+            card.text()
+                .contains("due       02:00 CET, every '0 2 * * 1-5'"),
+            "{card:?}"
+        );
+        check("01-11 08:00").code(2);
+
+        // The short form survives a trial in the afternoon, too.
+        assert_eq!(fleet.at("01-11 15:00").typed("--every 1d"), "ran");
+        assert!(!fleet.at("01-11 15:01").runs("--every 1d"));
+        assert!(fleet.at("01-12 02:00").runs("--every 1d"));
+        let told = fleet.at("01-12 09:00").typed("--every 1d");
+        assert!(
+            told.contains("again at Wed 02:00 CET (a start after 14:00 CET runs it)"),
+            "{told}"
+        );
+
+        fleet
+            .at("01-14 02:00")
+            .cron("--success-exit 1", "exit 1")
+            .wait()
+            .code(1);
+        fleet.dblock("status --check --max-age 1h $K").code(0);
+    }
+}
+
+#[test]
+fn an_ambiguous_time_is_refused() {
+    let fleet = Fleet::embedded();
+    for (every, advice) in [
+        ("10M", "mo for months"),
+        ("0 2", "in quotes"),
+        ("'0 2 * *'", "five time fields"),
+    ] {
+        fleet
+            .cron(&format!("--every {every}"), "true")
+            .wait()
+            .code(64)
+            .one_line(&[advice]);
+    }
+    assert!(fleet.runs("--every 10mo"));
+}
