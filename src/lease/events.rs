@@ -1,10 +1,5 @@
 //! The event queue of a running dblock: signals, answers of the store, and a timer on
 //! the boot-time clock.
-//!
-//! The moment is kept by a timer of the kernel on `CLOCK_BOOTTIME`
-//! (timerfd_create(2)), because the time-outs of poll(2) and of channels stand
-//! still during suspend, and a deadline must be looked at as soon as the
-//! machine wakes up.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -14,17 +9,11 @@ use std::time::Duration;
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::eventfd::{EfdFlags, EventFd};
-use nix::sys::time::TimeSpec;
-use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 
 use super::store_thread::StoreThread;
 use crate::store::{Answer, Call, Reply, Store};
-use crate::system::clock::{self, Tick};
+use crate::system::clock::{self, Tick, Timer};
 use crate::system::signals::{Relay, Sig};
-
-/// The latest moment that a timer is set to: further away than any machine
-/// runs, and not too far for the kernel's counter.
-const FAR_AWAY: Duration = Duration::from_secs(1 << 32);
 
 /// Something that happened.
 #[derive(Debug)]
@@ -45,7 +34,7 @@ pub(crate) struct Events {
     relay: Option<Relay>,
     answers: mpsc::Receiver<Answer>,
     bell: Arc<EventFd>,
-    timer: TimerFd,
+    timer: Timer,
     /// There until it is dismissed.
     store: Option<StoreThread>,
 }
@@ -79,10 +68,7 @@ impl Events {
         let (sender, answers) = mpsc::channel();
         let bell = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?;
         let bell = Arc::new(bell);
-        let timer = TimerFd::new(
-            ClockId::CLOCK_BOOTTIME,
-            TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK,
-        )?;
+        let timer = Timer::new()?;
         let sender = AnswerSender {
             sender,
             bell: Arc::clone(&bell),
@@ -140,16 +126,7 @@ impl Events {
         moment: Option<Tick>,
         guard: Option<BorrowedFd<'_>>,
     ) -> io::Result<Vec<Incoming>> {
-        match moment {
-            // A timer set to zero would be disarmed (timerfd_settime(2)).
-            Some(tick) => self.timer.set(
-                Expiration::OneShot(TimeSpec::from_duration(
-                    tick.since_boot().clamp(Duration::from_nanos(1), FAR_AWAY),
-                )),
-                TimerSetTimeFlags::TFD_TIMER_ABSTIME,
-            )?,
-            None => self.timer.unset()?,
-        }
+        self.timer.set(moment)?;
         loop {
             let mut fds = vec![
                 PollFd::new(self.bell.as_fd(), PollFlags::POLLIN),
@@ -178,7 +155,7 @@ impl Events {
             self.bell.read().ok();
             happened.extend(self.answers.try_iter().map(Incoming::Answer));
             if rang {
-                self.timer.unset()?;
+                self.timer.set(None)?;
                 happened.push(Incoming::Timer);
             }
             if !happened.is_empty() {

@@ -7,8 +7,12 @@
 //! This module must not know leases.
 
 use std::ops::{Add, Sub};
+use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd};
 use std::time::Duration;
 
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::timerfd::{self, TimerFd, TimerFlags};
 use nix::time::{ClockId, clock_gettime};
 
 /// A moment on a host's boot-time clock. Only differences have a meaning.
@@ -89,6 +93,51 @@ fn read(clock: ClockId) -> Duration {
 #[expect(clippy::disallowed_methods, reason = "the one place that sleeps")]
 pub(crate) fn pause(length: Duration) {
     std::thread::sleep(length);
+}
+
+/// A descriptor that becomes readable at a moment of this clock (timerfd_create(2)). Unlike
+/// the timeout of poll(2), it counts the time of a suspend.
+#[derive(Debug)]
+pub(crate) struct Timer(TimerFd);
+
+impl Timer {
+    pub(crate) fn new() -> nix::Result<Self> {
+        let flags = TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK;
+        TimerFd::new(timerfd::ClockId::CLOCK_BOOTTIME, flags).map(Self)
+    }
+
+    /// Sets the moment, or disarms the timer.
+    #[expect(
+        unsafe_code,
+        reason = "under faketime(1), libc's wrapper shifts the timers of every clock"
+    )]
+    pub(crate) fn set(&self, moment: Option<Tick>) -> nix::Result<()> {
+        // Zero disarms it.
+        let at = moment.map_or(Duration::ZERO, |tick| tick.0.max(Duration::from_nanos(1)));
+        let fields = [0, 0, at.as_secs(), at.subsec_nanos().into()];
+        let spec = fields.map(|field| libc::c_long::from(i32::try_from(field).unwrap_or(i32::MAX)));
+        let (timer, no_old) = (
+            self.as_fd().as_raw_fd(),
+            std::ptr::null_mut::<libc::c_long>(),
+        );
+        // SAFETY: the kernel only reads `spec`, whose four longs are its itimerspec.
+        let result = unsafe {
+            libc::syscall(
+                libc::SYS_timerfd_settime,
+                timer,
+                libc::TFD_TIMER_ABSTIME,
+                spec.as_ptr(),
+                no_old,
+            )
+        };
+        Errno::result(result).map(drop)
+    }
+}
+
+impl AsFd for Timer {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.0.as_fd()
+    }
 }
 
 #[cfg(test)]

@@ -9,14 +9,12 @@ use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
-use nix::sys::time::TimeSpec;
-use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 use nix::unistd::{Pid, getpgid, getppid, setpgid, setsid};
 
 use crate::job::child::{Change, Job, JobSpec};
 use crate::job::guard::messages::{Order, Report, receive, transmit};
 use crate::job::guard::spare::{let_go_of_streams, settle};
-use crate::system::clock::{self, Tick};
+use crate::system::clock::{self, Tick, Timer};
 use crate::system::origin;
 use crate::system::processes::{self, Entry, Scope};
 use crate::system::signals::Sig;
@@ -38,7 +36,7 @@ pub(super) struct Watch {
     socket: Option<OwnedFd>,
     dblock: Pid,
     children: SignalFd,
-    timer: TimerFd,
+    timer: Timer,
     spec: JobSpec,
     job: Option<Job>,
     deadline: Option<Tick>,
@@ -61,10 +59,7 @@ impl Watch {
             socket: Some(socket),
             dblock,
             children: SignalFd::with_flags(&only, SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)?,
-            timer: TimerFd::new(
-                ClockId::CLOCK_BOOTTIME,
-                TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK,
-            )?,
+            timer: Timer::new()?,
             spec,
             job: None,
             deadline: None,
@@ -98,15 +93,7 @@ impl Watch {
 
     /// Waits for the end of a child, an order, or the next moment to act.
     fn wait(&mut self) -> io::Result<()> {
-        match self.wake_at() {
-            Some(moment) => self.timer.set(
-                Expiration::OneShot(TimeSpec::from_duration(
-                    moment.since_boot().max(Duration::from_nanos(1)),
-                )),
-                TimerSetTimeFlags::TFD_TIMER_ABSTIME,
-            )?,
-            None => self.timer.unset()?,
-        }
+        self.timer.set(self.wake_at())?;
         let descriptors = [self.children.as_fd(), self.timer.as_fd()];
         let socket = self.socket.as_ref().map(AsFd::as_fd);
         let mut fds: Vec<_> = (descriptors.into_iter().chain(socket))

@@ -21,7 +21,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use serde_json::Value;
 
 use crate::support::dblock::Dblock;
-use crate::support::faketime::{FalseClock, within_uptime};
+use crate::support::faketime::FalseClock;
 use crate::support::running::Running;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
@@ -96,7 +96,7 @@ fn a_host_whose_clock_is_wrong_stays_out(store: &TestStore) {
     let clock = FalseClock::new();
     let right = || store.dblock();
     let wrong = || clock.on_the_host_of(store.dblock());
-    let step = within_uptime(10 * MINUTE_MS);
+    let step = 10 * MINUTE_MS;
     for offset in [step, -step] {
         clock.set_offset_ms(offset);
         let date = clock.on_the_host_of(Dblock::program("date").arg("+%s"));
@@ -143,7 +143,7 @@ fn a_step_of_a_hosts_clock_changes_nothing(store: &TestStore) {
         .job("date +%s; exit 6")
         .start();
     store.wait_until_reached_by(&waiter);
-    let step = within_uptime(HOUR_MS);
+    let step = HOUR_MS;
     for offset in [step, -step] {
         clock.set_offset_ms(offset);
         // The first answer may be to a question from before.
