@@ -116,6 +116,8 @@ impl Record {
         let phase = Phase::from_store(&self.phase);
         let lasts = |length| cell.renewed_at.saturating_add_unsigned(length);
         let expires_at = match self.lasts.map_or(i64::MAX, lasts) {
+            // What is released must not come back for a reader whose clock is behind.
+            end if matches!(phase, Phase::Released | Phase::Done) => end.min(seen.now),
             end if cell.live && end <= seen.now => seen.now.saturating_add(OVERDUE),
             end => end,
         };

@@ -15,8 +15,8 @@ use crate::support::redis::{Redis, quorum};
 use crate::support::running::Running;
 use crate::support::server::{Server, free_port};
 use crate::support::store::TestStore;
-use crate::support::wait;
 use crate::support::zookeeper::ZooKeeper;
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 const NIGHTLY: &str = "--every '0 2 * * *'";
 
@@ -109,6 +109,10 @@ impl<'server> Fleet<'server> {
             .shell(&format!("exec {command}"))
             .env("DBLOCK_URL", &self.url)
             .env("K", &self.key);
+        let call = match self.url.starts_with("redis") {
+            true => call.env(PASSWORD_VARIABLE, PASSWORD),
+            false => call,
+        };
         self.clock
             .on_the_host_of(call.env("TZ", "CET-1CEST,M3.5.0,M10.5.0/3"))
     }
