@@ -46,8 +46,8 @@ pub struct Due {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Stamp {
     at: i64,
-    /// The following due time.
-    pub(crate) next: i64,
+    /// Due times from here on are too far away to be the same.
+    until: i64,
     /// A checksum of the crontab fields; 0 for an interval.
     line: u32,
 }
@@ -117,7 +117,7 @@ impl Due {
         };
         Stamp {
             at: self.at,
-            next: self.next,
+            until: self.at + (self.at - self.previous).min(self.next - self.at) / 2,
             line,
         }
     }
@@ -131,7 +131,7 @@ impl Due {
             false => self.earliest(),
         };
         stamp.at > earliest
-            && self.at < stamp.at.midpoint(stamp.next)
+            && self.at < stamp.until
             && stamp.at <= now.max(self.started).saturating_add(SKEW_MAX)
     }
 }

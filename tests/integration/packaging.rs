@@ -55,7 +55,12 @@ fn the_example_of_a_service_is_a_valid_command() {
     let unit = read("packaging/examples/report.service");
     let mut lines = unit.lines();
     let command = lines.find_map(|line| line.strip_prefix("ExecStart=/usr/bin/"));
-    let words = command.expect("a command").split_whitespace();
+    // Every second part is in quotes.
+    let parts = command.expect("a command").split('\'').enumerate();
+    let words = parts.flat_map(|(place, part)| match place % 2 {
+        0 => part.split_whitespace().collect(),
+        _ => vec![part],
+    });
     let parsed = dblock::cli::command().try_get_matches_from(words);
     assert!(parsed.is_ok(), "{parsed:?}");
 }

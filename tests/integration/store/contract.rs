@@ -697,7 +697,7 @@ fn the_next_attempt_removes_what_a_lost_one_left(bench: &dyn Bench) {
     assert_eq!(only(store.holders(None).expect("an answer")).grant, grant);
 }
 
-fn former_have_no_say_over_others(bench: &dyn Bench) {
+fn earlier_attempts_have_no_say_over_others(bench: &dyn Bench) {
     let mut store = bench.open();
     let holder = acquire(store.as_mut(), &request("k", long()));
     // The same owner under another key: not this key's affair.
@@ -1600,7 +1600,7 @@ macro_rules! contract {
                 a_second_release_finds_nothing,
                 a_renewal_may_be_repeated,
                 the_next_attempt_removes_what_a_lost_one_left,
-                former_have_no_say_over_others,
+                earlier_attempts_have_no_say_over_others,
                 forgetting_removes_what_lost_attempts_left,
                 an_obstructed_call_ends_in_time_and_has_done_nothing,
                 keys_of_different_bytes_are_different_locks,
