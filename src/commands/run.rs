@@ -250,7 +250,11 @@ impl<'a> Runner<'a> {
                 match self.carry_out(action, machine.outcome()) {
                     Done::Nothing => {}
                     Done::Event(event) => {
-                        actions.extend(self.step(&mut machine, event, clock::now()));
+                        // dblock was stopped, and the job may have ended meanwhile.
+                        let now = clock::now();
+                        let mut events = vec![event];
+                        events.extend(self.guard_events());
+                        actions.extend(self.hear(&mut machine, events, now));
                     }
                     Done::Finished(outcome) => return Ok(outcome),
                 }
@@ -265,15 +269,14 @@ impl<'a> Runner<'a> {
             // behind this line, what the guard has seen until it goes on must
             // be heard before the clock is.
             let now = clock::now();
-            for event in self.events(incoming) {
-                actions.extend(self.step(&mut machine, event, now));
-            }
+            let events = self.events(incoming);
+            actions.extend(self.hear(&mut machine, events, now));
         }
     }
 
     /// Tells the machine what happened, and the job how its lease stands now.
-    fn step(&mut self, machine: &mut Supervisor, event: Event, now: Tick) -> Vec<Action> {
-        let actions = machine.step(event, now);
+    fn hear(&mut self, machine: &mut Supervisor, events: Vec<Event>, now: Tick) -> Vec<Action> {
+        let actions = machine.hear(events, now);
         self.lease_file.publish(&self.record, machine.standing());
         actions
     }

@@ -301,29 +301,29 @@ impl Supervisor {
         }
     }
 
-    /// Handles an event, and returns the actions to carry out.
+    /// Handles all events of one wake-up, and returns the actions to carry out.
+    ///
+    /// The clock comes last: if dblock was stopped, it reads the guard's reports long
+    /// after the events, and late news of the job's end is no loss.
     #[must_use]
-    pub(crate) fn step(&mut self, event: Event, now: Tick) -> Vec<Action> {
+    pub(crate) fn hear(&mut self, events: Vec<Event>, now: Tick) -> Vec<Action> {
         let mut actions = Vec::new();
         if let RunPhase::Done = self.phase {
             return actions;
         }
-        // If dblock was stopped, it may read the guard's reports long after the
-        // events. Late news of the job's end must not count as a loss: the rest of
-        // the reports comes first.
-        let is_history = matches!(
-            event,
-            Event::Started
-                | Event::JobStopped(_)
-                | Event::JobContinued
-                | Event::JobInterrupted(_)
-                | Event::JobEnded(_)
-        );
+        for event in events {
+            self.handle(event, now, &mut actions);
+        }
+        self.due(now, &mut actions);
+        actions
+    }
+
+    fn handle(&mut self, event: Event, now: Tick, actions: &mut Vec<Action>) {
         match event {
-            Event::Signal(sig) => self.signal(sig, now, &mut actions),
+            Event::Signal(sig) => self.signal(sig, now, actions),
             Event::Answer(sent, reply) => {
                 if let Some(attempt) = self.lease.answer(sent, reply, now) {
-                    self.renewal(attempt, now, &mut actions);
+                    self.renewal(attempt, now, actions);
                 }
             }
             Event::Started => {
@@ -336,7 +336,7 @@ impl Supervisor {
                 };
                 self.end(outcome, now);
             }
-            Event::JobStopped(by_terminal) => self.stopped(by_terminal, now, &mut actions),
+            Event::JobStopped(by_terminal) => self.stopped(by_terminal, now, actions),
             // Somebody continued the job without dblock, which is stopped only
             // because the job was.
             Event::JobContinued => {
@@ -346,18 +346,18 @@ impl Supervisor {
             }
             Event::JobInterrupted(number) => self.interrupted = Some(number),
             Event::JobEnded(ended) => self.ended = Some(ended),
-            Event::JobLeft => self.left(now, &mut actions),
+            Event::JobLeft => self.left(now, actions),
             Event::GuardExpired => {
                 self.lease.lose(Loss::Late(self.lease.last_error()));
+                // At once, or the end of the job in the same batch would pass as its own.
+                if let Some(loss) = self.lease.loss(now).cloned() {
+                    self.lost(loss, now, actions);
+                }
             }
-            Event::GuardDied => self.guard_died(now, &mut actions),
+            Event::GuardDied => self.guard_died(now, actions),
             Event::JobGone => self.gone(now),
             Event::Timer => {}
         }
-        if !is_history {
-            self.due(now, &mut actions);
-        }
-        actions
     }
 
     /// A job that somebody has paused does not concern the terminal, and keeps its
@@ -610,7 +610,11 @@ impl Supervisor {
         if !matches!(outcome, Outcome::Lost(..) | Outcome::Unproven(_)) {
             let left = self.lease.expires_at() - now;
             if let Some(Loss::Taken(_)) = self.lease.loss(now) {
-                actions.push(Action::Say(Note::LostBefore));
+                // The guard saw the job end within the lease. Once that has run out, a
+                // missing row only means that the next holder has come.
+                if now < self.lease.kill_at() {
+                    actions.push(Action::Say(Note::LostBefore));
+                }
             } else if let Some(why) = self.lease.not_released()
                 && !left.is_zero()
             {

@@ -6,6 +6,13 @@ use crate::lock::{Revocation, Ttl};
 use crate::store::{Released, Renewed, StoreError};
 use proptest::prelude::*;
 
+impl Supervisor {
+    /// A wake-up with a single event.
+    fn step(&mut self, event: Event, now: Tick) -> Vec<Action> {
+        self.hear(vec![event], now)
+    }
+}
+
 /// A TTL of 12 s: renewal after 4 s, TERM at 8.4 s, KILL at 11.4 s.
 fn line() -> Timeline {
     let ttl = Ttl::new(Duration::from_secs(12)).expect("a TTL");
@@ -460,10 +467,8 @@ fn a_guard_that_acted_first_means_that_the_lease_was_lost() {
     // dblock was stopped for a minute, and finds out all at once.
     let mut machine = running();
     let killed = Ended::Signaled(9);
-    let actions = deeds(machine.step(Event::GuardExpired, at(60_000)));
-    assert!(actions.contains(&TREE), "{actions:?}");
-    assert_eq!(deeds(machine.step(Event::JobEnded(killed), at(60_000))), []);
-    let actions = deeds(machine.step(Event::JobGone, at(60_000)));
+    let reports = vec![Event::GuardExpired, Event::JobEnded(killed), Event::JobGone];
+    let actions = deeds(machine.hear(reports, at(60_000)));
     assert_eq!(actions, [FAILED], "its own row, if it is still there");
     let end = machine.step(released(Ok(Released::NotHeld)), at(60_001));
     let outcome = Outcome::Lost(Loss::Late(None), Some(killed));
@@ -472,14 +477,20 @@ fn a_guard_that_acted_first_means_that_the_lease_was_lost() {
 
 #[test]
 fn a_job_that_ended_while_dblock_was_stopped_keeps_its_status() {
-    let (mut machine, _) = begin(None, 10);
-    let ended = Ended::Exited(0);
-    // Heard of a minute later, when dblock goes on.
-    assert_eq!(machine.step(Event::Started, at(60_000)), []);
-    assert_eq!(machine.step(Event::JobEnded(ended), at(60_000)), []);
-    assert_eq!(deeds(machine.step(Event::JobGone, at(60_000))), [SUCCEEDED]);
-    let end = machine.step(released(Ok(Released::Released)), at(60_001));
-    assert_eq!(end, [Action::Finish(Outcome::Ended(ended))]);
+    // A minute later, the next holder may have come. That deserves no warning.
+    for answer in [Released::Released, Released::NotHeld] {
+        let (mut machine, _) = begin(None, 10);
+        let ended = Ended::Exited(0);
+        let reports = vec![
+            Event::Started,
+            Event::JobEnded(ended),
+            Event::JobLeft,
+            Event::JobGone,
+        ];
+        assert_eq!(machine.hear(reports, at(60_000)), [SUCCEEDED]);
+        let end = machine.step(released(Ok(answer)), at(60_001));
+        assert_eq!(end, [Action::Finish(Outcome::Ended(ended))]);
+    }
 }
 
 #[test]
@@ -820,10 +831,8 @@ proptest! {
                 JobLease::Lost => prop_assert!(!finished),
                 JobLease::Over => prop_assert!(gone || finished),
             }
-            // By S + ttl - margin the job is gone or was killed. After the
-            // report of an end the rest of the report comes first.
-            let is_history = matches!(what, 9 | 10 | 17 | 18);
-            if !is_history && at(now) >= line().kill_at(at(last_grant)) && !gone && !finished {
+            // By S + ttl - margin the job is gone or was killed.
+            if at(now) >= line().kill_at(at(last_grant)) && !gone && !finished {
                 prop_assert!(killed);
             }
         }
