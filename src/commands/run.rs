@@ -192,6 +192,7 @@ fn plan(args: &RunArgs, line: Timeline) -> RunPlan {
             delays_after_loss: !args.lock.lock_delay.is_zero(),
         },
         timeout: args.timeout,
+        runs_once: args.every.is_some() || args.lock.once_per.is_some(),
         accepted: Accepted::new(&args.success_exit),
         leftovers: match args.leftovers {
             LeftoversArg::Wait => Leftovers::Wait,

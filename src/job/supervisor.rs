@@ -124,6 +124,8 @@ pub(crate) struct RunPlan {
     pub(crate) leftovers: Leftovers,
     /// The other exit statuses of a success.
     pub(crate) accepted: Accepted,
+    /// Whether another host repeats a success that the store has not heard of.
+    pub(crate) runs_once: bool,
 }
 
 /// A message for people.
@@ -402,6 +404,8 @@ impl Supervisor {
                     }
                 }
             }
+            // A lease may last for days.
+            RunPhase::Over(_) if sig.asks_to_stop() => self.lease.insist(false),
             RunPhase::Waiting | RunPhase::Over(_) | RunPhase::Done => {}
         }
     }
@@ -520,7 +524,14 @@ impl Supervisor {
             false => outcome.end(),
         };
         self.lease.give_back(end, lost, now);
+        self.lease.insist(self.must_be_told(&outcome));
         self.phase = RunPhase::Over(outcome);
+    }
+
+    /// Returns whether the job would be repeated if the release did not arrive.
+    fn must_be_told(&self, outcome: &Outcome) -> bool {
+        let succeeded = *outcome == Outcome::Ended(Ended::Exited(0));
+        self.plan.runs_once && (succeeded || self.plan.accepted.contains(outcome))
     }
 
     /// Carries out what is due.
@@ -616,7 +627,7 @@ impl Supervisor {
                     actions.push(Action::Say(Note::LostBefore));
                 }
             } else if let Some(why) = self.lease.not_released()
-                && !left.is_zero()
+                && (!left.is_zero() || self.must_be_told(&outcome))
             {
                 actions.push(Action::Say(Note::NotReleased(why.to_string(), left)));
             }

@@ -132,6 +132,8 @@ enum LeasePhase {
 struct Releasing {
     end: End,
     give_up: Tick,
+    /// The same, unless the holder insists.
+    usual_limit: Tick,
     retry_at: Option<Tick>,
     /// Whether an earlier attempt may have worked.
     doubtful: bool,
@@ -371,10 +373,22 @@ impl HeldLease {
         self.phase = LeasePhase::Releasing(Releasing {
             end,
             give_up: now + patience,
+            usual_limit: now + patience,
             retry_at: Some(now),
             doubtful: false,
             last_error: None,
         });
+    }
+
+    /// Sets whether the release that is under way is retried until the lease expires.
+    pub(crate) fn insist(&mut self, insists: bool) {
+        let expiry = self.expires_at();
+        if let LeasePhase::Releasing(releasing) = &mut self.phase {
+            releasing.give_up = match insists {
+                true => releasing.usual_limit.max(expiry),
+                false => releasing.usual_limit,
+            };
+        }
     }
 
     /// Ends without touching the row: whatever it protects lives on.

@@ -32,6 +32,7 @@ const DROPPED: Action = Action::Release(End::Dropped);
 fn plan(timeout: Option<Duration>, leftovers: Leftovers) -> RunPlan {
     RunPlan {
         accepted: Accepted::default(),
+        runs_once: false,
         lease: LeasePlan {
             line: line(),
             delays_after_loss: false,
@@ -749,6 +750,28 @@ fn the_job_learns_of_a_loss_before_it_is_asked_to_end() {
     drop(machine.step(Event::JobEnded(Ended::Exited(0)), at(8600)));
     drop(machine.step(Event::JobGone, at(8600)));
     assert_eq!(machine.standing(), JobLease::Lost);
+}
+
+#[test]
+fn a_success_that_others_would_repeat_is_retried_until_the_lease_ends() {
+    let releasing = |status| {
+        let mut machine = running();
+        machine.plan.runs_once = true;
+        let reports = vec![Event::JobEnded(Ended::Exited(status)), Event::JobGone];
+        drop(machine.hear(reports, at(1000)));
+        machine
+    };
+    assert_eq!(releasing(1).wake_at(), Some(at(8200)));
+    for (last, moment) in [(Event::Timer, 12_000), (Event::Signal(Sig::Term), 11_500)] {
+        let mut machine = releasing(0);
+        assert_eq!(machine.step(released(Err(unavailable())), at(11_000)), []);
+        assert_eq!(machine.step(Event::Timer, at(11_400)), [SUCCEEDED]);
+        let end = machine.step(last, at(moment));
+        assert!(matches!(
+            end[..],
+            [Action::Say(Note::NotReleased(..)), Action::Finish(_)]
+        ));
+    }
 }
 
 fn events() -> impl Strategy<Value = Vec<(u8, u64)>> {
