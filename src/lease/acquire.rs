@@ -4,59 +4,20 @@
 //! do next. It does no I/O and reads no clock, so that every course of events
 //! can be tested.
 
+mod backoff;
+mod chance;
+mod wanted;
+
 use std::time::Duration;
 
-use crate::lock::{
-    Claimant, Due, Excuse, Grant, Holder, Key, Kind, Logbook, Owner, Request, State, Terms, Ttl,
-    Waiter,
-};
+use crate::lock::{Grant, Holder, Logbook, Owner, Request, State, Waiter};
 use crate::store::{Acquired, Call, End, Place, Reply, StoreError, Turn, Waited};
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
 
-/// How long to wait for a key that is busy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Patience {
-    /// Not at all.
-    None,
-    /// Up to this time from the start on.
-    For(Duration),
-    /// Until it is free.
-    Forever,
-}
-
-/// What is wanted.
-#[derive(Clone, Debug)]
-pub(crate) struct Wanted {
-    /// The key.
-    pub key: Key,
-    /// The lease.
-    pub ttl: Ttl,
-    /// What else is asked for.
-    pub terms: Terms,
-    /// The due time that the lease is for, if the job is a scheduled one.
-    pub due: Option<Due>,
-    /// The one slot to take; without it any that is free.
-    pub slot: Option<u16>,
-    /// What the lease will be held by.
-    pub kind: Kind,
-    /// Who asks.
-    pub claimant: Claimant,
-    /// How long to wait.
-    pub patience: Patience,
-    /// How long the database may take to answer at all while nothing is held.
-    pub contact: Duration,
-}
-
-impl Wanted {
-    /// Returns the same for a scheduled job, whose due time decides how long to wait.
-    pub(crate) fn scheduled(mut self, due: Due) -> Self {
-        self.terms.once_per = Some(due.remaining());
-        self.patience = Patience::For(due.patience());
-        self.due = Some(due);
-        self
-    }
-}
+pub(crate) use chance::Chance;
+pub(crate) use wanted::Wanted;
+pub use wanted::{Granted, Patience, Refusal};
 
 /// What to do next.
 #[derive(Debug)]
@@ -73,54 +34,9 @@ pub(crate) enum Step {
     End(Refusal),
 }
 
-/// A lease that was just granted.
-#[derive(Debug)]
-pub struct Granted {
-    /// The grant.
-    pub grant: Grant,
-    /// When the request was sent: the lease counts from here.
-    pub sent: Tick,
-    /// Earlier attempts of unknown outcome, which a server may yet carry out.
-    pub former: Vec<Owner>,
-    /// The wait that others were shown, to be taken out of the table.
-    pub waiter: Option<Owner>,
-}
-
-/// Why there is no lease.
-#[derive(Debug)]
-pub enum Refusal {
-    /// Others hold the key, or it is kept shut.
-    Busy(Vec<Holder>),
-    /// A scheduled job is not to be run here. These rows prevent a grant, if any do.
-    Excused(Excuse, Vec<Holder>),
-    /// Others use the key with another number of slots.
-    SlotsDiffer(Vec<Holder>),
-    /// The store has no answer.
-    Failed(StoreError),
-    /// A signal came first.
-    Interrupted(Sig),
-    /// The store thread has ended.
-    ThreadDied,
-}
-
 /// How long a call may still take after a signal, or after the time for
 /// waiting is over: long enough to learn of a grant and give it back.
 const LAST_WORD: Duration = Duration::from_secs(1);
-/// First and longest pause between looks at a busy key.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_millis(3200));
-/// First and longest pause between looks of the first waiter in a queue.
-const PAUSE_FIRST: (Duration, Duration) = (Duration::from_millis(80), Duration::from_millis(500));
-/// The same where nobody wakes it: of several holders none can keep the baton.
-const PAUSE_FIRST_FOR_SLOTS: (Duration, Duration) =
-    (Duration::from_millis(40), Duration::from_millis(70));
-/// Pause of a waiter that nobody wakes for each that is ahead of it.
-const PAUSE_PER_PLACE: Duration = PAUSE_FIRST.1;
-/// Its shortest and longest pause. The first one looks more often if it has a connection.
-const PAUSE_FAR: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(20));
-/// First and longest pause after a transient error, and the longest for those
-/// who have time.
-const RETRY: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(640));
-const RETRY_WAITING: Duration = Duration::from_millis(3200);
 /// Longest sleep in the store's queue, and the longest if nobody was seen to
 /// stand in the way of those who wait there.
 const SLEEP: Duration = Duration::from_secs(60);
@@ -137,7 +53,7 @@ pub struct Acquisition {
     started: Tick,
     /// When the last attempt at the key was made.
     asked: Tick,
-    random: fastrand::Rng,
+    chance: Chance,
     activity: Activity,
     /// Pauses made so far on a busy key, and on errors since the last answer.
     looks: u32,
@@ -214,13 +130,13 @@ enum Then {
 impl Acquisition {
     /// Returns the machine and its first step.
     #[must_use]
-    pub(crate) fn begin(wanted: Wanted, random: fastrand::Rng, now: Tick) -> (Self, Step) {
+    pub(crate) fn begin(wanted: Wanted, chance: Chance, now: Tick) -> (Self, Step) {
         let mut machine = Self {
             yields: wanted.patience != Patience::None,
             wanted,
             started: now,
             asked: now,
-            random,
+            chance,
             activity: Activity::Pausing {
                 until: now,
                 then: Then::Acquire,
@@ -239,7 +155,7 @@ impl Acquisition {
             place: None,
             ending: None,
         };
-        let slot = machine.any_slot();
+        let slot = machine.chance.any_slot(&machine.wanted);
         let step = machine.acquire(slot, now);
         (machine, step)
     }
@@ -453,7 +369,7 @@ impl Acquisition {
                 Then::Look => self.look(now),
                 Then::Queue => self.queue(now),
                 Then::Acquire => {
-                    let slot = self.any_slot();
+                    let slot = self.chance.any_slot(&self.wanted);
                     self.acquire(slot, now)
                 }
             },
@@ -492,29 +408,8 @@ impl Acquisition {
         }
     }
 
-    /// Returns the slot for an attempt that knows nothing: by chance, so that
-    /// those who come at once do not all try the same.
-    fn any_slot(&mut self) -> u16 {
-        let slots = self.wanted.terms.slots.max(1);
-        self.wanted
-            .slot
-            .unwrap_or_else(|| self.random.u16(0..slots))
-    }
-
-    /// Returns a slot that nobody of these has, by chance among all such.
-    fn free_slot(&mut self, taken: &[Holder]) -> Option<u16> {
-        let all = match self.wanted.slot {
-            Some(slot) => slot..slot + 1,
-            None => 0..self.wanted.terms.slots,
-        };
-        let free: Vec<u16> = all
-            .filter(|slot| !taken.iter().any(|row| row.grant.slot == *slot))
-            .collect();
-        (!free.is_empty()).then(|| free[self.random.usize(0..free.len())])
-    }
-
     fn acquire(&mut self, slot: u16, now: Tick) -> Step {
-        let owner = Owner::generate();
+        let owner = self.chance.owner();
         self.asked = now;
         self.activity = Activity::Asking {
             give_up: self.limit(now),
@@ -546,7 +441,7 @@ impl Acquisition {
         self.yields = false;
         let claimant = &self.wanted.claimant;
         let waiter = self.waiter.take().unwrap_or_else(|| Waiter {
-            id: Owner::generate(),
+            id: self.chance.owner(),
             key: self.wanted.key.clone(),
             host: claimant.host.clone(),
             pid: claimant.pid,
@@ -577,20 +472,13 @@ impl Acquisition {
             let refusal = self.no_answer();
             return self.end(refusal, now);
         }
-        let (pauses, then) = match waited.turn {
+        let then = match waited.turn {
             Turn::Look => return self.look(now),
-            Turn::First if self.wanted.terms.slots > 1 => (PAUSE_FIRST_FOR_SLOTS, Then::Look),
-            Turn::First => (PAUSE_FIRST, Then::Look),
-            Turn::NoQueue => (PAUSE, Then::Look),
-            Turn::Far => {
-                let ahead = waited.place.map_or(0, |place| place.ahead);
-                let ahead = u32::try_from(ahead).unwrap_or(u32::MAX);
-                let whole = PAUSE_PER_PLACE.saturating_mul(ahead);
-                let whole = whole.clamp(PAUSE_FAR.0, PAUSE_FAR.1);
-                ((whole, whole), Then::Queue)
-            }
+            Turn::First | Turn::NoQueue => Then::Look,
+            Turn::Far => Then::Queue,
         };
-        let mut pause = self.jittered(pauses, self.looks.saturating_sub(1));
+        let pause = backoff::while_busy(waited, self.wanted.terms.slots, self.looks);
+        let mut pause = self.chance.jitter(pause);
         // Of those who are far, others see the lease end.
         if let (Then::Look, Some(soonest)) = (then, self.soonest()) {
             pause = pause.min(soonest + Duration::from_millis(1));
@@ -682,12 +570,15 @@ impl Acquisition {
             .iter()
             .any(|row| self.former.contains(&row.grant.owner));
         // Nobody, or only a earlier attempt of ours, stands in the way.
-        let free = self.free_slot(&taken).filter(|_| !blocked);
+        let free = self
+            .chance
+            .free_slot(&self.wanted, &taken)
+            .filter(|_| !blocked);
         let others_first = others_first && !self.is_over(now);
         if (free.is_some() || own_leftover) && !others_first {
             self.vanished += 1;
             if self.vanished <= u32::from(terms.slots) {
-                let slot = free.unwrap_or_else(|| self.any_slot());
+                let slot = free.unwrap_or_else(|| self.chance.any_slot(&self.wanted));
                 return self.acquire(slot, now);
             }
             if self.deadline().is_some_and(|moment| now >= moment) {
@@ -757,24 +648,13 @@ impl Acquisition {
 
     /// Waits before the next attempt, longer each time.
     fn pause(&mut self, times: u32, now: Tick) -> Step {
-        // Who may wait is in no hurry to be one of too many.
-        let longest = match self.wanted.patience {
-            Patience::None => RETRY.1,
-            Patience::For(_) | Patience::Forever => RETRY_WAITING,
-        };
-        let pause = self.jittered((RETRY.0, longest), times);
+        let pause = backoff::after_failures(times, self.wanted.patience);
+        let pause = self.chance.jitter(pause);
         self.activity = Activity::Pausing {
             until: now + pause,
             then: Then::Acquire,
         };
         Step::Wait
-    }
-
-    /// Returns `first`, doubled `times` times, at most `longest`, a quarter
-    /// more or less by chance, so that many waiters do not come at once.
-    fn jittered(&mut self, (first, longest): (Duration, Duration), times: u32) -> Duration {
-        let whole = first.saturating_mul(1 << times.min(16)).min(longest);
-        whole.mul_f64(0.75 + self.random.f64() / 2.0)
     }
 
     fn no_answer(&mut self) -> Refusal {

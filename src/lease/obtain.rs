@@ -9,7 +9,7 @@ use std::time::Duration;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::eventfd::{EfdFlags, EventFd};
 
-use crate::lease::acquire::{Acquisition, Granted, Refusal, Step, Wanted};
+use crate::lease::acquire::{Acquisition, Chance, Granted, Refusal, Step, Wanted};
 use crate::lease::events::{Events, Incoming};
 use crate::lock::Grant;
 use crate::store::{Call, End, Reply};
@@ -123,7 +123,7 @@ pub(crate) fn obtain(
     around: &mut impl Surroundings,
 ) -> io::Result<Result<Granted, Refusal>> {
     let key = wanted.key.clone();
-    let (mut machine, mut step) = Acquisition::begin(wanted, fastrand::Rng::new(), clock::now());
+    let (mut machine, mut step) = Acquisition::begin(wanted, Chance::from_system(), clock::now());
     loop {
         match step {
             Step::Ask(call) => events.ask(call),

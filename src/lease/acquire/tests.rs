@@ -1,7 +1,7 @@
 //! Sequences of events, chosen and random.
 
 use super::*;
-use crate::lock::Token;
+use crate::lock::{Claimant, Due, Key, Kind, Terms, Token, Ttl};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -24,7 +24,7 @@ fn at(millis: u64) -> Tick {
 }
 
 fn begin(patience: Patience) -> (Acquisition, Request) {
-    let (machine, step) = Acquisition::begin(wanted(patience), fastrand::Rng::with_seed(7), at(0));
+    let (machine, step) = Acquisition::begin(wanted(patience), Chance::with_seed(7), at(0));
     (machine, request(step))
 }
 
@@ -106,7 +106,7 @@ fn beside(state: State, slot: u16, slots: u16) -> Holder {
 fn with_terms(patience: Patience, terms: Terms) -> (Acquisition, Request) {
     let mut wanted = wanted(patience);
     wanted.terms = terms;
-    let random = fastrand::Rng::with_seed(7);
+    let random = Chance::with_seed(7);
     let (machine, step) = Acquisition::begin(wanted, random, at(0));
     (machine, request(step))
 }
@@ -215,7 +215,7 @@ fn a_fixed_slot_is_waited_for_though_others_are_free() {
     let mut wanted = wanted(Patience::Forever);
     wanted.terms = slots(3);
     wanted.slot = Some(2);
-    let (mut machine, step) = Acquisition::begin(wanted, fastrand::Rng::with_seed(7), at(0));
+    let (mut machine, step) = Acquisition::begin(wanted, Chance::with_seed(7), at(0));
     assert_eq!(request(step).slot, 2);
     let taken = vec![beside(State::Held, 2, 3)];
     let step = machine.answer(at(0), Reply::Acquired(Ok(Acquired::Busy(taken))), at(1));
@@ -286,7 +286,7 @@ fn what_has_been_done_is_not_waited_for() {
 fn what_counted_as_done_when_the_waiting_began_still_does() {
     let due = Due::new(crate::lock::Every::Interval(60 * SECOND), 0);
     let wanted = wanted(Patience::None).scheduled(due);
-    let (mut machine, _) = Acquisition::begin(wanted, fastrand::Rng::with_seed(7), at(0));
+    let (mut machine, _) = Acquisition::begin(wanted, Chance::with_seed(7), at(0));
     machine.answer(at(0), busy(30 * SECOND), at(0));
     machine.answer(at(0), waited(Turn::Look, 0), at(20_000));
     let mut done = beside(State::Done, 0, 1);

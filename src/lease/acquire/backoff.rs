@@ -1,0 +1,53 @@
+//! The lengths of the pauses between attempts.
+
+use std::time::Duration;
+
+use super::Patience;
+use crate::store::{Turn, Waited};
+
+/// First and longest pause between looks at a busy key.
+const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_millis(3200));
+/// First and longest pause between looks of the first waiter in a queue.
+const PAUSE_FIRST: (Duration, Duration) = (Duration::from_millis(80), Duration::from_millis(500));
+/// The same where nobody wakes it: of several holders none can keep the baton.
+const PAUSE_FIRST_FOR_SLOTS: (Duration, Duration) =
+    (Duration::from_millis(40), Duration::from_millis(70));
+/// Pause of a waiter that nobody wakes for each that is ahead of it.
+const PAUSE_PER_PLACE: Duration = PAUSE_FIRST.1;
+/// Its shortest and longest pause. The first one looks more often if it has a connection.
+const PAUSE_FAR: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(20));
+/// First and longest pause after a transient error, and the longest for those
+/// who have time.
+const RETRY: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(640));
+const RETRY_WAITING: Duration = Duration::from_millis(3200);
+
+/// Returns the pause of a waiter that has found the key busy `looks` times.
+pub(super) fn while_busy(waited: Waited, slots: u16, looks: u32) -> Duration {
+    let times = looks.saturating_sub(1);
+    match waited.turn {
+        Turn::Look => Duration::ZERO,
+        Turn::First if slots > 1 => doubled(PAUSE_FIRST_FOR_SLOTS, times),
+        Turn::First => doubled(PAUSE_FIRST, times),
+        Turn::NoQueue => doubled(PAUSE, times),
+        Turn::Far => {
+            let ahead = waited.place.map_or(0, |place| place.ahead);
+            let ahead = u32::try_from(ahead).unwrap_or(u32::MAX);
+            let whole = PAUSE_PER_PLACE.saturating_mul(ahead);
+            whole.clamp(PAUSE_FAR.0, PAUSE_FAR.1)
+        }
+    }
+}
+
+/// Returns the pause after so many failures in a row.
+pub(super) fn after_failures(times: u32, patience: Patience) -> Duration {
+    // A caller with time to wait need not add to the load of a struggling server.
+    let longest = match patience {
+        Patience::None => RETRY.1,
+        Patience::For(_) | Patience::Forever => RETRY_WAITING,
+    };
+    doubled((RETRY.0, longest), times)
+}
+
+fn doubled((first, longest): (Duration, Duration), times: u32) -> Duration {
+    first.saturating_mul(1 << times.min(16)).min(longest)
+}
