@@ -19,6 +19,17 @@ pub(crate) use chance::Chance;
 pub(crate) use wanted::Wanted;
 pub use wanted::{Granted, Patience, Refusal};
 
+/// What happened.
+#[derive(Debug)]
+pub(crate) enum Event {
+    /// A signal that ends dblock.
+    Signal(Sig),
+    /// The answer to a call that was sent at this moment.
+    Answer(Tick, Reply),
+    /// The moment of [`Acquisition::wake_at`] may have come.
+    Timer,
+}
+
 /// What to do next.
 #[derive(Debug)]
 pub(crate) enum Step {
@@ -197,8 +208,30 @@ impl Acquisition {
         }
     }
 
+    /// Handles all events of one wake-up, and returns the steps to take.
+    #[must_use]
+    pub(crate) fn hear(&mut self, events: Vec<Event>, now: Tick) -> Vec<Step> {
+        let mut steps = Vec::new();
+        for event in events {
+            let step = match event {
+                Event::Signal(sig) => self.signal(sig, now),
+                Event::Answer(sent, reply) => {
+                    // The call is over, so a cancellation would hit the next one.
+                    steps.retain(|step| !matches!(step, Step::Cancel));
+                    self.answer(sent, reply, now)
+                }
+                Event::Timer => self.timer(now),
+            };
+            steps.push(step);
+            if let Some(Step::Granted(_) | Step::End(_)) = steps.last() {
+                break;
+            }
+        }
+        steps
+    }
+
     /// Takes note of an answer to a call that was sent at `sent`.
-    pub(crate) fn answer(&mut self, sent: Tick, reply: Reply, now: Tick) -> Step {
+    fn answer(&mut self, sent: Tick, reply: Reply, now: Tick) -> Step {
         let asked = match &mut self.activity {
             Activity::Asking { owner, .. } => owner.take(),
             Activity::Pausing { .. } => None,
@@ -360,7 +393,7 @@ impl Acquisition {
     }
 
     /// Takes note that the moment of [`Acquisition::wake_at`] has come.
-    pub(crate) fn timer(&mut self, now: Tick) -> Step {
+    fn timer(&mut self, now: Tick) -> Step {
         if self.wake_at().is_none_or(|moment| now < moment) {
             return Step::Wait;
         }
@@ -389,7 +422,7 @@ impl Acquisition {
     }
 
     /// Takes note of a signal that ends dblock.
-    pub(crate) fn signal(&mut self, sig: Sig, now: Tick) -> Step {
+    fn signal(&mut self, sig: Sig, now: Tick) -> Step {
         match &mut self.activity {
             Activity::Pausing { .. } => self.end(Refusal::Interrupted(sig), now),
             Activity::Asking { give_up, .. } => {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::eventfd::{EfdFlags, EventFd};
 
-use crate::lease::acquire::{Acquisition, Chance, Granted, Refusal, Step, Wanted};
+use crate::lease::acquire::{Acquisition, Chance, Event, Granted, Refusal, Step, Wanted};
 use crate::lease::events::{Events, Incoming};
 use crate::lock::Grant;
 use crate::store::{Call, End, Reply};
@@ -123,42 +123,35 @@ pub(crate) fn obtain(
     around: &mut impl Surroundings,
 ) -> io::Result<Result<Granted, Refusal>> {
     let key = wanted.key.clone();
-    let (mut machine, mut step) = Acquisition::begin(wanted, Chance::from_system(), clock::now());
+    let (mut machine, first) = Acquisition::begin(wanted, Chance::from_system(), clock::now());
+    let mut steps = vec![first];
     loop {
-        match step {
-            Step::Ask(call) => events.ask(call),
-            Step::Cancel => events.cancel_call(),
-            Step::Wait => {}
-            Step::Granted(mut won) => {
-                // What is done under the lock does not wait for it.
-                if let Some(waiter) = won.waiter.take() {
-                    events.ask(Call::Forget(key, vec![waiter]));
+        for step in steps {
+            match step {
+                Step::Ask(call) => events.ask(call),
+                Step::Cancel => events.cancel_call(),
+                Step::Wait => {}
+                Step::Granted(mut won) => {
+                    // What is done under the lock does not wait for it.
+                    if let Some(waiter) = won.waiter.take() {
+                        events.ask(Call::Forget(key, vec![waiter]));
+                    }
+                    return Ok(Ok(won));
                 }
-                return Ok(Ok(won));
+                Step::End(refusal) => return Ok(Err(refusal)),
             }
-            Step::End(refusal) => return Ok(Err(refusal)),
         }
         let show_at = around.show(&machine);
         let until = machine.wake_at().into_iter().chain(show_at).min();
-        step = Step::Wait;
-        for incoming in events.wait(until, around.bell())? {
-            let next = match (around.ends(&incoming), incoming) {
-                (Some(sig), _) => machine.signal(sig, clock::now()),
-                (None, Incoming::Answer(answer)) => {
-                    machine.answer(answer.sent, answer.reply, clock::now())
-                }
-                (None, Incoming::Timer) => machine.timer(clock::now()),
-                (None, Incoming::Signal(_) | Incoming::Guard) => Step::Wait,
-            };
-            // At most one event of a batch has a consequence: there is one
-            // call under way, and an end is an end.
-            if !matches!(next, Step::Wait) {
-                step = next;
-            }
-            if matches!(step, Step::End(_) | Step::Granted(_)) {
-                break;
-            }
-        }
+        let incoming = events.wait(until, around.bell())?;
+        let event = |incoming| match (around.ends(&incoming), incoming) {
+            (Some(sig), _) => Some(Event::Signal(sig)),
+            (None, Incoming::Answer(answer)) => Some(Event::Answer(answer.sent, answer.reply)),
+            (None, Incoming::Timer) => Some(Event::Timer),
+            (None, Incoming::Signal(_) | Incoming::Guard) => None,
+        };
+        let batch = incoming.into_iter().filter_map(event).collect();
+        steps = machine.hear(batch, clock::now());
     }
 }
 

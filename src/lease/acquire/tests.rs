@@ -603,3 +603,22 @@ fn a_signal_ends_the_waiting_and_gives_a_late_grant_back() {
     let step = machine.timer(at(1001));
     assert!(matches!(step, Step::End(Refusal::Interrupted(Sig::Int))));
 }
+
+#[test]
+fn a_batch_loses_no_call_and_cancels_none_that_is_over() {
+    let (mut machine, _) = begin(Patience::Forever);
+    let batch = vec![Event::Answer(at(0), busy(SECOND)), Event::Signal(Sig::Term)];
+    let steps = machine.hear(batch, at(5));
+    assert!(matches!(
+        steps[..],
+        [Step::Ask(Call::Wait(..)), Step::Cancel]
+    ));
+
+    let (mut machine, first) = begin(Patience::Forever);
+    let batch = vec![
+        Event::Signal(Sig::Term),
+        Event::Answer(at(0), granted(&first)),
+    ];
+    let steps = machine.hear(batch, at(5));
+    assert!(matches!(steps[..], [Step::Ask(Call::Release(..))]));
+}
