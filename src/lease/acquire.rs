@@ -75,6 +75,8 @@ pub struct Acquisition {
     answered: bool,
     /// Whether it has told who holds the key.
     seen: bool,
+    /// Whether a grant has arrived too late to be used.
+    had_stale_grant: bool,
     last_error: Option<StoreError>,
     holders: Vec<Holder>,
     former: Vec<Owner>,
@@ -157,6 +159,7 @@ impl Acquisition {
             vanished: 0,
             answered: false,
             seen: false,
+            had_stale_grant: false,
             last_error: None,
             holders: Vec::new(),
             former: Vec::new(),
@@ -245,7 +248,7 @@ impl Acquisition {
                     self.former.push(grant.owner.clone());
                     self.consult(Pending::Grant(grant, sent), now)
                 }
-                None => self.granted(grant, sent),
+                None => self.granted(grant, sent, now),
                 Some(_) => {
                     let refusal = self.no_answer();
                     self.tidy(Call::Release(grant, End::Dropped, None), refusal, now)
@@ -291,7 +294,14 @@ impl Acquisition {
         }
     }
 
-    fn granted(&mut self, grant: Grant, sent: Tick) -> Step {
+    fn granted(&mut self, grant: Grant, sent: Tick, now: Tick) -> Step {
+        // Too little is left to confirm the lease. That may be due to a pause or a slow
+        // login, so a second attempt is worth it.
+        if now - sent >= self.wanted.ttl.get() * 3 / 4 && !self.had_stale_grant {
+            (self.had_stale_grant, self.answered, self.yields) = (true, true, false);
+            self.former.push(grant.owner);
+            return self.acquire(grant.slot, now);
+        }
         Step::Granted(Granted {
             grant,
             sent,
@@ -329,7 +339,7 @@ impl Acquisition {
             Pending::Grant(grant, sent) => {
                 self.former.retain(|owner| *owner != grant.owner);
                 let Some(excuse) = due.excuse(book, &[], waited) else {
-                    return self.granted(grant, sent);
+                    return self.granted(grant, sent, now);
                 };
                 let refusal = Refusal::Excused(excuse, Vec::new());
                 self.tidy(Call::Release(grant, End::Dropped, None), refusal, now)

@@ -197,6 +197,7 @@ impl HeldLease {
     /// Returns why the lease was never fit to be used, if that is so. It is
     /// given back by itself then.
     pub(crate) fn unproven(&mut self, now: Tick) -> Option<&str> {
+        self.refuse_if_expired(now);
         if matches!(self.phase, LeasePhase::Proving { by } if now >= by) {
             let why = "the database did not answer in time for this TTL";
             self.unfit(why.to_owned(), now);
@@ -429,6 +430,7 @@ impl HeldLease {
 
     fn renewed(&mut self, sent: Tick, now: Tick) -> Renewal {
         let took = now - sent;
+        self.refuse_if_expired(now);
         self.sent = self.sent.max(sent);
         self.renew_at = Some(if self.is_proven() {
             self.plan.line.renew_at(self.sent).max(now)
@@ -518,6 +520,16 @@ impl HeldLease {
     pub(crate) fn die(&mut self, now: Tick) {
         self.thread_died(now);
         self.phase = LeasePhase::Done;
+    }
+
+    /// A renewal revives an expired row without a look at the others, although a holder
+    /// with another number of slots may have come meanwhile.
+    fn refuse_if_expired(&mut self, now: Tick) {
+        if self.is_being_proven() && now >= self.kill_at() {
+            let why = "it ran out before it could be used: the database or this host is too \
+                       slow for this TTL";
+            self.unfit(why.to_owned(), now);
+        }
     }
 
     fn unfit(&mut self, why: String, now: Tick) {

@@ -774,6 +774,15 @@ fn a_success_that_others_would_repeat_is_retried_until_the_lease_ends() {
     }
 }
 
+#[test]
+fn a_lease_that_has_expired_starts_no_job() {
+    assert_eq!(begin(None, 12_000).1, [DROPPED]);
+    // The renewal may have arrived after the expiry.
+    let (mut machine, first) = begin(None, 11_000);
+    assert_eq!(first, [Action::Renew]);
+    assert_eq!(deeds(machine.step(extended(11_000), at(12_500))), [DROPPED]);
+}
+
 fn events() -> impl Strategy<Value = Vec<(u8, u64)>> {
     proptest::collection::vec((0u8..22, 0u64..3000), 0..60)
 }

@@ -622,3 +622,12 @@ fn a_batch_loses_no_call_and_cancels_none_that_is_over() {
     let steps = machine.hear(batch, at(5));
     assert!(matches!(steps[..], [Step::Ask(Call::Release(..))]));
 }
+
+#[test]
+fn a_grant_that_has_run_out_is_replaced_once() {
+    let (mut machine, first) = begin(Patience::None);
+    let second = request(machine.answer(at(0), granted(&first), at(30_000)));
+    assert_eq!(second.former, [first.owner]);
+    let step = machine.answer(at(30_000), granted(&second), at(60_000));
+    assert!(matches!(step, Step::Granted(_)), "{step:?}");
+}
