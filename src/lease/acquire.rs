@@ -79,6 +79,8 @@ pub struct Acquisition {
     had_stale_grant: bool,
     last_error: Option<StoreError>,
     holders: Vec<Holder>,
+    /// The latest attempts, and those that may have left a row.
+    tried: Vec<Owner>,
     former: Vec<Owner>,
     /// Successes for earlier due times, whose rows the next attempt removes.
     outdated: Vec<Owner>,
@@ -162,6 +164,7 @@ impl Acquisition {
             had_stale_grant: false,
             last_error: None,
             holders: Vec::new(),
+            tried: Vec::new(),
             former: Vec::new(),
             outdated: Vec::new(),
             pending: None,
@@ -264,17 +267,13 @@ impl Acquisition {
                 };
                 Step::Ask(Call::Release(grant, End::Dropped, None))
             }
-            Reply::Acquired(Ok(Acquired::Busy(holders))) => {
-                // Something on the way has sent the attempt twice.
-                let own = |owner: &Owner| holders.iter().any(|row| row.grant.owner == *owner);
-                self.former.extend(asked.filter(own));
-                self.busy(holders, now)
-            }
             Reply::Acquired(Ok(Acquired::Queued(holders))) => {
                 self.yields = false;
                 self.judge(holders, true, now)
             }
-            Reply::Looked(Ok(holders)) => self.busy(holders, now),
+            Reply::Acquired(Ok(Acquired::Busy(holders))) | Reply::Looked(Ok(holders)) => {
+                self.busy(holders, now)
+            }
             Reply::Acquired(Err(error)) => {
                 if error.outcome_unknown() {
                     self.former.extend(asked);
@@ -453,6 +452,8 @@ impl Acquisition {
 
     fn acquire(&mut self, slot: u16, now: Tick) -> Step {
         let owner = self.chance.owner();
+        self.tried.insert(0, owner.clone());
+        self.tried.truncate(FORMER_MAX);
         self.asked = now;
         self.activity = Activity::Asking {
             give_up: self.limit(now),
@@ -591,6 +592,12 @@ impl Acquisition {
         self.seen = true;
         self.failures = 0;
         self.last_error = None;
+        // The copy of an attempt may be granted long after the attempt was answered.
+        for owner in holders.iter().map(|row| &row.grant.owner) {
+            if self.tried.contains(owner) && !self.former.contains(owner) {
+                self.former.push(owner.clone());
+            }
+        }
         if self.ending.is_some() {
             let refusal = self.no_answer();
             return self.end(refusal, now);

@@ -82,7 +82,13 @@ pub fn acquire(
     if let Some(row) = &before
         && row.excludes(&request.terms)
     {
-        return (Acquired::Busy(holders(rows, now)), None);
+        let all = holders(rows, now);
+        // Something on the way may have sent the request twice.
+        let answer = match row.grant.owner == request.owner && row.state == State::Held {
+            true => Acquired::granted(row.grant.clone(), request, all),
+            false => Acquired::Busy(all),
+        };
+        return (answer, None);
     }
     let row = Row::granted(request, token, now);
     let grant = row.grant.clone();
@@ -223,6 +229,16 @@ mod tests {
              1      B acquires              busy         held 9
              1      B acquires --after A    granted      held 10
              1      A renews                lost         held 10",
+        );
+    }
+
+    #[test]
+    fn a_repeated_attempt_gets_the_same_lease() {
+        tell(
+            "0      A acquires              granted      held 10
+             1      A acquires              granted      held 9
+             2      operator revokes A      yes          revoked 8
+             3      A acquires              busy         revoked 7",
         );
     }
 

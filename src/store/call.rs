@@ -39,7 +39,7 @@ impl Call {
             Self::Look(key) => Reply::Looked(store.holders(Some(&key))),
             Self::Renew(grant, ttl) => Reply::Renewed(store.renew(&grant, ttl, Revive::Allowed)),
             Self::Release(grant, end, entry) => {
-                Reply::Released(store.release(&grant, end, entry.as_deref()))
+                Reply::Released(release(store, &grant, end, entry.as_deref()))
             }
             Self::Record(entry) => Reply::Recorded(store.record(&entry)),
             Self::Skip(skip) => Reply::Skipped(store.skip(&skip)),
@@ -49,7 +49,7 @@ impl Call {
                 Reply::Released(match store.note_run(&entry, &due) {
                     // The next holder must find the note, unless it can never be written.
                     Ok(()) | Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
-                        store.release(&entry.grant, end, Some(&entry))
+                        release(store, &entry.grant, end, Some(&entry))
                     }
                     Err(error) => Err(error),
                 })
@@ -61,6 +61,25 @@ impl Call {
             ),
         }
     }
+}
+
+/// Releases a lease. If something on the way sends the release twice, the answer is that of
+/// the copy. A row that the first has closed tells this from a lease that was removed.
+fn release(
+    store: &mut dyn Store,
+    grant: &Grant,
+    end: End,
+    entry: Option<&Entry>,
+) -> Result<Released, StoreError> {
+    let answer = store.release(grant, end, entry)?;
+    if answer == Released::NotHeld
+        && end != End::Dropped
+        && let Ok(rows) = store.holders(Some(&grant.key))
+        && rows.iter().any(|row| row.grant == *grant)
+    {
+        return Ok(Released::Released);
+    }
+    Ok(answer)
 }
 
 /// The answer to a call.

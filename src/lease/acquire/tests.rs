@@ -631,3 +631,13 @@ fn a_grant_that_has_run_out_is_replaced_once() {
     let step = machine.answer(at(30_000), granted(&second), at(60_000));
     assert!(matches!(step, Step::Granted(_)), "{step:?}");
 }
+
+#[test]
+fn the_late_copy_of_a_refused_attempt_is_not_waited_for() {
+    let (mut machine, first) = begin(Patience::Forever);
+    machine.answer(at(0), busy(SECOND), at(0));
+    machine.answer(at(0), waited(Turn::Look, 0), at(1000));
+    let own = Reply::Looked(Ok(vec![row(&first.owner, SECOND)]));
+    let second = request(machine.answer(at(1000), own, at(1000)));
+    assert_eq!(second.former, [first.owner]);
+}

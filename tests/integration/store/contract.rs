@@ -339,11 +339,7 @@ fn an_attempt_that_arrives_twice_has_one_lease(bench: &dyn Bench) {
     let mut store = bench.open();
     let first = request("k", long());
     let grant = acquire(store.as_mut(), &first);
-    match store.acquire(&first) {
-        Ok(Acquired::Granted(again)) => assert_eq!(again, grant),
-        Ok(Acquired::Busy(rows)) => assert_eq!(only(rows).grant, grant),
-        other => panic!("{other:?}"),
-    }
+    assert_eq!(acquire(store.as_mut(), &first), grant);
     assert_eq!(only(rows(store.as_mut(), "k")).grant, grant);
 }
 
