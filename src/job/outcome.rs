@@ -10,7 +10,7 @@ use crate::system::processes::Ended;
 use crate::system::signals::Sig;
 
 /// Why a job did not start.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct StartFault {
     /// What is at fault.
     pub kind: Unstarted,
@@ -19,7 +19,7 @@ pub struct StartFault {
 }
 
 /// What is at fault if a job does not start.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Unstarted {
     /// The command does not exist.
     NotFound,
@@ -32,7 +32,7 @@ pub enum Unstarted {
 }
 
 /// How a run ended.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Outcome {
     /// The job ended by itself, or by a signal that dblock forwarded.
     Ended(Ended),

@@ -22,7 +22,7 @@ use crate::system::processes::{Ended, Scope};
 use crate::system::signals::Sig;
 
 /// What happened.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) enum Event {
     /// A signal reached dblock.
     Signal(Sig),
@@ -103,7 +103,7 @@ pub(crate) enum Naming {
 
 /// What to do with the processes in the job's own group that are left when its first
 /// process ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Leftovers {
     /// Hold the lock until they end.
     Wait,
@@ -114,7 +114,7 @@ pub(crate) enum Leftovers {
 }
 
 /// The fixed parameters of a run.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct RunPlan {
     /// The lease's timeline, and what to do with its row after a loss.
     pub(crate) lease: LeasePlan,
@@ -150,7 +150,7 @@ pub(crate) enum Note {
 }
 
 /// Why the job is being stopped.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Why {
     Signal,
     Leftovers,
@@ -158,7 +158,7 @@ enum Why {
     Lost(Loss),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Stopping {
     why: Why,
     kill_at: Tick,
@@ -200,7 +200,7 @@ const STOP_TAKES: Duration = Duration::from_secs(1);
 /// lock.
 const NAME_LEFTOVERS: Duration = Duration::from_secs(5);
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 enum RunPhase {
     /// The lease must be confirmed before the job may start.
     Waiting,
@@ -213,7 +213,7 @@ enum RunPhase {
 }
 
 /// The state of a run.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Supervisor {
     plan: RunPlan,
     lease: HeldLease,

@@ -58,7 +58,7 @@ const SLEEP_IF_FREE: Duration = Duration::from_secs(1);
 const FORMER_MAX: usize = 100;
 
 /// The state of the attempt.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Acquisition {
     wanted: Wanted,
     started: Tick,
@@ -96,7 +96,7 @@ pub struct Acquisition {
 }
 
 /// What a scheduled job has found, and cannot judge without its logbook.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 enum Pending {
     /// A grant, and when its request was sent.
     Grant(Grant, Tick),
@@ -105,7 +105,7 @@ enum Pending {
 }
 
 /// Why the call that is under way is the last one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum LastCall {
     /// A signal came.
     Signal(Sig),
@@ -113,7 +113,7 @@ enum LastCall {
     Late,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 enum Activity {
     /// A call was sent and must be answered by the given moment.
     Asking {
@@ -134,7 +134,7 @@ enum Activity {
     },
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 enum Then {
     Look,
     /// Wait in the queue again.

@@ -22,7 +22,7 @@ use crate::store::{End, Released, Renewed, Reply, StoreError};
 use crate::system::clock::Tick;
 
 /// How a lease was lost.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Loss {
     /// The store says that the lease is not this one's any more: somebody took
@@ -102,7 +102,7 @@ pub(crate) enum Renewal {
 }
 
 /// What is fixed before a lease is granted.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct LeasePlan {
     /// The lease's timeline.
     pub(crate) line: Timeline,
@@ -114,7 +114,7 @@ pub(crate) struct LeasePlan {
 /// How long to keep trying to delete the row of a lost lease.
 const LOST_PATIENCE: Duration = Duration::from_secs(1);
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 enum LeasePhase {
     /// The lease must be renewed once before it may be used.
     Proving { by: Tick },
@@ -128,7 +128,7 @@ enum LeasePhase {
     Done,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Releasing {
     end: End,
     give_up: Tick,
@@ -141,7 +141,7 @@ struct Releasing {
 }
 
 /// A lease that was granted.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct HeldLease {
     plan: LeasePlan,
     phase: LeasePhase,

@@ -20,7 +20,7 @@ use crate::lock::Ttl;
 use crate::system::clock::Tick;
 
 /// The fixed distances of a lease's timeline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Timeline {
     ttl: Duration,
     grace: Duration,

@@ -3,7 +3,7 @@
 use crate::lock::{Grant, Holder, Request, Revocation};
 
 /// The answer to an attempt to acquire.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Acquired {
     /// The lease is granted. Its TTL counts from the moment when the request was
     /// sent, or from a later one.
@@ -37,7 +37,7 @@ impl Acquired {
 }
 
 /// How a lease is released.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum End {
     /// The job has ended. The row stays as long as its terms keep the slot closed,
     /// unless the lease was revoked.
@@ -61,7 +61,7 @@ pub enum Revive {
 }
 
 /// The answer to a renewal.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Renewed {
     /// The lease is extended.
     Extended,
@@ -74,7 +74,7 @@ pub enum Renewed {
 }
 
 /// The answer to a release.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Released {
     /// The row belonged to this grant, and is gone.
     Released,

@@ -97,7 +97,7 @@ impl fmt::Display for Token {
 }
 
 /// The length of a lease: 1 second to 30 days, in whole milliseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ttl(Duration);
 
 /// The duration is no TTL.
@@ -165,7 +165,7 @@ pub(crate) fn serialize_millis<S: Serializer>(
 
 /// A grant: the right to a slot of a key, with everything that a renewal or a release
 /// needs.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Grant {
     /// The key.
     pub key: Key,

@@ -84,7 +84,7 @@ impl Serialize for Ending {
 }
 
 /// The end of a lease.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Entry {
     /// The grant.
     pub grant: Grant,
@@ -271,7 +271,7 @@ impl Serialize for Cause {
 }
 
 /// An attempt that gave up because the key was busy.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Skip {
     /// The key.
     pub key: Key,

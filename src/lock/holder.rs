@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 use crate::lock::{Claimant, Grant, Key, Kind, Owner, Phase, fit};
 
 /// A row of the lock table at one moment.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Holder {
     /// The row's grant.
     pub grant: Grant,
@@ -48,7 +48,7 @@ impl Holder {
 }
 
 /// The state of a row.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum State {
     /// The lease has not expired.
     Held,
@@ -97,7 +97,7 @@ pub fn foremost(rows: &[Holder]) -> Option<&Holder> {
 }
 
 /// Who revoked a lease, and why, for people and for its holder.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Revocation {
     /// The operator, as `user@host`.
     pub by: String,
@@ -138,7 +138,7 @@ impl fmt::Display for Revocation {
 
 /// Somebody who waits for a key, for people to see. Waiters do not decide who is
 /// granted the key.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Waiter {
     /// The identity of the wait.
     pub id: Owner,

@@ -9,7 +9,7 @@ use crate::lock::{Key, Owner, Ttl};
 /// What holds a lease: a `dblock run`, which renews it and stops its job if it is
 /// lost; a program that does the same for its own work; or a script that called
 /// `dblock acquire`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
     /// Held by `dblock run`, or by a program, and renewed.
@@ -44,7 +44,7 @@ impl Kind {
 }
 
 /// Who requests a lock, for people who read the lock table. This decides nothing.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Hash)]
 pub struct Claimant {
     /// Name of the host.
     pub host: String,
@@ -87,7 +87,7 @@ pub(crate) fn fit(text: &str) -> String {
 }
 
 /// The terms of a request, besides its key and TTL.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Terms {
     /// Number of slots under the key, 1 to [`SLOTS_MAX`]. All who use the key must
     /// request the same number.
@@ -129,7 +129,7 @@ pub fn slot_of(value: &str, slots: u16) -> u16 {
 }
 
 /// One attempt to acquire a key.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Request {
     /// The key.
     pub key: Key,

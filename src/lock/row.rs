@@ -9,7 +9,7 @@ use crate::lock::{
 
 /// The store's current time in milliseconds. On a server, both values come from one
 /// clock.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Now {
     /// On the clock that leases use.
     pub clock: i64,
@@ -19,7 +19,7 @@ pub struct Now {
 
 /// A store's data about a slot. Unless noted otherwise, times are milliseconds on the
 /// clock that leases use.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Row {
     /// The row's grant.
     pub grant: Grant,
@@ -52,7 +52,7 @@ pub struct Row {
 }
 
 /// The phases of a row.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Phase {
     /// The lease was granted, and not released.
     Held,

@@ -7,7 +7,7 @@ use super::contract::Store;
 use crate::lock::{Holder, Key};
 
 /// The answer to [`Store::wait`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Waited {
     /// What to do.
     pub turn: Turn,
@@ -16,7 +16,7 @@ pub struct Waited {
 }
 
 /// What a waiter does next.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Turn {
     /// Something may have changed: check the key, then wait again.
     Look,
@@ -31,7 +31,7 @@ pub enum Turn {
 }
 
 /// A position among the waiters of a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Place {
     /// Number of waiters ahead.
     pub ahead: u64,

@@ -7,7 +7,7 @@ use crate::lock::{Due, Entry, Grant, Holder, Key, Logbook, Owner, Request, Skip,
 use crate::system::clock::Tick;
 
 /// A call to the store.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub enum Call {
     /// Try to take the key.
     Acquire(Request),
@@ -83,7 +83,7 @@ fn release(
 }
 
 /// The answer to a call.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub enum Reply {
     /// To [`Call::Acquire`].
     Acquired(Result<Acquired, StoreError>),

@@ -3,7 +3,7 @@
 use thiserror::Error;
 
 /// Why a call has no answer. The texts never contain a secret.
-#[derive(Debug, Error)]
+#[derive(Clone, Debug, Error, Hash)]
 pub enum StoreError {
     /// Not executed, but a retry makes sense soon: a deadlock, a lock wait timeout,
     /// too many clients.

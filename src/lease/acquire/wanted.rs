@@ -8,7 +8,7 @@ use crate::system::clock::Tick;
 use crate::system::signals::Sig;
 
 /// How long to wait for a key that is busy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Patience {
     /// Not at all.
     None,
@@ -19,7 +19,7 @@ pub enum Patience {
 }
 
 /// What is wanted.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Wanted {
     /// The key.
     pub key: Key,
@@ -52,7 +52,7 @@ impl Wanted {
 }
 
 /// A lease that was just granted.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Granted {
     /// The grant.
     pub grant: Grant,
@@ -65,7 +65,7 @@ pub struct Granted {
 }
 
 /// Why there is no lease.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub enum Refusal {
     /// Others hold the key, or it is kept shut.
     Busy(Vec<Holder>),
