@@ -39,6 +39,8 @@ mod error;
 mod etcd;
 mod fields;
 mod finding;
+#[doc(hidden)] // For the simulation, and for the contract suite that checks it.
+pub mod memory;
 #[cfg(feature = "mysql")]
 mod mysql;
 #[cfg(feature = "net")]

@@ -6,6 +6,7 @@
 
 mod histories;
 mod history;
+mod memory;
 mod rules;
 
 use std::any::Any;
@@ -34,6 +35,7 @@ use crate::support::zookeeper::{self, ZooKeeper};
 use crate::support::{PASSWORD, assert_promise, wait};
 use histories::every_history_follows_the_rules;
 use history::*;
+use memory::InMemory;
 use rules::*;
 
 /// A server, or what stands for one, that belongs to one test alone.
@@ -1642,6 +1644,7 @@ macro_rules! contract {
     };
 }
 
+contract!(in_memory, InMemory);
 contract!(sqlite, InFile, history);
 contract!(on_server, OnShared, history);
 contract!(on_odd_server, OnOdd, history);

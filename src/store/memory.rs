@@ -1,0 +1,172 @@
+//! A store in memory: the rules of a lock, and a clock that the caller sets. No URL leads
+//! to it.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::ops::DerefMut;
+use std::time::Duration;
+
+use super::{
+    Acquired, End, Place, Released, Renewed, Revive, Store, StoreError, Turn, WAITER_FORGOTTEN,
+    Waited,
+};
+use crate::lock::rules::{self, Rows};
+use crate::lock::{
+    Claimant, Due, Entry, Grant, Holder, Key, Logbook, Now, Owner, Request, Revocation, Row, Token,
+    Ttl, Waiter, logbook, millis, schedule,
+};
+
+/// The whole state of the store.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct Memory {
+    pub now: Now,
+    pub keys: BTreeMap<Key, Rows>,
+    /// In the order of arrival, each with the time of its last call.
+    pub waiters: Vec<(Waiter, i64)>,
+    last_token: u64,
+}
+
+/// A way to a [`Memory`], which several clients may share.
+pub trait Access: Debug + Send {
+    /// Returns the memory for exclusive use, with its clock set.
+    fn lock(&mut self) -> impl DerefMut<Target = Memory>;
+}
+
+impl Access for &mut Memory {
+    fn lock(&mut self) -> impl DerefMut<Target = Memory> {
+        &mut **self
+    }
+}
+
+/// A client of a [`Memory`].
+#[derive(Debug)]
+pub struct MemoryStore<A>(pub A);
+
+impl Memory {
+    fn apply<T>(
+        &mut self,
+        key: &Key,
+        rule: impl FnOnce(&mut Rows, Now) -> T,
+    ) -> Result<T, StoreError> {
+        Ok(rule(self.keys.entry(key.clone()).or_default(), self.now))
+    }
+
+    fn read<T>(&self, key: Option<&Key>, view: fn(Row, Now) -> Option<T>) -> Vec<T> {
+        let rows = self.keys.values().flat_map(Rows::values);
+        rows.filter(|row| key.is_none_or(|key| row.grant.key == *key))
+            .filter_map(|row| view(row.clone(), self.now))
+            .collect()
+    }
+
+    fn queue(&self, key: Option<&Key>) -> impl Iterator<Item = &Waiter> {
+        self.waiters
+            .iter()
+            .filter(|(_, seen)| millis(self.now.clock - seen) < WAITER_FORGOTTEN)
+            .map(|(waiter, _)| waiter)
+            .filter(move |waiter| key.is_none_or(|key| waiter.key == *key))
+    }
+
+    fn next_token(&mut self) -> Token {
+        self.last_token += 1;
+        Token(self.last_token)
+    }
+}
+
+impl<A: Access> Store for MemoryStore<A> {
+    fn acquire(&mut self, request: &Request) -> Result<Acquired, StoreError> {
+        let (mut memory, key) = (self.0.lock(), &request.key);
+        if request.yields && memory.queue(Some(key)).next().is_some() {
+            return Ok(Acquired::Queued(memory.read(Some(key), Row::holder)));
+        }
+        let token = memory.next_token();
+        memory.apply(key, |rows, now| rules::acquire(rows, request, token, now).0)
+    }
+
+    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed, StoreError> {
+        let renew = |rows: &mut Rows, now| rules::renew(rows, grant, ttl, revive, now);
+        self.0.lock().apply(&grant.key, renew)
+    }
+
+    fn release(
+        &mut self,
+        grant: &Grant,
+        end: End,
+        entry: Option<&Entry>,
+    ) -> Result<Released, StoreError> {
+        self.0.lock().apply(&grant.key, |rows, now| {
+            let released = rules::release(rows, grant, end, now);
+            if let Some(entry) = entry.filter(|_| released == Released::Released) {
+                schedule::note_end(rows, entry, now);
+            }
+            released
+        })
+    }
+
+    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool, StoreError> {
+        let revoke = |rows: &mut Rows, now| rules::revoke(rows, grant, revocation, now);
+        self.0.lock().apply(&grant.key, revoke)
+    }
+
+    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<(), StoreError> {
+        let mut memory = self.0.lock();
+        memory.waiters.retain(|(one, _)| !owners.contains(&one.id));
+        memory.apply(key, |rows, _| rules::forget(rows, owners))
+    }
+
+    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>, StoreError> {
+        Ok(self.0.lock().read(key, Row::holder))
+    }
+
+    fn wait(&mut self, waiter: &Waiter, _limit: Duration) -> Result<Waited, StoreError> {
+        let mut memory = self.0.lock();
+        let (now, waiters) = (memory.now.clock, &mut memory.waiters);
+        match waiters.iter_mut().find(|(one, _)| one.id == waiter.id) {
+            Some((_, seen)) => *seen = now,
+            None => waiters.push((waiter.clone(), now)),
+        }
+        let queue = || memory.queue(Some(&waiter.key));
+        Ok(Waited {
+            turn: Turn::NoQueue,
+            place: Some(Place {
+                ahead: queue().take_while(|one| one.id != waiter.id).count() as u64,
+                waiting: queue().count() as u64,
+            }),
+        })
+    }
+
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>, StoreError> {
+        let mut waiters: Vec<Waiter> = self.0.lock().queue(key).cloned().collect();
+        waiters.sort_by(|a, b| a.key.cmp(&b.key));
+        Ok(waiters)
+    }
+
+    fn block(
+        &mut self,
+        key: &Key,
+        length: Option<Duration>,
+        claimant: &Claimant,
+    ) -> Result<(), StoreError> {
+        let mut memory = self.0.lock();
+        let token = memory.next_token();
+        memory.apply(key, |rows, now| {
+            rules::block(rows, key, length, claimant, token, now)
+        })
+    }
+
+    fn unblock(&mut self, key: &Key) -> Result<bool, StoreError> {
+        self.0.lock().apply(key, rules::unblock)
+    }
+
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>, StoreError> {
+        Ok(self.0.lock().read(key, Logbook::of))
+    }
+
+    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<(), StoreError> {
+        let note = |rows: &mut Rows, now| logbook::note_run(rows, entry, due, now);
+        self.0.lock().apply(&entry.grant.key, note)
+    }
+
+    fn retire(&mut self, key: &Key) -> Result<bool, StoreError> {
+        self.0.lock().apply(key, |rows, _| schedule::retire(rows))
+    }
+}
