@@ -48,10 +48,6 @@ pub(crate) enum Step {
 /// How long a call may still take after a signal, or after the time for
 /// waiting is over: long enough to learn of a grant and give it back.
 const LAST_WORD: Duration = Duration::from_secs(1);
-/// Longest sleep in the store's queue, and the longest if nobody was seen to
-/// stand in the way of those who wait there.
-const SLEEP: Duration = Duration::from_secs(60);
-const SLEEP_IF_FREE: Duration = Duration::from_secs(1);
 
 /// How many attempts with an unknown outcome are remembered during a long outage. The row
 /// of an older one expires by itself.
@@ -64,6 +60,8 @@ pub struct Acquisition {
     started: Tick,
     /// When the last attempt at the key was made.
     asked: Tick,
+    /// When the key's rows were last asked for.
+    rows_at: Tick,
     chance: Chance,
     activity: Activity,
     /// Pauses made so far on a busy key, and on errors since the last answer.
@@ -151,6 +149,7 @@ impl Acquisition {
             wanted,
             started: now,
             asked: now,
+            rows_at: now,
             chance,
             activity: Activity::Pausing {
                 until: now,
@@ -244,6 +243,9 @@ impl Acquisition {
             Activity::Returning { .. } => return self.returned(&reply, now),
             Activity::Tidying { .. } => return self.tidied(&reply, now),
         };
+        if let Reply::Acquired(_) | Reply::Looked(_) = reply {
+            self.rows_at = sent;
+        }
         match reply {
             Reply::Acquired(Ok(Acquired::Granted(grant))) => match self.ending {
                 None if self.wanted.due.is_some() => {
@@ -330,10 +332,9 @@ impl Acquisition {
     fn consulted(&mut self, book: Option<&Logbook>, now: Tick) -> Step {
         let (Some(due), Some(pending), None) = (&self.wanted.due, self.pending.take(), self.ending)
         else {
-            let refusal = self.no_answer();
-            return self.end(refusal, now);
+            return self.give_up(now);
         };
-        let waited = now - self.started;
+        let waited = self.rows_at - self.started;
         match pending {
             Pending::Grant(grant, sent) => {
                 self.former.retain(|owner| *owner != grant.owner);
@@ -492,12 +493,7 @@ impl Acquisition {
             user: claimant.user.clone(),
             waiting: now - self.started,
         });
-        // The first must see a holder's lease end that nobody gives back. Those
-        // behind it need not.
-        let mut limit = match self.place {
-            Some(place) if place.ahead > 0 => SLEEP,
-            _ => self.soonest().unwrap_or(SLEEP_IF_FREE).min(SLEEP),
-        };
+        let mut limit = backoff::in_queue(self.place, self.soonest());
         if let Some(end) = self.over() {
             limit = limit.min(end - now);
         }
@@ -513,8 +509,7 @@ impl Acquisition {
         self.failures = 0;
         self.place = waited.place.or(self.place);
         if self.ending.is_some() {
-            let refusal = self.no_answer();
-            return self.end(refusal, now);
+            return self.give_up(now);
         }
         let then = match waited.turn {
             Turn::Look => return self.look(now),
@@ -599,8 +594,7 @@ impl Acquisition {
             }
         }
         if self.ending.is_some() {
-            let refusal = self.no_answer();
-            return self.end(refusal, now);
+            return self.give_up(now);
         }
         let terms = self.wanted.terms;
         let mut taken: Vec<Holder> = holders
@@ -644,7 +638,7 @@ impl Acquisition {
         if let Some(due) = &self.wanted.due
             && let Some(run) = taken
                 .iter()
-                .find(|row| due.is_run_by(row, now - self.started))
+                .find(|row| due.is_run_by(row, self.rows_at - self.started))
         {
             self.wanted.patience = Patience::For(due.standby(run.ttl));
         }
@@ -660,8 +654,7 @@ impl Acquisition {
     fn failed(&mut self, error: StoreError, now: Tick) -> Step {
         if self.ending.is_some() {
             self.last_error.get_or_insert(error);
-            let refusal = self.no_answer();
-            return self.end(refusal, now);
+            return self.give_up(now);
         }
         // A server that says "not now" has answered.
         self.answered |= matches!(error, StoreError::Transient(_));
@@ -705,6 +698,11 @@ impl Acquisition {
             then: Then::Acquire,
         };
         Step::Wait
+    }
+
+    fn give_up(&mut self, now: Tick) -> Step {
+        let refusal = self.no_answer();
+        self.end(refusal, now)
     }
 
     fn no_answer(&mut self) -> Refusal {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Patience;
-use crate::store::{Turn, Waited};
+use crate::store::{Place, Turn, Waited};
 
 /// First and longest pause between looks at a busy key.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_millis(3200));
@@ -20,6 +20,19 @@ const PAUSE_FAR: (Duration, Duration) = (Duration::from_secs(1), Duration::from_
 /// who have time.
 const RETRY: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(640));
 const RETRY_WAITING: Duration = Duration::from_millis(3200);
+/// Longest sleep in the store's queue, and the longest if nobody was seen to
+/// stand in the way of those who wait there.
+const SLEEP: Duration = Duration::from_secs(60);
+const SLEEP_IF_FREE: Duration = Duration::from_secs(1);
+
+/// Returns how long to sleep in the store's queue. Only the first waiter has to notice the
+/// `expiry` of a lease that nobody releases.
+pub(super) fn in_queue(place: Option<Place>, expiry: Option<Duration>) -> Duration {
+    match place {
+        Some(place) if place.ahead > 0 => SLEEP,
+        _ => expiry.unwrap_or(SLEEP_IF_FREE).min(SLEEP),
+    }
+}
 
 /// Returns the pause of a waiter that has found the key busy `looks` times.
 pub(super) fn while_busy(waited: Waited, slots: u16, looks: u32) -> Duration {

@@ -641,3 +641,16 @@ fn the_late_copy_of_a_refused_attempt_is_not_waited_for() {
     let second = request(machine.answer(at(1000), own, at(1000)));
     assert_eq!(second.former, [first.owner]);
 }
+
+#[test]
+fn a_pause_does_not_make_an_old_success_count() {
+    let due = Due::new(crate::lock::Every::Interval(60 * SECOND), 0);
+    let wanted = wanted(Patience::None).scheduled(due);
+    let (mut machine, _) = Acquisition::begin(wanted, Chance::with_seed(7), at(0));
+    let mut done = beside(State::Done, 0, 1);
+    done.remaining = 15 * SECOND;
+    let rows = Reply::Acquired(Ok(Acquired::Busy(vec![done.clone()])));
+    machine.answer(at(0), rows, at(20_000));
+    let step = machine.answer(at(20_000), Reply::Logbook(Ok(None)), at(20_000));
+    assert_eq!(request(step).former, [done.grant.owner]);
+}
