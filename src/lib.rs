@@ -31,6 +31,8 @@ pub mod job;
 mod lease;
 pub mod lock;
 mod output;
+#[cfg(test)]
+mod simulation;
 pub mod store;
 pub mod system;
 

@@ -6,8 +6,18 @@ use std::path::{Path, PathBuf};
 
 /// The rooms from the ground up. `cli` and `exit` stand for their files.
 const ROOMS: &[&str] = &[
-    "system", "exit", "lock", "cli", "store", "lease", "job", "config", "output", "client",
+    "system",
+    "exit",
+    "lock",
+    "cli",
+    "store",
+    "lease",
+    "job",
+    "config",
+    "output",
+    "client",
     "commands",
+    "simulation",
 ];
 
 fn floor(room: &str) -> usize {

@@ -1,0 +1,102 @@
+//! A deterministic simulation: several hosts, one store, a bad network, and the real state
+//! machines and rules in between. Time is virtual, and a seed decides all that happens.
+//! `tests/simulate` runs more of it.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `promises.rs` | what must hold |
+//! | `scenario.rs` | who starts dblock when, with which options |
+//! | `world.rs` | the state, and the passing of time |
+//! | `process.rs` | a dblock process, its guard and its job |
+//! | `network.rs` | calls to the store, and what goes wrong with them |
+//! | `dice.rs` | the source of all decisions |
+
+#![expect(
+    clippy::print_stdout,
+    reason = "figures and traces are for whoever runs the test"
+)]
+
+mod dice;
+mod network;
+mod process;
+mod promises;
+mod scenario;
+mod world;
+
+use std::collections::{BTreeMap, HashSet};
+use std::hash::{BuildHasher, RandomState};
+
+use dice::Dice;
+use world::World;
+
+#[test]
+fn runs_exclude_each_other_whatever_fails() {
+    try_seeds(scenario::contention, 6000);
+}
+
+#[test]
+fn a_recorded_success_is_not_repeated_whatever_fails() {
+    try_seeds(scenario::stormy_schedule, 2000);
+}
+
+#[test]
+fn an_outage_or_a_dead_host_costs_no_due_time() {
+    try_seeds(scenario::ordinary_schedule, 2000);
+}
+
+/// Visits every state that two hosts can reach with a given number of faults.
+#[test]
+fn an_exhaustive_search_finds_nothing() {
+    let faults = setting("FAULTS", 1);
+    let mut open = vec![scenario::pair(Dice::scripted(Vec::new(), faults))];
+    let (mut seen, hasher) = (HashSet::new(), RandomState::new());
+    while let Some(before) = open.pop() {
+        let mut after = before.clone();
+        let goes_on = after.step();
+        if let Some(broken) = after.broken {
+            trace(scenario::pair(Dice::scripted(after.dice.script(), faults)));
+            panic!("broken promise: {broken}");
+        }
+        for dice in before.dice.alternatives(&after.dice) {
+            open.push(World {
+                dice,
+                ..before.clone()
+            });
+        }
+        if goes_on && seen.insert(hasher.hash_one(&after)) {
+            open.push(after);
+        }
+    }
+    println!("{} states with up to {faults} faults", seen.len());
+}
+
+fn try_seeds(scenario: fn(Dice) -> World, usually: u64) {
+    let (first, count) = (setting("SEED", 0), setting("SEEDS", usually));
+    let (mut failures, mut jobs) = (BTreeMap::new(), 0);
+    for seed in first..first + count {
+        let mut world = scenario(Dice::seeded(seed));
+        while world.step() {}
+        jobs += world.runs.iter().filter(|run| run.job.is_some()).count();
+        if let Some(broken) = world.broken {
+            failures.entry(broken).or_insert(seed);
+        }
+    }
+    println!("{count} seeds, {jobs} jobs");
+    if let Some(seed) = failures.values().next() {
+        trace(scenario(Dice::seeded(*seed)));
+        panic!("broken promises, and their first seeds: {failures:#?}");
+    }
+}
+
+/// Prints all that happens in a world.
+fn trace(mut world: World) {
+    println!("{:?}", world.options);
+    world.is_traced = true;
+    while world.step() {}
+}
+
+#[expect(clippy::disallowed_methods, reason = "a setting of the test")]
+fn setting(name: &str, usually: u64) -> u64 {
+    let text = std::env::var(format!("DBLOCK_TEST_{name}"));
+    text.map_or(usually, |text| text.parse().expect("a number"))
+}

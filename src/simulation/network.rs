@@ -1,0 +1,102 @@
+//! Calls to the store, and what goes wrong with them.
+
+use std::time::Duration;
+
+use super::world::{Happening, MILLI, World};
+use crate::job::supervisor::Event;
+use crate::store::memory::MemoryStore;
+use crate::store::{Call, Reply, StoreError};
+use crate::system::clock::Tick;
+
+#[derive(Clone, Copy, Debug)]
+enum Fault {
+    Unreachable,
+    Deadlock,
+    Slow,
+    RequestLost,
+    AnswerLost,
+    /// The connection breaks, and the server executes the call later.
+    ExecutedLate,
+    /// A proxy sends it twice, and passes the second answer on.
+    Repeated,
+    /// It passes the first answer on, and the copy arrives later.
+    RepeatedLate,
+}
+
+const FAULTS: [Fault; 8] = [
+    Fault::Unreachable,
+    Fault::Deadlock,
+    Fault::Slow,
+    Fault::RequestLost,
+    Fault::AnswerLost,
+    Fault::ExecutedLate,
+    Fault::Repeated,
+    Fault::RepeatedLate,
+];
+
+impl World {
+    /// Sends the next call of a run, unless one is under way, like the store thread.
+    pub(super) fn send(&mut self, id: usize) {
+        let run = &mut self.runs[id];
+        if run.is_calling {
+            return;
+        }
+        let Some(call) = run.calls.pop_front() else {
+            return;
+        };
+        let fault = match self.now < self.down_until {
+            true => Some(Fault::Unreachable),
+            false => self.dice.fault(1.0, &FAULTS),
+        };
+        run.is_calling = true;
+        run.facts.troubled |= fault.is_some();
+        let sent = run.clock(self.now);
+        let limit = self.options.plan.lease.line.call_limit();
+        let late = self.options.ttl.get() * 2;
+        let answered = |back| Happening::Arrival(Box::new(call.clone()), Some((sent, back)));
+        let unanswered = || Happening::Arrival(Box::new(call.clone()), None);
+        let failed = |kind: fn(String) -> StoreError| {
+            Happening::Wake(Event::Answer(sent, failure(&call, kind(String::new()))))
+        };
+        let cut = || failed(StoreError::Unavailable);
+        let mut up_to = |most| MILLI + self.dice.span(most);
+        let course = match fault {
+            None => vec![(MILLI, answered(MILLI))],
+            Some(Fault::Unreachable) => vec![(MILLI, failed(StoreError::Unreachable))],
+            Some(Fault::Deadlock) => vec![(MILLI, failed(StoreError::Transient))],
+            Some(Fault::Slow) => vec![(up_to(limit / 2), answered(up_to(limit / 2)))],
+            Some(Fault::RequestLost) => vec![(limit, cut())],
+            Some(Fault::AnswerLost) => vec![(MILLI, unanswered()), (limit, cut())],
+            Some(Fault::ExecutedLate) => vec![(MILLI, cut()), (up_to(late), unanswered())],
+            Some(Fault::Repeated) => vec![(MILLI, unanswered()), (MILLI, answered(MILLI))],
+            Some(Fault::RepeatedLate) => {
+                vec![(MILLI, answered(MILLI)), (up_to(late), unanswered())]
+            }
+        };
+        for (delay, what) in course {
+            self.after(delay, id, what);
+        }
+    }
+
+    pub(super) fn serve(&mut self, id: usize, call: Call, back: Option<(Tick, Duration)>) {
+        let reply = call.clone().make(&mut MemoryStore(&mut self.memory));
+        self.check_reply(id, &call, &reply);
+        if let Some((sent, delay)) = back {
+            self.after(delay, id, Happening::Wake(Event::Answer(sent, reply)));
+        }
+    }
+}
+
+fn failure(call: &Call, error: StoreError) -> Reply {
+    match call {
+        Call::Acquire(_) => Reply::Acquired(Err(error)),
+        Call::Look(_) => Reply::Looked(Err(error)),
+        Call::Renew(..) => Reply::Renewed(Err(error)),
+        Call::Release(..) | Call::Conclude(..) => Reply::Released(Err(error)),
+        Call::Logbook(_) => Reply::Logbook(Err(error)),
+        Call::Record(_) => Reply::Recorded(Err(error)),
+        Call::Skip(_) => Reply::Skipped(Err(error)),
+        Call::Wait(..) => Reply::Waited(Err(error)),
+        Call::Forget(..) => Reply::Forgot(Err(error)),
+    }
+}

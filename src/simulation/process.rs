@@ -1,0 +1,345 @@
+//! A dblock process, its guard and its job: stand-ins for `lease/obtain.rs`,
+//! `commands/run.rs` and `job/guard/`.
+
+use std::collections::VecDeque;
+use std::mem::take;
+use std::time::Duration;
+
+use super::promises::Facts;
+use super::world::{Happening, MILLI, World, key};
+use crate::exit::Exit;
+use crate::job::supervisor::{Action, Event, Leftovers, Note, Supervisor};
+use crate::lease::acquire::{self, Acquisition, Chance, Granted, Step, Wanted};
+use crate::lock::{End, Entry, Grant, Kind};
+use crate::store::Call;
+use crate::system::clock::Tick;
+use crate::system::processes::Ended;
+use crate::system::signals::Sig;
+
+/// One start of `dblock run`.
+#[derive(Clone, Hash)]
+pub(super) struct Run {
+    pub(super) wanted: Wanted,
+    pub(super) start: Duration,
+    /// The number of its due time, if it has one.
+    pub(super) round: u32,
+    /// How far its clock advances in a thousand units of true time.
+    pace: u32,
+    pub(super) machine: Option<Machine>,
+    pub(super) calls: VecDeque<Call>,
+    pub(super) is_calling: bool,
+    is_paused: bool,
+    inbox: Vec<Event>,
+    pub(super) granted: Option<Granted>,
+    pub(super) job: Option<Job>,
+    pub(super) facts: Facts,
+}
+
+#[derive(Clone, Hash)]
+pub(super) enum Machine {
+    Acquiring(Box<Acquisition>),
+    Supervising(Box<Supervisor>),
+}
+
+#[derive(Clone, Copy, Default, Hash)]
+pub(super) struct Job {
+    pub(super) started: Duration,
+    /// Whether any process is left, and how the first one has ended.
+    pub(super) is_alive: bool,
+    pub(super) ended: Option<Ended>,
+    /// Whether dblock or the guard has sent it a signal.
+    pub(super) was_stopped: bool,
+    /// When the guard kills it; `None` once it has.
+    pub(super) deadline: Option<Tick>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Fault {
+    Pause,
+    Crash,
+    Sigterm,
+}
+
+impl Run {
+    pub(super) fn new(wanted: Wanted, start: Duration, drift: i32) -> Self {
+        Self {
+            wanted,
+            start,
+            round: 0,
+            pace: 1000_u32.saturating_add_signed(drift),
+            machine: None,
+            calls: VecDeque::new(),
+            is_calling: false,
+            is_paused: false,
+            inbox: Vec::new(),
+            granted: None,
+            job: None,
+            facts: Facts::default(),
+        }
+    }
+
+    pub(super) fn clock(&self, now: Duration) -> Tick {
+        Tick::from_boot(now * self.pace / 1000)
+    }
+
+    /// Returns the true time by which the host's clock has reached `tick`.
+    pub(super) fn when(&self, tick: Tick) -> Duration {
+        tick.since_boot() * 1000 / self.pace + Duration::from_nanos(1)
+    }
+
+    /// Returns the next timer of dblock or its guard.
+    pub(super) fn timer(&self) -> Option<(Duration, Happening)> {
+        let own = match self.machine.as_ref()? {
+            _ if self.is_paused => None,
+            Machine::Acquiring(machine) => machine.wake_at(),
+            Machine::Supervising(machine) => machine.wake_at(),
+        };
+        let guard = self
+            .job
+            .filter(|job| job.is_alive)
+            .and_then(|job| job.deadline);
+        match guard.filter(|guard| own.is_none_or(|own| *guard <= own)) {
+            Some(tick) => Some((self.when(tick), Happening::GuardExpires)),
+            None => Some((self.when(own?), Happening::Wake(Event::Timer))),
+        }
+    }
+
+    pub(super) fn grant(&self) -> &Grant {
+        &self.granted.as_ref().expect("a grant").grant
+    }
+
+    fn live_job(&mut self) -> Option<&mut Job> {
+        self.job.as_mut().filter(|job| job.is_alive)
+    }
+
+    fn exit(&mut self) {
+        self.machine = None;
+        self.calls.clear();
+    }
+
+    fn release(&mut self, end: End, now: Duration) {
+        let former = take(&mut self.granted.as_mut().expect("a grant").former);
+        if !former.is_empty() {
+            self.calls.push_back(Call::Forget(key(), former));
+        }
+        let grant = self.grant().clone();
+        let (Some(due), Some(Machine::Supervising(machine))) = (&self.wanted.due, &self.machine)
+        else {
+            return self.calls.push_back(Call::Release(grant, end, None));
+        };
+        let outcome = machine.outcome().expect("the job is over");
+        let entry = Entry {
+            grant,
+            kind: Kind::Run,
+            claimant: self.wanted.claimant.clone(),
+            ending: outcome.ending(),
+            status: Exit::after(outcome).status(),
+            signal: None,
+            reason: None,
+            waited: None,
+            held: now - self.job.map_or(now, |job| job.started),
+            renewals: 0,
+            every: None,
+            acquired_at: None,
+            ended_at: None,
+            reported_by_others: false,
+        };
+        let call = Call::Conclude(Box::new(due.clone()), end, Box::new(entry));
+        self.calls.push_back(call);
+    }
+}
+
+impl World {
+    pub(super) fn launch(&mut self, id: usize) {
+        let run = &mut self.runs[id];
+        let chance = Chance::with_seed(run.start.as_nanos() << 8 | id as u128);
+        let (machine, step) = Acquisition::begin(run.wanted.clone(), chance, run.clock(self.now));
+        run.machine = Some(Machine::Acquiring(Box::new(machine)));
+        self.follow(id, step);
+        self.send(id);
+    }
+
+    /// Delivers events. The moment before dblock hears of them is the worst one for a fault.
+    pub(super) fn wake(&mut self, id: usize, events: Vec<Event>) {
+        let run = &mut self.runs[id];
+        if run.machine.is_none() {
+            return;
+        }
+        run.inbox.extend(events);
+        if run.is_paused {
+            return;
+        }
+        let Some(fault) = self
+            .dice
+            .fault(4.0, &[Fault::Pause, Fault::Crash, Fault::Sigterm])
+        else {
+            return self.resume(id);
+        };
+        self.trace(id, &fault);
+        let run = &mut self.runs[id];
+        run.facts.troubled = true;
+        match fault {
+            Fault::Crash => self.crash(id),
+            Fault::Pause => {
+                run.is_paused = true;
+                let length = self.dice.span(self.options.ttl.get() * 3 / 2);
+                self.after(length, id, Happening::Resume);
+            }
+            Fault::Sigterm => {
+                run.facts.signalled = true;
+                run.inbox.push(Event::Signal(Sig::Term));
+                self.resume(id);
+            }
+        }
+    }
+
+    /// Lets the machine hear all that has come in, in the order of the real event loop.
+    pub(super) fn resume(&mut self, id: usize) {
+        let run = &mut self.runs[id];
+        let (mut events, now) = (take(&mut run.inbox), run.clock(self.now));
+        events.sort_by_key(|event| match event {
+            Event::Signal(_) => 1,
+            Event::Answer(..) => 2,
+            Event::Timer => 3,
+            _ => 0,
+        });
+        run.is_paused = false;
+        run.is_calling &= !events.iter().any(|one| matches!(one, Event::Answer(..)));
+        match &mut run.machine {
+            None => {}
+            Some(Machine::Supervising(machine)) => {
+                for action in machine.hear(events, now) {
+                    self.carry_out(id, action);
+                }
+            }
+            Some(Machine::Acquiring(machine)) => {
+                let events = events.into_iter().map(|event| match event {
+                    Event::Signal(sig) => acquire::Event::Signal(sig),
+                    Event::Answer(sent, reply) => acquire::Event::Answer(sent, reply),
+                    _ => acquire::Event::Timer,
+                });
+                for step in machine.hear(events.collect(), now) {
+                    self.follow(id, step);
+                }
+            }
+        }
+        self.send(id);
+    }
+
+    pub(super) fn crash(&mut self, id: usize) {
+        self.runs[id].facts.troubled = true;
+        self.runs[id].exit();
+        self.end_job(id, Ended::Signaled(9), true);
+    }
+
+    fn follow(&mut self, id: usize, step: Step) {
+        let run = &mut self.runs[id];
+        match step {
+            Step::Ask(call) => run.calls.push_back(call),
+            Step::Cancel | Step::Wait => {}
+            Step::Granted(mut granted) => {
+                if let Some(waiter) = granted.waiter.take() {
+                    run.calls.push_back(Call::Forget(key(), vec![waiter]));
+                }
+                let now = run.clock(self.now);
+                let (machine, actions) = Supervisor::begin(self.options.plan, granted.sent, now);
+                run.machine = Some(Machine::Supervising(Box::new(machine)));
+                run.granted = Some(granted);
+                for action in actions {
+                    self.carry_out(id, action);
+                }
+            }
+            Step::End(refusal) => {
+                run.exit();
+                self.trace(id, &refusal);
+                self.check_refusal(id, &refusal);
+            }
+        }
+    }
+
+    fn carry_out(&mut self, id: usize, action: Action) {
+        self.trace(id, &action);
+        let run = &mut self.runs[id];
+        match action {
+            Action::Start(deadline) => self.start_job(id, deadline),
+            Action::Extend(later) => {
+                if let Some(job) = run.live_job() {
+                    job.deadline = job.deadline.and(Some(later));
+                }
+            }
+            Action::Renew => {
+                let call = Call::Renew(run.grant().clone(), run.wanted.ttl);
+                run.calls.push_back(call);
+            }
+            Action::Release(end) => run.release(end, self.now),
+            Action::Terminate(_) | Action::Forward(_) => {
+                let delay = self.dice.span(self.options.ttl.get() / 2);
+                let ended = self.dice.pick(&[Ended::Signaled(15), Ended::Exited(0)]);
+                self.stop_job(id, delay, ended);
+            }
+            Action::Kill(_) => self.kill_job(id),
+            Action::Say(Note::LostBefore) => run.facts.warned_of_loss = true,
+            Action::Say(Note::NotReleased(..)) => run.facts.gave_up = true,
+            Action::Finish(outcome) => {
+                run.exit();
+                self.check_outcome(id, &outcome);
+            }
+            _ => {}
+        }
+    }
+
+    fn start_job(&mut self, id: usize, deadline: Tick) {
+        self.check_start(id);
+        self.runs[id].job = Some(Job {
+            started: self.now,
+            is_alive: true,
+            deadline: Some(deadline),
+            ..Job::default()
+        });
+        let length = 10 * MILLI + self.dice.span(self.options.longest_job);
+        let ended = Ended::Exited(self.dice.pick(&[0, 1]));
+        self.after(MILLI, id, Happening::Wake(Event::Started));
+        if self.dice.pick(&[false, true]) {
+            self.after(length / 2, id, Happening::JobEnds(ended));
+        }
+        self.after(length, id, Happening::GroupEnds(ended));
+    }
+
+    fn stop_job(&mut self, id: usize, delay: Duration, ended: Ended) {
+        if let Some(job) = self.runs[id].live_job() {
+            job.was_stopped = true;
+            self.after(delay, id, Happening::GroupEnds(ended));
+        }
+    }
+
+    /// SIGKILL takes more than half of the safety margin.
+    fn kill_job(&mut self, id: usize) {
+        self.stop_job(id, self.options.ttl.get() * 3 / 100, Ended::Signaled(9));
+    }
+
+    pub(super) fn expire(&mut self, id: usize) {
+        self.runs[id].live_job().expect("a job").deadline = None;
+        self.kill_job(id);
+        self.wake(id, vec![Event::GuardExpired]);
+    }
+
+    pub(super) fn end_job(&mut self, id: usize, ended: Ended, is_last: bool) {
+        let Some(job) = self.runs[id].live_job() else {
+            return;
+        };
+        let mut reports = Vec::new();
+        if job.ended.is_none() {
+            job.ended = Some(ended);
+            reports.push(Event::JobEnded(ended));
+        }
+        reports.push(if is_last {
+            Event::JobGone
+        } else {
+            Event::JobLeft
+        });
+        // Processes that are left to themselves need no lease.
+        let are_left = self.options.plan.leftovers == Leftovers::Leave && !job.was_stopped;
+        job.is_alive = !is_last && !are_left;
+        self.wake(id, reports);
+    }
+}

@@ -1,0 +1,200 @@
+//! What must hold, judged by what has really happened.
+
+use std::time::Duration;
+
+use super::process::Run;
+use super::world::World;
+use crate::job::outcome::Outcome;
+use crate::lease::acquire::Refusal;
+use crate::lock::{Ending, Every, Excuse, Grant, State};
+use crate::store::{Call, Released, Renewed, Reply};
+use crate::system::processes::Ended;
+
+const SUCCESS: Ended = Ended::Exited(0);
+
+/// What has happened to a run, whether dblock knows it or not.
+#[derive(Clone, Copy, Default, Hash)]
+pub(super) struct Facts {
+    /// Any fault has hit it.
+    pub(super) troubled: bool,
+    pub(super) signalled: bool,
+    /// What an operator has done to its lease.
+    pub(super) revoked: bool,
+    pub(super) removed: bool,
+    pub(super) removed_under_job: bool,
+    /// The warnings that it has printed.
+    pub(super) warned_of_loss: bool,
+    pub(super) gave_up: bool,
+    released: bool,
+    /// The copy of its release has found no row, just as after a removal.
+    looks_removed: bool,
+    /// When the store heard that the scheduled job had exited, and whether with success.
+    recorded: Option<(Duration, bool)>,
+}
+
+impl Run {
+    fn needs_lease(&self) -> bool {
+        self.job.is_some_and(|job| job.is_alive) && !self.facts.removed
+    }
+
+    /// Returns whether the job of `other` counts for the due time of this run.
+    fn is_served_by(&self, other: &Self) -> bool {
+        let (Some(due), Some(job)) = (&self.wanted.due, other.job) else {
+            return false;
+        };
+        let is_recent =
+            matches!(due.every, Every::Interval(length) if job.started + length / 2 >= self.start);
+        other.round >= self.round || is_recent
+    }
+}
+
+impl World {
+    fn require(&mut self, promise: &'static str, holds: bool) {
+        if !holds {
+            self.broken.get_or_insert(promise);
+        }
+    }
+
+    fn state(&self, grant: &Grant) -> Option<State> {
+        let row = self.memory.keys.get(&grant.key)?.get(&grant.slot)?;
+        let (state, _) = row.state(self.memory.now)?;
+        (row.grant == *grant).then_some(state)
+    }
+
+    /// A slot has one row, so this is also the exclusion.
+    pub(super) fn check_leases(&mut self) {
+        let mut working = self.runs.iter().filter(|run| run.needs_lease());
+        let holds = working.all(|run| self.state(run.grant()).is_some_and(State::is_live));
+        self.require("a job lives only as long as its lease", holds);
+    }
+
+    pub(super) fn check_start(&mut self, id: usize) {
+        let run = &self.runs[id];
+        if run.facts.removed {
+            return;
+        }
+        let earlier = || self.runs.iter().filter(|other| other.job.is_some());
+        let agree = earlier()
+            .filter(|other| other.needs_lease())
+            .all(|other| other.wanted.terms.slots == run.wanted.terms.slots);
+        let rises = earlier()
+            .map(Run::grant)
+            .all(|other| other.slot != run.grant().slot || other.token < run.grant().token);
+
+        // The store remembers only the latest due time.
+        let is_latest = earlier().all(|other| other.round <= run.round);
+        let asked = run.when(run.granted.as_ref().expect("a grant").sent);
+        let recorded = |success| {
+            earlier()
+                .filter(|other| is_latest && other.round == run.round)
+                .filter_map(|other| other.facts.recorded)
+                .filter(|(at, succeeded)| *at < asked && *succeeded == success)
+                .count()
+        };
+        let is_first = recorded(true) == 0;
+        let tries = run.wanted.due.as_ref().and_then(|due| due.tries);
+        let may_try = tries.is_none_or(|tries| recorded(false) < tries.into());
+
+        self.require("running jobs agree on the number of slots", agree);
+        self.require("a later job has a larger token", rises);
+        self.require("a recorded success is not repeated", is_first);
+        self.require("--tries limits the failures", may_try);
+    }
+
+    pub(super) fn check_reply(&mut self, id: usize, call: &Call, reply: &Reply) {
+        let mut facts = self.runs[id].facts;
+        match (call, reply) {
+            (Call::Renew(grant, _), Reply::Renewed(Ok(Renewed::Extended))) => {
+                let holds = self.state(grant).is_some() && !facts.revoked && !facts.released;
+                self.require("only a lease that is held is renewed", holds);
+            }
+            (Call::Release(grant, ..), Reply::Released(Ok(answer))) => {
+                self.note_release(id, grant, *answer, &mut facts)
+            }
+            (Call::Conclude(_, _, entry), Reply::Released(Ok(answer))) => {
+                self.note_release(id, &entry.grant, *answer, &mut facts);
+                if facts.released && entry.ending == Ending::Exited {
+                    facts.recorded.get_or_insert((self.now, entry.succeeded()));
+                }
+            }
+            _ => {}
+        }
+        self.runs[id].facts = facts;
+    }
+
+    fn note_release(&self, id: usize, grant: &Grant, answer: Released, facts: &mut Facts) {
+        let run = &self.runs[id];
+        if run.granted.is_some() && run.grant() == grant {
+            facts.looks_removed |= facts.released && self.state(grant).is_none();
+            facts.released |= answer == Released::Released;
+        }
+    }
+
+    pub(super) fn check_refusal(&mut self, id: usize, refusal: &Refusal) {
+        let run = &self.runs[id];
+        let serving = || self.runs.iter().filter(|other| run.is_served_by(other));
+        let (promise, holds) = match refusal {
+            Refusal::Excused(Excuse::Done { .. }, _) => (
+                "a job that is said to be done has succeeded",
+                serving().any(|other| other.job.is_some_and(|job| job.ended == Some(SUCCESS))),
+            ),
+            Refusal::Excused(Excuse::OutOfTries(count), _) => (
+                "each failure counts once",
+                serving().count() >= usize::from(*count),
+            ),
+            Refusal::Excused(Excuse::Running, _) if self.options.is_ordinary => (
+                "nobody leaves the job to a dead host",
+                serving().any(|other| other.machine.is_some() || other.facts.released),
+            ),
+            _ if self.options.is_ordinary => ("a small mishap costs no run", false),
+            Refusal::Busy(rows) | Refusal::Excused(_, rows) | Refusal::SlotsDiffer(rows) => (
+                "a key is busy only because of others",
+                rows.iter().any(|row| row.claimant != run.wanted.claimant),
+            ),
+            Refusal::Failed(_) | Refusal::Interrupted(_) | Refusal::ThreadDied => {
+                ("an error has a cause", run.facts.troubled)
+            }
+        };
+        self.require(promise, holds);
+    }
+
+    pub(super) fn check_outcome(&mut self, id: usize, outcome: &Outcome) {
+        let Run { facts, job, .. } = self.runs[id];
+        let has_cause = facts.troubled || facts.revoked || facts.removed;
+        let is_true = match (outcome, job) {
+            (Outcome::Ended(ended), Some(job)) => {
+                job.ended == Some(*ended) && job.deadline.is_some()
+            }
+            (Outcome::Lost(..), Some(job)) => job.was_stopped && has_cause,
+            (Outcome::Timeout(_), Some(job)) => job.was_stopped,
+            (Outcome::Unproven(_) | Outcome::Interrupted(_), None) => has_cause,
+            _ => false,
+        };
+        self.require("the exit status is true", is_true);
+        self.require(
+            "no job outlives its run",
+            job.is_none_or(|job| !job.is_alive),
+        );
+        if facts.warned_of_loss {
+            self.require("no false alarm", facts.removed || facts.looks_removed);
+        } else if facts.removed_under_job && !facts.troubled {
+            self.require(
+                "a removal is reported",
+                matches!(outcome, Outcome::Lost(..)),
+            );
+        }
+        if self.options.plan.runs_once && *outcome == Outcome::Ended(SUCCESS) && facts.gave_up {
+            let now = self.runs[id].clock(self.now);
+            let is_over = job.is_some_and(|job| job.deadline <= Some(now));
+            self.require(
+                "a success is retried until its lease ends",
+                is_over || facts.signalled,
+            );
+        }
+    }
+
+    pub(super) fn check_all_ended(&mut self) {
+        let holds = self.runs.iter().all(|run| run.machine.is_none());
+        self.require("every run ends", holds);
+    }
+}

@@ -1,0 +1,156 @@
+//! Who starts dblock when, with which options.
+
+use std::time::Duration;
+
+use super::dice::Dice;
+use super::process::Run;
+use super::world::{Happening, MILLI, Order, SECOND, World, key, time_of_day};
+use crate::job::outcome::Accepted;
+use crate::job::supervisor::{Leftovers, RunPlan};
+use crate::lease::Timeline;
+use crate::lease::acquire::{Patience, Wanted};
+use crate::lease::hold::LeasePlan;
+use crate::lock::{Claimant, Due, Every, Kind, Terms, Ttl};
+
+/// How many thousandths the clock of a host may gain. The safety margin has to cover it.
+const DRIFTS: [i32; 3] = [0, 5, -5];
+
+/// What all runs of a world have in common.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(super) struct Options {
+    pub(super) ttl: Ttl,
+    terms: Terms,
+    patience: Patience,
+    pub(super) plan: RunPlan,
+    pub(super) longest_job: Duration,
+    /// Whether the mishaps are so small that no start may end in an error.
+    pub(super) is_ordinary: bool,
+}
+
+impl Options {
+    fn new(ttl: Duration, terms: Terms) -> Self {
+        let ttl = Ttl::new(ttl).expect("a TTL");
+        Self {
+            ttl,
+            terms,
+            patience: Patience::For(30 * SECOND),
+            plan: RunPlan {
+                lease: LeasePlan {
+                    line: Timeline::new(ttl, None).expect("it fits"),
+                    delays_after_loss: !terms.lock_delay.is_zero(),
+                },
+                timeout: None,
+                leftovers: Leftovers::Wait,
+                accepted: Accepted::default(),
+                runs_once: terms.once_per.is_some(),
+            },
+            longest_job: ttl.get() * 3 / 2,
+            is_ordinary: false,
+        }
+    }
+}
+
+impl World {
+    fn add_run(&mut self, start: Duration, drift: i32) -> &mut Run {
+        let id = self.runs.len();
+        let wanted = Wanted {
+            key: key(),
+            ttl: self.options.ttl,
+            terms: self.options.terms,
+            due: None,
+            slot: None,
+            kind: Kind::Run,
+            claimant: Claimant {
+                host: id.to_string(),
+                ..Claimant::default()
+            },
+            patience: self.options.patience,
+            contact: 5 * SECOND,
+        };
+        self.after(start, id, Happening::Launch);
+        self.runs.push(Run::new(wanted, start, drift));
+        &mut self.runs[id]
+    }
+}
+
+/// Two hosts and one key: small enough to try everything.
+pub(super) fn pair(dice: Dice) -> World {
+    let mut options = Options::new(12 * SECOND, Terms::default());
+    options.longest_job = 12 * SECOND;
+    let mut world = World::new(options, dice);
+    world.add_run(Duration::ZERO, -5);
+    world.add_run(100 * MILLI, 0);
+    world
+}
+
+/// Several runs with any options, and an operator.
+pub(super) fn contention(mut dice: Dice) -> World {
+    let ttl = dice.pick(&[1, 12, 30]) * SECOND;
+    let terms = Terms {
+        slots: dice.pick(&[1, 2]),
+        at_least: dice.pick(&[0, 0, 2]) * ttl,
+        once_per: dice.pick(&[None, None, Some(2 * ttl)]),
+        lock_delay: dice.pick(&[0, 1]) * ttl / 2,
+    };
+    let mut options = Options::new(ttl, terms);
+    options.patience = dice.pick(&[Patience::None, Patience::For(2 * ttl), Patience::Forever]);
+    options.plan.leftovers = dice.pick(&[Leftovers::Wait, Leftovers::Kill, Leftovers::Leave]);
+    options.plan.timeout = dice.pick(&[None, Some(ttl)]);
+    let mut world = World::new(options, dice);
+    for id in 0..world.dice.pick(&[2, 3, 5]) {
+        let (start, drift) = (world.dice.span(2 * ttl), world.dice.pick(&DRIFTS));
+        let more_slots = world.dice.pick(&[0, 0, 0, 0, 1]);
+        world.add_run(start, drift).wanted.terms.slots += more_slots;
+        if let Some(order) = world
+            .dice
+            .fault(0.5, &[Order::Revoke, Order::Remove, Order::Block])
+        {
+            let moment = start + world.dice.span(ttl);
+            world.after(moment, id, Happening::Operator(order));
+        }
+    }
+    world
+}
+
+/// The same crontab on hosts whose clocks are apart, for three due times. Near one of them,
+/// the store is down or a host dies. Anything else may fail, too.
+pub(super) fn stormy_schedule(mut dice: Dice) -> World {
+    let minutes = dice.pick(&[1, 2]);
+    let period = minutes * 60 * SECOND;
+    let fields = format!("CRON_TZ=UTC */{minutes} * * * *");
+    let every = match dice.pick(&[true, false]) {
+        true => Every::Calendar(fields.parse().expect("a crontab line")),
+        false => Every::Interval(period),
+    };
+    let tries = dice.pick(&[None, Some(1), Some(2)]);
+    let mut options = Options::new(dice.pick(&[12, 30]) * SECOND, Terms::default());
+    (options.plan.runs_once, options.longest_job) = (true, 12 * SECOND);
+    let mut world = World::new(options, dice);
+    for _host in 0..world.dice.pick(&[1, 2, 3]) {
+        // Cron starts the line when the host's clock shows the due time.
+        let (behind, ahead) = (world.dice.span(period / 4), period / 8);
+        let drift = world.dice.pick(&DRIFTS);
+        for round in 1..=3 {
+            let shown = round * period + world.dice.span(SECOND);
+            let mut due = Due::new(every.clone(), time_of_day(shown));
+            due.tries = tries;
+            let run = world.add_run(shown + behind - ahead, drift);
+            (run.wanted, run.round) = (run.wanted.clone().scheduled(due), round);
+        }
+    }
+    let id = world.dice.pick(&[0, 1, 2]);
+    let start = world.runs[id].start;
+    let (delay, length) = (world.dice.span(12 * SECOND), world.dice.span(period / 4));
+    match world.dice.pick(&[true, false]) {
+        true => world.after(start + delay, id, Happening::Crash),
+        false => world.after(start - delay / 2, id, Happening::Outage(length)),
+    }
+    world
+}
+
+/// The same, but nothing else fails.
+pub(super) fn ordinary_schedule(dice: Dice) -> World {
+    let mut world = stormy_schedule(dice);
+    (world.dice.faults_left, world.options.is_ordinary) = (0, true);
+    world
+}

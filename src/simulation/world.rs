@@ -1,0 +1,156 @@
+//! The state of the simulation, and the passing of time.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use super::dice::Dice;
+use super::process::Run;
+use super::scenario::Options;
+use crate::job::supervisor::Event;
+use crate::lock::{Claimant, End, Key, Now, Revocation, to_millis};
+use crate::store::memory::{Memory, MemoryStore};
+use crate::store::{Call, Store};
+use crate::system::clock::Tick;
+use crate::system::processes::Ended;
+
+pub(super) const MILLI: Duration = Duration::from_millis(1);
+pub(super) const SECOND: Duration = Duration::from_secs(1);
+
+/// Returns a moment as a time of day. The simulation begins on the hour.
+pub(super) fn time_of_day(moment: Duration) -> i64 {
+    1_800_000_000_000 + to_millis(moment) as i64
+}
+
+pub(super) fn key() -> Key {
+    Key::from_store("k".into())
+}
+
+/// What can happen to a run.
+#[derive(Clone, Debug, Hash)]
+pub(super) enum Happening {
+    Launch,
+    Wake(Event),
+    Resume,
+    Crash,
+    /// A call reaches the store. If it is answered: when it was sent, and the time of the way back.
+    Arrival(Box<Call>, Option<(Tick, Duration)>),
+    /// The job's first process ends.
+    JobEnds(Ended),
+    /// All its processes end.
+    GroupEnds(Ended),
+    GuardExpires,
+    Operator(Order),
+    Outage(Duration),
+}
+
+#[derive(Clone, Copy, Debug, Hash)]
+pub(super) enum Order {
+    Revoke,
+    Remove,
+    Block,
+}
+
+#[derive(Clone, Hash)]
+pub(super) struct World {
+    pub(super) dice: Dice,
+    pub(super) options: Options,
+    /// The true time, which only the store's clock shows.
+    pub(super) now: Duration,
+    /// When what happens to which run, the earliest first.
+    pub(super) agenda: VecDeque<(Duration, usize, Happening)>,
+    pub(super) runs: Vec<Run>,
+    pub(super) memory: Memory,
+    pub(super) down_until: Duration,
+    /// The first promise that was broken.
+    pub(super) broken: Option<&'static str>,
+    pub(super) is_traced: bool,
+}
+
+impl World {
+    pub(super) fn new(options: Options, dice: Dice) -> Self {
+        Self {
+            dice,
+            options,
+            now: Duration::ZERO,
+            agenda: VecDeque::new(),
+            runs: Vec::new(),
+            memory: Memory::default(),
+            down_until: Duration::ZERO,
+            broken: None,
+            is_traced: false,
+        }
+    }
+
+    pub(super) fn after(&mut self, delay: Duration, id: usize, what: Happening) {
+        let moment = self.now + delay;
+        let place = self.agenda.partition_point(|(at, ..)| *at <= moment);
+        self.agenda.insert(place, (moment, id, what));
+    }
+
+    /// Lets the next thing happen, and returns whether to go on.
+    pub(super) fn step(&mut self) -> bool {
+        let Some((moment, id, what)) = self.next() else {
+            self.check_all_ended();
+            return false;
+        };
+        self.now = self.now.max(moment);
+        let day = time_of_day(self.now);
+        self.memory.now = Now { clock: day, day };
+        self.check_leases();
+        self.trace(id, &what);
+        match what {
+            Happening::Launch => self.launch(id),
+            Happening::Wake(event) => self.wake(id, vec![event]),
+            Happening::Resume => self.resume(id),
+            Happening::Crash => self.crash(id),
+            Happening::Arrival(call, back) => self.serve(id, *call, back),
+            Happening::JobEnds(ended) => self.end_job(id, ended, false),
+            Happening::GroupEnds(ended) => self.end_job(id, ended, true),
+            Happening::GuardExpires => self.expire(id),
+            Happening::Operator(order) => self.operate(id, order),
+            Happening::Outage(length) => self.down_until = self.now + length,
+        }
+        self.broken.is_none()
+    }
+
+    /// Takes the earliest of the agenda and all timers. No scenario needs an hour.
+    fn next(&mut self) -> Option<(Duration, usize, Happening)> {
+        let runs = self.runs.iter().enumerate();
+        let timers = runs.filter_map(|(id, run)| run.timer().map(|(at, what)| (at, id, what)));
+        let timer = timers.min_by_key(|(at, ..)| *at);
+        let planned = self.agenda.front().map_or(Duration::MAX, |(at, ..)| *at);
+        let next = timer
+            .filter(|(at, ..)| *at < planned)
+            .or_else(|| self.agenda.pop_front());
+        next.filter(|(at, ..)| *at < 3600 * SECOND)
+    }
+
+    fn operate(&mut self, id: usize, order: Order) {
+        let (run, mut store) = (&mut self.runs[id], MemoryStore(&mut self.memory));
+        let done = match (order, &run.granted) {
+            (Order::Block, _) => store.block(&key(), Some(10 * SECOND), &Claimant::default()),
+            (_, None) => Ok(()),
+            (Order::Revoke, Some(granted)) => {
+                let by = Revocation {
+                    by: "ops".into(),
+                    reason: None,
+                };
+                store
+                    .revoke(&granted.grant, &by)
+                    .map(|was_held| run.facts.revoked |= was_held)
+            }
+            (Order::Remove, Some(granted)) => {
+                run.facts.removed = true;
+                run.facts.removed_under_job |= run.job.is_some_and(|job| job.is_alive);
+                store.release(&granted.grant, End::Dropped, None).map(drop)
+            }
+        };
+        done.expect("memory does not fail");
+    }
+
+    pub(super) fn trace(&self, id: usize, what: &dyn std::fmt::Debug) {
+        if self.is_traced {
+            println!("{:8.3} run {id}: {what:?}", self.now.as_secs_f64());
+        }
+    }
+}
