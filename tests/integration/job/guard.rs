@@ -444,8 +444,9 @@ fn a_job_that_had_ended_before_the_lease_did_keeps_its_status() {
         left if left < 0 => Ok(()),
         left => Err(format!("{left} ms left")),
     });
+    store.run("k").job("true").start().wait().code(0);
     running.signal(SIGCONT);
-    running.wait().code(5);
+    running.wait().code(5).quiet();
     processes.assert_gone();
     store.assert_free("k");
 }
