@@ -685,6 +685,7 @@ impl Acquisition {
         self.former
             .drain(..self.former.len().saturating_sub(FORMER_MAX));
         self.last_error = Some(error);
+        self.vanished = 0;
         self.failures = self.failures.saturating_add(1);
         self.pause(self.failures, now)
     }

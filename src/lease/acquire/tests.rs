@@ -654,3 +654,14 @@ fn a_pause_does_not_make_an_old_success_count() {
     let step = machine.answer(at(20_000), Reply::Logbook(Ok(None)), at(20_000));
     assert_eq!(request(step).former, [done.grant.owner]);
 }
+
+#[test]
+fn the_row_of_a_lost_answer_is_not_busy_at_the_deadline() {
+    let (mut machine, _) = begin(Patience::For(SECOND));
+    let lost = request(machine.answer(at(0), busy(Duration::ZERO), at(0)));
+    machine.answer(at(0), lost_reply(), at(5));
+    request(machine.timer(at(500)));
+    let own = Reply::Acquired(Ok(Acquired::Queued(vec![row(&lost.owner, SECOND)])));
+    let last = request(machine.answer(at(500), own, at(1000)));
+    assert_eq!(last.former, [lost.owner]);
+}
