@@ -398,7 +398,10 @@ impl<C: Cells> Store for CellStore<C> {
         let ((), seen) = self.decide(&waiter.key, Start::Remembered, show)?;
         // Whoever released a slot before this waiter was shown has woken nobody.
         let rows = seen.rows();
-        let is_free = before.keys().any(|slot| !rows.contains_key(slot));
+        let phase = |slot| rows.get(slot).map(|row| row.phase);
+        let is_free = before
+            .iter()
+            .any(|(slot, row)| phase(slot) != Some(row.phase));
         let waiters = seen.waiters();
         let ahead = waiters.iter().take_while(|other| other.id != waiter.id);
         let ahead = ahead.count();

@@ -314,7 +314,7 @@ fn hosts_wait_for_a_store_that_is_away() {
         let hosts =
             [(); 2].map(|()| fleet.cron(&format!("{NIGHTLY} --connect-timeout 1s"), "echo ran"));
         fleet
-            .cron("--wait --connect-timeout 2s", "true")
+            .cron("--wait 2s --connect-timeout 2s", "true")
             .wait()
             .code(69);
         proxy.pass();
