@@ -456,6 +456,10 @@ impl Acquisition {
         self.tried.insert(0, owner.clone());
         self.tried.truncate(FORMER_MAX);
         self.asked = now;
+        let mut terms = self.wanted.terms;
+        if let Some(due) = &self.wanted.due {
+            terms.once_per = Some(due.success_lasts(now - self.started));
+        }
         self.activity = Activity::Asking {
             give_up: self.limit(now),
             owner: Some(owner.clone()),
@@ -464,7 +468,7 @@ impl Acquisition {
             key: self.wanted.key.clone(),
             slot,
             ttl: self.wanted.ttl,
-            terms: self.wanted.terms,
+            terms,
             owner,
             former: self.former.iter().chain(&self.outdated).cloned().collect(),
             yields: self.yields,

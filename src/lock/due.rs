@@ -94,6 +94,13 @@ impl Due {
         self.remaining() / 2
     }
 
+    /// Returns how long after its grant the row of a success stays. That of a host that has
+    /// `waited` for long must not count for the next start.
+    pub(crate) fn success_lasts(&self, waited: Duration) -> Duration {
+        let excess = waited.saturating_sub(self.remaining() / 4);
+        self.remaining() - excess.min(self.remaining() * 3 / 4)
+    }
+
     /// Returns how long to stand by while another host runs the job under a lease of `ttl`:
     /// if it dies in time for a successor, its lease has yet to expire. The wait ends
     /// before the next start, so that no processes pile up.

@@ -195,6 +195,10 @@ impl Console {
                 "warning: \"{key}\" was already lost when the job ended; another job may have run \
                  at the same time"
             )),
+            Note::NotReleased(why, Duration::ZERO) => self.say(&format_args!(
+                "warning: \"{key}\" could not be released before it expired, so another host may \
+                 repeat the job: {why}"
+            )),
             Note::NotReleased(why, left) => self.say(&format_args!(
                 "warning: \"{key}\" could not be released and expires in {}: {why}",
                 rough(*left)
