@@ -7,6 +7,11 @@
 //! process is reaped. So the first process is reaped last, after all other members of
 //! the group are gone: no signal can reach an unrelated process with the same number.
 //!
+//! The exception is a pid namespace that the job has joined (`nsenter -p`): its orphans go
+//! to its own init, past every subreaper. Members of the group show there once the first
+//! process is reaped, and are signalled through a [`PinnedGroup`]. Other processes are
+//! remembered before their parents are signalled.
+//!
 //! This module must not know leases.
 
 use std::ffi::{OsStr, OsString};
@@ -28,8 +33,9 @@ use nix::unistd::{Pid, getpid};
 use crate::job::outcome::{StartFault, Unstarted};
 use crate::job::witness::{self, Witness};
 use crate::system::clock::{self, Tick};
+use crate::system::group::PinnedGroup;
 use crate::system::origin;
-use crate::system::processes::{self, Ended, Fate, Question, Scope};
+use crate::system::processes::{self, Ended, Entry, Fate, Question, Scope};
 use crate::system::signals::{self, Inherited, Sig};
 use crate::system::terminal::Terminal;
 
@@ -75,6 +81,12 @@ pub struct Job {
     /// Exists while the first process lives, if there is a terminal.
     witness: Option<Witness>,
     ended: Option<Ended>,
+    /// Whether the first process is reaped, so that its pid may be a stranger's.
+    reaped: bool,
+    /// The way to the group from then on.
+    pinned: Option<PinnedGroup>,
+    /// Processes of the tree that were seen in other pid namespaces.
+    abroad: Vec<Entry>,
     gone: bool,
     /// Whether the whole tree must be gone, and not only the group.
     whole: bool,
@@ -152,6 +164,9 @@ impl Job {
             leader,
             witness,
             ended: None,
+            reaped: false,
+            pinned: None,
+            abroad: Vec::new(),
             gone: false,
             whole: false,
             searched: None,
@@ -172,6 +187,7 @@ impl Job {
             return;
         }
         match sig {
+            Sig::Usr1 | Sig::Usr2 | Sig::Alrm if self.reaped => {}
             Sig::Usr1 | Sig::Usr2 | Sig::Alrm => send(self.leader.as_raw(), sig.number()),
             _ if sig.asks_to_stop() => self.ask_to_stop(sig),
             _ => self.send_to_group(sig.number()),
@@ -197,7 +213,8 @@ impl Job {
         self.whole = true;
         // Search before the first process dies, because its descendants then change
         // their parent, and a search at that moment may miss them.
-        let strays = self.strays();
+        let mut strays = self.survey();
+        strays.retain(|entry| entry.group != self.leader);
         self.send_to_group(sig.number());
         for entry in strays {
             processes::signal(&entry, sig.number()).ok();
@@ -206,9 +223,17 @@ impl Job {
         self.wake(Scope::Tree);
     }
 
+    /// Returns the processes of the tree, and remembers those that would drop out of it
+    /// with the end of their parents.
+    pub(crate) fn survey(&mut self) -> Vec<Entry> {
+        let tree = self.tree();
+        self.abroad = processes::in_other_namespaces(&tree);
+        tree
+    }
+
     /// Continues stopped processes.
     pub fn wake(&self, scope: Scope) {
-        for entry in processes::descendants(&[]) {
+        for entry in self.tree() {
             if entry.is_stopped() && (scope == Scope::Tree || entry.group == self.leader) {
                 processes::signal(&entry, Sig::Cont.number()).ok();
             }
@@ -222,11 +247,15 @@ impl Job {
         if self.gone {
             return;
         }
+        self.abroad = processes::families(&self.abroad);
         self.send_to_group(libc::SIGKILL);
         if scope == Scope::Group {
             return;
         }
         self.whole = true;
+        for entry in &self.abroad {
+            processes::signal(entry, libc::SIGKILL).ok();
+        }
         processes::kill_children(&self.own_children());
         let now = clock::now();
         let searched = self.searched.get_or_insert(now);
@@ -240,6 +269,9 @@ impl Job {
     /// the tree was terminated, no process of the tree.
     #[must_use]
     pub fn is_over(&self) -> bool {
+        if self.whole && !processes::families(&self.abroad).is_empty() {
+            return false;
+        }
         !processes::has_living_child(None) || (!self.whole && self.group_is_empty())
     }
 
@@ -249,11 +281,15 @@ impl Job {
         if self.gone {
             return Vec::new();
         }
-        let entries = if self.whole {
-            processes::descendants(&[])
+        let mut entries = if self.whole {
+            self.tree()
         } else {
             processes::members(self.leader)
         };
+        if self.reaped {
+            entries.retain(|entry| entry.group != self.leader);
+            entries.extend(processes::remains(self.leader));
+        }
         entries.iter().map(|entry| entry.pid).collect()
     }
 
@@ -296,13 +332,19 @@ impl Job {
             }
         }
         // Whatever fails from here on, the changes so far are reported.
-        if self.ended.is_some() && self.is_over() {
+        let is_over = self.ended.is_some() && self.is_over();
+        if is_over && !self.reaped {
             // Before another process can get its pid.
-            self.gone = true;
+            self.pinned = PinnedGroup::new(self.leader).ok();
+            self.reaped = true;
             processes::ask(self.leader, Question::Reap).ok();
-            changes.push(Change::Gone);
         }
         self.reap_others();
+        // Twice, because a search can miss a process that is forking.
+        if is_over && (0..2).all(|_| processes::remains(self.leader).is_empty()) {
+            self.gone = true;
+            changes.push(Change::Gone);
+        }
         Ok(changes)
     }
 
@@ -311,13 +353,18 @@ impl Job {
     }
 
     fn send_to_group(&self, number: i32) {
-        send(-self.leader.as_raw(), number);
+        if !self.reaped {
+            send(-self.leader.as_raw(), number);
+        } else if let Some(group) = &self.pinned {
+            group.signal(number).ok();
+        }
     }
 
-    /// Returns the processes of the tree that have left the group.
-    fn strays(&self) -> Vec<processes::Entry> {
+    fn tree(&self) -> Vec<Entry> {
         let mut entries = processes::descendants(&[]);
-        entries.retain(|entry| entry.group != self.leader);
+        let mut abroad = processes::families(&self.abroad);
+        abroad.retain(|entry| entries.iter().all(|other| other.pid != entry.pid));
+        entries.extend(abroad);
         entries
     }
 
@@ -335,7 +382,8 @@ impl Job {
     /// their pids before.
     fn own_children(&self) -> Vec<Pid> {
         let witness = self.witness.as_ref().map(Witness::pid);
-        [self.leader].into_iter().chain(witness).collect()
+        let leader = (!self.reaped).then_some(self.leader);
+        leader.into_iter().chain(witness).collect()
     }
 
     /// Reaps the processes that the job has left behind.

@@ -6,11 +6,12 @@
 //!
 //! The pid of a child stays reserved until this process waits for it. Any other pid
 //! from `/proc` may belong to another process by the time a signal is sent. So a
-//! pidfd pins the process first (pidfd_open(2)). Then its parent is checked again,
+//! pidfd pins the process first (pidfd_open(2)). Then its start time is compared,
 //! and the signal goes through the pidfd.
 //!
 //! This module must not know why anybody is signalled.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::fs;
 use std::io;
@@ -66,6 +67,8 @@ pub struct Entry {
     pub group: Pid,
     state: u8,
     threads: u32,
+    /// In clock ticks since the boot. With the pid, it identifies the process.
+    started: u64,
 }
 
 impl Entry {
@@ -85,6 +88,7 @@ impl Entry {
             group: getpgid(Some(pid)).ok()?,
             state: b'?',
             threads: 1,
+            started: 0,
         })
     }
 
@@ -105,6 +109,7 @@ impl Entry {
             group,
             state,
             threads,
+            started: fields.nth(1)?.parse().ok()?,
         })
     }
 
@@ -117,6 +122,11 @@ impl Entry {
             b'Z' => self.threads <= 1,
             state => matches!(state, b'X' | b'x'),
         }
+    }
+
+    /// Reads the entry again. `None` if the process has ended.
+    fn again(&self) -> Option<Self> {
+        Self::of(self.pid).filter(|now| now.started == self.started && !now.is_dead())
     }
 
     /// Returns whether a signal has stopped the process.
@@ -218,12 +228,52 @@ pub fn members(group: Pid) -> Vec<Entry> {
     entries
 }
 
+/// Returns the living members of a group whose first process has been reaped, wherever
+/// they are. Do not signal them: the number may have gone to another group.
+pub(crate) fn remains(group: Pid) -> Vec<Entry> {
+    // One call shows that there is none, but it counts zombies. A new process gets the
+    // number only after the group has ended.
+    if nix::sys::signal::killpg(group, None) == Err(Errno::ESRCH) || getpgid(Some(group)).is_ok() {
+        return Vec::new();
+    }
+    let mut entries = everybody().unwrap_or_default();
+    entries.retain(|entry| entry.group == group && !entry.is_dead());
+    entries
+}
+
+/// Returns those of these processes that may be in another pid namespace.
+pub(crate) fn in_other_namespaces(entries: &[Entry]) -> Vec<Entry> {
+    let namespace = |pid: Pid| fs::read_link(format!("/proc/{pid}/ns/pid")).ok();
+    let own = namespace(getpid());
+    let others = entries.iter().filter(|entry| namespace(entry.pid) != own);
+    others.copied().collect()
+}
+
+/// Returns those of these processes that still live, and their descendants, each once.
+pub(crate) fn families(known: &[Entry]) -> Vec<Entry> {
+    let mut found = BTreeMap::new();
+    for entry in known {
+        if !found.contains_key(&entry.pid) {
+            let family = below(entry.pid, &[]);
+            // Afterwards, to prove that the pid was this process's during the search.
+            if let Some(head) = entry.again() {
+                found.extend(family.into_iter().chain([head]).map(|one| (one.pid, one)));
+            }
+        }
+    }
+    found.into_values().collect()
+}
+
 /// Returns the living processes below this one, parents before their children,
 /// without those in `left_out` and their descendants.
 #[must_use]
 pub fn descendants(left_out: &[Pid]) -> Vec<Entry> {
+    below(getpid(), left_out)
+}
+
+fn below(top: Pid, left_out: &[Pid]) -> Vec<Entry> {
     let mut found: Vec<Entry> = Vec::new();
-    let mut parents = vec![getpid()];
+    let mut parents = vec![top];
     while let Some(parent) = parents.pop() {
         for child in children(parent) {
             if let Some(entry) = Entry::of(child).or_else(|| Entry::hidden(child, parent))
@@ -278,10 +328,10 @@ fn is_own_child(pid: Pid) -> bool {
 /// process become children of this one, so that a few calls kill thousands.
 pub fn kill_children(kept: &[Pid]) {
     for child in children(getpid()) {
-        let dead = !kept.contains(&child) && matches!(ask(child, Question::Reap), Ok(Some(_)));
-        if !dead {
-            // EPERM: it has changed its user. It stays in the tree.
-            send_direct(Pid::from_raw(-child.as_raw()), libc::SIGKILL).ok();
+        // Also the group of a dead child, whose members need not be below this process.
+        // EPERM: it has changed its user. It stays in the tree.
+        send_direct(Pid::from_raw(-child.as_raw()), libc::SIGKILL).ok();
+        if kept.contains(&child) || !matches!(ask(child, Question::Reap), Ok(Some(_))) {
             send_direct(child, libc::SIGKILL).ok();
         }
     }
@@ -428,28 +478,12 @@ pub fn await_end(pid: Pid, limit: Duration) -> bool {
     }
 }
 
-/// Returns whether a pid still belongs to the process of this entry. Its parent may
-/// have ended since. Then this process is its parent, or a subreaper in between.
+/// Returns whether a pid still belongs to the process of this entry.
 fn is_same(entry: &Entry) -> bool {
     match Entry::of(entry.pid) {
-        Some(now) => now.parent == entry.parent || is_descendant(&now),
+        Some(now) => now.started == entry.started,
         None => children(entry.parent).contains(&entry.pid),
     }
-}
-
-fn is_descendant(entry: &Entry) -> bool {
-    let own = getpid();
-    let mut parent = entry.parent;
-    while parent.as_raw() > 1 {
-        if parent == own {
-            return true;
-        }
-        match Entry::of(parent) {
-            Some(above) => parent = above.parent,
-            None => return false,
-        }
-    }
-    false
 }
 
 fn send_direct(pid: Pid, number: i32) -> io::Result<()> {
@@ -509,6 +543,17 @@ mod tests {
         assert!(of(&line("Z", 2)).is_some_and(|e| !e.is_dead()));
         assert_eq!(of("nonsense"), None);
         assert_eq!(of(""), None);
+    }
+
+    #[test]
+    fn a_later_process_with_the_same_pid_is_a_stranger() {
+        let own = Entry::of(getpid()).expect("an entry");
+        let earlier = Entry {
+            started: own.started - 1,
+            ..own
+        };
+        assert!(is_same(&own) && !families(&[own]).is_empty());
+        assert!(!is_same(&earlier) && families(&[earlier]).is_empty());
     }
 
     #[test]

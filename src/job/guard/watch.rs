@@ -130,6 +130,10 @@ impl Watch {
                 Ok(Some(order)) => self.obey(order),
                 Ok(None) => {
                     self.socket = None;
+                    // Near the deadline it has been done, and there is no time for it.
+                    if let Some(job) = self.job.as_mut().filter(|_| !self.counted) {
+                        job.survey();
+                    }
                     self.kill(Scope::Tree);
                 }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => break,
@@ -221,12 +225,11 @@ impl Watch {
     /// Brings the deadline forward for a large tree, shortly before it passes. This
     /// does not happen if the lease is renewed in time.
     fn count(&mut self) {
-        if let Some(deadline) = self
-            .deadline
-            .filter(|_| self.job.is_some() && !self.counted)
+        if let Some(deadline) = self.deadline.filter(|_| !self.counted)
+            && let Some(job) = &mut self.job
             && clock::now() >= deadline - COUNT_BEFORE
         {
-            let count = u32::try_from(processes::descendants(&[]).len()).unwrap_or(u32::MAX);
+            let count = u32::try_from(job.survey().len()).unwrap_or(u32::MAX);
             self.deadline = Some(deadline - (TIME_TO_DIE * count).min(COUNT_BEFORE));
             self.counted = true;
         }

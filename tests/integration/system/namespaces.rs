@@ -206,3 +206,64 @@ fn a_filter_of_system_calls_keeps_nobody_from_being_asked() {
     call.run().code(124);
     assert_eq!(fs::read_to_string(heard).unwrap_or_default(), "TERM\n");
 }
+
+/// Runs a job that joins a pid namespace whose init reaps nobody, and then the shell
+/// commands in `then`. `$work` holds the file `busy` locked until the file `end` exists,
+/// and notes SIGTERM without ending. The namespace's init must survive.
+fn joined(options: &str, job: &str, then: &str, expected: &str) {
+    let script = format!(
+        r#"cd "$0"
+           unshare --pid --fork sleep 600 &
+           until init=$(pgrep -P $!); do sleep 0.05; done
+           echo 'trap "echo >term" TERM; exec 9>busy; flock 9; echo >ready
+                 until [ -e end ]; do sleep 0.05 9>&-; done' >work
+           work='sh work' dblock run --key k --ttl 5m {options} -- \
+               sh -c 'echo $$ >first; exec "$@"' sh nsenter -t $init -p sh -c '{job}' &
+           run=$!
+           await() {{ until [ "$@" ]; do sleep 0.05; done; }}
+           reaped() {{ await ! -e /proc/$(cat first); }}
+           ended() {{ wait $run; echo $?; flock "$@" busy true || echo works; }}
+           await -e ready
+           {then}
+           grep -q '^State:.[RSD]' /proc/$init/status"#
+    );
+    let store = TestStore::embedded();
+    if let Some(call) = in_a_container(&store, &script) {
+        call.run().code(0).stdout(expected);
+    }
+}
+
+#[test]
+fn a_member_in_a_joined_namespace_keeps_the_lock() {
+    let then = "reaped; dblock run --key k -- true; echo $?; touch end; ended -n";
+    joined("", "$work &", then, "75\n0\n");
+    joined("--leftovers leave", "$work &", "ended -n", "0\nworks\n");
+}
+
+#[test]
+fn processes_in_a_joined_namespace_are_asked_to_end() {
+    let then = "kill $run; await -e term; touch end; ended -n";
+    joined("", "$work &", &format!("reaped; {then}"), "0\n");
+    joined("", "setsid $work & wait", then, "143\n");
+}
+
+#[test]
+fn processes_in_a_joined_namespace_are_killed() {
+    let soon = "--kill-after 100ms";
+    joined(soon, "$work &", "reaped; kill $run; ended -n", "0\n");
+    let then = "kill $run; ended -n >result; sed 1d result";
+    joined(soon, "setsid $work & wait", then, "");
+    joined(
+        "",
+        "setsid $work & wait",
+        "kill -9 $run; ended -w 15",
+        "137\n",
+    );
+}
+
+#[test]
+fn a_member_in_a_joined_namespace_dies_with_the_guard() {
+    let then = "kill -9 $(pgrep -P $(pgrep -P $run)); ended -w 15";
+    joined("", "($work &); sleep 60", then, "76\n");
+    joined("", "$work &", &format!("reaped; {then}"), "76\n");
+}
