@@ -57,7 +57,9 @@ fn start_true_guarded() {
     };
     let mut guard = Guard::fork(spec).expect("there is a process to be had");
     guard.confirm().expect("the guard comes to its post");
-    guard.start(Vec::new(), clock::now() + FAR);
+    guard
+        .start(Vec::new(), clock::now() + FAR)
+        .expect("the guard lives");
     loop {
         let socket = guard.socket().expect("the guard lives");
         let mut socket = [PollFd::new(socket, PollFlags::POLLIN)];

@@ -251,7 +251,7 @@ impl<'a> Runner<'a> {
                 match self.carry_out(action, machine.outcome()) {
                     Done::Nothing => {}
                     Done::Event(event) => {
-                        // dblock was stopped, and the job may have ended meanwhile.
+                        // If dblock was stopped, the job may have ended meanwhile.
                         let now = clock::now();
                         let mut events = vec![event];
                         events.extend(self.guard_events());
@@ -381,7 +381,9 @@ impl<'a> Runner<'a> {
         match action {
             Action::Start(deadline) => {
                 self.align_job();
-                self.guard.start(self.variables(), deadline);
+                if let Err(fault) = self.guard.start(self.variables(), deadline) {
+                    return Done::Event(Event::NotStarted(fault));
+                }
             }
             Action::Extend(deadline) => self.guard.extend(deadline),
             Action::Renew => {

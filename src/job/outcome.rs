@@ -25,7 +25,7 @@ pub enum Unstarted {
     NotFound,
     /// The command cannot be executed.
     NotExecutable,
-    /// The system has no free process.
+    /// The system has no free process, or the guard has died.
     NoProcess,
     /// The deadline had passed, because the machine was suspended or stuck.
     TooLate,

@@ -14,6 +14,7 @@ use nix::unistd::{ForkResult, Pid, fork, getpid};
 use crate::job::child::JobSpec;
 use crate::job::guard::messages::{Order, Report, receive, transmit};
 use crate::job::guard::spare;
+use crate::job::outcome::{StartFault, Unstarted};
 use crate::system::clock::{self, Tick};
 use crate::system::processes::{self, Ended, Entry, Fate, Question, Scope};
 use crate::system::signals::{Inherited, Sig};
@@ -123,10 +124,24 @@ impl Guard {
 
     /// Starts the job. The guard kills it at `deadline`, unless it receives a later
     /// one in time.
-    pub fn start(&mut self, set: Vec<(String, String)>, deadline: Tick) {
-        self.duty = Duty::Guard;
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the guard has died. No other can be forked, because there are
+    /// threads by now.
+    pub fn start(&mut self, set: Vec<(String, String)>, deadline: Tick) -> Result<(), StartFault> {
         let deadline = deadline.since_boot();
-        self.order(&Order::Start { set, deadline });
+        let order = Order::Start { set, deadline };
+        if (self.socket.as_ref()).is_none_or(|socket| transmit(socket, &order).is_err()) {
+            return Err(StartFault {
+                kind: Unstarted::NoProcess,
+                text: "the job was not started, because its guard process (lock-guard) died \
+                       while dblock waited for the lock; run it again"
+                    .to_owned(),
+            });
+        }
+        self.duty = Duty::Guard;
+        Ok(())
     }
 
     /// Sends the guard a later deadline.

@@ -563,6 +563,36 @@ fn no_guard_is_left_without_a_job() {
 }
 
 #[test]
+fn a_waiter_without_a_guard_starts_no_job_and_reports_no_loss() {
+    let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
+    let gate = store.gate();
+    let mut holder = store
+        .run("k")
+        .job(&format!("echo $$; {}", gate.wait()))
+        .start();
+    holder.job();
+    let run = processes.mark(store.run("k"));
+    let waiter = run
+        .args(["--wait", "1h", "--at-least", "1h"])
+        .job("echo ran")
+        .start();
+    store.wait_until_reached_by(&waiter);
+    let guard = processes.guard(waiter.pid());
+    guard.signal(SIGKILL);
+    wait::until("the guard to be reaped", || {
+        wait::check(guard.group().is_none(), waiter.facts())
+    });
+    gate.open();
+    holder.wait().code(0);
+    waiter
+        .wait()
+        .code(70)
+        .stdout("")
+        .says(&["not started", "lock-guard"]);
+    store.assert_free("k");
+}
+
+#[test]
 fn nothing_is_left_of_a_killed_waiter() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let mut holder = store.run("k").job("echo $$; exec sleep 60").start();
