@@ -42,11 +42,10 @@ impl Stream {
         deadline: Tick,
         call: Duration,
     ) -> io::Result<Self> {
-        let left = time_left(deadline)?;
         let inner = match peer {
-            Peer::Socket(path) => connect_unix(path, left)?,
+            Peer::Socket(path) => before(deadline, |left| connect_unix(path, left))?,
             Peer::Address(_, address) => {
-                let socket = TcpStream::connect_timeout(address, left)?;
+                let socket = before(deadline, |left| TcpStream::connect_timeout(address, left))?;
                 socket.set_nodelay(true)?;
                 let call = u32::try_from(call.as_millis()).unwrap_or(u32::MAX);
                 setsockopt(&socket, sockopt::TcpUserTimeout, &call)?;
@@ -114,10 +113,18 @@ fn connect_unix(path: &str, limit: Duration) -> io::Result<TcpStream> {
     Ok(TcpStream::from(unix))
 }
 
-fn time_left(deadline: Tick) -> io::Result<Duration> {
-    match deadline - clock::now() {
-        Duration::ZERO => Err(io::ErrorKind::TimedOut.into()),
-        left => Ok(left),
+/// Makes a call with the time that is left, and again if it is interrupted. The kernel
+/// restarts no call on a socket with a timeout, not even after a mere pause (signal(7)).
+fn before<T>(deadline: Tick, mut call: impl FnMut(Duration) -> io::Result<T>) -> io::Result<T> {
+    loop {
+        let left = deadline - clock::now();
+        if left.is_zero() {
+            return Err(io::ErrorKind::TimedOut.into());
+        }
+        match call(left) {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            done => return done,
+        }
     }
 }
 
@@ -134,9 +141,10 @@ impl Socket {
 
 impl Read for Socket {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let left = time_left(self.deadline)?;
-        self.inner.set_read_timeout(Some(left))?;
-        let length = self.inner.read(into)?;
+        let length = before(self.deadline, |left| {
+            self.inner.set_read_timeout(Some(left))?;
+            self.inner.read(into)
+        })?;
         let room = self.room.checked_sub(length as u64);
         self.room = room.ok_or_else(|| io::Error::other("the answer is too long"))?;
         Ok(length)
@@ -145,9 +153,10 @@ impl Read for Socket {
 
 impl Write for Socket {
     fn write(&mut self, from: &[u8]) -> io::Result<usize> {
-        let left = time_left(self.deadline)?;
-        self.inner.set_write_timeout(Some(left))?;
-        self.inner.write(from)
+        before(self.deadline, |left| {
+            self.inner.set_write_timeout(Some(left))?;
+            self.inner.write(from)
+        })
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -194,6 +203,16 @@ mod tests {
     use std::thread;
 
     use super::*;
+
+    #[test]
+    fn an_interrupted_call_is_repeated_until_its_deadline() {
+        let interrupted = || Err(io::Error::from(Errno::EINTR));
+        let after = |millis| clock::now() + Duration::from_millis(millis);
+        let mut results = vec![Ok(7), interrupted(), interrupted()];
+        let result = before(after(60_000), |_| results.pop().expect("a result"));
+        assert_eq!(result.ok(), Some(7));
+        assert!(before(after(5), |_| interrupted()).is_err_and(|error| is_timeout(&error)));
+    }
 
     #[test]
     fn an_endless_answer_ends() {
