@@ -4,6 +4,7 @@
 //! Nothing here knows locks.
 
 pub mod clock;
+pub mod errors;
 pub(crate) mod group;
 pub mod origin;
 pub mod processes;

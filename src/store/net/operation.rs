@@ -1,7 +1,9 @@
 //! The time limit of an operation that may take several exchanges, and a new connection.
 
+use std::io;
 use std::time::Duration;
 
+use super::fault::at_login;
 use super::place::Site;
 use super::reach::{Cause, Failure, Peer, Route, open, reach};
 use super::sleeper::Sleeper;
@@ -112,7 +114,7 @@ fn open_with(
         && let Some(client) = tls.client(host)
     {
         let client = client.map_err(|error| Failure {
-            error: StoreError::Unreachable(error.to_string()),
+            error: at_login(site, &io::Error::other(error)),
             cause: Cause::Other,
         });
         stream.set_tls(client?);

@@ -7,8 +7,10 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use super::fault::{at_connect, at_look_up};
 use super::place::{HostPort, Site};
-use super::stream::{Stream, is_timeout};
+use super::stream::Stream;
+use super::tls::is_mismatch;
 use crate::store::StoreError;
 use crate::system::clock::{self, Tick};
 
@@ -65,7 +67,7 @@ pub(in crate::store) fn reach<T>(
         let passes = match failure.cause {
             Cause::Forgotten => true,
             Cause::Full => route.urgent,
-            Cause::Other => false,
+            Cause::Mismatch | Cause::Other => false,
         };
         if !passes || clock::now() + pause >= deadline {
             return Err(failure.error);
@@ -90,6 +92,7 @@ fn try_hosts<T>(
     };
     let mut last = Failure::unreachable(site, "no answer in time");
     let count = hosts.len();
+    let mut mismatches = Vec::new();
     for turn in 0..count {
         let host = (route.first + turn) % count;
         let place = &hosts[host];
@@ -98,12 +101,11 @@ fn try_hosts<T>(
         let addresses = match look_up(place, share) {
             Ok(addresses) => addresses,
             Err(error) => {
-                let name = &place.name;
-                let text = format!("cannot look up the host {name}: {error}");
-                last.error = StoreError::Unreachable(text);
+                last.error = at_look_up(&place.name, &error);
                 continue;
             }
         };
+        let mut mismatch = None;
         for (number, address) in addresses.iter().enumerate() {
             // A host that drops packets must leave time for the others.
             let after = (addresses.len() - number - 1) + (count - turn - 1);
@@ -117,6 +119,7 @@ fn try_hosts<T>(
             let call = call.min(share.max(limit / 4));
             let peer = Peer::Address(place.name.clone(), *address);
             match log_in(peer, host, now + share, call) {
+                Err(failure) if failure.cause == Cause::Mismatch => mismatch = Some(failure),
                 Err(failure) if failure.error.may_pass() => {
                     let cause = match failure.cause {
                         Cause::Other => last.cause,
@@ -127,8 +130,11 @@ fn try_hosts<T>(
                 done => return done,
             }
         }
+        mismatches.extend(mismatch);
     }
-    Err(last)
+    // A host that is only away may come back.
+    let is_hopeless = mismatches.len() == count;
+    Err(mismatches.pop().filter(|_| is_hopeless).unwrap_or(last))
 }
 
 /// Why there is no connection.
@@ -144,6 +150,8 @@ pub(in crate::store) enum Cause {
     Forgotten,
     /// The server takes nobody now. Often it has no connection left for this account.
     Full,
+    /// The server and dblock cannot agree on TLS. Another host may do.
+    Mismatch,
     Other,
 }
 
@@ -151,6 +159,7 @@ impl Cause {
     pub(in crate::store) fn of(error: &io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::ConnectionReset => Self::Forgotten,
+            _ if is_mismatch(error) => Self::Mismatch,
             _ => Self::Other,
         }
     }
@@ -174,10 +183,7 @@ pub(in crate::store) fn open(
 ) -> Result<Stream, Failure> {
     Stream::connect(peer, deadline, call).map_err(|error| Failure {
         cause: Cause::of(&error),
-        ..match is_timeout(&error) {
-            true => Failure::unreachable(site, "no answer in time"),
-            false => Failure::unreachable(site, &error.to_string()),
-        }
+        error: at_connect(site, &error),
     })
 }
 
@@ -198,7 +204,7 @@ fn look_up(place: &HostPort, limit: Duration) -> io::Result<Vec<SocketAddr>> {
         })?;
     receiver
         .recv_timeout(limit)
-        .unwrap_or_else(|_| Err(io::Error::other("no answer in time")))
+        .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
 /// IPv4 first: servers listen there more often, and a name like `localhost`
@@ -207,4 +213,40 @@ fn sorted(addresses: impl IntoIterator<Item = SocketAddr>) -> Vec<SocketAddr> {
     let mut addresses: Vec<_> = addresses.into_iter().collect();
     addresses.sort_by_key(SocketAddr::is_ipv6);
     addresses
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mismatch_lasts_only_if_all_hosts_have_it() {
+        let host = |port| HostPort {
+            name: "127.0.0.1".into(),
+            port,
+        };
+        let site = Site::Hosts(vec![host(1), host(2)]);
+        let limit = Duration::from_secs(60);
+        let route = Route {
+            site: &site,
+            first: 0,
+            limit,
+            call: limit,
+            urgent: false,
+        };
+        let may_pass = |hosts: [&str; 2]| {
+            let reached = reach(route, |_, host, _, _| match hosts[host] {
+                "plain" => Err(Failure {
+                    error: StoreError::Denied(String::new()),
+                    cause: Cause::Mismatch,
+                }),
+                "away" => Err(Failure::unreachable(&site, "")),
+                _ => Ok(()),
+            });
+            reached.map_err(|error| error.may_pass())
+        };
+        assert_eq!(may_pass(["plain", "good"]), Ok(()));
+        assert_eq!(may_pass(["away", "plain"]), Err(true));
+        assert_eq!(may_pass(["plain", "plain"]), Err(false));
+    }
 }

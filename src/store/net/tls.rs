@@ -7,11 +7,12 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use rustls::pki_types::ServerName;
-use rustls::{AlertDescription, CertificateError, ClientConfig, ClientConnection};
+use rustls::{AlertDescription, CertificateError, ClientConfig, ClientConnection, InvalidMessage};
 
 use super::trust;
 use crate::store::url::UrlError;
 use crate::store::{Field, Fields};
+use crate::system::errors::describe;
 
 /// How much TLS is required: `--ssl-mode` of MySQL's clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -147,8 +148,9 @@ impl KeyFile {
     pub(in crate::store) fn new(fields: &Fields, field: Field) -> Result<Option<Self>, UrlError> {
         let path = fields.get(field).filter(|path| !path.is_empty());
         let read = path.map(|path| {
-            Self::read(path.into())
-                .map_err(|error| fields.wrong(field, &format!("cannot read {path}: {error}")))
+            Self::read(path.into()).map_err(|error| {
+                fields.wrong(field, &format!("cannot read {path}: {}", describe(&error)))
+            })
         });
         read.transpose()
     }
@@ -193,6 +195,21 @@ pub(in crate::store) fn explain(error: &io::Error) -> Option<TlsFault> {
     error.get_ref()?.downcast_ref().map(reason)
 }
 
+/// Returns whether the peer speaks no TLS, or none that suits dblock. At the start of a
+/// connection, that does not pass by itself.
+pub(super) fn is_mismatch(error: &io::Error) -> bool {
+    use rustls::Error::{AlertReceived, InvalidMessage as Invalid};
+    matches!(
+        error.get_ref().and_then(|inner| inner.downcast_ref()),
+        Some(
+            Invalid(InvalidMessage::InvalidContentType)
+                | AlertReceived(
+                    AlertDescription::HandshakeFailure | AlertDescription::InsufficientSecurity
+                )
+        )
+    )
+}
+
 fn reason(fault: &rustls::Error) -> TlsFault {
     use rustls::Error as Fault;
     match fault {
@@ -202,16 +219,44 @@ fn reason(fault: &rustls::Error) -> TlsFault {
                 "it offers no TLS version that dblock supports (1.2 or newer)".to_owned(),
             )
         }
-        Fault::AlertReceived(
-            alert @ (AlertDescription::CertificateRequired
-            | AlertDescription::BadCertificate
-            | AlertDescription::UnknownCA
-            | AlertDescription::CertificateExpired
-            | AlertDescription::CertificateUnknown),
-        ) => TlsFault::Lasting(format!(
-            "it rejects the client certificate (ssl-cert): {alert:?}"
+        Fault::AlertReceived(alert) => refusal(*alert),
+        Fault::InvalidMessage(InvalidMessage::InvalidContentType) => TlsFault::Passing(
+            "its answer is not TLS; check the port, and that the server has TLS on it".to_owned(),
+        ),
+        Fault::FailedToGetRandomBytes => TlsFault::Lasting(
+            "this host gives no random numbers; allow the system call getrandom".to_owned(),
+        ),
+        _ => TlsFault::Passing(
+            "its TLS messages are invalid; check the server and any proxy in between".to_owned(),
+        ),
+    }
+}
+
+/// Returns why the server has ended a TLS connection, and what to do.
+fn refusal(alert: AlertDescription) -> TlsFault {
+    use AlertDescription as Alert;
+    let rejects =
+        |why| TlsFault::Lasting(format!("it rejects the client certificate (ssl-cert){why}"));
+    match alert {
+        Alert::CertificateRequired => TlsFault::Lasting(
+            "it requires a client certificate; set ssl-cert and ssl-key".to_owned(),
+        ),
+        Alert::UnknownCA => rejects("; use one from an authority that the server trusts"),
+        Alert::CertificateExpired | Alert::CertificateRevoked => {
+            rejects(", which is no longer valid; get a new one")
+        }
+        Alert::BadCertificate | Alert::CertificateUnknown | Alert::UnsupportedCertificate => {
+            rejects(", or the lack of one; set ssl-cert and ssl-key to one that it trusts")
+        }
+        Alert::HandshakeFailure | Alert::InsufficientSecurity => TlsFault::Passing(
+            "it refuses the handshake; set ssl-cert and ssl-key if it requires a client \
+             certificate, or let it offer ECDHE with AES-GCM"
+                .to_owned(),
+        ),
+        other => TlsFault::Passing(format!(
+            "it broke off with TLS alert {}; see the server's log",
+            u8::from(other)
         )),
-        other => TlsFault::Passing(other.to_string()),
     }
 }
 
@@ -251,7 +296,21 @@ fn certificate(why: &CertificateError) -> String {
         Wrong::InvalidPurpose | Wrong::InvalidPurposeContext { .. } => {
             "its certificate is not a server certificate".to_owned()
         }
-        other => format!("its certificate cannot be verified: {other}"),
+        other => {
+            // The library does not export the type of these reasons.
+            let name = format!("{other:?}");
+            let known = [
+                ("CaUsedAsEndEntity", "is that of an authority (CA:TRUE)"),
+                ("EndEntityUsedAsCa", "has an issuer that is no authority"),
+                ("UnsupportedCertVersion", "is older than X.509 version 3"),
+                ("SignatureAlgorithm", "has an unsupported kind of signature"),
+                ("CriticalExtension", "has an unknown critical extension"),
+                ("Constraint", "is not one that its authority may issue"),
+            ];
+            let found = known.iter().find(|(part, _)| name.contains(part));
+            let what = found.map_or("cannot be verified", |(_, what)| what);
+            format!("its certificate {what}; give the server a new certificate")
+        }
     }
 }
 

@@ -15,6 +15,8 @@ use rustls::{
 use super::tls::{Files, KeyFile, Mode};
 use crate::store::Field;
 
+const INVALID: &str = "a certificate in the file is damaged, or not X.509 version 3; get a new one";
+
 /// Returns the settings for TLS.
 ///
 /// # Errors
@@ -29,10 +31,15 @@ pub(in crate::store) fn config(mode: Mode, files: &Files) -> Result<ClientConfig
     let roots = roots(mode, files.authority.as_ref()).map_err(in_ca)?;
     let authorities = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone())
         .build()
-        .map_err(|error| in_ca(error.to_string()))?;
+        .map_err(|_| in_ca(INVALID.to_owned()))?;
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .map_err(|error| in_ca(error.to_string()))?
+        .map_err(|_| {
+            (
+                Field::SslMode,
+                "this build supports no TLS version".to_owned(),
+            )
+        })?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(Verifier { mode, authorities }));
     match &files.identity {
@@ -41,7 +48,16 @@ pub(in crate::store) fn config(mode: Mode, files: &Files) -> Result<ClientConfig
             let in_key = |why: String| (Field::SslKey, why);
             let key = private_key(&key.text).map_err(in_key)?;
             let config = config.with_client_auth_cert(chain, key);
-            config.map_err(|error| in_key(error.to_string()))
+            config.map_err(|error| match error {
+                Error::InvalidCertificate(_) => (Field::SslCert, INVALID.to_owned()),
+                Error::InconsistentKeys(_) => {
+                    in_key("it is not the key of ssl-cert; name the matching one".to_owned())
+                }
+                _ => in_key(
+                    "unsupported key; use RSA (2048 to 4096 bits), P-256, P-384 or Ed25519"
+                        .to_owned(),
+                ),
+            })
         }
         _ => Ok(config.with_no_client_auth()),
     }
@@ -52,7 +68,7 @@ fn roots(mode: Mode, authority: Option<&KeyFile>) -> Result<RootCertStore, Strin
     match authority.filter(|_| mode.verifies()) {
         Some(file) => {
             for certificate in certificates(&file.text)? {
-                roots.add(certificate).map_err(|error| error.to_string())?;
+                roots.add(certificate).map_err(|_| INVALID)?;
             }
         }
         None => roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned()),
@@ -80,7 +96,10 @@ fn private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
 fn reason(error: &pem::Error) -> String {
     match error {
         pem::Error::NoItemsFound => "the file does not contain it in DER or PEM format".to_owned(),
-        other => format!("invalid PEM file: {other}"),
+        pem::Error::MissingSectionEnd { .. } => {
+            "the PEM file lacks an END line; copy the whole file again".to_owned()
+        }
+        _ => "the PEM file is damaged or encrypted; use an intact, unencrypted copy".to_owned(),
     }
 }
 
