@@ -1,18 +1,31 @@
 //! The meaning of SQLite's errors.
 
+use std::io;
 use std::path::Path;
 
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, eaccess};
 use rusqlite::{Error, ErrorCode, ffi};
 
+use super::file;
 use crate::store::StoreError;
+use crate::system::errors::describe;
 
 pub(super) fn unavailable(path: &Path, why: &str) -> StoreError {
     StoreError::Unavailable(format!(
         "cannot use the lock file {}: {why}",
         path.display()
     ))
+}
+
+/// Returns the meaning of an error of the system while the file is opened.
+pub(super) fn unopened(path: &Path, error: &io::Error) -> StoreError {
+    let text = format!("cannot open {}: {}", path.display(), describe(error));
+    match error.kind() {
+        io::ErrorKind::PermissionDenied => StoreError::Denied(text),
+        io::ErrorKind::ReadOnlyFilesystem => StoreError::ReadOnly(text),
+        _ => StoreError::Unavailable(text),
+    }
 }
 
 /// Returns SQLite's error for a full disk.
@@ -28,22 +41,50 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
         Error::SqliteFailure(failure, _) => Some(failure.code),
         _ => None,
     };
+    let broken = |what: &str| {
+        StoreError::Schema(format!(
+            "the lock file {file} {what}; when no job runs, move it away with its -wal and -shm \
+             files, and dblock starts a new one, without the blocks, schedules and history"
+        ))
+    };
+    let text = error.to_string();
+    if let Some((_, missing)) = text
+        .split_once("no such ")
+        .or_else(|| text.split_once(" has no "))
+    {
+        // The statement may follow.
+        let missing = missing
+            .split(" in ")
+            .next()
+            .unwrap_or(missing)
+            .replace(':', "");
+        return StoreError::Schema(format!(
+            "the lock file {file} has no {missing}; 'dblock init' creates missing tables"
+        ));
+    }
     match code {
-        Some(ErrorCode::Unknown) if error.to_string().contains("no such ") => {
-            StoreError::Schema(format!(
-                "the tables in the lock file {file} are missing or wrong: {error}; 'dblock init' \
-                 creates missing ones"
-            ))
+        Some(
+            ErrorCode::DatabaseBusy
+            | ErrorCode::DatabaseLocked
+            | ErrorCode::FileLockingProtocolFailed,
+        ) => {
+            let why = match file::paused_writer(path) {
+                Some(pid) => {
+                    format!("process {pid} was paused while it used the file; continue or end it")
+                }
+                None => "another process keeps it locked; lslocks shows which".to_owned(),
+            };
+            StoreError::Transient(format!("the lock file {file} is busy: {why}"))
         }
-        Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => {
-            StoreError::Transient(format!("the lock file {file} is busy: {error}"))
-        }
-        Some(ErrorCode::DiskFull) => {
-            StoreError::Transient(format!("the disk with the lock file {file} is full"))
-        }
-        Some(ErrorCode::ReadOnly) => {
-            StoreError::ReadOnly(format!("the lock file {file} is read-only: {error}"))
-        }
+        Some(ErrorCode::DiskFull) => StoreError::Transient(format!(
+            "the disk with the lock file {file} is full; free some space"
+        )),
+        Some(ErrorCode::ReadOnly) => StoreError::ReadOnly(format!(
+            "the lock file {file} is read-only; let this user write to {file}* and the directory"
+        )),
+        Some(ErrorCode::CannotOpen) if path.is_dir() => StoreError::Denied(format!(
+            "cannot open the lock file {file}: it is a directory; name a file in it"
+        )),
         Some(ErrorCode::CannotOpen) if eaccess(path, AccessFlags::R_OK) == Err(Errno::EACCES) => {
             StoreError::Denied(format!(
                 "cannot open the lock file {file}: it is closed to other users, because a reader \
@@ -51,21 +92,36 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
                  jobs) and access to the directory"
             ))
         }
-        Some(ErrorCode::CannotOpen | ErrorCode::PermissionDenied) => {
-            StoreError::Denied(format!("cannot open the lock file {file}: {error}"))
+        Some(ErrorCode::CannotOpen | ErrorCode::PermissionDenied) => StoreError::Denied(format!(
+            "cannot open the lock file {file}; check the path, and that this user may write \
+                 to {file}* and the directory"
+        )),
+        Some(ErrorCode::NotADatabase) => StoreError::Schema(format!(
+            "{file} is not a dblock lock file; check the path or, if it was one, move it away \
+             with its -wal and -shm files when no job runs"
+        )),
+        Some(ErrorCode::DatabaseCorrupt) => broken("is damaged"),
+        Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch) => {
+            broken("has tables that reject dblock's rows")
         }
-        Some(ErrorCode::NotADatabase) => {
-            StoreError::Schema(format!("{file} is not a dblock lock file: {error}"))
-        }
-        _ if matches!(
-            error,
+        Some(ErrorCode::SystemIoFailure) => unavailable(
+            path,
+            "a read or write failed; check the free space, the file size limit (ulimit -f) and \
+             the kernel's log (dmesg)",
+        ),
+        Some(ErrorCode::OutOfMemory) => unavailable(path, "out of memory; check ulimit -v"),
+        _ => match error {
             Error::InvalidColumnType(..)
-                | Error::FromSqlConversionFailure(..)
-                | Error::IntegralValueOutOfRange(..)
-        ) =>
-        {
-            StoreError::Schema(format!("the lock file {file} has an invalid row: {error}"))
-        }
-        _ => unavailable(path, &error.to_string()),
+            | Error::FromSqlConversionFailure(..)
+            | Error::IntegralValueOutOfRange(..)
+            | Error::Utf8Error(..) => broken("has an invalid row"),
+            Error::QueryReturnedNoRows => broken("lacks a row that dblock needs"),
+            _ if text.contains("unsupported file format") => broken("is damaged"),
+            // Nothing but SQLite's own words can help with an unforeseen error.
+            _ => unavailable(
+                path,
+                &format!("SQLite says \"{text}\"; run 'dblock doctor'"),
+            ),
+        },
     }
 }

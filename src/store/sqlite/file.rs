@@ -18,6 +18,10 @@ use nix::sys::resource::{Resource, getrlimit};
 use nix::sys::stat::{Mode, SFlag, mknod};
 use nix::sys::statfs::fstatfs;
 use nix::sys::statvfs::fstatvfs;
+use nix::unistd::Pid;
+
+use crate::system::errors::describe;
+use crate::system::processes::Entry;
 
 /// Space for the write-ahead log, in bytes: more than it needs before its pages move
 /// to the main file.
@@ -41,6 +45,19 @@ pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     name.into()
+}
+
+/// Returns a stopped process that has one of SQLite's write locks (proc_locks(5)).
+pub(super) fn paused_writer(path: &Path) -> Option<Pid> {
+    let index = beside(&fs::canonicalize(path).ok()?, "-shm");
+    // Without the device, for which some file systems give stat(2) another number.
+    let inode = format!(":{}", identity(&index).ok()?.1);
+    let locks = fs::read_to_string("/proc/locks").ok()?;
+    locks.lines().find_map(|line| {
+        let mut words = line.split_once(" WRITE ")?.1.split_whitespace();
+        let pid = Pid::from_raw(words.next()?.parse().ok()?);
+        (words.next()?.ends_with(&inode) && Entry::of(pid)?.is_stopped()).then_some(pid)
+    })
 }
 
 /// Returns why the locks of a file would not exclude all of its users, if so. `path`
@@ -185,9 +202,11 @@ impl Log {
         }
     }
 
-    /// Waits until everything in the log is on the disk.
+    /// Waits until everything in the log is on the disk. The error is in words for people.
     pub(super) fn sync(&self) -> io::Result<()> {
-        self.0.sync_data()
+        self.0
+            .sync_data()
+            .map_err(|error| io::Error::new(error.kind(), describe(&error)))
     }
 
     /// Returns whether the disk has this number of bytes left, and a file may be that

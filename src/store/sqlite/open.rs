@@ -11,10 +11,11 @@ use rusqlite::{
     Connection, DEFAULT_NAME, FileControl, MAIN_DB, OpenFlags, Transaction, TransactionBehavior,
 };
 
-use super::fault::{fault, unavailable};
+use super::fault::{fault, unopened};
 use super::file::{self, Log};
 use super::schema;
 use crate::store::{Initialized, StoreError};
+use crate::system::errors::describe;
 
 /// Number of pages at which the write-ahead log is emptied.
 const LOG_PAGES: i64 = 100;
@@ -60,9 +61,9 @@ impl OpenFile {
 /// whose locks do not exclude all of its users.
 pub(super) fn open(path: &Path, patience: Duration) -> Result<(OpenFile, Initialized), StoreError> {
     make_folder(path)?;
-    let boot_id = fs::read_to_string(BOOT_ID).map_err(|error| {
+    let boot_id = fs::read_to_string(BOOT_ID).map_err(|_| {
         StoreError::Denied(format!(
-            "cannot read {BOOT_ID}, which identifies leases from before a reboot: {error}; a \
+            "cannot read {BOOT_ID}, which identifies leases from before a reboot; mount /proc: a \
              systemd service needs ProcSubset=all"
         ))
     })?;
@@ -82,7 +83,8 @@ pub(super) fn open(path: &Path, patience: Duration) -> Result<(OpenFile, Initial
         set_up(&connection).map_err(in_file)?;
         state = schema::complete(&mut connection, &known).map_err(in_file)?;
     }
-    let log = Log::open(&real, writable).map_err(|error| unavailable(path, &error.to_string()))?;
+    let log = Log::open(&real, writable)
+        .map_err(|error| unopened(&file::beside(&real, "-wal"), &error))?;
     if writable {
         keep_empty_pages(&connection, &log).map_err(in_file)?;
     }
@@ -106,8 +108,9 @@ fn make_folder(path: &Path) -> Result<(), StoreError> {
     let made = DirBuilder::new().recursive(true).mode(0o700).create(folder);
     made.map_err(|error| {
         StoreError::Denied(format!(
-            "cannot create the directory {} for the lock file: {error}",
-            folder.display()
+            "cannot create the directory {} for the lock file: {}",
+            folder.display(),
+            describe(&error)
         ))
     })
 }
@@ -128,7 +131,12 @@ fn connect(path: &Path, patience: Duration) -> rusqlite::Result<Connection> {
 /// or not lock.
 fn identify(path: &Path, real: &Path, connection: &Connection) -> Result<(u64, u64), StoreError> {
     let shown = path.display();
-    let replaced = |_| StoreError::Transient(format!("the lock file {shown} was just replaced"));
+    let replaced = |error: io::Error| match error.kind() {
+        io::ErrorKind::NotFound => {
+            StoreError::Transient(format!("the lock file {shown} was just replaced"))
+        }
+        _ => unopened(path, &error),
+    };
     if let Some(why) = file::unsafe_because(real).map_err(replaced)? {
         return Err(StoreError::Denied(format!("the lock file {shown} {why}")));
     }

@@ -267,3 +267,39 @@ fn a_service_without_the_boot_id_is_told_so() {
         "{text}"
     );
 }
+
+#[test]
+fn a_damaged_one_is_not_waited_for() {
+    let store = TestStore::embedded();
+    let run = || store.run("k").args(["--every", "1d"]).job("true").run();
+    run().code(0);
+    let path = store.file("locks.db");
+    let file = rusqlite::Connection::open(&path).expect("it is there");
+    file.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)")
+        .expect("an empty log");
+    drop(file);
+    let mut pages = fs::read(&path).expect("it is there");
+    pages[4096..].fill(0xaa);
+    fs::write(&path, pages).expect("a file");
+    run().code(78).one_line(&["is damaged", "move it away"]);
+    delete(&store);
+    run().code(0);
+}
+
+#[test]
+fn a_paused_writer_is_named() {
+    // F_SETLK of SQLite's write lock, which is byte 120 of the index.
+    const WRITER: &str = r#"$| = 1; open F, "+<", shift or die; $lock = pack "s s x4 q q x8", 1, 0, 120, 1;
+        1 until fcntl F, 6, $lock; print "$$\n"; kill STOP => $$"#;
+    let store = TestStore::embedded();
+    let _holder = hold(&store, &store.gate().wait(), &["--ttl", "10m"]);
+    let writer = store.shell("exec perl -e \"$0\" \"$1\"").arg(WRITER);
+    let mut writer = writer.arg(store.file("locks.db-shm")).start();
+    let paused = writer.job();
+    paused.wait_until_stopped();
+    let status = store.dblock().args(["status", "--connect-timeout", "1s"]);
+    status
+        .run()
+        .code(69)
+        .one_line(&[&format!("process {} was paused", paused.pid())]);
+}
