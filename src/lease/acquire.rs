@@ -77,6 +77,8 @@ pub struct Acquisition {
     had_stale_grant: bool,
     last_error: Option<StoreError>,
     holders: Vec<Holder>,
+    /// When the server that was first found settling will grant again.
+    settled: Option<Tick>,
     /// The latest attempts, and those that may have left a row.
     tried: Vec<Owner>,
     former: Vec<Owner>,
@@ -163,6 +165,7 @@ impl Acquisition {
             had_stale_grant: false,
             last_error: None,
             holders: Vec::new(),
+            settled: None,
             tried: Vec::new(),
             former: Vec::new(),
             outdated: Vec::new(),
@@ -557,23 +560,36 @@ impl Acquisition {
     /// own limit; a waiter that has had an answer is patient to the end, and so is a
     /// scheduled job, which nobody would start again.
     fn deadline(&self) -> Option<Tick> {
-        match self.wanted.patience {
+        let end = match self.wanted.patience {
             Patience::For(length) if self.wanted.due.is_some() => {
                 Some(self.started + length.max(self.wanted.contact))
             }
             Patience::For(length) if self.answered => Some(self.started + length),
             Patience::Forever if self.answered => None,
             _ => Some(self.started + self.wanted.contact),
-        }
+        }?;
+        let settled = self.settled.map(|moment| moment + self.wanted.contact);
+        settled.max(Some(end))
     }
 
-    /// Returns when the time for waiting is over.
+    /// Returns when the time for waiting is over. Everybody waits once for a server that
+    /// settles: that begins with the first request, so a lone nightly job would be skipped.
     fn over(&self) -> Option<Tick> {
-        match self.wanted.patience {
-            Patience::None => Some(self.started),
-            Patience::For(length) => Some(self.started + length),
-            Patience::Forever => None,
-        }
+        let end = match self.wanted.patience {
+            Patience::None => self.started,
+            Patience::For(length) => self.started + length,
+            Patience::Forever => return None,
+        };
+        self.settling().and(self.settled).max(Some(end))
+    }
+
+    /// Returns how long the server still settles, unless an operator has blocked the key anyway.
+    pub(crate) fn settling(&self) -> Option<Duration> {
+        let block = self
+            .holders
+            .iter()
+            .find(|row| row.state == State::Blocked)?;
+        block.is_settling().then_some(block.remaining)
     }
 
     fn is_over(&self, now: Tick) -> bool {
@@ -647,6 +663,9 @@ impl Acquisition {
             self.wanted.patience = Patience::For(due.standby(run.ttl));
         }
         self.holders = taken;
+        if let Some(rest) = self.settling() {
+            self.settled.get_or_insert(now + rest + LAST_WORD);
+        }
         if self.is_over(now) {
             let holders = std::mem::take(&mut self.holders);
             return self.refused_by(holders, now);

@@ -41,6 +41,12 @@ impl Holder {
         self.ttl.saturating_sub(self.remaining)
     }
 
+    /// Returns whether this is no stored row, but stands for a server that grants nothing
+    /// until the leases that it may have lost have expired.
+    pub(crate) fn is_settling(&self) -> bool {
+        self.state == State::Blocked && self.grant.token.0 == 0 && self.acquired_at.is_none()
+    }
+
     /// Returns whether a job runs under this lease, and no renewal is missing.
     pub(crate) fn is_running(&self) -> bool {
         self.state == State::Held && self.kind == Kind::Run && self.silent() <= self.ttl * 2 / 3
