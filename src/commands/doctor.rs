@@ -13,7 +13,7 @@ use crate::commands::diagnosis::{self, Offset, Trial};
 use crate::config::{self, Settings};
 use crate::exit::{Exit, Status};
 use crate::lease::Timeline;
-use crate::lock::{Grant, Key, Kind, Owner, Request, Terms, Ttl};
+use crate::lock::{Grant, Holder, Key, Kind, Owner, Request, Terms, Ttl};
 use crate::output;
 use crate::store::{
     Acquired, CLUSTER, End, Endpoint, Finding, Limits, Renewed, Revive, Severity, Store,
@@ -150,8 +150,12 @@ fn look(
                 "login",
                 error.to_string(),
                 "no lock can be acquired",
-                "check the account with 'dblock config show'; if it lacks its privileges, an \
+                advice(
+                    endpoint,
+                    "check the account with 'dblock config show'; if it lacks its privileges, an \
                  administrator has to run the statements of 'dblock init --print-sql'",
+                    "check the URL and the account with 'dblock config show'",
+                ),
             ));
             is_usable = false;
         }
@@ -175,6 +179,11 @@ fn look(
         name.clone_into(&mut finding.host);
     }
     Ok(found)
+}
+
+/// Returns the advice for a server with tables and privileges, or that for any other store.
+fn advice(endpoint: &dyn Endpoint, sql: &'static str, other: &'static str) -> &'static str {
+    endpoint.offers().schema.map_or(other, |_| sql)
 }
 
 fn examine(store: &mut dyn Store, ttl: Ttl, found: &mut HostFindings) -> Result<(), StoreError> {
@@ -247,7 +256,14 @@ fn attempt(
         }
     };
     let mut findings = Vec::new();
-    if is_slow {
+    if is_slow && endpoint.offers().schema.is_none() && in_the_way.is_empty() {
+        findings.push(Finding::failure(
+            "blocked",
+            "the store answers slowly",
+            "if leases are not renewed in time, jobs are stopped",
+            "check its load, its disk, and the network on the way to it",
+        ));
+    } else if is_slow {
         let seen = if in_the_way.is_empty() {
             format!("the server answers slowly, and no blocking session was found{unseen}")
         } else {
@@ -263,12 +279,23 @@ fn attempt(
         ));
     }
     match outcome {
-        Ok(trial) => findings.push(diagnosis::latency(trial, ttl, line)),
+        Ok(Some(trial)) => findings.push(diagnosis::latency(trial, ttl, line)),
+        Ok(None) => findings.push(Finding::warning(
+            "trial",
+            "the server is new to dblock or may have lost data, and grants no lease yet",
+            "jobs wait until the leases that it may not know have expired",
+            "run the doctor again in a minute",
+        )),
         Err(error) => findings.push(Finding::failure(
             "trial",
             error.to_string(),
             "a lease could not be acquired, renewed and released",
-            "see the other findings; 'dblock init --print-sql' prints the tables and the privileges",
+            advice(
+                endpoint,
+                "see the other findings; 'dblock init --print-sql' prints the tables and \
+                 the privileges",
+                "see the other findings; docs/stores.md says what the store needs",
+            ),
         )),
     }
     Ok(findings)
@@ -277,8 +304,9 @@ fn attempt(
 /// How long the doctor's own lease lasts if it is not given back.
 const OWN_TTL: Duration = Duration::from_secs(30);
 
-/// Takes a lease on a key of its own, renews it and gives it back.
-fn lease(store: &mut dyn Store) -> Result<Trial, StoreError> {
+/// Takes a lease on a key of its own, renews it and gives it back. Returns `None` while
+/// the server settles.
+fn lease(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
     let owner = Owner::generate();
     let wrong = |error: &dyn std::fmt::Display| StoreError::Unavailable(error.to_string());
     let key = Key::new(format!("dblock-doctor-{owner}")).map_err(|error| wrong(&error))?;
@@ -297,6 +325,7 @@ fn lease(store: &mut dyn Store) -> Result<Trial, StoreError> {
     let begun = clock::now();
     let grant: Grant = match store.acquire(&request)? {
         Acquired::Granted(grant) => grant,
+        Acquired::Busy(rows) if rows.iter().any(Holder::is_settling) => return Ok(None),
         Acquired::Contested(..) | Acquired::Busy(_) | Acquired::Queued(_) => {
             return Err(wrong(&"a key that nobody else uses is busy"));
         }
@@ -309,9 +338,9 @@ fn lease(store: &mut dyn Store) -> Result<Trial, StoreError> {
     if renewed? != Renewed::Extended {
         return Err(wrong(&"a lease that was just granted is missing"));
     }
-    Ok(Trial {
+    Ok(Some(Trial {
         acquire: acquired - begun,
         renew: done - acquired,
         release: released - done,
-    })
+    }))
 }
