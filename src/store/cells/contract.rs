@@ -41,6 +41,11 @@ pub(in crate::store) trait Cells: Debug + Send {
     /// See [`Store::cluster_id`](crate::store::Store::cluster_id).
     fn cluster_id(&mut self) -> Result<Option<String>, StoreError>;
 
+    /// Returns what tells the server that has answered last from all others, if it is known.
+    fn process(&self) -> Option<&str> {
+        None
+    }
+
     /// See [`Store::take_connected`](crate::store::Store::take_connected).
     fn take_connected(&mut self) -> Option<Connected>;
 

@@ -8,6 +8,7 @@
 //! it. The next holder needs one of these, so its token is larger.
 
 use std::cmp::Reverse;
+use std::collections::HashSet;
 use std::panic::resume_unwind;
 use std::slice;
 use std::thread;
@@ -92,13 +93,26 @@ impl<C: Cells> Quorum<C> {
         errors.sort_by_key(StoreError::may_pass);
         let error = errors.into_iter().next();
         let text = error.as_ref().map(ToString::to_string).unwrap_or_default();
-        let text = format!("{missing} of {all} servers did not do it: {text}");
+        let text = format!("{missing} of {all} servers have failed: {text}");
         Err(match error {
             Some(StoreError::Denied(_)) if is_done_by_none => StoreError::Denied(text),
             Some(StoreError::Schema(_)) if is_done_by_none => StoreError::Schema(text),
             Some(StoreError::Unreachable(_)) if is_done_by_none => StoreError::Unreachable(text),
             _ => StoreError::Unavailable(text),
         })
+    }
+
+    /// Refuses hosts that have turned out to be one server, which must not vote twice.
+    fn distinct(&self) -> Result<(), StoreError> {
+        let mut known = HashSet::new();
+        let mut processes = self.servers.iter().filter_map(CellStore::process);
+        match processes.all(|process| known.insert(process)) {
+            true => Ok(()),
+            false => Err(StoreError::Denied(
+                "the URL names the same server more than once: 'quorum' needs independent servers"
+                    .to_owned(),
+            )),
+        }
     }
 
     /// Calls all servers, and returns the answers if there are enough.
@@ -137,6 +151,7 @@ impl<C: Cells> Quorum<C> {
             true => Ok(granted.clone()),
             false => server.acquire(request),
         });
+        let answered = self.agreed(answers.clone());
         let (mut is_contested, mut busy) = (false, Vec::new());
         let grants = answers.into_iter().map(|answer| match answer {
             Ok(Acquired::Granted(grant)) => Some(grant),
@@ -174,7 +189,7 @@ impl<C: Cells> Quorum<C> {
             }
         }
         let forgotten = self.forget(&request.key, slice::from_ref(&request.owner));
-        forgotten.map_err(unknown)?;
+        answered.and(forgotten).map_err(unknown)?;
         Ok(Acquired::Busy(common(busy, 0, 1)))
     }
 
@@ -233,10 +248,11 @@ impl<C: Cells> Store for Quorum<C> {
         if !request.former.is_empty() {
             self.forget(&request.key, &request.former)?;
         }
-        let mut round = 0;
+        let (mut round, mut busy) = (0, None);
         loop {
             let seen = self.each(|_, server| server.holders(Some(&request.key)));
             let there: Vec<usize> = (0..seen.len()).filter(|at| seen[*at].is_ok()).collect();
+            self.distinct()?;
             let seen = self.agreed(seen)?;
             let rows = common(seen.answers, seen.missing, self.needed());
             let excludes = |row: &Holder| {
@@ -249,17 +265,20 @@ impl<C: Cells> Store for Quorum<C> {
             let lead = there[round / ROUNDS % there.len()];
             let answer = match self.servers[lead].acquire(request) {
                 Ok(answer @ (Acquired::Granted(_) | Acquired::Contested(..))) => {
-                    self.complete(request, lead, &answer)?
+                    Ok(self.complete(request, lead, &answer)?)
                 }
-                Ok(answer) => answer,
-                Err(error) if error.may_pass() && !error.outcome_unknown() => Acquired::Busy(rows),
-                Err(error) => return Err(error),
+                answer => answer,
             };
+            match &answer {
+                Ok(rows @ Acquired::Busy(_)) => busy = Some(rows.clone()),
+                // Another server may have room.
+                Err(error) if error.may_pass() && !error.outcome_unknown() => {}
+                _ => return answer,
+            }
             let pause = Duration::from_millis(fastrand::u64(5..30));
             round += 1;
-            let is_last = round == ROUNDS * self.servers.len() || clock::now() + pause >= deadline;
-            if is_last || !matches!(answer, Acquired::Busy(_)) {
-                return Ok(answer);
+            if round == ROUNDS * self.servers.len() || clock::now() + pause >= deadline {
+                return busy.map_or(answer, Ok);
             }
             clock::pause(pause);
         }
@@ -292,7 +311,7 @@ impl<C: Cells> Store for Quorum<C> {
         match lost.len() + self.needed() > self.servers.len() {
             true => Ok(Renewed::Lost(common(lost, 0, 1))),
             false => Err(StoreError::Unavailable(
-                "too few servers have extended the lease".to_owned(),
+                "too few servers have extended the lease: see 'dblock doctor'".to_owned(),
             )),
         }
     }

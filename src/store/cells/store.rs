@@ -163,6 +163,11 @@ impl<C: Cells> CellStore<C> {
         self.own.as_ref()
     }
 
+    /// See [`Cells::process`].
+    pub(super) fn process(&self) -> Option<&str> {
+        self.cells.process()
+    }
+
     /// Takes a lease that other servers have extended, unless somebody else has the slot.
     /// This is the end of an operation that has found it missing.
     pub(super) fn adopt(&mut self, row: &Row) -> Result<(), StoreError> {
@@ -237,14 +242,14 @@ impl<C: Cells> CellStore<C> {
     }
 }
 
-/// Returns the row that explains why a server grants nothing.
+/// Returns the row that explains why a server grants nothing: see [`Holder::is_settling`].
 fn closed(seen: &Seen) -> Holder {
     let claimant = Claimant {
         host: "the server".to_owned(),
         user: "dblock".to_owned(),
         note: Some(
-            "the server has started or taken over a short time ago, and may have lost leases \
-             that have not expired"
+            "the server is new to dblock or may have lost data, so leases that it does not know \
+             have to expire first"
                 .to_owned(),
         ),
         ..Claimant::default()
@@ -296,9 +301,11 @@ impl<C: Cells> Store for CellStore<C> {
             let now = seen.moment();
             let (answer, _) = rules::acquire(&mut rows, request, UNKNOWN, now);
             if !seen.closed.is_zero() && !matches!(answer, Acquired::Busy(_)) {
-                let mut holders = rules::holders(&seen.rows(), now);
+                let mut rows = seen.rows();
+                rules::forget(&mut rows, &request.former);
+                let mut holders = rules::holders(&rows, now);
                 holders.push(closed(seen));
-                return (Acquired::Busy(holders), Vec::new());
+                return (Acquired::Busy(holders), seen.changes(&rows));
             }
             let mut changes = seen.changes(&rows);
             changes.extend(seen.without(&request.former));
@@ -317,9 +324,14 @@ impl<C: Cells> Store for CellStore<C> {
         };
         let (answer, seen) = self.decide(&grant.key, start, |seen| {
             let mut rows = seen.rows();
-            // The server has lost the lease, and has granted nothing since.
-            if let Some(own) = own.as_ref().filter(|_| !seen.closed.is_zero()) {
-                rows.entry(grant.slot).or_insert_with(|| own.clone());
+            // The server has lost the lease, perhaps with the release of the one before, and
+            // has granted nothing since.
+            let is_earlier = |row: &Row| row.grant.token < grant.token;
+            if let Some(own) = &own
+                && !seen.closed.is_zero()
+                && rows.get(&grant.slot).is_none_or(is_earlier)
+            {
+                rows.insert(grant.slot, own.clone());
             }
             let answer = rules::renew(&mut rows, grant, ttl, revive, seen.moment());
             (answer, seen.changes(&rows))

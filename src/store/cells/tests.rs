@@ -292,6 +292,22 @@ fn a_holder_restores_what_the_server_has_lost() {
     assert_eq!(renewed.expect("an answer"), Renewed::Lost(Vec::new()));
 }
 
+#[test]
+fn a_lease_replaces_an_earlier_one_whose_release_was_lost() {
+    let memory = Memory::default();
+    let (mut first, mut second) = (memory.open(), memory.open());
+    let earlier = acquire(&mut first);
+    let replica = memory.server().keys.clone();
+    second.release(&earlier, DONE, None).expect("an answer");
+    let later = acquire(&mut second);
+    memory.server().keys = replica;
+    memory.server().closed_until = 10_000;
+    let renewed = second.renew(&later, ttl(10), Revive::Allowed);
+    assert_eq!(renewed.expect("an answer"), Renewed::Extended);
+    let renewed = first.renew(&earlier, ttl(10), Revive::Allowed);
+    assert!(matches!(renewed, Ok(Renewed::Lost(_))), "{renewed:?}");
+}
+
 /// Whoever compares clocks can be wrong: they are stepped, and another host's differs.
 #[test]
 fn a_clock_ends_no_lease_that_the_server_counts() {
