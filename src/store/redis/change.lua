@@ -1,7 +1,7 @@
 -- Changes cells of a key, if each of them is as expected, and returns them all.
 --
 -- KEYS: the key's cells, the names of all keys, what dblock knows of the server
--- ARGV: the key, how long a server grants nothing after its start, in ms; then for each
+-- ARGV: the key, the settle time in ms, the database, how many replicas confirm; then for each
 -- change the cell's name, its expected version, what becomes of it, its text, how long to
 -- keep it in ms, and for a lost cell its mark and when it was made
 --
@@ -11,46 +11,58 @@ local cells, keys, server = KEYS[1], KEYS[2], KEYS[3]
 local key, settle = ARGV[1], tonumber(ARGV[2])
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
-local info = redis.call('INFO', 'server')
-local run = string.match(info, 'run_id:(%x+)')
-local known = redis.call('HMGET', server, 'run', 'open', 'last')
 
--- Another process than this one may have granted leases that are lost here. It died before
--- this one started, unless this one has taken over from it, or has lost its data since.
-local open = tonumber(known[2]) or 0
-if known[1] ~= run then
-  local since = now - (string.match(info, 'uptime_in_seconds:(%d+)') - 1) * 1000
-  if not string.find(redis.call('INFO', 'replication'), 'second_repl_offset:-1', 1, true) then since = now end
-  local stats = redis.call('INFO', 'commandstats')
-  for _, name in ipairs({'flush', 'swapdb', 'config|resetstat'}) do
-    if string.find(stats, 'cmdstat_' .. name, 1, true) then since = now end
+-- Can the data be older or smaller than what was confirmed? It can if the server is not the one
+-- that the data remembers. Nothing tells since when, so the settle time begins now.
+local closed = 0
+if settle > 0 then
+  local info = redis.call('INFO', 'server') .. redis.call('INFO', 'stats') .. redis.call('INFO', 'replication')
+  local function told(name) return string.match(info, '\n' .. name .. ':(%w+)') or '' end
+  local identity = {run = told('run_id'), data = told('master_replid') .. ' ' .. told('evicted_keys') .. ' ' .. ARGV[3]}
+  -- A replica that joins may just have confirmed the leases of another primary.
+  if ARGV[4] ~= '0' then identity.joined = told('sync_full') .. ' ' .. told('sync_partial_ok') end
+  -- Version 0.1 knows only `run` and `open`. What it has not noted is no difference.
+  local times = redis.call('HMGET', server, 'since', 'open')
+  local since = math.min(now, tonumber(times[1]) or (tonumber(times[2]) or math.huge) - settle)
+  local news = {}
+  for name, value in pairs(identity) do
+    local known = redis.call('HGET', server, name)
+    if known ~= value then news = {name, value, unpack(news)} end
+    if known and known ~= value then since = now end
   end
-  open = since + settle
+  -- An account that may only read gets its answer all the same.
+  if #news > 0 or since == now then
+    local call = #ARGV == 4 and redis.pcall or redis.call
+    call('PERSIST', server)
+    call('HSET', server, 'since', string.format('%.0f', since), 'open', string.format('%.0f', since + settle), unpack(news))
+  end
+  closed = math.max(since + settle - now, 0)
 end
-local closed = settle > 0 and math.max(open - now, 0) or 0
 
 local function answer(done)
   return {done, now, closed, redis.call('HGETALL', cells)}
 end
 
-for i = 3, #ARGV, 7 do
+local grants = false
+for i = 5, #ARGV, 7 do
   local cell = redis.call('HGET', cells, ARGV[i]) or ''
   local becomes = ARGV[i + 2]
   if (string.match(cell, '^%d+ (%d+)') or '') ~= ARGV[i + 1]
     or becomes == 'granted' and closed > 0
     or becomes == 'restored' and closed == 0 and cell == ''
   then
-    -- The time counts from the first attempt on.
-    if known[1] ~= run then redis.call('HSET', server, 'run', run, 'open', string.format('%.0f', open)) end
     return answer(0)
   end
+  grants = grants or becomes == 'granted'
 end
-if #ARGV == 2 then return answer(1) end
+if #ARGV == 4 then return answer(1) end
 
-local next = math.max(time[1] * 1000000 + time[2], (tonumber(known[3]) or 0) + 1)
+-- A full server refuses a script only if its first write needs memory. Just grants are to fail.
+if not grants then redis.call('PERSIST', server) end
+local next = math.max(time[1] * 1000000 + time[2], (tonumber(redis.call('HGET', server, 'last')) or 0) + 1)
 local keep = redis.call('PTTL', cells)
 local rings = false
-for i = 3, #ARGV, 7 do
+for i = 5, #ARGV, 7 do
   local name, becomes = ARGV[i], ARGV[i + 2]
   if becomes == 'removed' then
     redis.call('HDEL', cells, name)
@@ -71,7 +83,7 @@ for i = 3, #ARGV, 7 do
     next = next + 1
   end
 end
-redis.call('HSET', server, 'run', run, 'open', string.format('%.0f', open), 'last', string.format('%.0f', next))
+redis.call('HSET', server, 'last', string.format('%.0f', next))
 if redis.call('EXISTS', cells) == 0 then
   redis.call('ZREM', keys, key)
 else

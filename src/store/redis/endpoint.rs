@@ -18,7 +18,7 @@ const DEFAULTS: Defaults = Defaults {
     form: FORM,
 };
 
-/// How long a server grants nothing after its start, unless the URL says otherwise.
+/// How long a server that may have lost leases grants none, unless the URL says otherwise.
 const SETTLE: Duration = Duration::from_secs(60);
 
 /// Longest time that one of several independent servers may take, so that those that do not
@@ -52,12 +52,14 @@ pub(super) struct Server {
     pub(super) user: Option<String>,
     pub(super) password: Option<Secret>,
     pub(super) database: u32,
-    /// How long the server grants nothing after its start.
+    /// How long the server grants nothing when it may have lost leases.
     pub(super) settle: Duration,
     /// Number of replicas that must confirm a lease.
     pub(super) replicas: u32,
     /// Whether the hosts are independent servers, most of which have to agree.
     quorum: bool,
+    /// Whether it is one host for the doctor, who also looks at those that cannot keep locks.
+    pub(super) examined: bool,
 }
 
 impl fmt::Display for Server {
@@ -114,6 +116,7 @@ impl Server {
             settle: settle.unwrap_or(SETTLE),
             replicas: number(fields, Field::Replicas)?,
             quorum,
+            examined: false,
         })
     }
 
@@ -155,6 +158,7 @@ impl Endpoint for Server {
     fn hosts(&self) -> Vec<(String, Box<dyn Endpoint>)> {
         let only = |site| Self {
             site,
+            examined: true,
             ..self.clone()
         };
         match self.quorum {

@@ -1,57 +1,82 @@
 //! The meaning of errors.
 
 use std::fmt::Display;
+use std::io::{self, ErrorKind};
 
 use redis::ServerError;
 
-use crate::store::StoreError;
+use super::endpoint::Server;
+use crate::store::StoreError::{
+    self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
+};
+use crate::store::net;
+
+/// Words of a server (`|` between alternatives), the kind of error, and what people are told.
+type Meaning = (&'static str, fn(String) -> StoreError, &'static str);
+
+/// The words may be anywhere, because Redis 6 wraps what has stopped a script.
+#[rustfmt::skip]
+const MEANINGS: &[Meaning] = &[
+    // First, because it repeats the arguments.
+    ("unknown command|Unknown Redis command|Unknown command", Denied,
+        "lacks a command that dblock needs: use Redis 6 or newer, without rename-command"),
+    ("DENIED", Denied, "is in protected mode: give it a password"),
+    ("without any password", Denied, "has no password, but dblock was given one: remove it"),
+    ("NOAUTH", Denied, "asks for a password: set DBLOCK_PASSWORD"),
+    ("WRONGPASS", Denied, "refuses the user or the password: see 'dblock config show'"),
+    ("NOPERM|ACL failure|user executing the script", Denied,
+        "denies the account a command or a key: run the ACL SETUSER of docs/stores.md"),
+    ("MOVED|ASK |CROSSSLOT|CLUSTERDOWN|cluster mode", Denied,
+        "belongs to a Redis Cluster, which dblock does not support: use a single server"),
+    ("DB index", Denied, "has no database with this number: correct the URL"),
+    ("WRONGTYPE", Schema, "has foreign data under 'dblock:': use another database number"),
+    ("READONLY|MASTERDOWN|UNBLOCKED|replica instances", ReadOnly,
+        "is a replica: name the primary in the URL"),
+    ("OOM", Transient, "is full: raise its maxmemory"),
+    ("MISCONF", Transient, "cannot save its data, and refuses all writes: check its disk"),
+    ("NOREPLICAS", Transient, "has fewer replicas than its min-replicas-to-write: start them"),
+    ("LOADING", Transient, "is loading its data: try again later"),
+    ("BUSY", Transient, "is busy with a long script: wait, or end that with SCRIPT KILL"),
+    ("max number of clients", Transient, "has no connection left: raise its maxclients"),
+];
+
+fn meaning(subject: &impl Display, error: &ServerError) -> Option<StoreError> {
+    let text = format!("{} {}", error.code(), error.details().unwrap_or_default());
+    let fits = |(words, ..): &&Meaning| words.split('|').any(|words| text.contains(words));
+    let (_, kind, meaning) = MEANINGS.iter().find(fits)?;
+    Some(kind(format!("{subject} {meaning}")))
+}
 
 /// Returns the error for a message from the server.
 pub(super) fn refused(server: &impl Display, error: &ServerError) -> StoreError {
-    let details = error.details().unwrap_or_default();
-    let text = format!("{server}: {} {details}", error.code());
-    match error.code() {
-        "OOM" => StoreError::Transient(format!("{server} is full: raise its maxmemory")),
-        // MISCONF: it cannot save its data. NOREPLICAS: min-replicas-to-write.
-        "LOADING" | "BUSY" | "MASTERDOWN" | "TRYAGAIN" | "CLUSTERDOWN" | "MISCONF"
-        | "NOREPLICAS" => StoreError::Transient(text),
-        "READONLY" => StoreError::ReadOnly(format!("{server} is a replica")),
-        "NOAUTH" | "WRONGPASS" => StoreError::Denied(format!("cannot log in to {text}")),
-        "NOPERM" | "DENIED" => StoreError::Denied(text),
-        "MOVED" | "ASK" | "CROSSSLOT" => StoreError::Denied(format!(
-            "{server} belongs to a Redis Cluster, which dblock does not support: use a server of \
-             its own"
-        )),
-        "WRONGTYPE" => StoreError::Schema(format!(
-            "{server} has other data under the names of dblock's: {details}"
-        )),
-        // Older servers report what stopped a script in the script's own error.
-        _ if details.contains("OOM") => {
-            StoreError::Transient(format!("{server} is full: raise its maxmemory"))
-        }
-        _ if details.contains("READONLY") => StoreError::ReadOnly(format!("{server} is a replica")),
-        _ if details.contains("max number of clients") => StoreError::Transient(text),
-        _ => StoreError::Unavailable(text),
-    }
+    meaning(server, error).unwrap_or_else(|| {
+        let text = error.details().unwrap_or(error.code());
+        Unavailable(format!(
+            "{server} reports an unknown error, {text:?}: see its log"
+        ))
+    })
 }
 
-/// Returns the error for a message during the login, when nothing has been asked for yet.
-/// `is_password` says that it answers the password.
-pub(super) fn at_login(
-    server: &impl Display,
-    error: &ServerError,
-    is_password: bool,
-) -> StoreError {
-    match refused(server, error) {
-        // The rest of the message may repeat the password.
-        StoreError::Unavailable(_) | StoreError::Denied(_) if is_password => {
-            StoreError::Denied(format!(
-                "cannot log in to {server}: it refuses the user or the password ({})",
-                error.code()
-            ))
+/// Returns the error for a message during the login, which may repeat the password.
+pub(super) fn at_login(server: &impl Display, error: &ServerError) -> StoreError {
+    let it = format!("cannot log in to {server}: it");
+    meaning(&it, error).unwrap_or_else(|| Denied(format!("{it} refuses: see 'dblock config show'")))
+}
+
+/// Returns the error for a peer that takes a connection, and does not answer the login.
+pub(super) fn unanswered(server: &Server, error: &io::Error) -> StoreError {
+    let advice = match server.tls.is_required() {
+        true => "check the port, and write redis:// if it has no TLS",
+        false => "check the port, and write rediss:// if it has TLS",
+    };
+    match (net::at_login(server, error), error.kind()) {
+        (lasting @ Denied(_), _) => lasting,
+        (_, ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) => {
+            Unreachable(format!("{server} does not answer like a Redis: {advice}"))
         }
-        StoreError::Unavailable(text) => StoreError::Denied(text),
-        error => error,
+        // A Redis without TLS waits for the end of the line.
+        (error, _) if server.tls.is_required() => Unreachable(format!("{error}; {advice}")),
+        (error, _) => error,
     }
 }
 
@@ -84,7 +109,7 @@ mod tests {
     #[test]
     fn no_message_repeats_the_password() {
         let error = "ERR unknown command 'AUTH', with args beginning with: 'me' 's3cret'";
-        let error = at_login(&"h", &message(error), true);
+        let error = at_login(&"h", &message(error));
         assert!(matches!(error, StoreError::Denied(_)), "{error:?}");
         assert!(!error.to_string().contains("s3cret"), "{error}");
     }

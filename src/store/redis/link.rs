@@ -1,14 +1,14 @@
 //! A connection that reconnects by itself. All commands go through it.
 
 use std::fmt;
-use std::io::{self, Write as _};
+use std::io::{self, BufRead as _, BufReader, ErrorKind, Write as _};
 use std::slice;
 use std::time::Duration;
 
 use redis::{Cmd, Parser, Value, cmd};
 
 use super::endpoint::Server;
-use super::fault;
+use super::{fault, health};
 use crate::store::net::{self, Cause, Failure, Opener, Operation, Peer, Stream};
 use crate::store::{Limits, StoreError};
 
@@ -17,6 +17,10 @@ pub(super) struct Link {
     pub(super) server: Server,
     pub(super) operation: Operation,
     open: Option<Stream>,
+    /// The number of the host in use, or of the one to try first.
+    host: usize,
+    /// The `run_id` of the server at the last login.
+    pub(super) process: Option<String>,
 }
 
 impl fmt::Debug for Link {
@@ -32,14 +36,22 @@ impl Link {
             server,
             operation: Operation::new(limits),
             open: None,
+            host: 0,
+            process: None,
         }
+    }
+
+    /// Gives up a host that has failed. Trying it first again would use up a lease's time.
+    pub(super) fn leave(&mut self, error: StoreError) -> StoreError {
+        (self.open, self.host) = (None, self.host + 1);
+        error
     }
 
     /// Sends commands, and returns an answer to each.
     pub(super) fn exchange(&mut self, commands: &[Cmd]) -> Result<Vec<Value>, StoreError> {
         let mut stream = self.stream()?;
         let answers = exchange(&mut stream, commands);
-        let answers = answers.map_err(|error| net::lost(&self.server, &error))?;
+        let answers = answers.map_err(|error| self.leave(net::lost(&self.server, &error)))?;
         for (place, answer) in answers.iter().enumerate() {
             if let Value::ServerError(error) = answer {
                 let error = fault::refused(&self.server, error);
@@ -72,7 +84,7 @@ impl Link {
                 self.open = Some(stream);
                 Ok(())
             }
-            (false, Err(error)) => Err(net::lost(&self.server, &error)),
+            (false, Err(error)) => Err(self.leave(net::lost(&self.server, &error))),
         }
     }
 
@@ -83,8 +95,13 @@ impl Link {
             Some(open) => open,
             None => {
                 let Server { site, tls, .. } = &self.server;
-                let log_in = |open: &Opener<'_>, peer: &Peer, _| log_in(&self.server, open, peer);
-                self.operation.connect(site, tls, 0, log_in)?
+                let log_in = |open: &Opener<'_>, peer: &Peer, host| {
+                    Ok((log_in(&self.server, open, peer)?, host))
+                };
+                let ((stream, process), host) =
+                    self.operation.connect(site, tls, self.host, log_in)?;
+                (self.host, self.process) = (host, process);
+                stream
             }
         };
         stream.set_deadline(self.operation.deadline());
@@ -96,18 +113,26 @@ fn exchange(stream: &mut Stream, commands: &[Cmd]) -> io::Result<Vec<Value>> {
     let packed: Vec<u8> = commands.iter().flat_map(Cmd::get_packed_command).collect();
     stream.write_all(&packed)?;
     stream.flush()?;
+    // The parser would hide the cause of an error, such as a refused certificate.
+    let mut stream = BufReader::new(stream);
+    stream.fill_buf()?;
     // The parser may read ahead, so that one has to read all answers.
     let mut parser = Parser::new();
-    let answers = commands.iter().map(|_| parser.parse_value(&mut *stream));
+    let answers = commands.iter().map(|_| parser.parse_value(&mut stream));
     let answers: Result<_, redis::RedisError> = answers.collect();
-    answers.map_err(|error| match error.is_timeout() {
-        true => io::ErrorKind::TimedOut.into(),
-        false => io::Error::other(error),
+    answers.map_err(|error| match (error.is_timeout(), error.is_io_error()) {
+        (true, _) => ErrorKind::TimedOut.into(),
+        (_, true) => io::Error::new(ErrorKind::UnexpectedEof, "the server has closed it"),
+        _ => io::Error::new(ErrorKind::InvalidData, "the answer is not that of a Redis"),
     })
 }
 
-/// Connects to a peer, and refuses one that cannot keep locks.
-fn log_in(server: &Server, open: &Opener<'_>, peer: &Peer) -> Result<Stream, Failure> {
+/// Connects to a peer, and refuses one that cannot keep locks. Also returns its `run_id`.
+fn log_in(
+    server: &Server,
+    open: &Opener<'_>,
+    peer: &Peer,
+) -> Result<(Stream, Option<String>), Failure> {
     let mut stream = open()?;
     let failed = |error| Failure {
         cause: match error {
@@ -116,90 +141,32 @@ fn log_in(server: &Server, open: &Opener<'_>, peer: &Peer) -> Result<Stream, Fai
         },
         error,
     };
-    let answers = exchange(&mut stream, &login(server)).map_err(|error| Failure {
-        cause: Cause::of(&error),
-        error: net::at_login(server, &error),
-    })?;
-    for (place, answer) in answers.iter().enumerate() {
+    let answers = exchange(&mut stream, &login(server));
+    let answers = answers.map_err(|error| failed(fault::unanswered(server, &error)))?;
+    let info = match answers.last() {
+        Some(Value::BulkString(info)) => String::from_utf8_lossy(info),
+        _ => "".into(),
+    };
+    // First, because a Sentinel also refuses the password and the database.
+    health::admit(server, peer, &info).map_err(failed)?;
+    for answer in &answers {
         if let Value::ServerError(error) = answer {
-            let is_password = place == 0 && server.password.is_some();
-            return Err(failed(fault::at_login(server, error, is_password)));
+            return Err(failed(fault::at_login(server, error)));
         }
     }
-    let info = answers.last().map(text).unwrap_or_default();
-    judge(server, peer, &info).map_err(failed)?;
     stream.set_logged_in();
-    Ok(stream)
+    Ok((stream, health::entry(&info, "run_id").map(str::to_owned)))
 }
 
 /// Returns the commands that log in. The last one asks what kind of server it is.
 fn login(server: &Server) -> Vec<Cmd> {
     let mut commands = Vec::new();
     if let Some(password) = &server.password {
-        let mut login = cmd("AUTH");
-        if let Some(user) = &server.user {
-            login.arg(user);
-        }
-        login.arg(password.reveal());
-        commands.push(login);
+        commands.push(cmd("AUTH").arg(&server.user).arg(password.reveal()).clone());
     }
     if server.database != 0 {
-        let mut select = cmd("SELECT");
-        select.arg(server.database);
-        commands.push(select);
+        commands.push(cmd("SELECT").arg(server.database).clone());
     }
     commands.push(cmd("INFO"));
     commands
-}
-
-/// Refuses a server that does not keep what is written to it.
-fn judge(server: &Server, peer: &Peer, info: &str) -> Result<(), StoreError> {
-    if entry(info, "role") == Some("slave") {
-        return Err(StoreError::Unreachable(format!("{peer} is a replica")));
-    }
-    match evicts(info) {
-        None => Ok(()),
-        Some(policy) => Err(StoreError::Denied(format!(
-            "{server} may delete locks when it is full: set its maxmemory-policy, which is \
-             {policy}, to noeviction, or give the locks a Redis of their own"
-        ))),
-    }
-}
-
-/// Returns the policy of a server that deletes what clients have written.
-fn evicts(info: &str) -> Option<&str> {
-    let policy = entry(info, "maxmemory_policy").filter(|policy| *policy != "noeviction");
-    policy.filter(|_| entry(info, "maxmemory") != Some("0"))
-}
-
-/// Returns the text of an answer, which is empty if it is none.
-pub(super) fn text(answer: &Value) -> String {
-    match answer {
-        Value::BulkString(bytes) => String::from_utf8_lossy(bytes).into_owned(),
-        Value::VerbatimString { text, .. } | Value::SimpleString(text) => text.clone(),
-        _ => String::new(),
-    }
-}
-
-/// Returns an entry of `INFO`.
-pub(super) fn entry<'a>(info: &'a str, name: &str) -> Option<&'a str> {
-    let entries = info.lines().filter_map(|line| line.split_once(':'));
-    let mut entries = entries.filter(|(found, _)| *found == name);
-    entries.next().map(|(_, value)| value.trim_end())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_server_that_may_be_full_evicts() {
-        let info = |limit, policy| {
-            format!("# Memory\r\nmaxmemory:{limit}\r\nmaxmemory_policy:{policy}\r\n")
-        };
-        assert_eq!(evicts(&info(0, "allkeys-lru")), None);
-        assert_eq!(evicts(&info(9, "noeviction")), None);
-        assert_eq!(evicts(&info(9, "volatile-ttl")), Some("volatile-ttl"));
-        assert_eq!(evicts(""), None);
-    }
 }

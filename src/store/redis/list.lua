@@ -7,7 +7,7 @@ local found = {}
 for _, key in ipairs(redis.call('ZRANGEBYLEX', KEYS[1], ARGV[1], '+', 'LIMIT', 0, ARGV[2])) do
   local cells = redis.call('HGETALL', 'dblock:cells:' .. key)
   -- The server has deleted cells that had no meaning any more.
-  if #cells == 0 then redis.call('ZREM', KEYS[1], key) end
+  if #cells == 0 then redis.pcall('ZREM', KEYS[1], key) end
   table.insert(found, key)
   table.insert(found, cells)
 end

@@ -3,21 +3,22 @@
 //! Redis runs a script without any other command in between, so that one exchange checks
 //! the cells of a key and changes them. [`crate::store::cells`] makes the locks of that.
 //!
-//! Redis may lose what it has confirmed: a server that starts without its data, or a
-//! replica that takes over, may not know a lease that its holder counts on. The script
-//! notices that another process answers, and grants nothing until every lease that may
-//! be lost has expired. Meanwhile holders restore their leases when they renew them.
+//! Redis may lose what it has confirmed. The script keeps the server's identity beside the
+//! data, and after any difference grants nothing until every lease that may be lost has
+//! expired. Meanwhile holders restore their leases when they renew them.
 //!
 //! | file | contents |
 //! |---|---|
 //! | `endpoint.rs` | the server's address and settings |
 //! | `link.rs` | the connection |
-//! | `server.rs` | the operations on cells, and the judgement of the server |
+//! | `server.rs` | the operations on cells |
+//! | `health.rs` | the judgement of the server |
 //! | `change.lua`, `list.lua` | the scripts |
 //! | `fault.rs` | the meaning of errors |
 
 mod endpoint;
 mod fault;
+mod health;
 mod link;
 mod server;
 

@@ -1,11 +1,14 @@
 //! The operations on cells.
 
+use std::collections::BTreeMap;
+use std::slice;
 use std::time::Duration;
 
-use redis::{Cmd, Value, cmd};
+use redis::{Cmd, FromRedisValue, Value, cmd};
 
 use super::endpoint::Server;
-use super::link::{Link, entry, text};
+use super::health;
+use super::link::Link;
 use crate::lock::{Key, Owner, millis, to_millis};
 use crate::store::cells::{Cell, Cells, Change, Changed, Seen, To};
 use crate::store::{Canceller, Connected, Finding, Limits, StoreError};
@@ -22,6 +25,9 @@ const SERVER: &str = "dblock:server";
 /// Longest time for replicas to confirm a lease. Those that follow take milliseconds.
 const CONFIRMED: Duration = Duration::from_millis(500);
 
+/// The cells of a key as the scripts return them, by name.
+type Hash = BTreeMap<String, Vec<u8>>;
+
 /// The cells of a Redis.
 #[derive(Debug)]
 pub(super) struct RedisCells(Link);
@@ -31,15 +37,35 @@ impl RedisCells {
         Self(Link::new(server, limits))
     }
 
-    /// Returns the last answer.
-    fn ask(&mut self, command: Cmd) -> Result<Value, StoreError> {
-        let mut answers = self.0.exchange(&[command])?;
-        Ok(answers.pop().unwrap_or_default())
+    fn ask<T: FromRedisValue>(&mut self, command: &Cmd) -> Result<T, StoreError> {
+        let answer = self.0.exchange(slice::from_ref(command))?.pop();
+        self.parse(answer)
+    }
+
+    fn parse<T: FromRedisValue>(&self, answer: Option<Value>) -> Result<T, StoreError> {
+        T::from_redis_value(answer.unwrap_or_default()).map_err(|_| self.odd())
     }
 
     fn odd(&self) -> StoreError {
         let server = &self.0.server;
-        StoreError::Unavailable(format!("{server} sent an answer that makes no sense"))
+        let advice = "check that nothing else writes under 'dblock:'";
+        StoreError::Unavailable(format!("{server} sent an unreadable answer: {advice}"))
+    }
+
+    fn seen(&self, key: Key, now: i64, closed: i64, hash: &Hash) -> Result<Seen, StoreError> {
+        let cells: Option<_> = hash.iter().map(|(name, value)| cell(name, value)).collect();
+        Ok(Seen {
+            key,
+            now,
+            closed: millis(closed),
+            cells: cells.ok_or_else(|| self.odd())?,
+        })
+    }
+
+    /// Returns a setting, which is empty if the account may not read it.
+    fn setting(&mut self, name: &str) -> String {
+        let pair = self.ask::<(String, String)>(cmd("CONFIG").arg("GET").arg(name));
+        pair.unwrap_or_default().1
     }
 
     /// Returns the command that waits until the replicas have all changes so far.
@@ -78,7 +104,8 @@ fn describe(script: &mut Cmd, change: &Change) {
 }
 
 /// Reads a cell as `change.lua` writes it.
-fn cell(name: &str, value: &str) -> Option<Cell> {
+fn cell(name: &str, value: &[u8]) -> Option<Cell> {
+    let value = String::from_utf8_lossy(value);
     let mut parts = value.splitn(5, ' ');
     Some(Cell {
         name: name.parse().ok()?,
@@ -89,54 +116,6 @@ fn cell(name: &str, value: &str) -> Option<Cell> {
         text: parts.next()?.to_owned(),
         live: false,
     })
-}
-
-/// Reads names and values in turn.
-fn cells(answer: &Value) -> Option<Vec<Cell>> {
-    let Value::Array(all) = answer else {
-        return None;
-    };
-    let cells = all.chunks(2).map(|pair| match pair {
-        [name, value] => cell(&text(name), &text(value)),
-        _ => None,
-    });
-    cells.collect()
-}
-
-fn changed(key: &Key, answer: &Value) -> Option<Changed> {
-    let Value::Array(parts) = answer else {
-        return None;
-    };
-    let [Value::Int(done), Value::Int(now), Value::Int(closed), all] = &parts[..] else {
-        return None;
-    };
-    let seen = Seen {
-        key: key.clone(),
-        now: *now,
-        closed: millis(*closed),
-        cells: cells(all)?,
-    };
-    let done = *done == 1;
-    Some(Changed { done, seen })
-}
-
-fn listed(answer: &Value) -> Option<Vec<Seen>> {
-    let Value::Array(parts) = answer else {
-        return None;
-    };
-    let [Value::Int(now), Value::Array(keys)] = &parts[..] else {
-        return None;
-    };
-    let keys = keys.chunks(2).map(|pair| match pair {
-        [key, all] => Some(Seen {
-            key: Key::from_store(text(key)),
-            now: *now,
-            closed: Duration::ZERO,
-            cells: cells(all)?,
-        }),
-        _ => None,
-    });
-    keys.collect()
 }
 
 impl Cells for RedisCells {
@@ -153,7 +132,9 @@ impl Cells for RedisCells {
             .arg(KEYS)
             .arg(SERVER)
             .arg(key.as_str())
-            .arg(to_millis(self.0.server.settle));
+            .arg(to_millis(self.0.server.settle))
+            .arg(self.0.server.database)
+            .arg(self.0.server.replicas);
         for change in changes {
             describe(&mut script, change);
         }
@@ -167,26 +148,35 @@ impl Cells for RedisCells {
         let is_confirmed = needed > 0 && changes.iter().any(leases);
         let mut commands = vec![script];
         commands.extend(is_confirmed.then(|| self.confirm()));
-        let answers = self.0.exchange(&commands)?;
-        let changed = answers.first().and_then(|answer| changed(key, answer));
-        let changed = changed.ok_or_else(|| self.odd())?;
-        match answers.get(1) {
-            Some(Value::Int(count)) if changed.done && *count < i64::from(needed) => {
-                Err(StoreError::Unavailable(format!(
-                    "{} of {needed} replicas of {} have confirmed the lease",
-                    count, self.0.server
-                )))
+        let mut answers = self.0.exchange(&commands)?.into_iter();
+        let (done, now, closed, hash) = self.parse(answers.next())?;
+        if done && is_confirmed {
+            let count: u32 = self.parse(answers.next())?;
+            if count < needed {
+                // They may follow another primary by now.
+                return Err(self.0.leave(StoreError::Unavailable(format!(
+                    "{count} of {needed} replicas of {} have confirmed the lease: see 'dblock doctor'",
+                    self.0.server
+                ))));
             }
-            _ => Ok(changed),
+            // The script has not seen a replica that joined during the wait.
+            let grants = |change: &Change| matches!(change.to, To::Granted(_));
+            let is_open = |seen: Seen| seen.closed.is_zero();
+            if changes.iter().any(grants) && !self.read(key).is_ok_and(is_open) {
+                let text = format!("{} has changed during the grant: try again", self.0.server);
+                return Err(StoreError::Unavailable(text));
+            }
         }
+        let seen = self.seen(key.clone(), now, closed, &hash)?;
+        Ok(Changed { done, seen })
     }
 
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Seen>, StoreError> {
-        let mut script = cmd("EVAL");
         let from = after.map_or_else(|| "-".to_owned(), |key| format!("({key}"));
-        script.arg(LIST).arg(1).arg(KEYS).arg(from).arg(limit);
-        let answer = self.ask(script)?;
-        listed(&answer).ok_or_else(|| self.odd())
+        let (now, keys): (i64, BTreeMap<String, Hash>) =
+            self.ask(cmd("EVAL").arg(LIST).arg(1).arg(KEYS).arg(from).arg(limit))?;
+        let seen = |(key, hash)| self.seen(Key::from_store(key), now, 0, &hash);
+        keys.into_iter().map(seen).collect()
     }
 
     fn sleep(&mut self, _: &Key, waiter: &Owner, limit: Duration) -> Result<(), StoreError> {
@@ -202,54 +192,24 @@ impl Cells for RedisCells {
     }
 
     fn time(&mut self) -> Result<Option<i64>, StoreError> {
-        let Value::Array(parts) = self.ask(cmd("TIME"))? else {
-            return Err(self.odd());
-        };
-        let parts: Vec<i64> = parts
-            .iter()
-            .filter_map(|part| text(part).parse().ok())
-            .collect();
-        match parts[..] {
-            [seconds, micros] => Ok(Some(seconds * 1000 + micros / 1000)),
-            _ => Err(self.odd()),
-        }
+        let (seconds, micros): (i64, i64) = self.ask(&cmd("TIME"))?;
+        Ok(Some(seconds * 1000 + micros / 1000))
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>, StoreError> {
-        let info = text(&self.ask(cmd("INFO"))?);
-        let policy = entry(&info, "maxmemory_policy").unwrap_or("unknown");
-        let eviction = match policy {
-            "noeviction" => Finding::fine("eviction", policy),
-            // The login has refused a server that has a limit.
-            _ => Finding::warning(
-                "eviction",
-                format!("maxmemory-policy is {policy}"),
-                "as soon as the server has a memory limit, it may delete locks",
-                "set maxmemory-policy to noeviction",
-            ),
-        };
-        let settle = self.0.server.settle;
-        let restarts = match settle {
-            Duration::ZERO => Finding::warning(
-                "restarts",
-                "settle=0s",
-                "after a restart or failover, two jobs may hold the same lock",
-                "remove 'settle' from the URL",
-            ),
-            _ => Finding::fine(
-                "restarts",
-                format!(
-                    "no new lease for {} after a restart or failover",
-                    humantime::format_duration(settle)
-                ),
-            ),
-        };
-        Ok(vec![eviction, restarts])
+        let info: String = self.ask(&cmd("INFO"))?;
+        let saves = !self.setting("save").is_empty();
+        let stops = saves && self.setting("stop-writes-on-bgsave-error") == "yes";
+        Ok(health::findings(&self.0.server, &info, stops))
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>, StoreError> {
-        let info = text(&self.ask(cmd("INFO"))?);
-        Ok(entry(&info, "master_replid").map(str::to_owned))
+        let info: String = self.ask(&cmd("INFO"))?;
+        Ok(health::entry(&info, "master_replid").map(str::to_owned))
+    }
+
+    fn process(&self) -> Option<&str> {
+        self.0.process.as_deref()
     }
 
     fn take_connected(&mut self) -> Option<Connected> {

@@ -1,6 +1,10 @@
 //! What a Redis may lose, and what becomes of locks then.
 
+mod advice;
+mod sentinel;
+
 use std::fs;
+use std::path::Path;
 use std::time::Duration;
 
 use crate::support::certificates::Authority;
@@ -34,13 +38,114 @@ fn await_restored(server: &Redis) {
 }
 
 fn replica_of(server: &Redis) -> Redis {
-    let port = server.port().to_string();
-    let replica = Redis::start(&["--replicaof", "127.0.0.1", &port]);
+    let replica = Redis::start(&[]);
+    follow(&replica, server);
+    replica
+}
+
+fn follow(replica: &Redis, server: &Redis) {
+    let () = replica.ask(&format!("REPLICAOF 127.0.0.1 {}", server.port()));
     wait::until("the replica to follow", || {
         let info: String = replica.ask("INFO replication");
         wait::check(info.contains("master_link_status:up"), info)
     });
-    replica
+}
+
+/// Returns whether the doctor finds that the server grants nothing yet.
+fn settles(url: &str) -> bool {
+    let doctor = dblock(url).arg("doctor").run();
+    doctor.text().contains("grants no lease yet")
+}
+
+#[test]
+fn the_first_job_waits_for_the_server_without_being_asked_to() {
+    let server = Redis::start(&[]);
+    let (_servers, quorum) = independent(3);
+    let runs = [url(&[&server]), quorum].map(|url| run(&url, &[]).job("echo one").start());
+    for run in runs {
+        run.wait().code(0).stdout("one\n");
+    }
+}
+
+#[test]
+fn each_sign_of_lost_data_begins_the_settle_time() {
+    let (server, other) = (Redis::start(&[]), Redis::start(&[]));
+    let url = url(&[&server]).replace(SETTLE, "settle=1h");
+    let closes = |url: &str, sign: &str, event: &dyn Fn()| {
+        assert!(settles(url));
+        let () = server.ask("HSET dblock:server since 0");
+        assert!(!settles(url), "before {sign}");
+        event();
+        assert!(settles(url), "after {sign}");
+    };
+    for commands in [
+        "FLUSHALL,CONFIG RESETSTAT",
+        "SWAPDB 0 1",
+        "SET cached 1 EX 999,CONFIG SET maxmemory-policy volatile-lru,CONFIG SET maxmemory 1,\
+         CONFIG SET maxmemory 0",
+    ] {
+        let ask = |command| server.ask::<()>(command);
+        closes(&url, commands, &|| commands.split(',').for_each(ask));
+    }
+    closes(&url, "a failover and back", &|| {
+        follow(&other, &server);
+        let () = other.ask("REPLICAOF NO ONE");
+        follow(&server, &other);
+        let () = server.ask("REPLICAOF NO ONE");
+    });
+    let confirmed = format!("{url}&replicas=1");
+    closes(&confirmed, "a new replica", &|| follow(&other, &server));
+}
+
+#[test]
+fn a_clock_that_is_set_back_does_not_prolong_the_settle_time() {
+    let server = Redis::start(&[]);
+    let url = url(&[&server]);
+    dblock(&url).args(["status", "k"]).run();
+    let () = server.ask("HINCRBY dblock:server since 7200000");
+    run(&url, &[]).job("true").run().code(0);
+}
+
+/// Version 0.1 has noted less about the server.
+#[test]
+fn an_upgrade_closes_no_key() {
+    let server = Redis::start(&[]);
+    let url = url(&[&server]).replace(SETTLE, "settle=1h");
+    assert!(settles(&url));
+    let () = server.ask("HDEL dblock:server since data");
+    let () = server.ask("HINCRBY dblock:server open -3600000");
+    run(&url, &[]).job("true").run().code(0);
+}
+
+#[test]
+fn a_full_server_renews_a_lease_and_notes_its_end() {
+    let (server, files) = (Redis::start(&[]), cleanup::directory());
+    let url = server.url(0);
+    let every = || dblock(&url).args(["run", "--key", "k", "--ttl", "9s", "--every", "1h"]);
+    let mut holder = every().job(&gated(files.path())).start();
+    holder.job();
+    let () = server.ask("CONFIG SET maxmemory 1");
+    await_renewal(&server, &holder);
+    let_go(holder, files.path());
+    let logbook: String = server.ask("HGET dblock:cells:k slot:65534");
+    assert!(logbook.contains("took"), "{logbook}");
+}
+
+/// Returns a job that lasts until [`let_go`].
+fn gated(files: &Path) -> String {
+    let gate = files.join("gate");
+    format!(
+        "echo $$; until [ -e '{}' ]; do sleep 0.2; done",
+        gate.display()
+    )
+}
+
+fn await_renewal(server: &Redis, holder: &Running) {
+    let lease = || server.ask::<Option<String>>("HGET dblock:cells:k slot:0");
+    let before = lease();
+    wait::until("a renewal", || {
+        wait::check(lease() != before, holder.facts())
+    });
 }
 
 #[test]
@@ -205,6 +310,8 @@ fn tls_checks_whom_it_talks_to() {
     unknown.code(78).one_line(&["unknown authority", "ssl-ca"]);
     let known = format!("{url}&ssl-ca={}", path("ca.pem"));
     run(&known, &[]).job("true").run().code(0);
+    let plain = run(&url.replace("rediss", "redis"), &[]).job("true").run();
+    plain.code(69).one_line(&["rediss://"]);
 }
 
 /// Starts independent servers, and returns them with their URL.

@@ -48,6 +48,8 @@ impl Redis {
             PASSWORD,
             "--masterauth",
             PASSWORD,
+            "--repl-diskless-sync-delay",
+            "0",
             "--save",
             "",
         ];
@@ -55,6 +57,23 @@ impl Redis {
         let server = Self { port, daemon };
         server.wait_until_ready();
         server
+    }
+
+    /// Starts a Sentinel that watches this server under the name `locks`, as one of three.
+    #[track_caller]
+    pub(crate) fn sentinel(&self) -> Self {
+        let port = free_port();
+        let settings = format!(
+            "port {port}\nbind 127.0.0.1\nunixsocket socket\nrequirepass {PASSWORD}\n\
+             sentinel monitor locks 127.0.0.1 {} 2\nsentinel auth-pass locks {PASSWORD}\n\
+             sentinel down-after-milliseconds locks 2000\nsentinel failover-timeout locks 4000",
+            self.port
+        );
+        let start = r#"echo "$0" > settings && exec redis-server ./settings --sentinel"#;
+        let daemon = Daemon::start(ROOT, &["sh", "-c", start, &settings]);
+        let sentinel = Self { port, daemon };
+        sentinel.wait_until_ready();
+        sentinel
     }
 
     #[track_caller]
@@ -105,7 +124,7 @@ impl Redis {
         for word in &mut words {
             command.arg(word);
         }
-        let answer = command.query(&mut self.database(0));
+        let answer = command.query(&mut self.connect().expect("a connection"));
         answer.unwrap_or_else(|error| panic!("{error}"))
     }
 
