@@ -178,7 +178,7 @@ impl Surroundings for WaitingCommand<'_> {
     fn show(&mut self, machine: &Acquisition) -> Option<Tick> {
         let now = clock::now();
         if self.tell_at.is_none_or(|moment| now >= moment) {
-            let at_once = self.attended || self.tell_at.is_some();
+            let at_once = self.attended || self.tell_at.is_some() || machine.settling().is_some();
             let line = match (
                 machine.last_error().filter(|_| self.attended),
                 machine.holders(),

@@ -93,6 +93,7 @@ impl Display for HeldBy<'_> {
         let who = Who(row);
         let (held, left) = (rough(row.held), rough(row.remaining));
         match row.state {
+            _ if row.is_settling() => write!(f, "\"{key}\" cannot be granted for another {left}")?,
             State::Held | State::Expired if self.holders.len() > 1 => write!(
                 f,
                 "all {} slots of \"{key}\" are held, one for {held} by {who}{}",
