@@ -83,13 +83,6 @@ CREATE TABLE IF NOT EXISTS dblock_skip (
   KEY hour_at (hour_at)
 ) ENGINE=InnoDB;
 
--- Always empty: with 'lock=row', a holder keeps a row in it locked and never commits it.
-CREATE TABLE IF NOT EXISTS dblock_row_lock (
-  lock_key    VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
-  slot        SMALLINT UNSIGNED NOT NULL,
-  PRIMARY KEY (lock_key, slot)
-) ENGINE=InnoDB;
-
 CREATE TABLE IF NOT EXISTS dblock_meta (
   name  VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
   value VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
@@ -105,5 +98,4 @@ INSERT INTO dblock_meta (name, value) VALUES ('schema_version', '1')
 -- GRANT SELECT, INSERT, UPDATE, DELETE ON `DATABASE`.dblock_waiter TO 'USER'@'HOST';
 -- GRANT SELECT, INSERT, UPDATE, DELETE ON `DATABASE`.dblock_history TO 'USER'@'HOST';
 -- GRANT SELECT, INSERT, UPDATE, DELETE ON `DATABASE`.dblock_skip TO 'USER'@'HOST';
--- GRANT SELECT, INSERT, UPDATE, DELETE ON `DATABASE`.dblock_row_lock TO 'USER'@'HOST';
 -- GRANT SELECT ON `DATABASE`.dblock_meta TO 'USER'@'HOST';

@@ -11,7 +11,7 @@
 //! | `store.rs` | the operations: their packets, and the meaning of the answers |
 //! | `locks.rs`, `queue.rs`, `history.rs` | one table each: its statements and rows |
 //! | `schema.sql`, `schema.rs` | the tables, the check that they exclude, their upgrades |
-//! | `row_lock.rs` | a locked row beside the lease, for those who ask for it |
+//! | `row_lock.rs` | a user-level lock beside the lease, for those who ask for it |
 //! | `examine.rs`, `doctor.rs` | queries about the server, and the judgement of the answers |
 //! | `sql.rs`, `session.rs`, `packet.rs` | values, settings and packets |
 //! | `server.rs` | the server's address and login |

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::link::Link;
 use super::room;
 use super::session::{Lacks, unless};
-use super::sql::{Columns, NOW, owner, owners, read, text, upsert};
+use super::sql::{Columns, NOW, lock_name, owner, owners, read, text, upsert};
 use crate::lock::{Key, Kind, Owner, Request, SLOTS_MAX, Waiter, to_millis};
 use crate::store::{Place, StoreError, Turn, WAITER_FORGOTTEN, Waited};
 use crate::system::clock::{self, Tick};
@@ -333,8 +333,7 @@ fn is_waiting() -> String {
 
 /// Waits in the server's queue for the user-level lock of a key, the baton. It is a
 /// hint, and no grant depends on it. On a Galera node, whose user-level locks are
-/// local to it, the result is null. The lock's name contains a hash, because names
-/// are short, MySQL ignores their case, and all databases of a server share them.
+/// local to it, the result is null.
 fn queue(key: &Key, seconds: u64, lacks: Lacks) -> String {
     let lock = format!("GET_LOCK({},{seconds})", baton(key));
     format!("SELECT {}", unless("@@wsrep_on", "NULL", &lock, lacks))
@@ -351,13 +350,8 @@ pub(super) fn pass_baton(key: &Key) -> String {
     format!("DO RELEASE_LOCK({})", baton(key))
 }
 
-/// Without the cast, MySQL would convert the key to the character set of
-/// `DATABASE()`, and fail at characters that this set lacks.
 fn baton(key: &Key) -> String {
-    format!(
-        "CONCAT('dblock:',LEFT(SHA2(CONCAT(CAST(DATABASE() AS BINARY),0x00,{}),256),32))",
-        text(key.as_str())
-    )
+    lock_name("dblock", key)
 }
 
 fn forget_waiters(waiters: &[Owner]) -> String {

@@ -1,10 +1,11 @@
-//! A locked row beside the lease, for `lock=row`.
+//! A user-level lock beside the lease, for `lock=row`.
 //!
-//! InnoDB keeps a row locked until its transaction ends, and no clock can end that. So a
-//! clock that is set forward lets nobody else take the lease. The row lock alone would not
-//! do: it is free as soon as its connection breaks, and the job still runs then.
+//! The server keeps it until its connection ends, and no clock can end that. So a clock
+//! that is set forward lets nobody else take the lease. This lock alone would not do: it is
+//! free as soon as its connection breaks, and the job still runs then.
 //!
-//! The transaction is never committed, so the table stays empty.
+//! A locked row would need an open transaction. A dump would wait for its metadata lock,
+//! with the table of leases locked meanwhile.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,16 +16,13 @@ use super::examine::{read_global, show_global};
 use super::fault;
 use super::packet::StatementResult;
 use super::server::Server;
-use super::sql::text;
+use super::session::ROLLBACK;
+use super::sql::{lock_name, read};
 use crate::lock::{Grant, Holder, Key, State, Ttl};
 use crate::store::{Limits, StoreError};
 use crate::system::clock;
 
-/// Error numbers of a lock that somebody else has: ER_LOCK_NOWAIT, MariaDB's
-/// ER_LOCK_WAIT_TIMEOUT, and ER_LOCK_DEADLOCK for all but one who insert at once.
-const TAKEN: [u16; 3] = [3572, 1205, 1213];
-
-/// What decides whether a locked row excludes all clients of the server.
+/// What decides whether a user-level lock excludes all clients of the server.
 const SETTINGS: [&str; 4] = [
     "read_only",
     "wsrep_on",
@@ -32,7 +30,7 @@ const SETTINGS: [&str; 4] = [
     "group_replication_single_primary_mode",
 ];
 
-/// The lock on a row, if there is one, and the way to it.
+/// The lock on a slot, if there is one, and the way to it.
 pub(super) struct RowLock {
     server: Server,
     limits: Limits,
@@ -56,7 +54,7 @@ impl RowLock {
         }
     }
 
-    /// Locks the row of a slot on the server that accepts writes, within the limit of a new
+    /// Locks a slot on the server that accepts writes, within the limit of a new
     /// connection. Returns whether it is locked now. It stays so until [`RowLock::release`],
     /// until the connection breaks, or until the server has heard nothing for `ttl`.
     pub(super) fn take(&mut self, key: &Key, slot: u16, ttl: Ttl) -> Result<bool, StoreError> {
@@ -86,20 +84,25 @@ impl RowLock {
                 }
                 Judged::Unfit(why) => {
                     return Err(StoreError::Denied(format!(
-                        "{} is {why}, where a locked row excludes the clients of one node only: \
-                         remove 'lock=row' from the URL, because the lease is enough there",
+                        "{} is {why}, where 'lock=row' excludes the clients of one node only: \
+                         remove it from the URL, because the lease is enough there",
                         self.server
                     )));
                 }
             }
-            return match ask(&mut holder.0, &lock(key, slot)) {
-                Ok(_) => {
-                    self.held = Some(holder);
-                    Ok(true)
-                }
-                Err(mysql::Error::MySqlError(error)) if TAKEN.contains(&error.code) => Ok(false),
-                Err(error) => Err(self.fault(&error)),
+            // A proxy may send a packet that begins with SELECT to a replica.
+            let packet = format!("{ROLLBACK};\n{}", lock(key, slot));
+            let answers = ask(&mut holder.0, &packet).map_err(|error| self.fault(&error))?;
+            let answer = answers.into_iter().next_back().unwrap_or_default();
+            let Some(Some(is_locked)) = read(&answer, |row| row.optional::<bool>("got"))?.pop()
+            else {
+                return Err(StoreError::Transient(format!(
+                    "{} interrupted the request for the lock of 'lock=row': try again",
+                    self.server
+                )));
             };
+            self.held = is_locked.then_some(holder);
+            return Ok(is_locked);
         }
         Ok(false)
     }
@@ -127,11 +130,12 @@ impl RowLock {
         }
     }
 
-    /// Unlocks the row.
+    /// Unlocks the slot.
     pub(super) fn release(&mut self) {
-        if let Some((mut connection, ..)) = self.held.take() {
+        if let Some((mut connection, key, slot)) = self.held.take() {
             // The end of the connection would do it too, a moment later.
-            ask(&mut connection, "ROLLBACK").ok();
+            let unlock = format!("DO RELEASE_LOCK({})", name(&key, slot));
+            ask(&mut connection, &unlock).ok();
         }
     }
 
@@ -140,10 +144,10 @@ impl RowLock {
     }
 }
 
-/// How long a lease seems to last whose time is over, while its row is still locked.
+/// How long a lease seems to last whose time is over, while its slot is still locked.
 const OVERDUE: Duration = Duration::from_millis(500);
 
-/// Returns the rows of a key to somebody who cannot lock the row of a slot: by the server's
+/// Returns the rows of a key to somebody who cannot lock a slot: by the server's
 /// clock, its lease may have expired.
 pub(super) fn held(mut rows: Vec<Holder>, slot: u16) -> Vec<Holder> {
     let expired = |row: &&mut Holder| row.grant.slot == slot && row.state == State::Expired;
@@ -172,28 +176,24 @@ fn prepare(connection: &mut Connection, ttl: Ttl) -> mysql::Result<Judged> {
 }
 
 /// Returns the settings of the session. The server ends one that is silent for as long as
-/// the lease lasts, so that the row of a host without power is free when its lease is.
+/// the lease lasts, so that the slot of a host without power is free when its lease is.
 fn session(ttl: Ttl) -> String {
     let seconds = ttl.get().as_millis().div_ceil(1000);
     format!(
-        "SET SESSION wait_timeout={seconds}, innodb_lock_wait_timeout=1 \
-         /*M!100300 , idle_transaction_timeout=0, idle_write_transaction_timeout=0 */"
+        "SET SESSION wait_timeout={seconds}, character_set_results=utf8mb4, sql_select_limit=100"
     )
 }
 
-/// Returns the statements that lock a row without waiting for it. With this isolation
-/// level, they lock no gaps between rows, which belong to other keys.
+/// Returns the statement that locks a slot without waiting for it.
 fn lock(key: &Key, slot: u16) -> String {
-    let key = text(key.as_str());
-    format!(
-        "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED;\n\
-         START TRANSACTION;\n\
-         SELECT slot FROM dblock_row_lock WHERE lock_key={key} AND slot={slot} FOR UPDATE NOWAIT;\n\
-         INSERT INTO dblock_row_lock (lock_key,slot) VALUES ({key},{slot})"
-    )
+    format!("SELECT GET_LOCK({},0) AS got", name(key, slot))
 }
 
-/// Whether a locked row excludes all clients.
+fn name(key: &Key, slot: u16) -> String {
+    lock_name(&format!("dblock-slot-{slot}"), key)
+}
+
+/// Whether a user-level lock excludes all clients.
 #[derive(Debug, PartialEq, Eq)]
 enum Judged {
     Fit,

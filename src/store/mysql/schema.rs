@@ -51,8 +51,6 @@ pub(super) fn script(database: &str, user: Option<&str>, host: &str) -> String {
 
 pub(super) const LOCKS: &str = "dblock_lock";
 pub(super) const HISTORY: &str = "dblock_history";
-/// Only `lock=row` needs this table.
-const ROW_LOCKS: &str = "dblock_row_lock";
 
 /// The schema version. A dblock refuses a newer one: raise it with a change that
 /// older dblocks must not work with.
@@ -266,24 +264,17 @@ fn missing(want: &TableSchema, table: &TableSchema) -> Missing {
 
 /// Brings the tables up to date: creates missing tables, and adds missing columns one
 /// after the other.
-pub(super) fn init(link: &mut Link, locks_row: bool) -> Result<Initialized, StoreError> {
+pub(super) fn init(link: &mut Link) -> Result<Initialized, StoreError> {
     let mut there = Vec::new();
     for want in TABLES.iter() {
         let shown = link.ask_if_possible(show(&want.name))?;
         there.push(shown.as_ref().and_then(read_table));
     }
     let upgrades = upgrades(&there);
-    let is_optional = |want: &TableSchema| want.name == ROW_LOCKS && !locks_row;
-    let mut tables = TABLES.iter().zip(&there);
-    let suffices = tables.all(|(want, table)| table.is_some() || is_optional(want));
     // Correct tables are left alone, so that an account without the privilege to
     // create tables can repeat `dblock init`.
     let state = match look(link) {
         Ok(_) if upgrades.is_empty() && there.iter().all(Option::is_some) => Initialized::Unchanged,
-        Ok(_) if upgrades.is_empty() && suffices => match link.exchange_all(&statements(SCHEMA)) {
-            Err(StoreError::Denied(_) | StoreError::ReadOnly(_)) => Initialized::Unchanged,
-            created => created.map(|_| Initialized::Created)?,
-        },
         Ok(_) | Err(StoreError::Schema(_)) => {
             link.exchange_all(&[statements(SCHEMA), upgrades.clone()].concat())?;
             look(link)?;
@@ -520,7 +511,7 @@ mod tests {
     #[test]
     fn new_columns_do_without_a_value() {
         // Those of version 1.
-        const FIRST: [usize; 6] = [21, 8, 20, 7, 2, 2];
+        const FIRST: [usize; 5] = [21, 8, 20, 7, 2];
         assert_eq!(TABLES.len(), FIRST.len());
         for (table, first) in TABLES.iter().zip(FIRST) {
             assert!(table.columns.len() >= first, "{}", table.name);

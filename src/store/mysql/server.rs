@@ -23,7 +23,7 @@ pub(super) struct Server {
     pub(super) database: String,
     pub(super) tls: Tls,
     pub(super) public_key: ServerKey,
-    /// Whether a locked row protects each lease.
+    /// Whether a user-level lock protects each lease.
     pub(super) locks_row: bool,
 }
 

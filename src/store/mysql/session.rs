@@ -55,11 +55,14 @@ pub(super) fn session(
          wait_timeout={idle_seconds}{sync}"
     );
     let undo = match node {
-        Node::Ready => "/* dblock */ ROLLBACK AND NO CHAIN NO RELEASE",
+        Node::Ready => ROLLBACK,
         Node::Unready => "SET SESSION autocommit=1",
     };
     [undo.to_owned(), settings]
 }
+
+/// Ends whatever transaction a session has brought along.
+pub(super) const ROLLBACK: &str = "/* dblock */ ROLLBACK AND NO CHAIN NO RELEASE";
 
 /// Whether a server executes more than SET and SHOW.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

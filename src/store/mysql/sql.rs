@@ -58,6 +58,17 @@ pub(super) fn of_keys(keys: &[Key]) -> String {
     format!("lock_key IN ({})", keys.join(","))
 }
 
+/// Returns the name of a user-level lock for a key. It contains a hash, because names are
+/// short, MySQL ignores their case, and all databases of a server share them. Without the
+/// cast, MySQL would convert the key to the character set of `DATABASE()`, and fail at
+/// characters that this set lacks.
+pub(super) fn lock_name(prefix: &str, key: &Key) -> String {
+    format!(
+        "CONCAT('{prefix}:',LEFT(SHA2(CONCAT(CAST(DATABASE() AS BINARY),0x00,{}),256),32))",
+        text(key.as_str())
+    )
+}
+
 /// A column and its new value.
 pub(super) type ColumnValue = (&'static str, String);
 

@@ -32,7 +32,7 @@ pub(super) struct MysqlStore {
     /// Whether the key of the last grant has a schedule that does not know of its end yet.
     is_scheduled: bool,
     queue: Queue,
-    /// The locked row beside the lease, if there is to be one.
+    /// The user-level lock beside the lease, if there is to be one.
     row_lock: Option<RowLock>,
 }
 
@@ -641,7 +641,7 @@ impl Store for MysqlStore {
     }
 
     fn init(&mut self) -> Result<Initialized, StoreError> {
-        schema::init(&mut self.link, self.row_lock.is_some())
+        schema::init(&mut self.link)
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>, StoreError> {

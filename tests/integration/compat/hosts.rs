@@ -89,6 +89,11 @@ impl Pairing {
                 };
                 let url = |user: &str| format!("mysql://{user}@{host}/{name}{query}");
                 let [first, second] = set_up(&url(database.user()), &url("admin"));
+                // Only this release creates dblock_row_lock. Its `lock=row` needs the
+                // table, and so does its `init` with the jobs' account.
+                if self.release == "19563c4" && second.program == released(self.release) {
+                    second.init();
+                }
                 grant_by_table(&database);
                 case(&first, &second);
             }

@@ -1,4 +1,4 @@
-//! A locked row beside the lease: `lock=row` in the URL.
+//! A user-level lock beside the lease: `lock=row` in the URL.
 
 use std::thread;
 use std::time::Duration;
@@ -6,6 +6,7 @@ use std::time::Duration;
 use dblock::lock::Ttl;
 use dblock::store::{Acquired, Limits, Secret, Store, endpoint};
 use dblock::system::clock;
+use mysql::prelude::Queryable as _;
 use nix::sys::signal::Signal::SIGTERM;
 
 use crate::store::contract::request;
@@ -35,16 +36,14 @@ fn hold(database: &Database<'_>, ttl: &str) -> Running {
     holder
 }
 
-/// Returns the numbers of the connections that have a row locked.
-fn lockers(database: &Database<'_>) -> Vec<String> {
-    // InnoDB brings this table up to date only if nobody has read it for 0.1 s.
-    thread::sleep(Duration::from_millis(150));
-    let user = database.user();
+/// Returns the number of the connection that has the lock. Hosts of all versions have to
+/// agree on its name.
+fn locker(database: &Database<'_>) -> Option<u64> {
+    let name = database.name();
     let rows = database.query(&format!(
-        "SELECT id FROM information_schema.innodb_trx JOIN information_schema.processlist \
-         ON id = trx_mysql_thread_id WHERE user = '{user}'"
+        "SELECT IS_USED_LOCK(CONCAT('dblock-slot-0:',LEFT(SHA2(CONCAT('{name}',0x00,'k'),256),32)))"
     ));
-    rows.into_iter().flatten().collect()
+    rows[0][0].parse().ok()
 }
 
 /// As if the server's clock had been set forward by an hour.
@@ -62,23 +61,20 @@ fn a_clock_that_is_set_forward_gives_no_lock_away() {
     holder.signal(SIGTERM);
     holder.wait().signal(SIGTERM);
     run(&database, "60s").job("true").run().code(0);
-    let left = database.query("SELECT COUNT(*) FROM dblock_row_lock");
-    assert_eq!(left, [["0"]]);
+    assert_eq!(locker(&database), None);
 }
 
 #[test]
 fn a_broken_row_lock_leaves_the_lease_and_is_taken_again() {
     let database = Database::new(Server::alone());
     let holder = hold(&database, "3s");
-    let [first] = &lockers(&database)[..] else {
-        panic!("nobody has a row locked");
-    };
+    let first = locker(&database).expect("somebody has the lock");
     database.query(&format!("KILL {first}"));
     let busy = run(&database, "3s").job("echo two").run();
     busy.code(75).stdout("");
     wait::until("the row to be locked again", || {
-        let now = lockers(&database);
-        wait::check(now.len() == 1 && now[0] != *first, format!("{now:?}"))
+        let now = locker(&database);
+        wait::check(now.is_some_and(|now| now != first), format!("{now:?}"))
     });
     holder.assert_running();
     holder.signal(SIGTERM);
@@ -118,11 +114,31 @@ fn many_keys_are_locked_at_once() {
 }
 
 #[test]
-fn tables_of_an_earlier_version_lack_a_table() {
-    let database = Database::new(Server::shared());
-    database.query("DROP TABLE dblock_row_lock");
-    let refused = run(&database, "60s").job("true").run();
-    refused
-        .code(78)
-        .one_line(&["dblock_row_lock", "dblock init"]);
+fn each_slot_and_each_database_has_its_own_lock() {
+    let [one, other] = [(); 2].map(|()| Database::new(Server::alone()));
+    let _holders = [&one, &one, &other].map(|database| {
+        let call = run(database, "60s").args(["--slots", "2"]);
+        let mut holder = call.job("echo $$; exec sleep 60").start();
+        holder.job();
+        holder
+    });
+    pass_an_hour(&one);
+    let third = run(&one, "60s").args(["--slots", "2"]);
+    third.job("echo three").run().code(75).stdout("");
+}
+
+/// A dump that waits for one table keeps the others locked, and no lease can be renewed.
+#[test]
+fn a_dump_does_not_wait_for_a_holder() {
+    let database = Database::new(Server::alone());
+    let holder = hold(&database, "60s");
+    let tables = database.query("SHOW TABLES").concat().join(" READ, ");
+    let mut dump = database.connect();
+    for sql in [
+        "SET lock_wait_timeout=10",
+        &format!("LOCK TABLES {tables} READ"),
+    ] {
+        dump.query_drop(sql).expect(sql);
+    }
+    holder.assert_running();
 }

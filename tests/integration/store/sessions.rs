@@ -509,6 +509,13 @@ fn on_a_server_with(flags: &[&str]) {
     let server = Server::start_with(flags);
     let store = TestStore::on(&server);
     the_life_of_a_lease(&Caller::direct(&store));
+    let url = format!("{}&lock=row", store.database().url());
+    store
+        .run("row")
+        .env("DBLOCK_URL", url)
+        .job("true")
+        .run()
+        .code(0);
 }
 
 #[test]

@@ -99,15 +99,12 @@ fn the_printed_statements_create_all_that_a_job_needs() {
 }
 
 #[test]
-fn the_jobs_account_can_repeat_init_without_an_optional_table() {
+fn init_leaves_the_table_that_old_hosts_lock_rows_in() {
     let store = TestStore::on_one_server();
-    store.query("DROP TABLE IF EXISTS dblock_row_lock");
-    store
-        .dblock()
-        .arg("init")
-        .run()
-        .code(0)
-        .one_line(&["up to date"]);
+    store.query("CREATE TABLE dblock_row_lock (slot INT PRIMARY KEY)");
+    store.query("DROP TABLE dblock_skip");
+    store.database().init();
+    assert_eq!(store.query("SHOW TABLES LIKE 'dblock_row_lock'").len(), 1);
 }
 
 #[test]
