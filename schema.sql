@@ -26,7 +26,7 @@ CREATE TABLE IF NOT EXISTS dblock_lock (
   done_until  BIGINT NOT NULL DEFAULT 0, -- until then a success counts, like expire_at
   PRIMARY KEY (lock_key, slot),
   KEY token (token)
-) ENGINE=InnoDB;
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC;
 
 -- Who waits, for people to see. No row here decides anything.
 CREATE TABLE IF NOT EXISTS dblock_waiter (
@@ -41,7 +41,7 @@ CREATE TABLE IF NOT EXISTS dblock_waiter (
   PRIMARY KEY (place),
   UNIQUE KEY waiter_id (waiter_id),
   KEY lock_key (lock_key)
-) ENGINE=InnoDB;
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC;
 
 -- What became of each lease, for people to see. No row here decides anything.
 CREATE TABLE IF NOT EXISTS dblock_history (
@@ -68,7 +68,7 @@ CREATE TABLE IF NOT EXISTS dblock_history (
   PRIMARY KEY (token, owner_id),
   KEY ended_at (ended_at),
   KEY lock_key (lock_key, ended_at)
-) ENGINE=InnoDB;
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC;
 
 -- How many attempts were given up because a key was busy, for people to see.
 CREATE TABLE IF NOT EXISTS dblock_skip (
@@ -81,13 +81,13 @@ CREATE TABLE IF NOT EXISTS dblock_skip (
   last_at     BIGINT NOT NULL, -- like hour_at
   PRIMARY KEY (lock_key, hour_at, cause),
   KEY hour_at (hour_at)
-) ENGINE=InnoDB;
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC;
 
 CREATE TABLE IF NOT EXISTS dblock_meta (
   name  VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
   value VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
   PRIMARY KEY (name)
-) ENGINE=InnoDB;
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC;
 
 INSERT INTO dblock_meta (name, value) VALUES ('schema_version', '1')
   ON DUPLICATE KEY UPDATE name = name;

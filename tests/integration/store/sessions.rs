@@ -539,6 +539,7 @@ fn binary_logs_of_both_kinds_and_a_clock_of_mariadbs_own() {
 fn a_server_of_strange_habits() {
     let server = Server::start_with(&[
         "--sql-mode=",
+        "--innodb-default-row-format=compact",
         "--transaction-isolation=SERIALIZABLE",
         "--character-set-server=latin1",
         "--default-time-zone=+05:45",
