@@ -54,7 +54,7 @@ impl Facts {
     /// Returns whether this is a Galera node that has lost contact with the majority,
     /// and refuses nearly everything.
     pub(super) fn has_lost_its_cluster(&self) -> bool {
-        self.is_on("wsrep_on") && !self.is_on("wsrep_ready")
+        is_galera(&self.values) && !self.is_on("wsrep_ready")
     }
 
     pub(super) fn is_mariadb(&self) -> bool {
@@ -101,6 +101,7 @@ pub(super) const VARIABLES: &[&str] = &[
     "rpl_semi_sync_source_timeout",
     "max_connections",
     "wsrep_on",
+    "wsrep_provider",
     "group_replication_group_name",
     "group_replication_single_primary_mode",
     "group_replication_consistency",
@@ -119,11 +120,22 @@ pub(super) const COUNTERS: &[&str] = &[
     "rpl_semi_sync_source_status",
 ];
 
+/// Returns whether this is a Galera node. In Percona XtraDB Cluster, only sessions have
+/// `wsrep_on`.
+pub(super) fn is_galera(values: &Values) -> bool {
+    match values.get("wsrep_on") {
+        Some(switch) => switch == "ON",
+        None => values
+            .get("wsrep_provider")
+            .is_some_and(|path| path != "none"),
+    }
+}
+
 /// Identifies the server, or the cluster whose members share their data.
 pub(super) fn cluster_id(values: &Values) -> String {
     let get = |name| values.get(name).map(String::as_str).unwrap_or_default();
     let group = get("group_replication_group_name");
-    if get("wsrep_on") == "ON" {
+    if is_galera(values) {
         get("wsrep_cluster_state_uuid").to_owned()
     } else if !group.is_empty() {
         group.to_owned()
@@ -217,7 +229,7 @@ fn durability(facts: &Facts) -> Finding {
         seen = format!("{seen}, sync_binlog={sync}");
     }
     // In a Galera cluster, the other nodes keep what one node loses.
-    if (flush == "1" && (!has_log || sync == "1")) || facts.is_on("wsrep_on") {
+    if (flush == "1" && (!has_log || sync == "1")) || is_galera(&facts.values) {
         return Finding::fine("durability", seen);
     }
     Finding::warning(
@@ -232,7 +244,7 @@ fn durability(facts: &Facts) -> Finding {
 fn replication(facts: &Facts) -> Finding {
     let is_synced =
         facts.is_on("rpl_semi_sync_master_status") || facts.is_on("rpl_semi_sync_source_status");
-    let clustered = facts.is_on("wsrep_on") || facts.member.is_some();
+    let clustered = is_galera(&facts.values) || facts.member.is_some();
     let count = match facts.replicas {
         0 => return Finding::fine("replication", "no replicas are visible"),
         1 => "1 replica".to_owned(),
@@ -262,7 +274,7 @@ fn replication(facts: &Facts) -> Finding {
 }
 
 fn galera(facts: &Facts) -> Option<Finding> {
-    if !facts.is_on("wsrep_on") {
+    if !is_galera(&facts.values) {
         return None;
     }
     let ready = facts.get("wsrep_ready").unwrap_or("OFF");
@@ -516,6 +528,9 @@ mod tests {
         let member = |port| named(&[("port", port), ("group_replication_group_name", "g")]);
         let alone = |port| named(&[("port", port), ("wsrep_on", "OFF")]);
         assert_eq!(node("1"), node("2"));
+        let percona = |path| named(&[("wsrep_provider", path), ("wsrep_cluster_state_uuid", "u")]);
+        assert_eq!(percona("libgalera_smm.so"), "u");
+        assert_ne!(percona("none"), "u");
         assert_eq!(member("1"), member("2"));
         assert_ne!(alone("1"), alone("2"));
     }

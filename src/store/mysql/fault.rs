@@ -7,7 +7,7 @@ use mysql::DriverError;
 
 use super::protocol::NEEDS_PROTECTION;
 use super::server::Server;
-use super::session::{Lacks, PRESET_CLOCK};
+use super::session::{HAS_GALERA, Lacks, PRESET_CLOCK, Wsrep};
 use crate::store::net::{self, Cause, Site, TlsFault, is_timeout};
 use crate::store::{Secret, StoreError};
 
@@ -107,6 +107,9 @@ fn meaning(code: u16, message: &str) -> Meaning {
             Meaning::ReadOnly
         }
         Meaning::Option => Meaning::Denied,
+        // A server that refuses user-level locks is healthy, and waiters do without them:
+        // ER_UNKNOWN_ERROR (Percona), ER_NOT_SUPPORTED_YET, ER_SP_DOES_NOT_EXIST.
+        _ if matches!(code, 1105 | 1235 | 1305) && message.contains("_LOCK") => Meaning::Again,
         other => other,
     }
 }
@@ -156,7 +159,8 @@ pub(super) fn lacks(error: &mysql::Error, known: Lacks) -> Option<Lacks> {
     let mut lacks = known;
     match sent.code {
         1290 if sent.message.contains("secure-timestamp") => lacks.clock = true,
-        1193 if sent.message.contains("wsrep") => lacks.wsrep = true,
+        1193 if sent.message.contains("wsrep") => lacks.wsrep = Wsrep::Absent,
+        1231 if sent.message.contains(HAS_GALERA) => lacks.wsrep = Wsrep::Present,
         _ => {}
     }
     (lacks != known).then_some(lacks)

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::link::Link;
 use super::room;
-use super::session::{Lacks, unless};
+use super::session::{Lacks, unless_galera};
 use super::sql::{Columns, NOW, lock_name, owner, owners, read, text, upsert};
 use crate::lock::{Key, Kind, Owner, Request, SLOTS_MAX, Waiter, to_millis};
 use crate::store::{Place, StoreError, Turn, WAITER_FORGOTTEN, Waited};
@@ -336,18 +336,19 @@ fn is_waiting() -> String {
 /// local to it, the result is null.
 fn queue(key: &Key, seconds: u64, lacks: Lacks) -> String {
     let lock = format!("GET_LOCK({},{seconds})", baton(key));
-    format!("SELECT {}", unless("@@wsrep_on", "NULL", &lock, lacks))
+    format!("SELECT {}", unless_galera(&lock, lacks))
 }
 
 /// Takes the baton if it is free.
 pub(super) fn take_baton(key: &Key, lacks: Lacks) -> String {
     let lock = format!("GET_LOCK({},0)", baton(key));
-    format!("DO {}", unless("@@wsrep_on", "NULL", &lock, lacks))
+    format!("DO {}", unless_galera(&lock, lacks))
 }
 
 /// Passes the baton to the next waiter.
-pub(super) fn pass_baton(key: &Key) -> String {
-    format!("DO RELEASE_LOCK({})", baton(key))
+pub(super) fn pass_baton(key: &Key, lacks: Lacks) -> String {
+    let unlock = format!("RELEASE_LOCK({})", baton(key));
+    format!("DO {}", unless_galera(&unlock, lacks))
 }
 
 fn baton(key: &Key) -> String {

@@ -11,7 +11,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::connect::{self, Connection};
-use super::doctor::Values;
+use super::doctor::{Values, is_galera};
 use super::examine::{read_global, show_global};
 use super::fault;
 use super::packet::StatementResult;
@@ -23,9 +23,10 @@ use crate::store::{Limits, StoreError};
 use crate::system::clock;
 
 /// What decides whether a user-level lock excludes all clients of the server.
-const SETTINGS: [&str; 4] = [
+const SETTINGS: [&str; 5] = [
     "read_only",
     "wsrep_on",
+    "wsrep_provider",
     "group_replication_group_name",
     "group_replication_single_primary_mode",
 ];
@@ -204,7 +205,7 @@ enum Judged {
 fn judge(settings: &Values) -> Judged {
     let get = |name| settings.get(name).map_or("", String::as_str);
     let has_group = !get("group_replication_group_name").is_empty();
-    if get("wsrep_on") == "ON" {
+    if is_galera(settings) {
         Judged::Unfit("a node of a Galera cluster")
     } else if has_group && get("group_replication_single_primary_mode") == "OFF" {
         Judged::Unfit("a member of a group with several primaries")

@@ -29,24 +29,21 @@ pub(super) fn session(
     // A Galera node may be behind the others. It must apply their commits before it
     // answers reads (1), UPDATE and DELETE (2), and INSERT (4). Elsewhere the
     // variable has no effect.
-    let sync = if lacks.wsrep {
-        ""
-    } else {
-        "/*M!100100 , wsrep_sync_wait=7 */"
-    };
+    let sync = lacks.wsrep.only(", wsrep_sync_wait=7");
     // A Galera node reads its clock once for a packet, before the packet can reset a
     // preset time. In that case, a mode that does not exist makes these settings
     // fail. (With --sysdate-is-now there is nothing to compare.)
-    let mode = if lacks.clock {
-        "'STRICT_ALL_TABLES'".to_owned()
-    } else {
-        unless(
-            "@@wsrep_on AND ABS(TIMESTAMPDIFF(SECOND,SYSDATE(),NOW()))>1",
-            &format!("'{PRESET_CLOCK}'"),
-            "'STRICT_ALL_TABLES'",
-            lacks,
-        )
-    };
+    let mut mode = "'STRICT_ALL_TABLES'".to_owned();
+    if !lacks.clock {
+        let is_preset = "@@wsrep_on AND ABS(TIMESTAMPDIFF(SECOND,SYSDATE(),NOW()))>1";
+        let is_preset = lacks.wsrep.only(&format!("OR {is_preset}"));
+        mode = format!("IF(0{is_preset},'{PRESET_CLOCK}',{mode})");
+    }
+    // Likewise, a MySQL with Galera stops here, before it answers from old data. Asking
+    // first would cost every other MySQL a round trip.
+    if lacks.wsrep == Wsrep::IfMariadb {
+        mode = format!("IF({MYSQL_WITH_GALERA},'{HAS_GALERA}',{mode})");
+    }
     let settings = format!(
         "SET SESSION autocommit=1, completion_type='NO_CHAIN', {clock}character_set_results=utf8mb4, \
          sql_mode={mode}, sql_select_limit=18446744073709551615, \
@@ -86,17 +83,41 @@ pub(super) struct Lacks {
     /// The session's time. A server that forbids it has no session with a preset
     /// time.
     pub(super) clock: bool,
-    /// The variables of Galera, which some builds of MariaDB lack.
-    pub(super) wsrep: bool,
+    pub(super) wsrep: Wsrep,
 }
 
-/// Returns the usual value, with another one for servers where a condition about
-/// Galera holds. Only MariaDB reads these comments.
-pub(super) fn unless(condition: &str, other: &str, usual: &str, lacks: Lacks) -> String {
-    if lacks.wsrep {
-        return usual.to_owned();
+/// Whether a server has the variables of Galera. Naming one that it lacks is an error.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Wsrep {
+    /// The assumption until a server objects: MariaDB has them, and MySQL does not.
+    #[default]
+    IfMariadb,
+    Present,
+    Absent,
+}
+
+impl Wsrep {
+    /// Returns a part of a statement that only servers with the variables read.
+    fn only(self, part: &str) -> String {
+        match self {
+            Self::IfMariadb => format!(" /*M!100100 {part} */"),
+            Self::Present => format!(" {part}"),
+            Self::Absent => String::new(),
+        }
     }
-    format!("/*M!100100 IF({condition},{other},*/{usual}/*M!100100 )*/")
+}
+
+/// The condition for Percona's and Codership's builds of MySQL with Galera.
+const MYSQL_WITH_GALERA: &str = "@@version_comment LIKE '%XtraDB Cluster%' \
+     OR @@version_comment LIKE '%wsrep%' OR @@version_comment LIKE '%Galera%'";
+
+/// Part of the error to [`session`] from such a build, which needs [`Wsrep::Present`].
+pub(super) const HAS_GALERA: &str = "THE_SETTINGS_OF_GALERA";
+
+/// Returns an expression that is null on a Galera node, and `call` elsewhere.
+pub(super) fn unless_galera(call: &str, lacks: Lacks) -> String {
+    let is_on = lacks.wsrep.only("OR @@wsrep_on");
+    format!("IF({MYSQL_WITH_GALERA}{is_on},NULL,{call})")
 }
 
 /// Shows the server's sessions and their statements. An account always sees its own.

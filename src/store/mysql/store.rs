@@ -287,7 +287,7 @@ impl MysqlStore {
         let deletion = packet.push(locks::release(grant, end));
         let last = if tells { packet.push(COMMIT) } else { deletion };
         if self.queue.keeps_baton() {
-            packet.push(queue::pass_baton(&grant.key));
+            packet.push(queue::pass_baton(&grant.key, self.link.lacks()));
         }
         // Whoever returns a lease that it must not use continues to wait.
         if let End::Finished { .. } = end {
@@ -514,7 +514,7 @@ impl Store for MysqlStore {
         let mut packet = vec![locks::forget(key, owners)];
         packet.extend(self.queue.forget(owners));
         let passes = self.link.has_baton() && !self.queue.keeps_baton();
-        packet.extend(passes.then(|| queue::pass_baton(key)));
+        packet.extend(passes.then(|| queue::pass_baton(key, self.link.lacks())));
         self.link.exchange_all(&packet)?;
         self.queue.set_forgotten();
         if passes {

@@ -38,6 +38,8 @@ pub(crate) enum Upstream {
     /// The same, but each session begins with this statement, as with the
     /// server's `init_connect`.
     Prepared(u16, &'static str),
+    /// The same, but these texts are replaced in each command, to imitate another server.
+    Rewritten(u16, &'static [(&'static str, &'static str)]),
     /// A pool: the proxy accepts any login itself, and sends each command over
     /// a new connection, which it makes with an account without a password.
     Pool(Backend),
@@ -518,7 +520,13 @@ impl Connection<'_> {
             return Ok(());
         }
         loop {
-            let command = Packet::read(&mut self.client)?;
+            let mut command = Packet::read(&mut self.client)?;
+            if let Upstream::Rewritten(_, changes) = self.shared.upstream {
+                for (from, to) in changes {
+                    let text = String::from_utf8_lossy(&command.payload);
+                    command.payload = text.replace(from, to).into_bytes();
+                }
+            }
             self.shared.may_pass(self.number)?;
             if self.command(&command)? == Then::Ends {
                 return Ok(());
@@ -556,7 +564,7 @@ impl Connection<'_> {
             return Ok(Then::Ends);
         }
         match self.shared.upstream.clone() {
-            Upstream::Server(port) => self.pass_login(port, 0, None),
+            Upstream::Server(port) | Upstream::Rewritten(port, _) => self.pass_login(port, 0, None),
             Upstream::FoundRows(port) => self.pass_login(port, wire::FOUND_ROWS, None),
             Upstream::Prepared(port, sql) => self.pass_login(port, 0, Some(sql)),
             upstream => self.accept_login(upstream),

@@ -6,6 +6,7 @@
 mod asynchronous;
 mod galera;
 mod group;
+mod percona;
 mod router;
 
 use std::fs;
