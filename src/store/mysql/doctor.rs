@@ -102,6 +102,7 @@ pub(super) const VARIABLES: &[&str] = &[
     "max_connections",
     "wsrep_on",
     "wsrep_provider",
+    "wsrep_provider_options",
     "group_replication_group_name",
     "group_replication_single_primary_mode",
     "group_replication_consistency",
@@ -281,15 +282,40 @@ fn galera(facts: &Facts) -> Option<Finding> {
     let status = facts.get("wsrep_cluster_status").unwrap_or("unknown");
     let size = facts.get("wsrep_cluster_size").unwrap_or("?");
     let seen = format!("Galera, {size} nodes, {status}, wsrep_ready={ready}");
-    Some(if ready == "ON" && status == "Primary" {
-        Finding::fine(CLUSTER, seen)
-    } else {
+    let options = facts.get("wsrep_provider_options").unwrap_or_default();
+    let mut options = options.split(';').filter_map(|pair| pair.split_once('='));
+    let ignores_majority = options.any(|(name, value)| {
+        matches!(name.trim(), "pc.ignore_sb" | "pc.ignore_quorum")
+            && matches!(&*value.trim().to_lowercase(), "true" | "yes" | "on" | "1")
+    });
+    // An arbitrator counts as a node.
+    let voters = facts.number("wsrep_cluster_size");
+    Some(if ready != "ON" || status != "Primary" {
         Finding::failure(
             CLUSTER,
             seen,
             "the node has lost its cluster and refuses writes",
             "list all nodes in the URL, and find out why this one is isolated",
         )
+    } else if ignores_majority {
+        Finding::warning(
+            CLUSTER,
+            seen,
+            "the node goes on without a majority: in a partition, both sides grant the same lock",
+            "remove pc.ignore_sb and pc.ignore_quorum from wsrep_provider_options",
+        )
+    } else if voters.is_some_and(|count| count < 3 || count % 2 == 0) {
+        Finding::warning(
+            CLUSTER,
+            seen,
+            match voters {
+                Some(..3) => "if one node fails, no majority is left, and all jobs are stopped",
+                _ => "a partition into halves leaves no majority, and all jobs are stopped",
+            },
+            "run an odd number of nodes, at least three; one may be an arbitrator (garbd)",
+        )
+    } else {
+        Finding::fine(CLUSTER, seen)
     })
 }
 
@@ -574,6 +600,27 @@ mod tests {
             let pairs = values.split(' ').filter_map(|pair| pair.split_once('='));
             let found = severity(check, &facts(&pairs.collect::<Vec<_>>()));
             assert_eq!(found, expected, "{check} {values}");
+        }
+    }
+
+    #[test]
+    fn voters_of_galera() {
+        for (size, options, expected) in [
+            ("1", "", Warning),
+            ("2", "", Warning),
+            ("3", "pc.ignore_sb = false; pc.recovery = true", Ok),
+            ("3", "pc.checksum = false; pc.ignore_sb = TRUE", Warning),
+            ("4", "", Warning),
+            ("5", "", Ok),
+        ] {
+            let node = facts(&[
+                ("wsrep_on", "ON"),
+                ("wsrep_ready", "ON"),
+                ("wsrep_cluster_status", "Primary"),
+                ("wsrep_cluster_size", size),
+                ("wsrep_provider_options", options),
+            ]);
+            assert_eq!(severity("cluster", &node), expected, "{size} {options}");
         }
     }
 

@@ -135,7 +135,8 @@ fn galera_cuts_a_node_off() {
     let alone = diagnose(&database, &only, "cluster", 78);
     assert!(any(&alone, "failure"), "{alone:?}");
     let all = diagnose(&database, &cluster.hosts_from(0), "cluster", 0);
-    assert!(any(&all, "warning") && any(&all, "ok"), "{all:?}");
+    // The other two cannot afford another loss.
+    assert!(all.iter().all(|one| one.1 == "warning"), "{all:?}");
     // The way to these hosts is a network's.
     let plain = diagnose(&database, &cluster.hosts_from(0), "encryption", 0);
     assert!(any(&plain, "warning"), "{plain:?}");
