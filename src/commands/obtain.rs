@@ -16,7 +16,7 @@ use crate::store::{Call, Endpoint, Limits};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::{self, Sig};
 
-/// When an attempt takes longer than this, somebody may be in the way. It is
+/// When a nearby server takes longer than this, somebody may be in the way. It is
 /// less than the shortest time after which a server gives up a wait for a row.
 const SUSPICIOUS: Duration = Duration::from_millis(700);
 /// How often it is looked whether it is known who that is.
@@ -125,7 +125,10 @@ impl BlockerProbe<'_> {
             };
         }
         let begin = asking_since.filter(|_| !self.looked);
-        let begin = begin.map(|since| since + SUSPICIOUS);
+        let begin = begin.map(|since| {
+            let overdue = self.endpoint.overdue_at(since, SUSPICIOUS);
+            overdue.unwrap_or((since + SUSPICIOUS).max(now + GLANCE))
+        });
         if begin.is_some_and(|moment| now >= moment) {
             self.looked = true;
             self.answer = self.ask();

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::contract::Store;
 use super::offers::Offers;
 use crate::lock::Grant;
+use crate::system::clock::Tick;
 
 /// The time limits of a store, and its optional parts.
 #[derive(Clone, Copy, Debug)]
@@ -46,6 +47,14 @@ pub trait Endpoint: Debug + Send + Sync {
     /// name. Empty if there is no choice.
     fn hosts(&self) -> Vec<(String, Box<dyn Endpoint>)> {
         Vec::new()
+    }
+
+    /// Returns from when on the distance to the server no longer explains that a call
+    /// has no answer, which is at least `patience` after it was `asked`. Returns `None`
+    /// while a store of this endpoint is still logging in.
+    #[doc(hidden)]
+    fn overdue_at(&self, asked: Tick, patience: Duration) -> Option<Tick> {
+        Some(asked + patience)
     }
 
     /// Returns what the store offers, without a connection.

@@ -7,7 +7,7 @@ use super::protocol::{Conn, Packets};
 use super::server::Server;
 use crate::store::StoreError;
 use crate::store::net::{self, Failure, Peer, Route};
-use crate::system::clock::Tick;
+use crate::system::clock::{self, Tick};
 
 /// An open connection.
 pub(super) struct Connection {
@@ -39,9 +39,13 @@ pub(super) fn connect(
         call,
         urgent,
     };
+    *server.last_login() = None;
     net::reach(route, |peer, host, deadline, call| {
+        let begun = clock::now();
+        let conn = to_peer(server, &peer, deadline, call)?;
+        *server.last_login() = Some(begun..clock::now());
         Ok(Connection {
-            conn: to_peer(server, &peer, deadline, call)?,
+            conn,
             peer,
             host,
             call,

@@ -1,5 +1,7 @@
 //! The endpoint of a server, before there is a connection.
 
+use std::time::Duration;
+
 use super::locks;
 use super::schema::{self, SCHEMA};
 use super::server::Server;
@@ -7,6 +9,7 @@ use super::store::MysqlStore;
 use crate::lock::Grant;
 use crate::store::net::Site;
 use crate::store::{Endpoint, Fields, Limits, Offers, Store, UrlError};
+use crate::system::clock::Tick;
 
 pub(in crate::store) const OFFERS: Offers = Offers {
     schema: Some(SCHEMA),
@@ -21,6 +24,12 @@ pub(in crate::store) fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, U
 impl Endpoint for Server {
     fn open(&self, limits: Limits) -> Box<dyn Store> {
         Box::new(MysqlStore::new(self.clone(), limits))
+    }
+
+    fn overdue_at(&self, asked: Tick, patience: Duration) -> Option<Tick> {
+        // A login takes about three round trips, and a call one or two.
+        let login = self.last_login().clone()?;
+        Some(asked.max(login.end) + patience.max(login.end - login.start))
     }
 
     fn offers(&self) -> Offers {

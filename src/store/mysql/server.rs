@@ -1,10 +1,13 @@
 //! The server's address and login.
 
 use std::fmt;
+use std::ops::Range;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::public_key::ServerKey;
 use crate::store::net::{self, Defaults, Site, Tls};
 use crate::store::{Field, Fields, Said, Secret, UrlError};
+use crate::system::clock::Tick;
 
 /// The form of its URLs.
 const FORM: &str = "mysql://USER@HOST[:PORT]/DATABASE";
@@ -25,6 +28,7 @@ pub(super) struct Server {
     pub(super) public_key: ServerKey,
     /// Whether a user-level lock protects each lease.
     pub(super) locks_row: bool,
+    pub(super) last_login: Arc<Mutex<Option<Range<Tick>>>>,
 }
 
 impl Server {
@@ -54,7 +58,15 @@ impl Server {
             tls,
             public_key: ServerKey::new(fields)?,
             locks_row,
+            last_login: Arc::default(),
         })
+    }
+
+    /// Returns when the latest login of any clone began and ended, once it has succeeded.
+    pub(super) fn last_login(&self) -> MutexGuard<'_, Option<Range<Tick>>> {
+        self.last_login
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the same server with only this one of its hosts.

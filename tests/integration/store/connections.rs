@@ -1,11 +1,15 @@
 //! What connections cost a server.
 
+use std::time::Duration;
+
 use dblock::store::{Endpoint, Limits};
 
 use super::logins::{MARIADB_LOGINS, account, mariadb_with};
 use crate::support::database::Database;
 use crate::support::dblock::Dblock;
+use crate::support::mysql_proxy::{Act, MysqlProxy, Stage, Times, Upstream};
 use crate::support::proxy::Proxy;
+use crate::support::store::TestStore;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 /// A server counts, and MariaDB reports, each connection that ends before its login. A
@@ -32,6 +36,26 @@ fn a_mariadb_without_tls_sees_one_connection_a_run() {
     // Greeting, login, acquire and release, after the connection itself.
     assert_eq!((proxy.connections(), proxy.turns()), (RUNS, 4 * RUNS));
     assert_eq!(server.status("Aborted_connects"), Ok(0));
+}
+
+#[test]
+fn a_slow_line_is_not_taken_for_blocked_tables() {
+    let store = TestStore::on_one_server();
+    let database = store.database();
+    let proxy = MysqlProxy::start(Upstream::Server(database.server().port()));
+    for (stage, seconds) in [(Stage::Login, 5), (Stage::Acquire, 1)] {
+        proxy.order(
+            stage,
+            Act::Late(Duration::from_secs(seconds)),
+            Times::Always,
+        );
+    }
+    let run = store
+        .run("k")
+        .env("DBLOCK_URL", database.url_at(proxy.port()));
+    let run = run.args(["--ttl", "60s", "--connect-timeout", "20s"]);
+    run.job("true").run().code(0);
+    assert_eq!(proxy.connections(), 1);
 }
 
 /// Logs in and looks at the tables, in this process.
