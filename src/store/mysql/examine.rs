@@ -5,7 +5,7 @@ use super::link::Link;
 use super::packet::StatementResult;
 use super::schema::{HISTORY, LOCKS};
 use super::sql::NOW;
-use super::{doctor, schema};
+use super::{doctor, schema, wording};
 use crate::store::{Finding, StoreError};
 
 /// Reads variables and status counters. A node that has lost its cluster answers
@@ -182,7 +182,7 @@ pub(super) fn blockers(link: &mut Link) -> Result<Vec<String>, StoreError> {
         for row in answer.rows {
             let text = |column: usize| {
                 let text = row.get_opt::<String, _>(column).and_then(Result::ok);
-                text.unwrap_or_else(|| "?".to_owned())
+                wording::quote(text.as_deref().unwrap_or("?"))
             };
             lines.push(format!(
                 "thread {} of {}@{}, for {} s: {}",

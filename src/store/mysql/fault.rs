@@ -8,6 +8,7 @@ use mysql::DriverError;
 use super::protocol::NEEDS_PROTECTION;
 use super::server::Server;
 use super::session::{HAS_GALERA, Lacks, PRESET_CLOCK, Wsrep};
+use super::wording::{ending, quote, remedy};
 use crate::store::net::{self, Cause, Site, TlsFault, is_timeout};
 use crate::store::{Secret, StoreError};
 
@@ -49,6 +50,7 @@ const CODES: &[(u16, Meaning)] = &[
     (1060, Meaning::Again), // ER_DUP_FIELDNAME: another 'dblock init' was faster
     (1062, Meaning::Schema), // ER_DUP_ENTRY: only a foreign unique key can say this
     (1064, Meaning::Schema), // ER_PARSE_ERROR: a server too old for the statements
+    (1071, Meaning::Denied), // ER_TOO_LONG_KEY
     (1102, Meaning::Denied), // ER_WRONG_DB_NAME
     (1129, Meaning::Denied), // ER_HOST_IS_BLOCKED
     (1130, Meaning::Denied), // ER_HOST_NOT_PRIVILEGED
@@ -81,6 +83,7 @@ const CODES: &[(u16, Meaning)] = &[
     (1524, Meaning::Denied), // ER_PLUGIN_IS_NOT_LOADED: the one that the account logs in with
     (1665, Meaning::Denied), // ER_BINLOG_STMT_MODE_AND_ROW_ENGINE: STATEMENT and READ COMMITTED
     (1698, Meaning::Denied), // ER_ACCESS_DENIED_NO_PASSWORD_ERROR
+    (1709, Meaning::Denied), // ER_INDEX_COLUMN_TOO_LONG
     (1792, Meaning::ReadOnly), // ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION
     (1820, Meaning::Denied), // ER_MUST_CHANGE_PASSWORD
     (1836, Meaning::ReadOnly), // ER_READ_ONLY_MODE
@@ -141,7 +144,8 @@ impl Fault {
         let text = if silent {
             format!("no answer from {server} in time")
         } else {
-            format!("lost the connection to {server}: {cause}")
+            let why = ending(cause);
+            format!("lost the connection to {server}: {why}; check the server and the network")
         };
         Self {
             other_host: silent,
@@ -194,12 +198,12 @@ pub(super) fn classify(error: &mysql::Error, server: &Server) -> Fault {
             format!("{server} offers no TLS, but ssl-mode requires it; no password was sent"),
         )),
         mysql::Error::DriverError(DriverError::UnknownAuthPlugin(plugin)) => {
-            Fault::lost(unknown_plugin(server, plugin))
+            Fault::lost(unknown_plugin(server, &quote(plugin)))
         }
         other => match stream_error(other) {
             Some(cause) => Fault::interrupted(server, cause),
             None => Fault::lost(StoreError::Unavailable(format!(
-                "lost the connection to {server}: {other}"
+                "{server} sent an invalid answer; check any proxy in between"
             ))),
         },
     }
@@ -219,19 +223,24 @@ fn unknown_plugin(server: &Server, plugin: &str) -> StoreError {
 
 /// Returns the error for a message from the server.
 fn sent_error(sent: &mysql::MySqlError, meaning: Meaning, server: &Server) -> StoreError {
-    let (said, code) = (&sent.message, sent.code);
+    let (said, code) = (quote(&sent.message), sent.code);
+    let advised = |usual| format!("{said} ({code}); {}", remedy(code).unwrap_or(usual));
     match meaning {
         Meaning::Again => StoreError::Transient(format!(
-            "{server} reports a temporary error: {said} ({code})"
+            "{server} reports a temporary error: {}",
+            advised("try again")
         )),
         Meaning::Held => StoreError::Transient(format!(
             "{server} reports a temporary error: {said} ({code}); something locks dblock's \
              tables, such as a backup, perhaps the job itself: run 'dblock doctor'"
         )),
-        Meaning::Unknown => StoreError::Unavailable(format!("{server} failed: {said} ({code})")),
-        Meaning::ReadOnly => {
-            StoreError::ReadOnly(format!("{server} is read-only: {said} ({code})"))
+        Meaning::Unknown => {
+            StoreError::Unavailable(format!("{server} failed: {}", advised("see its error log")))
         }
+        Meaning::ReadOnly => StoreError::ReadOnly(format!(
+            "{server} is read-only: {}",
+            advised("list the primary in the URL")
+        )),
         Meaning::Denied | Meaning::Option if code == 1045 && server.password.is_none() => {
             StoreError::Denied(format!(
                 "{server} refuses: {said} ({code}); set DBLOCK_PASSWORD or DBLOCK_PASSWORD_FILE"
@@ -245,9 +254,14 @@ fn sent_error(sent: &mysql::MySqlError, meaning: Meaning, server: &Server) -> St
         Meaning::Denied if said.contains("SHOW VIEW") => StoreError::Schema(format!(
             "dblock_lock on {server} is a view and must be a table: {said} ({code})"
         )),
-        Meaning::Denied | Meaning::Option => {
+        // `at_login` knows enough to give advice.
+        Meaning::Denied if code == 1045 => {
             StoreError::Denied(format!("{server} refuses: {said} ({code})"))
         }
+        Meaning::Denied | Meaning::Option => StoreError::Denied(format!(
+            "{server} refuses: {}",
+            advised("ask its administrator")
+        )),
         Meaning::Schema if code == 1146 => StoreError::Schema(format!(
             "the tables are missing on {server}: {said} ({code}); create them with 'dblock init'"
         )),
@@ -256,7 +270,8 @@ fn sent_error(sent: &mysql::MySqlError, meaning: Meaning, server: &Server) -> St
              init'"
         )),
         Meaning::Schema => StoreError::Schema(format!(
-            "the tables on {server} do not fit dblock's schema: {said} ({code})"
+            "the tables on {server} do not fit dblock's schema: {}",
+            advised("compare with 'dblock init --print-sql'")
         )),
     }
 }
@@ -300,7 +315,7 @@ pub(super) fn at_login(error: &mysql::Error, server: &Server, encrypted: bool) -
                 (Site::Hosts(_), true) if !server.tls.has_identity() => {
                     "a client certificate (ssl-cert, ssl-key)"
                 }
-                _ => return StoreError::Denied(said),
+                _ => return StoreError::Denied(format!("{said}; check the user and the password")),
             };
             let hint = "if the password is right, the account may require";
             StoreError::Denied(format!("{said}; {hint} {demand}"))

@@ -17,6 +17,7 @@
 //! | `server.rs` | the server's address and login |
 //! | `public_key.rs` | the server's key for passwords without TLS |
 //! | `link.rs`, `connect.rs`, `fault.rs` | connections, and the meaning of errors |
+//! | `wording.rs` | what to tell people about an error |
 //! | `protocol.rs` | the login and the exchange of packets |
 //!
 //! None of them prints a secret. None sleeps or retries, except to connect to a server
@@ -41,6 +42,7 @@ mod server;
 mod session;
 mod sql;
 mod store;
+mod wording;
 
 pub(super) use endpoint::{OFFERS, endpoint};
 pub(super) use locks::fence;

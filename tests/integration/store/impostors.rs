@@ -111,7 +111,26 @@ fn an_error_in_place_of_a_greeting_may_have_a_state() {
     let output = answered_by(|mut client| Packet::error(0, &SHUT, true).write(&mut client));
     output
         .code(78)
-        .one_line(&["refuses: Host is not allowed (1130)"]);
+        .one_line(&["refuses: Host is not allowed (1130)", "create an account"]);
+}
+
+#[test]
+fn an_error_of_the_server_comes_with_advice() {
+    for (code, status, advice) in [
+        (1047, 69, "list all nodes"),
+        (1709, 78, "ROW_FORMAT"),
+        (1862, 78, "new password"),
+        (12345, 69, "error log"),
+    ] {
+        let error = ServerError {
+            code,
+            state: "HY000",
+            message: "two\nlines",
+        };
+        let output =
+            answered_by(move |mut client| Packet::error(0, &error, true).write(&mut client));
+        output.code(status).one_line(&["two lines", advice]);
+    }
 }
 
 /// Sends this byte by byte, so that no single wait is long, until the client has gone.
