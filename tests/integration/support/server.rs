@@ -16,6 +16,7 @@ use mysql::{Conn, OptsBuilder, Value};
 use super::cleanup::Shell;
 use super::cluster::{Cluster, Kind, PATIENCE};
 use super::faketime::FalseClock;
+use super::process::Process;
 use super::{PASSWORD, wait};
 
 /// Makes the data directory, starts the server, then obeys `start` and `kill`.
@@ -332,6 +333,12 @@ impl Server {
     /// Returns the folder with the server's data.
     pub(crate) fn data(&self) -> PathBuf {
         self.place.join("data")
+    }
+
+    /// Returns the server's process.
+    pub(crate) fn process(&self) -> Process {
+        let pid = fs::read_to_string(self.place.join("pid")).expect("the server runs");
+        Process::printed(pid.trim())
     }
 
     /// Kills the server as a power failure would.
