@@ -130,6 +130,9 @@ pub(super) fn parse(rest: &str) -> Result<Parts, UrlError> {
         Some((login, hosts)) => (Some(login), hosts),
         None => (None, authority),
     };
+    if let Some(doubt) = second_meaning(authority, login.unwrap_or_default(), path) {
+        return Err(UrlError::new(doubt));
+    }
     let (user, password) =
         match login.map(|l| l.split_once(':').map_or((l, None), |(u, p)| (u, Some(p)))) {
             Some((user, password)) => (
@@ -169,6 +172,30 @@ pub(super) fn parse(rest: &str) -> Result<Parts, UrlError> {
         database: decode(path)?,
         parameters,
     })
+}
+
+/// Returns what else the writer of these parts may have meant. Hosts that are meant to share
+/// a lock would otherwise each get their own, without a word.
+fn second_meaning(authority: &str, login: &str, path: &str) -> Option<String> {
+    let user = login.split(':').next().unwrap_or_default();
+    let after_first = login.split_once('@').unwrap_or_default().1;
+    let is_parameter = |part: &str| part.split('=').next().and_then(Field::named).is_some();
+    let doubt = if authority.contains(':') && path.contains('@') {
+        return Some(format!(
+            "an '@' after the first '/' may end a password or belong to the path; {ENCODE_HINT}"
+        ));
+    } else if user.contains(',') || after_first.contains(&format!(",{user}:")) {
+        "write the login once, before the first host, as in //USER@a,b; a ',' that belongs to \
+         the login is %2C"
+    } else if path.contains([',', ';']) {
+        "write the path once, after the last host, as in //a,b/PATH; a ',' that belongs to the \
+         path is %2C, and a ';' is %3B"
+    } else if path.split('&').skip(1).any(is_parameter) {
+        "write '?' before the first parameter; an '&' that belongs to the path is %26"
+    } else {
+        return None;
+    };
+    Some(doubt.to_owned())
 }
 
 /// Parses `host[:port][,host…]`.

@@ -1,8 +1,10 @@
 //! The fields in a server's URL.
 
+use std::net::IpAddr;
+
 use super::place::Defaults;
 use super::tls;
-use crate::store::url::parse;
+use crate::store::url::{Host, parse};
 use crate::store::{Field, Said, Secret, UrlError};
 
 /// Parses the part of a URL after the colon, which may have these parameters. The URL is
@@ -40,7 +42,19 @@ pub(in crate::store) fn read_url(
                 known.join(", ")
             ))
         })?;
+        if said
+            .iter()
+            .any(|(earlier, text)| *earlier == field && *text != value)
+        {
+            let name = field.name();
+            return Err(UrlError::new(format!("{name} has two values: remove one")));
+        }
         match field {
+            Field::Socket if !parts.hosts.iter().all(is_this_host) => {
+                return Err(UrlError::new(
+                    "it names both a host and a socket: remove one",
+                ));
+            }
             Field::Socket => said.push((Field::Protocol, "socket".to_owned())),
             Field::SslMode => drop(tls::mode(&value).map_err(UrlError::new)?),
             _ => {}
@@ -48,4 +62,53 @@ pub(in crate::store) fn read_url(
         said.push((field, value));
     }
     Ok(said)
+}
+
+fn is_this_host(host: &Host) -> bool {
+    host.name == "localhost" || host.name.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(rest: &str) -> Result<Said, UrlError> {
+        let defaults = Defaults { port: 1, form: "" };
+        read_url(rest, &[Field::Socket, Field::SslMode], defaults)
+    }
+
+    #[test]
+    fn what_could_mean_two_things_is_refused() {
+        for (rest, advice) in [
+            ("//a/prod,b/prod", "the path once"),
+            ("//a/prod,b", "the path once"),
+            ("//a/prod;b", "the path once"),
+            ("//u:s3cret@a,u:s3cret@b/d", "the login once"),
+            ("//u@a,u@b/d", "the login once"),
+            ("//a,u:s3cret@b/d", "the login once"),
+            ("//u:12/s3cret@h", "%2F"),
+            ("//h/d&ssl-mode=required", "'?' before"),
+            ("//h/d?ssl-mode=required&ssl_mode=disabled", "two values"),
+            ("//h/d?socket=/s", "a host and a socket"),
+        ] {
+            let error = read(rest).expect_err(rest).to_string();
+            assert!(
+                error.contains(advice) && !error.contains("s3cret"),
+                "{rest}: {error}"
+            );
+        }
+    }
+
+    #[test]
+    fn what_means_one_thing_is_accepted() {
+        for rest in [
+            "//a,b/x%2Cy%3Bz",
+            "//u@realm:p@s,s:w@h/r&d",
+            "//h/d?ssl-mode=required&ssl-mode=required",
+            "//localhost/d?socket=/a,b@c",
+            "//127.0.0.1:7/d?socket=/s",
+        ] {
+            assert!(read(rest).is_ok(), "{rest}");
+        }
+    }
 }

@@ -136,7 +136,14 @@ mod tests {
             let plain = server(plain).expect("a URL");
             assert_eq!((plain.root.as_str(), plain.login), ("", None));
         }
-        for wrong in ["//h/a//b", "//h/../b", "//h?settle=1s", "//", "//u:1/pw@h"] {
+        for wrong in [
+            "//a/x,b/x",
+            "//h/a//b",
+            "//h/../b",
+            "//h?settle=1s",
+            "//",
+            "//u:1/pw@h",
+        ] {
             let error = server(wrong).expect_err(wrong);
             assert!(!error.to_string().contains("pw"), "{error}");
         }
