@@ -8,7 +8,7 @@ use std::{env, fs};
 use serde_json::{Value, json};
 
 use crate::support::certificates::Authority;
-use crate::support::etcd::{Etcd, ROOT, encoded};
+use crate::support::etcd::{Etcd, ROOT, START, encoded};
 use crate::support::running::Running;
 use crate::support::server::free_port;
 use crate::support::turns::{assert_stops_with, dblock, hold, let_go, run, storm};
@@ -151,7 +151,7 @@ fn a_full_server_grants_nothing() {
 #[test]
 fn a_server_without_its_gateway_is_refused() {
     let server = Etcd::start_unready(&["--enable-grpc-gateway=false"]);
-    wait::until("the server to listen", || {
+    wait::within(START, "the server to listen", || {
         let refused = run(&server.url(), &[]).job("echo one").run();
         let says = refused.stderr.contains("--enable-grpc-gateway=false");
         wait::check(says, refused.stderr.clone())
@@ -235,7 +235,7 @@ fn tls_checks_whom_it_talks_to() {
     let _server = Etcd::start_unready(&flags);
     let ca = files.path().join("ca.pem");
     let known = format!("etcds://localhost:{port}?ssl-ca={}", ca.display());
-    wait::until("the server to listen", || {
+    wait::within(START, "the server to listen", || {
         let output = run(&known, &[]).job("true").run();
         wait::check(output.stderr.is_empty(), output.stderr.clone())
     });

@@ -3,6 +3,7 @@
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
 use std::ops::Deref;
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -14,6 +15,9 @@ use super::wait;
 
 /// The variable that says where `tests/run` has unpacked an etcd.
 pub(crate) const ROOT: &str = "DBLOCK_TEST_ETCD";
+
+/// How long a start may take on a crowded machine. Many tests share one server.
+pub(crate) const START: Duration = Duration::from_secs(180);
 
 /// A running server.
 #[derive(Debug)]
@@ -92,7 +96,7 @@ impl Etcd {
 
     #[track_caller]
     fn wait_until_ready(&self) {
-        wait::until("etcd to start", || {
+        wait::within(START, "etcd to start", || {
             let answer = self.post("kv/range", &json!({"key": "AA=="}));
             let answer = answer.map_err(|error| error.to_string())?;
             // A server with accounts refuses to answer.
@@ -112,6 +116,7 @@ impl Etcd {
 
     fn post(&self, path: &str, request: &Value) -> io::Result<Value> {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port))?;
+        stream.set_read_timeout(Some(wait::LIMIT))?;
         let text = request.to_string();
         // With HTTP/1.0 the answer is all that comes.
         let head = format!("POST /v3/{path} HTTP/1.0\r\nContent-Length: {}", text.len());

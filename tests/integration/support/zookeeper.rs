@@ -4,14 +4,14 @@
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
 use std::ops::Deref;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::daemon::Daemon;
 use super::server::free_port;
 use super::wait;
 
 /// Writes the configuration, and becomes the server.
-const SERVER: &str = r#"
+pub(crate) const SERVER: &str = r#"
 port=$1
 shift
 cat >config <<END
@@ -31,11 +31,14 @@ exec java -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData \
 "#;
 
 /// The variable that says where `tests/run` has unpacked a ZooKeeper.
-const ROOT: &str = "DBLOCK_TEST_ZOOKEEPER";
+pub(crate) const ROOT: &str = "DBLOCK_TEST_ZOOKEEPER";
 
 /// The longest sessions, for leases of any length, and the time after which the server
 /// looks for those that are over.
 const USUAL: [&str; 2] = ["tickTime=100", "maxSessionTimeout=2147483647"];
+
+/// How long a start may take on a crowded machine. Many tests share one server.
+const START: Duration = Duration::from_secs(180);
 
 /// A running server.
 #[derive(Debug)]
@@ -73,9 +76,12 @@ impl ZooKeeper {
 
     #[track_caller]
     fn wait_until_ready(&self) {
-        wait::until("ZooKeeper to start", || {
+        let begun = Instant::now();
+        wait::within(START, "ZooKeeper to start", || {
             // A server that is starting accepts connections, and never answers some of them.
-            let client = Client::connect(self.port, Duration::from_secs(1));
+            // The slower the machine, the longer the others take.
+            let limit = Duration::from_secs(1) + begun.elapsed() / 10;
+            let client = Client::connect(self.port, limit);
             client.map(drop).map_err(|error| error.to_string())
         });
     }
