@@ -78,6 +78,27 @@ impl Finding {
         Self::new(Severity::Failure, check, seen, why, remedy)
     }
 
+    /// Judges the size of a cluster that works while more than half of its voters do.
+    pub(super) fn of_voters(check: &'static str, voters: usize) -> Self {
+        let why = match voters {
+            ..3 => {
+                "while one server is down, no job starts, and jobs that run are killed when their \
+                 leases end"
+            }
+            _ if voters % 2 == 1 => return Self::fine(check, format!("{voters} voting")),
+            _ => {
+                "an even number survives no more failures than one server less, and a split into \
+                 halves stops all jobs"
+            }
+        };
+        Self::warning(
+            check,
+            format!("{voters} voting"),
+            why,
+            "run three or five voting servers",
+        )
+    }
+
     fn new(
         severity: Severity,
         check: &'static str,

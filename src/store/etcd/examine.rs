@@ -18,7 +18,13 @@ struct Status {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Members {
-    members: Vec<serde_json::Value>,
+    members: Vec<Member>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Member {
+    is_learner: bool,
 }
 
 /// Returns an answer, or nothing if the account may not have it.
@@ -33,17 +39,17 @@ fn ask<T: DeserializeOwned>(link: &mut Link, path: &str) -> Result<Option<T>, St
 pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>, StoreError> {
     let status = ask(link, "maintenance/status")?.map(|status: Status| judge(&status));
     let members = ask(link, "cluster/member/list")?;
-    let members = members.map(|members: Members| count(members.members.len()));
+    let members = members.map(|members: Members| count(&members.members));
     Ok(status.into_iter().flatten().chain(members).collect())
 }
 
 fn judge(status: &Status) -> Vec<Finding> {
-    let alarm = status.errors.iter().find(|error| error.contains("NOSPACE"));
-    let space = match alarm {
-        None => Finding::fine("space", "no alarm"),
-        Some(alarm) => Finding::failure(
+    let has = |alarm| status.errors.iter().any(|error| error.contains(alarm));
+    let space = match has("NOSPACE") {
+        false => Finding::fine("space", "no alarm"),
+        true => Finding::failure(
             "space",
-            alarm.as_str(),
+            "the alarm NOSPACE is raised",
             "the server is full: it grants and renews no lease",
             "compact and defragment it, then run 'etcdctl alarm disarm'",
         ),
@@ -51,17 +57,9 @@ fn judge(status: &Status) -> Vec<Finding> {
     vec![Finding::fine("version", status.version.as_str()), space]
 }
 
-fn count(members: usize) -> Finding {
-    match members {
-        1 => Finding::warning(
-            "members",
-            "1",
-            "while this server is down, no job starts, and jobs that run are killed when their \
-             leases end",
-            "let the cluster have three members",
-        ),
-        more => Finding::fine("members", more.to_string()),
-    }
+fn count(members: &[Member]) -> Finding {
+    let voters = members.iter().filter(|member| !member.is_learner);
+    Finding::of_voters("members", voters.count())
 }
 
 #[cfg(test)]
@@ -79,7 +77,16 @@ mod tests {
         assert_eq!(worst(&status), Some(Severity::Failure));
         status.errors.clear();
         assert_eq!(worst(&status), Some(Severity::Ok));
-        assert_eq!(count(1).severity, Severity::Warning);
-        assert_eq!(count(3).severity, Severity::Ok);
+    }
+
+    #[test]
+    fn an_odd_number_of_three_or_more_has_to_vote() {
+        let is_fine = |voters: &usize| {
+            let mut all = vec![json!({"name": "m"}); *voters];
+            all.push(json!({"isLearner": true}));
+            let all: Vec<Member> = serde_json::from_value(all.into()).expect("members");
+            count(&all).severity == Severity::Ok
+        };
+        assert_eq!((1..7).filter(is_fine).collect::<Vec<_>>(), [3, 5]);
     }
 }
