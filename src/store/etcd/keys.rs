@@ -111,6 +111,7 @@ pub(super) struct Known {
     /// Which state of the server this was.
     pub(super) revision: u64,
     leases: Vec<(Name, Lease)>,
+    values: Vec<(Name, Vec<u8>)>,
 }
 
 impl Known {
@@ -119,7 +120,7 @@ impl Known {
         let seen = Seen {
             key,
             now,
-            // etcd loses nothing that it has confirmed.
+            // Only a restored snapshot loses what was confirmed, and nothing shows that.
             closed: Duration::ZERO,
             cells: Vec::new(),
         };
@@ -127,6 +128,7 @@ impl Known {
             seen,
             revision,
             leases: Vec::new(),
+            values: Vec::new(),
         }
     }
 
@@ -174,6 +176,7 @@ impl Known {
             self.leases.push((name.clone(), lease(seconds)));
         }
         let live = self.lease(&name).is_some();
+        self.values.push((name.clone(), pair.value.clone()));
         self.seen.cells.push(cell(name, pair, live));
     }
 
@@ -184,6 +187,12 @@ impl Known {
             .find(|(of, _)| of == name)
             .map(|(_, lease)| lease)
             .copied()
+    }
+
+    /// Returns a cell as etcd stores it.
+    pub(super) fn stored(&self, name: &Name) -> Option<&[u8]> {
+        let found = self.values.iter().find(|(of, _)| of == name);
+        found.map(|(_, value)| &value[..])
     }
 
     /// Returns the cell with this name.

@@ -56,14 +56,16 @@ pub(super) fn fits(changes: &[Change], known: &Known) -> bool {
 /// Returns the transaction that makes all changes, each with its lease, if the cells are
 /// still as expected. It always answers with all cells of the key.
 pub(super) fn txn(known: &Known, now: i64, changes: &[(&Change, Hold)]) -> Value {
-    let compare = changes.iter().map(|(change, _)| {
-        json!({
-            "key": encoded(keys::of_cell(&known.seen.key, &change.name)),
-            "target": "MOD",
-            "mod_revision": change.expected.unwrap_or(0).to_string(),
-        })
-    });
-    let compare: Vec<Value> = compare.collect();
+    let mut compare = Vec::new();
+    for (change, _) in changes {
+        let key = encoded(keys::of_cell(&known.seen.key, &change.name));
+        let revision = change.expected.unwrap_or(0).to_string();
+        compare.push(json!({"key": key, "target": "MOD", "mod_revision": revision}));
+        // After a restored snapshot, the lock of another holder can have the same revision.
+        if let Some(value) = known.stored(&change.name) {
+            compare.push(json!({"key": key, "target": "VALUE", "value": encoded(value)}));
+        }
+    }
     let writes = changes
         .iter()
         .flat_map(|(change, hold)| writes(known, now, change, *hold));
