@@ -26,18 +26,19 @@ pub(super) struct Answer {
 pub(super) fn post(
     stream: &mut (impl Read + Write),
     url: &str,
-    token: Option<&str>,
+    headers: &[(&str, String)],
     text: &str,
 ) -> io::Result<Answer> {
     let mut request = Request::post(url)
         .header(header::CONTENT_TYPE, "application/json")
         .header(header::CONTENT_LENGTH, text.len());
-    if let Some(token) = token {
-        request = request.header(header::AUTHORIZATION, token);
+    let mut room = HEAD + url.len() + text.len();
+    for (name, value) in headers {
+        request = request.header(*name, value);
+        room += value.len();
     }
-    let request = request.body(()).map_err(io::Error::other)?;
+    let request = request.body(()).map_err(|_| io::ErrorKind::InvalidData)?;
     let mut call = Call::new(request).map_err(odd)?.proceed();
-    let room = HEAD + url.len() + token.map_or(0, str::len) + text.len();
     let mut output = vec![0; room];
     let head = call.write(&mut output).map_err(odd)?;
     let Some(SendRequestResult::SendBody(mut call)) = call.proceed().map_err(odd)? else {
@@ -74,8 +75,8 @@ pub(super) fn post(
     })
 }
 
-fn odd(error: Error) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, error)
+fn odd(_: Error) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, "its answer is not HTTP")
 }
 
 /// Reads more. Returns whether there was any.
@@ -160,7 +161,12 @@ mod tests {
             sent: Vec::new(),
             answer: answer.as_bytes(),
         };
-        let answer = post(&mut wire, "http://h:1/v3/kv/txn", Some("t.1"), "{\"a\":1}")?;
+        let answer = post(
+            &mut wire,
+            "http://h:1/v3/kv/txn",
+            &[("authorization", "t.1".into())],
+            "{\"a\":1}",
+        )?;
         let sent = String::from_utf8_lossy(&wire.sent).to_lowercase();
         assert!(sent.starts_with("post /v3/kv/txn http/1.1\r\n"), "{sent}");
         assert!(sent.contains("host: h:1\r\n") && sent.contains("authorization: t.1\r\n"));

@@ -90,7 +90,7 @@ impl Link {
         &mut self,
         request: &Value,
         limit: Duration,
-        wakes: impl Fn(&[u8]) -> Result<bool, StoreError>,
+        wakes: impl Fn(&[u8]) -> Option<bool>,
     ) -> Result<(), StoreError> {
         let mut connection = self.connection()?;
         let end = clock::now() + limit;
@@ -100,7 +100,11 @@ impl Link {
         let watched = connection.watch(request, end, wakes);
         let was_cancelled = self.operation.sleeper().end();
         match watched {
-            Ok(woken) => woken,
+            Ok(true) => Ok(()),
+            Ok(false) => {
+                self.first = connection.host + 1;
+                Err(fault::unwatched(&self.server))
+            }
             Err(_) if was_cancelled => Ok(()),
             Err(error) if is_timeout(&error) && clock::now() >= end => Ok(()),
             Err(error) => Err(self.lost(&connection, &error)),
@@ -109,12 +113,8 @@ impl Link {
 
     /// Reads an answer.
     pub(super) fn read<T: DeserializeOwned>(&self, answer: &[u8]) -> Result<T, StoreError> {
-        serde_json::from_slice(answer).map_err(|error| {
-            let server = &self.server;
-            StoreError::Unavailable(format!(
-                "{server} sent an answer that makes no sense: {error}"
-            ))
-        })
+        serde_json::from_slice(answer)
+            .map_err(|_| StoreError::Unavailable(fault::stranger(&self.server)))
     }
 
     pub(super) fn refused(&self, refusal: &Refusal) -> StoreError {
@@ -157,8 +157,8 @@ struct Connection {
     host: usize,
     /// What all addresses begin with.
     url: String,
-    /// What proves the login.
-    token: Option<String>,
+    /// What each request says, such as the proof of the login.
+    headers: Vec<(&'static str, String)>,
 }
 
 struct Reply {
@@ -171,8 +171,7 @@ struct Reply {
 impl Connection {
     fn post(&mut self, path: &str, request: &Value) -> io::Result<Answer> {
         let url = format!("{}/v3/{path}", self.url);
-        let token = self.token.as_deref();
-        http::post(&mut self.stream, &url, token, &request.to_string())
+        http::post(&mut self.stream, &url, &self.headers, &request.to_string())
     }
 
     fn ask(&mut self, path: &str, request: &Value) -> io::Result<Reply> {
@@ -183,36 +182,34 @@ impl Connection {
         let status = answer.status;
         let (body, stays) = answer.read(&mut self.stream)?;
         Ok(Reply {
-            answer: match status {
-                200 => Ok(body),
-                _ => Err(Refusal::new(status, &body)),
-            },
+            answer: Refusal::of(status, &body).map_or(Ok(body), Err),
             moment,
             stays,
         })
     }
 
-    /// Reads messages, a line each, until one of them wakes.
+    /// Reads messages, a line each, until one of them wakes. Returns `false` if the server
+    /// ends the watch instead.
     fn watch(
         &mut self,
         request: &Value,
         end: Tick,
-        wakes: impl Fn(&[u8]) -> Result<bool, StoreError>,
-    ) -> io::Result<Result<(), StoreError>> {
+        wakes: impl Fn(&[u8]) -> Option<bool>,
+    ) -> io::Result<bool> {
         let mut answer = self.post("watch", request)?;
         self.stream.set_deadline(end);
         let mut unread = Vec::new();
         loop {
             let piece = answer.piece(&mut self.stream)?;
             if piece.is_empty() {
-                return Err(io::ErrorKind::UnexpectedEof.into());
+                return Ok(false);
             }
             unread.extend(piece);
             while let Some(length) = unread.iter().position(|byte| *byte == b'\n') {
                 let line: Vec<u8> = unread.drain(..=length).collect();
                 match wakes(&line) {
-                    Ok(false) => {}
-                    woken => return Ok(woken.map(drop)),
+                    Some(false) => {}
+                    woken => return Ok(woken.is_some()),
                 }
             }
         }
@@ -245,7 +242,7 @@ fn log_in(
         stream,
         host,
         url,
-        token: None,
+        headers: Vec::new(),
     };
     let ask = |connection: &mut Connection, path, request| {
         let reply = connection.ask(path, &request).map_err(|error| Failure {
@@ -266,14 +263,23 @@ fn log_in(
         match ask(&mut connection, "auth/authenticate", login)? {
             Ok(answer) => {
                 let login: Option<Login> = serde_json::from_slice(&answer).ok();
-                connection.token = login.map(|login| login.token);
+                let proof = login.map(|login| ("authorization", login.token));
+                connection.headers.extend(proof);
             }
             Err(refusal) if refusal.is_without_accounts() => {}
             Err(refusal) => return Err(refused(refusal)),
         }
     }
     let look = json!({"key": encoded("dblock/")});
-    ask(&mut connection, "kv/range", look)?.map_err(refused)?;
+    let seen = ask(&mut connection, "kv/range", look)?.map_err(refused)?;
+    if !serde_json::from_slice(&seen).is_ok_and(|seen: Value| seen["header"].is_object()) {
+        return Err(failed(StoreError::Unreachable(fault::stranger(server))));
+    }
+    // From now on a member without a leader refuses at once and ends its watches, which
+    // leaves time for the others. The login does without, so that it waits out an election.
+    connection
+        .headers
+        .push(("grpc-metadata-hasleader", "true".to_owned()));
     connection.stream.set_logged_in();
     Ok(connection)
 }

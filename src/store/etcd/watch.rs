@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 
 use super::keys::{self, Known, Pair, encoded, number};
 use crate::lock::Owner;
-use crate::store::StoreError;
 use crate::store::cells::Name;
 
 /// Returns the request for everything that concerns a waiter and happened after a
@@ -39,7 +38,6 @@ struct Message {
 struct Watched {
     events: Vec<Event>,
     canceled: bool,
-    cancel_reason: String,
     /// Not 0 if the server does not know any more what has happened.
     #[serde(deserialize_with = "number")]
     compact_revision: u64,
@@ -64,17 +62,12 @@ impl Event {
 }
 
 /// Returns whether a waiter should look again. A holder that renews its lease, which
-/// writes both of its keys at once, wakes nobody.
-pub(super) fn wakes(line: &[u8]) -> Result<bool, StoreError> {
-    let failed = |why: String| StoreError::Unavailable(format!("cannot watch the key: {why}"));
-    let message: Message =
-        serde_json::from_slice(line).map_err(|error| failed(error.to_string()))?;
+/// writes both of its keys at once, wakes nobody. `None` if the watch has failed.
+pub(super) fn wakes(line: &[u8]) -> Option<bool> {
+    let message: Message = serde_json::from_slice(line).ok()?;
     let watched = message.result;
-    if let Some(error) = message.error {
-        return Err(failed(error.to_string()));
-    }
-    if watched.canceled && watched.compact_revision == 0 {
-        return Err(failed(watched.cancel_reason));
+    if message.error.is_some() || watched.canceled && watched.compact_revision == 0 {
+        return None;
     }
     let events = &watched.events;
     let renews = |event: &Event| {
@@ -84,7 +77,7 @@ pub(super) fn wakes(line: &[u8]) -> Result<bool, StoreError> {
         events.iter().any(renewed)
     };
     let wakes = |event: &Event| event.deletes() || event.is_of("\0slot:") && !renews(event);
-    Ok(watched.canceled || events.iter().any(wakes))
+    Some(watched.canceled || events.iter().any(wakes))
 }
 
 #[cfg(test)]
@@ -118,9 +111,9 @@ mod tests {
         let read = |line: &str| super::wakes(line.as_bytes());
         let compacted = r#"{"result":{"canceled":true,"compact_revision":"9"}}"#;
         assert!(read(compacted).expect("a message"));
-        assert!(read(r#"{"result":{"canceled":true,"cancel_reason":"no"}}"#).is_err());
-        assert!(read(r#"{"error":{"message":"no"}}"#).is_err());
-        assert!(read("?").is_err());
+        assert!(read(r#"{"result":{"canceled":true,"cancel_reason":"no"}}"#).is_none());
+        assert!(read(r#"{"error":{"message":"no"}}"#).is_none());
+        assert!(read("?").is_none());
     }
 
     #[test]
