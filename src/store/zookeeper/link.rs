@@ -19,6 +19,8 @@ const FAREWELL: Duration = Duration::from_millis(100);
 pub(super) struct Link {
     pub(super) server: Server,
     pub(super) operation: Operation,
+    /// The number of the host that all sessions use, until it fails one of them.
+    host: usize,
 }
 
 impl fmt::Debug for Link {
@@ -35,6 +37,8 @@ pub(super) struct Session {
     open: Option<Connection>,
     /// The lease that it keeps, if any.
     pub(super) lease: Option<Kept>,
+    /// Whether the server has stopped knowing it since a key was last read.
+    pub(super) was_lost: bool,
 }
 
 /// A lease whose node belongs to a session.
@@ -61,6 +65,7 @@ impl Session {
             known: None,
             open: None,
             lease: None,
+            was_lost: false,
         }
     }
 
@@ -76,6 +81,7 @@ impl Session {
 
     fn forget(&mut self) {
         (self.known, self.open, self.lease) = (None, None, None);
+        self.was_lost = true;
     }
 }
 
@@ -96,6 +102,8 @@ impl Drop for Session {
 /// A connection, and what was read of the next packet.
 struct Connection {
     stream: Stream,
+    /// The number of its host.
+    host: usize,
     read: Vec<u8>,
     /// The number of the last request.
     last: i32,
@@ -104,7 +112,7 @@ struct Connection {
 }
 
 fn odd() -> io::Error {
-    io::Error::other("an answer makes no sense")
+    io::Error::new(io::ErrorKind::InvalidData, "an answer makes no sense")
 }
 
 impl Connection {
@@ -113,18 +121,33 @@ impl Connection {
         self.stream.flush()
     }
 
+    fn receive(&mut self) -> io::Result<()> {
+        let mut buffer = [0; 16 * 1024];
+        match self.stream.read(&mut buffer)? {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            length => self.read.extend(&buffer[..length]),
+        }
+        Ok(())
+    }
+
     /// Returns the next packet. A part of it is kept if time is up.
     fn packet(&mut self) -> io::Result<Vec<u8>> {
-        let mut buffer = [0; 16 * 1024];
         loop {
             if let Some(packet) = wire::take_packet(&mut self.read).map_err(|()| odd())? {
                 return Ok(packet);
             }
-            match self.stream.read(&mut buffer)? {
-                0 => return Err(io::ErrorKind::UnexpectedEof.into()),
-                length => self.read.extend(&buffer[..length]),
-            }
+            self.receive()?;
         }
+    }
+
+    /// Reads the first packet, which is short. What another service says looks like the
+    /// length of a long one, whose rest would never come.
+    fn welcome(&mut self) -> io::Result<Welcome> {
+        self.receive()?;
+        if self.read.iter().take(3).any(|byte| *byte != 0) {
+            return Err(odd());
+        }
+        Welcome::read(&self.packet()?).ok_or_else(odd)
     }
 
     fn reply(&mut self) -> io::Result<Reply> {
@@ -180,7 +203,22 @@ impl Connection {
 impl Link {
     pub(super) fn new(server: Server, limits: Limits) -> Self {
         let operation = Operation::new(limits);
-        Self { server, operation }
+        Self {
+            server,
+            operation,
+            host: 0,
+        }
+    }
+
+    /// Turns to the next host. A lease has no time to wait twice for one that hangs.
+    fn leave(&mut self, open: &Connection) {
+        self.host = (open.host + 1) % self.server.site.count();
+    }
+
+    /// Returns the error for a broken connection.
+    fn lost(&mut self, open: &Connection, error: &io::Error) -> StoreError {
+        self.leave(open);
+        net::lost(&self.server, error)
     }
 
     /// Sends requests, and returns an answer to each. The only errors among them are those
@@ -200,17 +238,19 @@ impl Link {
         session: &mut Session,
         requests: &[Request],
     ) -> Result<Vec<Reply>, StoreError> {
-        let lost = |error| net::lost(&self.server, &error);
-        let open = session.open.take();
-        let mut open = open.ok_or_else(|| lost(io::ErrorKind::NotConnected.into()))?;
+        let Some(mut open) = session.open.take() else {
+            return Err(net::lost(&self.server, &io::ErrorKind::NotConnected.into()));
+        };
         open.stream.set_deadline(self.operation.deadline());
         let has_login = self.server.login.is_some();
-        let replies = open.exchange(requests, has_login).map_err(lost)?;
+        let replies = open.exchange(requests, has_login);
+        let replies = replies.map_err(|error| self.lost(&open, &error))?;
         for reply in &replies {
             if let Some(error) = fault::refused(&self.server, reply.code) {
                 match reply.code {
                     code::SESSION_EXPIRED => session.forget(),
                     code::SESSION_MOVED => {}
+                    _ if error.may_pass() => self.leave(&open),
                     _ => session.open = Some(open),
                 }
                 return Err(error);
@@ -240,13 +280,14 @@ impl Link {
                 session.open = Some(open);
                 Ok(())
             }
-            (false, Err(error)) => Err(net::lost(&self.server, &error)),
+            (false, Err(error)) => Err(self.lost(&open, &error)),
         }
     }
 
     /// Connects unless there is a connection. The session goes on if it has not expired.
     pub(super) fn connect(&mut self, session: &mut Session) -> Result<(), StoreError> {
         if let Some(open) = &mut session.open
+            && open.host == self.host
             && !open.stream.is_closed()
         {
             open.has_event = false;
@@ -254,18 +295,19 @@ impl Link {
         }
         session.open = None;
         let Server { site, tls, .. } = &self.server;
-        let log_in = |open: &Opener<'_>, _: &Peer, _| {
-            let greet = |known| greet(&self.server, session.asked, known, open()?);
+        let log_in = |open: &Opener<'_>, _: &Peer, host| {
+            let greet = |known| greet(&self.server, session.asked, known, open()?, host);
             let (connection, welcome) = greet(session.known.as_ref())?;
             match welcome.timeout {
                 ..=0 => greet(None),
                 _ => Ok((connection, welcome)),
             }
         };
-        let (open, welcome) = self.operation.connect(site, tls, 0, log_in)?;
+        let (open, welcome) = self.operation.connect(site, tls, self.host, log_in)?;
+        self.host = open.host;
         let known = session.known.as_ref();
-        if known.is_none_or(|known| known.session != welcome.session) {
-            session.lease = None;
+        if known.is_some_and(|known| known.session != welcome.session) {
+            session.forget();
         }
         (session.open, session.known) = (Some(open), Some(welcome));
         Ok(())
@@ -278,23 +320,16 @@ fn greet(
     asked: Duration,
     known: Option<&Welcome>,
     stream: Stream,
+    host: usize,
 ) -> Result<(Connection, Welcome), Failure> {
     let mut open = Connection {
         stream,
+        host,
         read: Vec::new(),
         last: 0,
         has_event: false,
     };
-    let failed = |error: io::Error| match error.kind() {
-        io::ErrorKind::UnexpectedEof => Failure {
-            cause: Cause::Full,
-            error: fault::closed(server),
-        },
-        _ => Failure {
-            cause: Cause::of(&error),
-            error: net::at_login(server, &error),
-        },
-    };
+    let failed = |error| fault::at_login(server, &error, true);
     let timeout = i32::try_from(asked.as_millis()).unwrap_or(i32::MAX);
     let mut hello = match known {
         Some(known) => wire::hello(timeout, known.session, &known.password),
@@ -303,9 +338,9 @@ fn greet(
     if let Some((user, password)) = &server.login {
         hello.extend(wire::login(user, password.reveal()));
     }
-    open.send(&hello).map_err(failed)?;
-    let welcome = open.packet().map_err(failed)?;
-    let welcome = Welcome::read(&welcome).ok_or_else(|| failed(odd()))?;
+    let sent = open.send(&hello);
+    sent.map_err(|error| fault::at_login(server, &error, false))?;
+    let welcome = open.welcome().map_err(failed)?;
     if server.login.is_some() && welcome.timeout > 0 {
         let reply = open.reply().map_err(failed)?;
         if let Some(error) = fault::refused(server, reply.code) {

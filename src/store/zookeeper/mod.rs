@@ -23,10 +23,12 @@
 //! | `link.rs` | sessions, and connections to them |
 //! | `nodes.rs` | cells as nodes |
 //! | `known.rs` | what is known of a key and of the leader's clock |
-//! | `server.rs` | the operations on cells, and the judgement of the server |
+//! | `server.rs` | the operations on cells |
+//! | `examine.rs` | the judgement of the server |
 //! | `fault.rs` | the meaning of errors |
 
 mod endpoint;
+mod examine;
 mod fault;
 mod known;
 mod link;

@@ -1,9 +1,11 @@
 //! The operations on cells.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::time::Duration;
 
 use super::endpoint::Server;
+use super::examine::examine;
 use super::fault;
 use super::known::{Clock, Known, LONGEST, lease};
 use super::link::{Kept, Link, Session};
@@ -16,8 +18,6 @@ use crate::system::clock::{self, Tick};
 
 /// The length of sessions that keep nothing for long.
 const SHORT: Duration = Duration::from_secs(10);
-/// The usual `--ttl`.
-const USUAL: Duration = Duration::from_secs(30);
 /// How long the leader's time is counted on from one change.
 const CLOCK_KEPT: Duration = Duration::from_secs(60);
 
@@ -52,7 +52,9 @@ impl ZooKeeperCells {
 
     fn odd(&self) -> StoreError {
         let server = &self.link.server;
-        StoreError::Unavailable(format!("{server} sent an answer that makes no sense"))
+        StoreError::Unavailable(format!(
+            "{server} sent an answer that makes no sense: see its log"
+        ))
     }
 
     /// Makes an operation in a session that fits these changes. Others than those of a lease
@@ -206,6 +208,16 @@ impl ZooKeeperCells {
         changes: &[Change],
     ) -> Result<Changed, StoreError> {
         let remembered = self.known.take();
+        self.link.connect(session)?;
+        // The server may have lost its data with the session. Then it uses the same versions
+        // again, and the lock of another holder would fit the changes.
+        if mem::take(&mut session.was_lost) {
+            let read = self.change_in(session, key, &[])?;
+            return Ok(Changed {
+                done: changes.is_empty(),
+                ..read
+            });
+        }
         let remembered = remembered.filter(|known| known.key == *key && !changes.is_empty());
         let mut known = match remembered.filter(|known| known.fits(changes)) {
             Some(known) => known,
@@ -398,28 +410,7 @@ impl Cells for ZooKeeperCells {
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>, StoreError> {
-        let mut session = Session::new(LONGEST);
-        let config = Request::Get("/zookeeper/config".to_owned());
-        let replies = self.ask(&mut session, &[config])?;
-        let config = replies.first().and_then(Reply::node);
-        let config = config.map_or(String::new(), |(text, _)| text);
-        let servers = config.lines().filter(|line| line.starts_with("server."));
-        let ensemble = match servers.count() {
-            0 => "one server without an ensemble".to_owned(),
-            count => format!("an ensemble of {count} servers"),
-        };
-        let longest = session.length();
-        let sessions = format!("up to {}", humantime::format_duration(longest));
-        let sessions = match longest < USUAL {
-            false => Finding::fine("sessions", format!("{sessions}, the longest --ttl")),
-            true => Finding::warning(
-                "sessions",
-                sessions,
-                "a lease cannot be longer, and dblock refuses its default --ttl",
-                "raise maxSessionTimeout, or set a shorter --ttl",
-            ),
-        };
-        Ok(vec![Finding::fine("ensemble", ensemble), sessions])
+        examine(&mut self.link)
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>, StoreError> {

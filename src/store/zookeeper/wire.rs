@@ -10,14 +10,21 @@ const CLOSE: i32 = -11;
 
 /// Codes of errors (`KeeperException.Code`).
 pub(super) mod code {
+    pub(in super::super) const CONNECTION_LOSS: i32 = -4;
+    pub(in super::super) const TIMEOUT: i32 = -7;
+    pub(in super::super) const BAD_ARGUMENTS: i32 = -8;
     pub(in super::super) const NO_NODE: i32 = -101;
     pub(in super::super) const NO_AUTH: i32 = -102;
     pub(in super::super) const BAD_VERSION: i32 = -103;
+    pub(in super::super) const EPHEMERAL_PARENT: i32 = -108;
     pub(in super::super) const NODE_EXISTS: i32 = -110;
     pub(in super::super) const NOT_EMPTY: i32 = -111;
     pub(in super::super) const SESSION_EXPIRED: i32 = -112;
     pub(in super::super) const AUTH_FAILED: i32 = -115;
     pub(in super::super) const SESSION_MOVED: i32 = -118;
+    pub(in super::super) const LOCAL_SESSION: i32 = -120;
+    pub(in super::super) const LOGIN_REQUIRED: i32 = -124;
+    pub(in super::super) const QUOTA: i32 = -125;
     pub(in super::super) const THROTTLED: i32 = -127;
     /// What comes after the part of a `multi` that has failed.
     pub(super) const NOT_TRIED: i32 = -2;

@@ -1,6 +1,7 @@
 //! What becomes of locks when sessions of ZooKeeper end, and when they do not.
 
 use std::fs;
+use std::net::TcpStream;
 use std::sync::LazyLock;
 use std::thread;
 use std::time::Duration;
@@ -14,6 +15,7 @@ use crate::support::dblock::Dblock;
 use crate::support::outcome::status;
 use crate::support::proxy::Proxy;
 use crate::support::running::Running;
+use crate::support::server::free_port;
 use crate::support::turns::{assert_stops_with, dblock, hold, let_go, run, storm};
 use crate::support::zookeeper::{Client, ZooKeeper};
 use crate::support::{assert_promise, cleanup, soak, wait};
@@ -258,25 +260,39 @@ fn tls_checks_whom_it_talks_to() {
     let files = cleanup::directory();
     let authority = Authority::new("own");
     authority.write(files.path(), "ca.pem");
-    let own = authority.issue("zookeeper", &["localhost"]);
+    let own = authority.issue("zookeeper", &["localhost", "127.0.0.1"]);
     let path = |name: &str| files.path().join(name).display().to_string();
     fs::write(path("own.pem"), own.key + &own.chain).expect("a file");
-    let server = ZooKeeper::start_with(&[
+    let port = free_port();
+    let _server = ZooKeeper::start_with(&[
         "maxSessionTimeout=60000",
         "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory",
-        "client.portUnification=true",
-        "ssl.clientAuth=none",
+        &format!("secureClientPort={port}"),
+        "secureClientPortAddress=127.0.0.1",
         &format!("ssl.keyStore.location={}", path("own.pem")),
         &format!("ssl.trustStore.location={}", path("ca.pem")),
     ]);
-    let url = format!(
-        "zookeeper://localhost:{}/?ssl-mode=verify-identity",
-        server.port()
-    );
+    wait::until("the port with TLS", || {
+        TcpStream::connect(("127.0.0.1", port)).map_err(|error| error.to_string())
+    });
+    let url = format!("zookeeper://localhost:{port}/?ssl-mode=verify-identity");
     let unknown = run(&url, &[]).job("echo one").run();
     unknown.code(78).one_line(&["unknown authority", "ssl-ca"]);
     let known = format!("{url}&ssl-ca={}", path("ca.pem"));
-    run(&known, &[]).job("true").run().code(0);
+    let nameless = run(&known, &[]).job("echo one").run().code(78);
+    nameless.one_line(&["requires a client certificate", "ssl.clientAuth=none"]);
+    let named = format!("{known}&ssl-cert={}", path("own.pem"));
+    run(&named, &[]).job("true").run().code(0);
+}
+
+#[test]
+fn tls_on_a_plain_port_is_named_as_such() {
+    let url = SHARED.url("?ssl-mode=required");
+    wait::until("a refusal", || {
+        let run = run(&url, &["--connect-timeout", "1s"]).job("true").run();
+        let told = run.code(69).stderr;
+        wait::check(told.contains("does not answer with TLS"), told)
+    });
 }
 
 #[test]
