@@ -52,6 +52,7 @@ mod store {
     mod clusters;
     mod connections;
     mod contract;
+    mod ensembles;
     mod etcd;
     mod failover;
     mod faults;
