@@ -65,6 +65,7 @@ CREATE TABLE IF NOT EXISTS dblock_history (
   held_ms     BIGINT UNSIGNED NOT NULL,
   renewals    BIGINT UNSIGNED NOT NULL,
   hearsay     TINYINT NOT NULL, -- 1: told by another than the holder
+  output      TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL, -- the last lines of a failed job, for those who ask for them
   PRIMARY KEY (token, owner_id),
   KEY ended_at (ended_at),
   KEY lock_key (lock_key, ended_at)

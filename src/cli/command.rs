@@ -5,7 +5,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 use super::{
     AcquireArgs, BlockArgs, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand, DoctorArgs,
     ForceReleaseArgs, GcArgs, HistoryArgs, InitArgs, KeyOnlyArgs, MetricsArgs, ReleaseArgs,
-    RenewArgs, RunArgs, StatusArgs, StoreArgs,
+    RenewArgs, RetireArgs, RunArgs, StatusArgs, StoreArgs,
 };
 use crate::lock::Key;
 
@@ -91,8 +91,8 @@ pub enum Command {
     /// The first run with --every makes dblock expect a success whenever one is due:
     /// without one, the key is overdue in 'dblock status', its --check, and
     /// 'dblock metrics'. Retire a key when its job is gone. The next run with --every
-    /// starts anew.
-    Retire(KeyOnlyArgs),
+    /// starts anew. In a terminal, dblock asks for confirmation.
+    Retire(RetireArgs),
     /// Delete expired leases and old history
     ///
     /// Deletes and lists the leases of holders that never came back. Also deletes

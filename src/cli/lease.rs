@@ -98,6 +98,12 @@ pub struct RunArgs {
     /// Run CMD with /bin/sh after the job has failed or could not be run, for at most 10s
     #[arg(long, value_name = "CMD", help_heading = "Job")]
     pub on_failure: Option<OsString>,
+    /// If the job fails, keep the last 4 KiB of its output in the history, for all its readers to see
+    #[arg(long, help_heading = "Job")]
+    pub keep_output: bool,
+    /// Hold the job's output back, and print it only if the job fails
+    #[arg(long, help_heading = "Job")]
+    pub output_on_failure: bool,
     /// Write a report about the run to FILE, as a JSON object
     #[arg(long, value_name = "FILE", help_heading = "Job")]
     pub report: Option<PathBuf>,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 
 use super::StoreArgs;
-use super::values::{key, positive_duration, ttl, up_to_a_year};
+use super::values::{key, retention, ttl, up_to_a_year};
 use crate::lock::{Key, Owner, Ttl};
 
 #[derive(Debug, Args)]
@@ -60,7 +60,18 @@ pub struct BlockArgs {
     pub store: StoreArgs,
 }
 
-/// The arguments of `unblock` and `retire`.
+#[derive(Debug, Args)]
+pub struct RetireArgs {
+    #[command(flatten)]
+    pub key: KeyArgs,
+    /// Do not ask for confirmation in a terminal
+    #[arg(short, long)]
+    pub yes: bool,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+/// The arguments of `unblock`.
 #[derive(Debug, Args)]
 pub struct KeyOnlyArgs {
     #[command(flatten)]
@@ -90,8 +101,8 @@ impl KeyArgs {
 
 #[derive(Debug, Args)]
 pub struct GcArgs {
-    /// How long to keep the history; default: 90d
-    #[arg(long, value_name = "D", value_parser = positive_duration)]
+    /// How long to keep the history, such as 30d or forever; default: history-keep, or 90d
+    #[arg(long, value_name = "D", value_parser = retention)]
     pub keep: Option<Duration>,
     #[command(flatten)]
     pub store: StoreArgs,

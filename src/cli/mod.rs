@@ -20,6 +20,7 @@ mod help;
 mod lease;
 mod maintenance;
 mod report;
+mod since;
 mod store;
 mod values;
 
@@ -33,8 +34,10 @@ pub use lease::{
 };
 pub use maintenance::{
     BlockArgs, CompletionsArgs, ConfigArgs, ConfigCommand, ConfigShowArgs, DoctorArgs,
-    ForceReleaseArgs, GcArgs, InitArgs, KeyArgs, KeyOnlyArgs,
+    ForceReleaseArgs, GcArgs, InitArgs, KeyArgs, KeyOnlyArgs, RetireArgs,
 };
 pub use report::{HistoryArgs, KeysArgs, LanesArg, MetricsArgs, StatusArgs};
+pub use since::Since;
 pub use store::{LogFormat, SslModeArg, StoreArgs};
+pub(crate) use values::{FOREVER, retention};
 pub use values::{duration, positive_duration};

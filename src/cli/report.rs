@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
-use super::StoreArgs;
 use super::values::{key, positive_duration};
+use super::{Since, StoreArgs};
 use crate::lock::Key;
 
 #[derive(Debug, Args)]
@@ -22,13 +22,16 @@ pub struct StatusArgs {
     /// Show only expired leases
     #[arg(long)]
     pub expired: bool,
+    /// List every key, also if they do not fit on the screen
+    #[arg(long)]
+    pub all: bool,
     /// Print a JSON array
     #[arg(long)]
     pub json: bool,
     /// Print only the keys, one per line
     #[arg(long = "keys", conflicts_with_all = ["json", "watch", "check"])]
     pub only_keys: bool,
-    /// Print it again every second until Ctrl-C
+    /// Keep it up to date; on a terminal, Enter shows a key, / filters, q quits
     #[arg(long, conflicts_with = "json")]
     pub watch: bool,
     /// Print one line for a monitoring system; status 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN
@@ -74,9 +77,9 @@ impl KeysArgs {
 pub struct HistoryArgs {
     #[command(flatten)]
     pub keys: KeysArgs,
-    /// Show only leases that ended in the last D
-    #[arg(long, value_name = "D", value_parser = positive_duration)]
-    pub since: Option<Duration>,
+    /// Show only leases that ended since then: 7d, monday, 02:00, 2026-12-24
+    #[arg(long, value_name = "WHEN")]
+    pub since: Option<Since>,
     /// Show only leases held by this host
     #[arg(long, value_name = "HOST")]
     pub host: Option<String>,

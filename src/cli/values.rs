@@ -71,6 +71,24 @@ pub fn positive_duration(text: &str) -> Result<Duration, String> {
     Ok(length)
 }
 
+/// A time that no history reaches, and that stores can still subtract from their clocks.
+pub(crate) const FOREVER: Duration = Duration::from_secs(365_000 * 86_400);
+
+/// Parses how long to keep the history. Whoever writes `90` means days, so a bare number
+/// passes only if it looks like seconds: whole hours, or a day and more.
+pub(crate) fn retention(text: &str) -> Result<Duration, String> {
+    if text == "forever" {
+        return Ok(FOREVER);
+    }
+    let length = positive_duration(text)?;
+    match text.parse::<f64>() {
+        Ok(number) if number < 86_400.0 && number % 3600.0 != 0.0 => Err(format!(
+            "needs a unit: {text}d for days, or {text}s for seconds"
+        )),
+        _ => Ok(length.min(FOREVER)),
+    }
+}
+
 /// Parses a duration such as `10s`, `1m 30s` or `500ms`. A bare number is
 /// seconds, as for `flock -w`. One number may have a fraction, as for
 /// `timeout`: `.5`, `1.5m`.

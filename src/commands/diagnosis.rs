@@ -1,12 +1,13 @@
 //! The checks of `dblock doctor` that apply to every store: clocks, latency,
-//! writable hosts. Pure functions.
+//! writable hosts, jobs. Pure functions.
 //!
 //! This module must not know stores, the command line or the time of day.
 
 use std::time::Duration;
 
 use crate::lease::Timeline;
-use crate::lock::Ttl;
+use crate::lock::{Key, Ttl};
+use crate::output::Diagnosis;
 use crate::store::Finding;
 
 /// How far a server's clock is ahead of this host's, and how exactly that is
@@ -154,6 +155,49 @@ pub(super) fn encryption(to: &str, encrypted: bool) -> Finding {
             "others on the network can read and change the traffic",
             "install a certificate on the server, and give its authority to dblock (--ssl-ca)",
         ),
+    }
+}
+
+/// Number of keys in trouble that get a finding of their own.
+const TOLD: usize = 5;
+
+/// Reports keys in trouble. They are warnings, because the locks work.
+#[must_use]
+pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
+    let warning = |seen, remedy: String| {
+        Finding::warning(
+            "jobs",
+            seen,
+            "the locks work, but a job does not get done",
+            remedy,
+        )
+    };
+    let told = troubles.iter().take(TOLD).map(|(key, found)| {
+        let steps = [&found.step]
+            .into_iter()
+            .chain(&found.effect)
+            .chain(&found.then);
+        let steps: Vec<_> = steps.map(String::as_str).collect();
+        warning(format!("{key}: {found}"), steps.join("\n"))
+    });
+    let more = troubles.len().saturating_sub(TOLD);
+    let more = (more > 0).then(|| {
+        warning(
+            format!("{more} more in trouble"),
+            "dblock status".to_owned(),
+        )
+    });
+    told.chain(more).collect()
+}
+
+/// Completes the advice for missing tables: the account of a job is rarely allowed to
+/// create them.
+pub(super) fn name_the_administrator(finding: &mut Finding) {
+    if finding.remedy.starts_with("run 'dblock init'")
+        && finding.seen.contains("tables are missing")
+    {
+        finding.remedy += "\nif this account may not create tables, ask an administrator\n\
+                           to run the statements of 'dblock init --print-sql'";
     }
 }
 

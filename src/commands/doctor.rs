@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Error};
 
+use super::listing::{RowFilter, survey};
 use super::session::Session;
 use crate::cli::DoctorArgs;
 use crate::commands::diagnosis::{self, Offset, Trial};
@@ -77,13 +78,33 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
     }));
     findings.extend(diagnosis::clocks(&offsets));
     findings.extend(diagnosis::writers(&writers));
+    findings
+        .iter_mut()
+        .for_each(diagnosis::name_the_administrator);
+    let worst = findings.iter().map(|finding| finding.severity).max();
+    if worst != Some(Severity::Failure) {
+        let host = findings
+            .first()
+            .filter(|_| !several)
+            .map(|first| first.host.clone());
+        // Why a store does not answer is among the other findings.
+        let seen =
+            survey(&mut session.without_retries()?, &RowFilter::default()).unwrap_or_default();
+        findings.extend(
+            diagnosis::jobs(&seen.troubles())
+                .into_iter()
+                .map(|finding| Finding {
+                    host: host.clone().unwrap_or_default(),
+                    ..finding
+                }),
+        );
+    }
     let text = if args.json {
         output::json(&findings)?
     } else {
         output::findings(&findings, super::screen())
     };
     output::print(&text)?;
-    let worst = findings.iter().map(|finding| finding.severity).max();
     Ok(if worst == Some(Severity::Failure) {
         Status::Config.into()
     } else {

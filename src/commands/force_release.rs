@@ -4,6 +4,7 @@
 //! stopped or the lease has run out: so that nobody is granted the key while
 //! the old job runs.
 
+use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use anyhow::Error;
@@ -18,6 +19,7 @@ use crate::output::{self, Progress, rough};
 use crate::store::{End, Released};
 use crate::system::clock::{self, Tick};
 use crate::system::shell::quote;
+use crate::system::signals::{Interrupt, Sig};
 
 /// Pause between two looks at one key, and at many.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
@@ -63,8 +65,11 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
         }
         .fitted(),
         results: 0,
+        is_about_one: rows.len() == 1 && args.key().is_some(),
     };
-    work.take(rows)?;
+    if !work.take(rows)? {
+        return Ok(Exit::Signal(Sig::Int.number()));
+    }
     Ok(if work.results == 0 {
         Status::NotHeld.into()
     } else {
@@ -192,6 +197,8 @@ struct Work {
     revocation: Revocation,
     /// Number of locks that are free by this.
     results: u32,
+    /// Whether the answer is clear without naming the lock.
+    is_about_one: bool,
 }
 
 /// A row whose holder is asked to stop.
@@ -204,8 +211,9 @@ struct Asked {
 }
 
 impl Work {
-    /// Takes these away, and returns when none of them is there any more.
-    fn take(&mut self, rows: Vec<Holder>) -> Result<(), Error> {
+    /// Takes these away, and waits until none of them is there any more. Returns false if
+    /// Ctrl-C has ended the wait.
+    fn take(&mut self, rows: Vec<Holder>) -> Result<bool, Error> {
         let first = rows[0].grant.key.clone();
         let one_key = rows.iter().all(|row| row.grant.key == first);
         let key = one_key.then_some(first);
@@ -224,14 +232,27 @@ impl Work {
             }
         }
         let pause = if one_key { PAUSE.0 } else { PAUSE.1 };
+        let interrupt = Interrupt::install().ok();
         let mut progress = Progress::new(self.session.console);
         loop {
             self.look(key.as_ref(), &mut asked, &mut progress)?;
             if asked.is_empty() {
-                return Ok(());
+                return Ok(true);
             }
             progress.tell(&waiting(&asked));
-            clock::pause(pause);
+            match &interrupt {
+                Some(interrupt) if interrupt.wait(pause) => {
+                    progress.clear();
+                    self.session.console.say(&format_args!(
+                        "the revocation stands: {} will stop within {}",
+                        whom(&asked),
+                        rough(left(&asked))
+                    ));
+                    return Ok(false);
+                }
+                Some(_) => {}
+                None => clock::pause(pause),
+            }
         }
     }
 
@@ -328,10 +349,30 @@ impl Work {
         Some(Entry::reported_by_others(row, ending, reason))
     }
 
+    /// Returns the answer for a person.
+    fn in_short(&mut self, word: &str, row: &Holder) -> String {
+        let key = &row.grant.key;
+        let mut line = match self.is_about_one {
+            true => word.to_owned(),
+            false => format!("{word}: \"{key}\" on {}", row.claimant.host),
+        };
+        // In this order, so that a waiter that is granted the key in between is not missed.
+        if let Ok(waiters) = self.session.see(|store| store.waiters(Some(key)))
+            && let Ok(rows) = self.session.rows(key)
+        {
+            line = format!("{line}; {}", sequel(row, &rows, &waiters));
+        }
+        output::plain(&line)
+    }
+
     fn result(&mut self, word: &str, row: &Holder) {
         self.results += 1;
+        let line = match io::stdout().is_terminal() && !self.session.console.verbose {
+            true => self.in_short(word, row),
+            false => format!("{word}: {}", output::identify(row, "")),
+        };
         // What was done is done, whether anybody reads of it or not.
-        if let Err(error) = output::print(&format!("{word}: {}\n", output::identify(row, ""))) {
+        if let Err(error) = output::print(&(line + "\n")) {
             self.session.console.say(&format_args!(
                 "warning: cannot write what was released: {error}"
             ));
@@ -339,18 +380,40 @@ impl Work {
     }
 }
 
+/// Says what has become of the slot of a row that is `gone`.
+fn sequel(gone: &Holder, rows: &[Holder], waiters: &[Waiter]) -> String {
+    let follows = |row: &&Holder| row.state == State::Held && row.grant.slot == gone.grant.slot;
+    match (rows.iter().find(follows), waiters.first()) {
+        (Some(row), _) if row.kind == Kind::Run => format!("{} runs it now", row.claimant.host),
+        (Some(row), _) => format!("{} holds it now", row.claimant.host),
+        _ if rows.iter().any(|row| row.state == State::Blocked) => {
+            "the key stays blocked".to_owned()
+        }
+        (None, Some(waiter)) => format!("{} starts next", waiter.host),
+        (None, None) => "nobody waits for it".to_owned(),
+    }
+}
+
 fn waiting(asked: &[Asked]) -> String {
-    let whom = match asked {
+    let left = rough(left(asked));
+    format!("free within {left}, waiting for {} to stop", whom(asked))
+}
+
+fn whom(asked: &[Asked]) -> String {
+    match asked {
         [one] => one.row.claimant.host.clone(),
         several => format!("{} holders", several.len()),
-    };
+    }
+}
+
+/// Returns the time until the last of these leases is over.
+fn left(asked: &[Asked]) -> Duration {
     let now = clock::now();
     let left = asked.iter().map(|one| match one.over_at {
         Some(moment) => moment - now,
         None => one.row.remaining,
     });
-    let left = rough(left.max().unwrap_or_default());
-    format!("free within {left}, waiting for {whom} to stop")
+    left.max().unwrap_or_default()
 }
 
 /// Returns a line that says what else may happen if the row goes at once, if

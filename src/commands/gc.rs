@@ -8,16 +8,25 @@ use super::session::Session;
 use crate::cli::GcArgs;
 use crate::exit::Exit;
 use crate::output;
+use crate::store::Feature;
 use crate::system::clock;
 
 /// Pause between two batches, for those who use the same tables.
 const PAUSE: Duration = Duration::from_millis(10);
 
 pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
-    let keep = match args.keep {
-        Some(keep) => keep,
-        None => session.settings()?.history_keep,
-    };
+    let settings = session.settings()?;
+    let keep = args
+        .keep
+        .map_or_else(|| settings.history_keep.for_gc(), Ok)?;
+    let by_runs = settings.history_keep.for_runs();
+    if keep > by_runs && !settings.endpoint.offers().lacks.contains(&Feature::History) {
+        session.console.say(&format_args!(
+            "warning: runs delete history after {}; to keep more, set history-keep in the \
+             configuration file of every host",
+            output::rough(by_runs)
+        ));
+    }
     let (mut closed, mut waiters, mut entries) = (0, 0, 0);
     loop {
         let swept = session.ask(|store| store.sweep(keep))?;

@@ -30,7 +30,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireArgs) -> Result<Exit, 
     }
     // From here on no signal is lost.
     let relay = Relay::install().context("cannot install signal handlers")?;
-    let store = settings.endpoint.open(Limits {
+    let store = settings.open(Limits {
         idle: lock.ttl.get(),
         queue: lock.wake == WakeArg::Auto,
         history: settings.history,

@@ -5,27 +5,24 @@ use std::collections::{BTreeSet, HashMap};
 use anyhow::Error;
 use wildmatch::WildMatch;
 
-use super::session::{Session, last_grant};
+use super::pasts;
+use super::session::Session;
 use crate::cli::StatusArgs;
-use crate::lock::{self, Ends, Entry, Holder, Key, Logbook, Query, State, Waiter};
+use crate::lock::{Holder, Key, Logbook, Query, State, Waiter};
 use crate::output::{self, Overview};
 
-/// Most rows of a table: nobody reads more, and its columns must be known as a
-/// whole.
-const TABLE: usize = 1000;
-/// Of how many keys the earlier runs are read, and how many runs of each.
-const JUDGED: usize = 100;
-const RUNS: u32 = 20;
-/// How many counters of skips are read for all of these keys.
-const COUNTERS: u32 = 10_000;
-
 /// Which rows are shown.
+#[derive(Clone, Default)]
 pub(super) struct RowFilter {
     /// In their order, each once; all of them if there is none.
     pub(super) keys: Vec<Key>,
     pattern: Option<WildMatch>,
     host: Option<String>,
     expired: bool,
+    /// Whether the list may be longer than the screen.
+    all: bool,
+    /// Whether to leave out the keys that only the history knows, unless they are named.
+    pub(super) skips_former_keys: bool,
 }
 
 impl RowFilter {
@@ -35,28 +32,64 @@ impl RowFilter {
             pattern: args.r#match.as_deref().map(WildMatch::new),
             host: args.host.clone(),
             expired: args.expired,
+            all: args.all,
+            // They raise no alarm, and may be so many that a monitoring system would give up.
+            skips_former_keys: args.check || args.expired,
         }
     }
 
+    /// Returns the filter for these keys, or for all if there are none.
+    pub(super) fn of_keys(keys: Vec<Key>) -> Self {
+        Self {
+            keys,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn shows_key(&self, key: &Key) -> bool {
+        let pattern = self.pattern.as_ref();
+        (self.keys.is_empty() || self.keys.contains(key))
+            && pattern.is_none_or(|pattern| pattern.matches(key.as_str()))
+    }
+
+    fn shows_host(&self, host: Option<&String>) -> bool {
+        self.host.is_none() || self.host.as_ref() == host
+    }
+
     fn shows(&self, row: &Holder) -> bool {
-        let key = row.grant.key.as_str();
-        let (pattern, host) = (self.pattern.as_ref(), self.host.as_ref());
-        pattern.is_none_or(|pattern| pattern.matches(key))
-            && host.is_none_or(|host| *host == row.claimant.host)
+        self.shows_key(&row.grant.key)
+            && self.shows_host(Some(&row.claimant.host))
             && (!self.expired || row.state == State::Expired)
     }
 
     fn shows_schedule(&self, book: &Logbook) -> bool {
-        let key = &book.schedule.key;
-        let pattern = self.pattern.as_ref();
-        (self.keys.is_empty() || self.keys.contains(key))
-            && pattern.is_none_or(|pattern| pattern.matches(key.as_str()))
-            && (self.host.is_none() || self.host == book.schedule.host)
+        self.shows_key(&book.schedule.key)
+            && self.shows_host(book.schedule.host.as_ref())
             && !self.expired
     }
 
+    /// Applies `--host` and `--expired` to keys that were judged by all of their rows.
+    fn narrow(&self, seen: &mut Overview) {
+        let hidden = seen
+            .rows
+            .iter()
+            .filter(|row| row.state.is_live() && !self.shows(row));
+        seen.held_elsewhere = hidden.map(|row| row.grant.key.clone()).collect();
+        seen.rows.retain(|row| self.shows(row));
+        seen.schedules.retain(|book| self.shows_schedule(book));
+        let mut pasts = std::mem::take(&mut seen.pasts);
+        pasts.retain(|key, past| {
+            let host = past.last.as_ref().map(|last| &last.claimant.host);
+            let host = host.or(past.success.as_ref().map(|run| &run.host));
+            seen.has(key) || (!self.expired && self.shows_host(host))
+        });
+        let mut diagnoses = std::mem::take(&mut seen.diagnoses);
+        diagnoses.retain(|key, _| seen.has(key) || pasts.contains_key(key));
+        (seen.pasts, seen.diagnoses, seen.is_filtered) = (pasts, diagnoses, true);
+    }
+
     /// Returns the key whose card is shown, if it is a single one.
-    fn single(&self) -> Option<&Key> {
+    pub(super) fn single(&self) -> Option<&Key> {
         match &self.keys[..] {
             [key] if self.host.is_none() && !self.expired => Some(key),
             _ => None,
@@ -116,86 +149,77 @@ pub(super) fn schedules(session: &mut Session, wanted: &RowFilter) -> Result<Vec
     Ok(schedules)
 }
 
-/// Returns the text of `status`, and whether every named key is held.
-pub(super) fn text(session: &mut Session, wanted: &RowFilter) -> Result<(String, bool), Error> {
+/// Reads what is known of the wanted keys, and judges each of them.
+pub(super) fn survey(session: &mut Session, wanted: &RowFilter) -> Result<Overview, Error> {
     let mut seen = Overview {
         now: output::now(),
+        is_filtered: wanted.pattern.is_some(),
         ..Overview::default()
     };
-    let all_held = read(session, wanted, |mut some| {
-        let room = TABLE - seen.rows.len();
-        seen.more += some.len().saturating_sub(room);
-        some.truncate(room);
-        seen.rows.append(&mut some);
+    let whole_keys = RowFilter {
+        host: None,
+        expired: false,
+        ..wanted.clone()
+    };
+    read(session, &whole_keys, |rows| {
+        seen.rows.extend(rows);
         Ok(())
     })?;
-    seen.waiters = waiters(session, wanted)?;
-    seen.schedules = schedules(session, wanted)?;
-    let last = match wanted.single() {
-        Some(key) => session.see(|store| store.history(&Query::last(key, Ends::All)))?,
-        None => Vec::new(),
-    };
-    judge(session, wanted, &last, &mut seen)?;
-    if let Some(key) = wanted.single() {
-        let similar = if last.is_empty() && seen.rows.is_empty() {
-            similar(session, key)?
-        } else {
-            None
-        };
-        let text = output::card(key, &seen, last.first(), similar.as_deref());
-        return Ok((text, all_held));
+    // A server may sort by other rules.
+    seen.rows
+        .sort_unstable_by(|a, b| (&a.grant.key, a.grant.slot).cmp(&(&b.grant.key, b.grant.slot)));
+    let mut books = session.ask(|store| store.logbooks(whole_keys.single()))?;
+    books.retain(|book| wanted.shows_key(&book.schedule.key));
+    books.sort_unstable_by(|a, b| a.schedule.key.cmp(&b.schedule.key));
+    for book in &mut books {
+        let mut rows = seen.rows_of(&book.schedule.key).iter();
+        book.running = rows.find(|row| row.is_running()).map(|row| row.held);
     }
-    if wanted.host.is_none() && !wanted.expired {
-        let keys = seen.rows.iter().map(|row| &row.grant.key);
-        let keys = keys.chain(seen.schedules.iter().map(|book| &book.schedule.key));
-        let used: BTreeSet<&Key> = keys.collect();
-        let free = wanted.keys.iter().filter(|key| !used.contains(key));
-        seen.free = free.cloned().collect();
-    }
-    Ok((output::overview(&seen, super::screen()), all_held))
-}
-
-/// Adds what says whether all is well: how long the jobs took before, and how many
-/// attempts were given up since the last grant.
-fn judge(
-    session: &mut Session,
-    wanted: &RowFilter,
-    last: &[Entry],
-    seen: &mut Overview,
-) -> Result<(), Error> {
-    let held = seen.rows.iter().filter(|row| row.state.takes_slot());
-    let keys: BTreeSet<&Key> = held
-        .map(|row| &row.grant.key)
-        .chain(wanted.single())
-        .collect();
-    let keys: Vec<Key> = keys.into_iter().take(JUDGED).cloned().collect();
-    if keys.is_empty() {
-        return Ok(());
-    }
-    let query = Query {
-        ends: Ends::Succeeded,
-        limit: RUNS * u32::try_from(keys.len()).unwrap_or(u32::MAX),
-        keys,
-        ..Query::default()
-    };
-    let mut successes: HashMap<Key, Vec<Entry>> = HashMap::new();
-    for entry in session.see(|store| store.history(&query))? {
-        let entries = successes.entry(entry.grant.key.clone()).or_default();
-        entries.push(entry);
-    }
-    let counters = session.see(|store| store.skips(&query.keys, None, COUNTERS))?;
-    for key in query.keys {
-        let rows = seen.rows.iter().filter(|row| row.grant.key == key);
-        let newest = last_grant(rows, last);
-        let own: Vec<_> = counters
+    seen.schedules = books;
+    // The locks and the alarm do not depend on the other tables.
+    let rest = waiters(session, wanted).and_then(|waiters| {
+        seen.waiters = waiters;
+        pasts::read(session, wanted, &mut seen)
+    });
+    seen.gap = rest.err().map(|error| format!("earlier runs ({error:#})"));
+    seen.judge();
+    if wanted.host.is_some() || wanted.expired {
+        wanted.narrow(&mut seen);
+    } else {
+        seen.free = wanted
+            .keys
             .iter()
-            .filter(|skips| skips.key == key)
+            .filter(|key| !seen.has(key))
             .cloned()
             .collect();
-        seen.skips.insert(key, lock::skipped_in_a_row(&own, newest));
     }
-    seen.successes = successes;
-    Ok(())
+    Ok(seen)
+}
+
+/// Returns the text of `status`, and whether every named key is held.
+pub(super) fn text(session: &mut Session, wanted: &RowFilter) -> Result<(String, bool), Error> {
+    let mut seen = survey(session, wanted)?;
+    pasts::read_outputs(session, &mut seen)?;
+    let screen = super::screen();
+    let text = match wanted.single() {
+        Some(key) => {
+            let is_new = seen.keys().is_empty() && seen.gap.is_none();
+            let similar = if is_new { similar(session, key)? } else { None };
+            output::card(key, &seen, similar.as_deref(), screen)
+        }
+        None => output::overview(&seen, screen, wanted.all || !wanted.keys.is_empty()),
+    };
+    let is_held = |key| {
+        seen.held_elsewhere.contains(key) || seen.rows_of(key).iter().any(|row| row.state.is_live())
+    };
+    Ok((text, wanted.keys.iter().all(is_held)))
+}
+
+/// Returns the card of a key, without colours and with lines of any length.
+pub(super) fn card(session: &mut Session, key: &Key) -> Result<String, Error> {
+    let mut seen = survey(session, &RowFilter::of_keys(vec![key.clone()]))?;
+    pasts::read_outputs(session, &mut seen)?;
+    Ok(output::card(key, &seen, None, None))
 }
 
 /// Returns a key that somebody has used lately and that reads nearly like this one.

@@ -2,6 +2,7 @@
 
 use anyhow::Error;
 
+use super::listing::{RowFilter, survey};
 use super::session::Session;
 use crate::cli::MetricsArgs;
 use crate::exit::Exit;
@@ -11,14 +12,16 @@ use crate::output::metrics::{Figures, OfKey};
 
 pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, Error> {
     let mut figures = Figures::default();
-    session.each_page(|rows| {
-        figures.count(&rows);
-        Ok(())
-    })?;
-    let waiters = session.see(|store| store.waiters(None))?;
-    figures.set_waiters(waiters.len() as u64);
-    let schedules = session.logbooks(None)?;
-    figures.count_schedules(&schedules);
+    let seen = survey(&mut session, &RowFilter::default())?;
+    if let Some(gap) = &seen.gap {
+        session
+            .console
+            .say(&format_args!("warning: left out: {gap}"));
+    }
+    figures.count(&seen.rows);
+    figures.set_waiters(seen.waiters.values().flatten().count() as u64);
+    figures.count_schedules(&seen.schedules);
+    figures.set_troubles(&seen.troubles());
     for key in args.keys.get() {
         let mut last = |ends| {
             let query = Query::last(&key, ends);
@@ -27,14 +30,11 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
                 .map(|mut found| found.pop())
         };
         let (last, last_success) = (last(Ends::All)?, last(Ends::Succeeded)?);
-        let waiters = waiters.iter().filter(|waiter| waiter.key == key);
+        let facts = seen.facts(&key);
         figures.add(OfKey {
-            rows: session.rows(&key)?,
-            overdue: schedules
-                .iter()
-                .find(|book| book.schedule.key == key)
-                .map(Logbook::is_overdue),
-            waiters: waiters.count() as u64,
+            rows: facts.rows.to_vec(),
+            overdue: facts.book.map(Logbook::is_overdue),
+            waiters: facts.waiters.len() as u64,
             skipped: session.skipped_in_a_row(&key)?,
             last,
             last_success,

@@ -18,6 +18,7 @@ mod metrics;
 mod needs;
 mod nested;
 mod obtain;
+mod pasts;
 mod refusal;
 mod retire;
 mod run;

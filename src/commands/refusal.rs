@@ -11,13 +11,16 @@ use nix::unistd::getpgrp;
 
 use crate::cli::{LockArgs, RunArgs};
 use crate::commands::hook::Hook;
+use crate::commands::listing::{RowFilter, survey};
+use crate::commands::session::Session;
 use crate::config;
 use crate::exit::{Exit, Status};
 use crate::job::child::JobSpec;
 use crate::lease::acquire::Refusal;
 use crate::lease::events::Events;
-use crate::lock::{Due, Excuse, Holder, State, Who, foremost, to_millis};
-use crate::output::{self, Console, HeldBy, RunReport, StatusRow};
+use crate::lock::{Due, Excuse, Holder, Key, State, Who, foremost, to_millis};
+use crate::output::diagnosis::{on_key, run_line};
+use crate::output::{self, Console, Diagnosis, HeldBy, RunReport, StatusRow};
 use crate::system::shell::quote;
 use crate::system::signals::Inherited;
 use crate::system::terminal;
@@ -92,7 +95,12 @@ impl Refused {
     }
 
     /// Returns what a refusal means for a scheduled job.
-    pub(super) fn of_scheduled(refusal: Refusal, args: &RunArgs, due: &Due) -> Self {
+    pub(super) fn of_scheduled(
+        refusal: Refusal,
+        args: &RunArgs,
+        due: &Due,
+        session: Session,
+    ) -> Self {
         let lock = &args.lock;
         match refusal {
             Refusal::Excused(excuse, rows) => {
@@ -110,13 +118,16 @@ impl Refused {
                 refused.reason = refused
                     .reason
                     .map(|why| output::not_run(&lock.key, due, &why));
-                let key = quote(lock.key.as_str());
+                let key = &lock.key;
                 refused.advice = match refused.word {
-                    Word::Busy => format!("; see 'dblock status {key}'"),
-                    _ => {
-                        let command = config::claimant(&args.command, None).command;
-                        format!("; once that is mended: dblock run --key {key} -- {command}")
-                    }
+                    Word::Busy => match diagnosis(session, key) {
+                        Some(found) => format!(". {found}; do now: {}", found.advice()),
+                        None => format!("; see '{}'", on_key("status", key)),
+                    },
+                    _ => match own_line(args) {
+                        Some(command) => format!("; once that is mended: {command}"),
+                        None => "; once that is mended, run its crontab line by hand".to_owned(),
+                    },
                 };
                 refused
             }
@@ -232,7 +243,27 @@ fn advice(lock: &LockArgs, holders: &[Holder]) -> String {
         None if !is_done => "use --wait to wait for it, or ",
         _ => "",
     };
-    format!("; {wait}see 'dblock status {}'", lock.key)
+    format!("; {wait}see '{}'", on_key("status", &lock.key))
+}
+
+/// Returns the command that repeats this run, unless it would be shown cut or masked.
+fn own_line(args: &RunArgs) -> Option<String> {
+    let words: Option<Vec<_>> = args
+        .command
+        .iter()
+        .map(|word| word.to_str().map(quote))
+        .collect();
+    let job = words?.join(" ");
+    let shown = config::claimant(&args.command, None).command;
+    run_line(&args.lock.key, &job).filter(|_| shown == job)
+}
+
+/// Looks up what `dblock status` says of a key. That takes a connection, which only a
+/// scheduled run can afford: it has waited for long, and its message becomes a mail.
+fn diagnosis(session: Session, key: &Key) -> Option<Diagnosis> {
+    let wanted = RowFilter::of_keys(vec![key.clone()]);
+    let mut seen = survey(&mut session.without_retries().ok()?, &wanted).ok()?;
+    seen.diagnoses.remove(key)
 }
 
 /// Returns what is wrong with a key that others use with another number of slots.

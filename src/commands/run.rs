@@ -1,5 +1,7 @@
 //! `dblock run`: carries out what [`crate::job::supervisor`] decides.
 
+mod delivery;
+
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
@@ -7,14 +9,16 @@ use std::time::Duration;
 use anyhow::{Context, Error};
 use nix::unistd::getpgrp;
 
+use self::delivery::Delivery;
 use super::hook::Hook;
 use super::nested::{self, Nested};
 use super::obtain::obtain;
 use super::refusal::{Refused, credentials, job_spec, write_report};
 use super::session::Session;
 use crate::cli::{LeftoversArg, RunArgs, WakeArg};
-use crate::config::{self, ConfigError, Settings};
-use crate::exit::Exit;
+use crate::config::{self, ConfigError};
+use crate::exit::{Exit, Status};
+use crate::job::capture::Capture;
 use crate::job::guard::{Guard, Report};
 use crate::job::lease_file::{LeaseFile, Record};
 use crate::job::nesting::{self, Outer};
@@ -42,53 +46,63 @@ pub(super) fn run(mut session: Session, args: &RunArgs) -> Result<Exit, Error> {
     let candidates = nesting::candidates(&outers, &args.lock.key);
     let settings = session.settings_if_any()?;
     // Before there is a second thread, which a connection may leave behind.
-    let guard = settings.map(|_| fork_guard(args)).transpose()?;
+    let helpers = settings.map(|_| fork_helpers(args)).transpose()?;
     match nested::look(args, settings, &candidates) {
         Nested::Apart => {}
         Nested::Refused(refused) => {
             return Ok(refused.end_run(args, console, Duration::ZERO, None));
         }
         Nested::Under(record, place) => {
-            if let Some(guard) = guard {
-                guard.dismiss();
-            }
+            drop(helpers);
             return nested::run_under(args, console, record, place);
         }
     }
-    match (settings, guard) {
-        (Some(settings), Some(guard)) => run_locked(args, console, settings, line, outers, guard),
-        _ => Err(config::nothing_configured().into()),
-    }
+    let helpers = helpers.ok_or_else(config::nothing_configured)?;
+    run_locked(args, session, line, outers, helpers)
 }
 
-/// Starts the guard process, if it will be able to see the job's processes.
-fn fork_guard(args: &RunArgs) -> Result<Guard, Error> {
+/// Starts the guard process, if it will be able to see the job's processes, and the
+/// process for the job's output if an option needs it.
+fn fork_helpers(args: &RunArgs) -> Result<(Guard, Option<Capture>), Error> {
     processes::check_view().map_err(|why| {
         ConfigError::Config(format!(
             "cannot see the processes of a job, so it could outlive its lock: {why}"
         ))
     })?;
-    Guard::fork(|inherited| job_spec(args, inherited)).context("cannot start the guard process")
+    let (capture, pipes) = (args.keep_output || args.output_on_failure)
+        .then(|| Capture::fork(args.output_on_failure))
+        .transpose()
+        .context("cannot start the process for the job's output")?
+        .unzip();
+    let guard = Guard::fork(|inherited| {
+        // First, or the pipes would pass for a pipeline of the user's.
+        let spec = job_spec(args, inherited);
+        if let Some(pipes) = pipes {
+            pipes.install();
+        }
+        spec
+    });
+    Ok((guard.context("cannot start the guard process")?, capture))
 }
 
 /// Takes the lock, runs the job, and gives the lock back.
 fn run_locked(
     args: &RunArgs,
-    console: Console,
-    settings: &Settings,
+    mut session: Session,
     line: Timeline,
     outers: Vec<Outer>,
-    mut guard: Guard,
+    (mut guard, capture): (Guard, Option<Capture>),
 ) -> Result<Exit, Error> {
     let lock = &args.lock;
     let due = due(args);
     let console = Console {
         mailed: due.as_ref().is_some_and(|due| !due.attended),
-        ..console
+        ..session.console
     };
+    let settings = session.settings()?;
     // Before any thread, connection or job: from here on no signal is lost.
     let relay = Relay::install().context("cannot install signal handlers")?;
-    let store = settings.endpoint.open(Limits {
+    let store = settings.open(Limits {
         connect: settings.connect_timeout,
         call: line.call_limit(),
         idle: lock.ttl.get(),
@@ -120,7 +134,7 @@ fn run_locked(
         Err(refusal) => {
             guard.dismiss();
             let refused = match &due {
-                Some(due) => Refused::of_scheduled(refusal, args, due),
+                Some(due) => Refused::of_scheduled(refusal, args, due, session),
                 None => Refused::of(refusal, lock),
             };
             return Ok(refused.end_run(args, console, waited, Some(&mut events)));
@@ -159,7 +173,7 @@ fn run_locked(
         patience: Duration::ZERO,
         gone_at: None,
     };
-    runner.run(plan(args, line))
+    runner.run(plan(args, line), capture)
 }
 
 /// Returns the due time that this start belongs to, if the job is a scheduled one.
@@ -229,8 +243,9 @@ struct Runner<'a> {
 
 impl<'a> Runner<'a> {
     /// Runs the job under the lease, and returns how dblock ends.
-    fn run(mut self, plan: RunPlan) -> Result<Exit, Error> {
+    fn run(mut self, plan: RunPlan, capture: Option<Capture>) -> Result<Exit, Error> {
         let outcome = self.supervise(plan)?;
+        let delivery = capture.map(|capture| self.deliver(capture, &outcome));
         self.events.dismiss_store();
         let exit = self.conclude(&outcome);
         let hook = self.hook(&outcome);
@@ -238,7 +253,26 @@ impl<'a> Runner<'a> {
         if let Some(hook) = hook {
             hook.run(self.console, Some(&mut self.events));
         }
+        if let Some(mut delivery) = delivery {
+            // Whoever has stopped the job wants an end, and the output arrives without dblock.
+            if let Outcome::Ended(Ended::Exited(_)) = outcome {
+                delivery.wait(&mut self.events);
+            }
+            // The job could not see that its writes failed.
+            if delivery.finish() && outcome == Outcome::Ended(Ended::Exited(0)) {
+                return Ok(Status::Internal.into());
+            }
+        }
         Ok(exit)
+    }
+
+    fn deliver(&mut self, capture: Capture, outcome: &Outcome) -> Delivery {
+        let succeeded = *outcome == Outcome::Ended(Ended::Exited(0)) || self.is_accepted(outcome);
+        let mut delivery = Delivery::begin(capture, succeeded, self.console, &mut self.events);
+        if self.args.keep_output && !succeeded {
+            delivery.keep(&self.granted.grant, &mut self.events);
+        }
+        delivery
     }
 
     fn supervise(&mut self, plan: RunPlan) -> io::Result<Outcome> {

@@ -91,7 +91,7 @@ impl Session {
                 history: settings.history,
                 ..Limits::for_command(settings.connect_timeout)
             };
-            let store = settings.endpoint.open(limits);
+            let store = settings.open(limits);
             self.store = Some((store, settings.connect_timeout));
         }
         self.store

@@ -103,25 +103,22 @@ fn why(session: &mut Session, key: &Key) -> Result<Option<Obstacle>, Error> {
 
 fn judge(mut session: Session, args: &StatusArgs, wanted: &RowFilter) -> Result<Verdict, Error> {
     let mut verdict = Verdict::default();
-    read(&mut session, wanted, |rows| {
-        verdict.add_rows(&rows, args.max_held);
-        Ok(())
-    })?;
-    let schedules = schedules(&mut session, wanted)?;
+    let seen = listing::survey(&mut session, wanted)?;
+    verdict.add_rows(&seen, args.max_held);
     // A check that runs as a scheduled job fails with each alarm, and would then keep
     // reporting itself.
     let own = config::surrounding_lease()
         .ok()
         .map(|(key, _)| key)
         .filter(|_| wanted.keys.is_empty());
-    let others = schedules
-        .iter()
-        .filter(|book| Some(&book.schedule.key) != own.as_ref());
-    for book in others.filter(|book| book.is_overdue()) {
+    for (key, diagnosis) in seen.troubles() {
         // With a limit of its own, the key is judged below.
-        if args.max_age.is_none() {
-            let why = why(&mut session, &book.schedule.key)?;
-            verdict.add_overdue(book, why);
+        if Some(key) == own.as_ref() || args.max_age.is_some() {
+            continue;
+        }
+        match seen.book_of(key).filter(|book| book.is_overdue()) {
+            Some(book) => verdict.add_overdue(book, diagnosis),
+            None => verdict.mention(key, diagnosis),
         }
     }
     if let Some(max_age) = args.max_age {
@@ -146,7 +143,7 @@ fn judge(mut session: Session, args: &StatusArgs, wanted: &RowFilter) -> Result<
                 true => None,
                 false => why(&mut session, key)?,
             };
-            verdict.add_success(key, success, max_age, why);
+            verdict.add_success(key, success, max_age, why, seen.diagnoses.get(key));
         }
     }
     if let Some(most) = args.max_skips {

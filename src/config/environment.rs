@@ -125,9 +125,14 @@ pub(crate) fn search_path() -> Option<OsString> {
     variable("PATH")
 }
 
-/// Returns whether the user wants colours on a terminal: see no-color.org, and TERM
-/// in environ(7).
+/// Returns whether the user wants colours on a terminal: see no-color.org.
 #[must_use]
 pub(crate) fn wants_colors() -> bool {
-    variable("NO_COLOR").is_none() && variable("TERM").is_some_and(|terminal| terminal != "dumb")
+    variable("NO_COLOR").is_none() && has_screen()
+}
+
+/// Returns whether a terminal understands control sequences: see TERM in environ(7).
+#[must_use]
+pub(crate) fn has_screen() -> bool {
+    variable("TERM").is_some_and(|terminal| terminal != "dumb")
 }

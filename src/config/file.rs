@@ -1,6 +1,8 @@
 //! The configuration file: its names, and the line of each value. Errors name the
 //! line, and never contain a value that may be secret.
 
+mod access;
+
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,6 +11,8 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::ConfigError;
+
+pub(super) use access::why_unreadable;
 
 /// A configuration file.
 #[derive(Debug)]
@@ -191,8 +195,9 @@ impl ConfigFile {
 
 fn unreadable(path: &Path, error: &io::Error) -> ConfigError {
     ConfigError::Config(format!(
-        "cannot read the configuration file {}: {error}",
-        path.display()
+        "cannot read the configuration file {}: {}",
+        path.display(),
+        why_unreadable(path, error)
     ))
 }
 

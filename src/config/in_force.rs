@@ -8,7 +8,7 @@ use super::environment::Environment;
 use super::settings::{DEFAULT, Resolved, find};
 use super::sources::config_file;
 use super::{ConfigError, defaults};
-use crate::cli::StoreArgs;
+use crate::cli::{FOREVER, StoreArgs};
 use crate::lock::Key;
 use crate::store::Field;
 
@@ -96,12 +96,14 @@ impl Resolved {
                 all.push(shown(field.name(), value, origin));
             }
         }
-        for (name, length) in [
-            ("connect-timeout", &self.connect_timeout),
-            ("history-keep", &self.history_keep),
-        ] {
-            all.push(shown(name, &days(length.value), &length.origin));
-        }
+        let limit = &self.connect_timeout;
+        all.push(shown("connect-timeout", &days(limit.value), &limit.origin));
+        let keep = match self.history_keep.value.for_gc() {
+            Ok(FOREVER) => "forever".to_owned(),
+            Ok(keep) => days(keep),
+            Err(_) => "(needs a unit)".to_owned(),
+        };
+        all.push(shown("history-keep", &keep, &self.history_keep.origin));
         let history = &self.history;
         all.push(shown(
             "history",

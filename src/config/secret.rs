@@ -8,6 +8,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::ConfigError;
+use super::file::why_unreadable;
 use crate::store::Secret;
 use crate::system::origin;
 
@@ -91,8 +92,8 @@ pub(super) fn read_password(path: &Path, source: &str) -> Result<Secret, ConfigE
             path.display()
         ))
     };
-    let mut text = String::from_utf8(fs::read(path).map_err(|error| failed(&error))?)
-        .map_err(|_| failed(&"it is not UTF-8"))?;
+    let bytes = fs::read(path).map_err(|error| failed(&why_unreadable(path, &error)))?;
+    let mut text = String::from_utf8(bytes).map_err(|_| failed(&"it is not UTF-8"))?;
     if text.ends_with('\n') {
         text.pop();
         if text.ends_with('\r') {

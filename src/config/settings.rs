@@ -8,15 +8,12 @@ use thiserror::Error;
 use super::environment::Environment;
 use super::file::Scalar;
 use super::secret::{self, has_password, set_password_origin};
-use super::sources::{Sources, wrong_url};
+use super::sources::{HistoryKeep, Sources, wrong_url};
 use crate::cli::StoreArgs;
 use crate::store::{Address, Endpoint, Field, Login};
 
 /// Default time limit for a connection while no lease is held.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// How long history entries are kept by default.
-const HISTORY_KEEP: Duration = Duration::from_secs(90 * 86_400);
 
 /// The settings in force.
 #[derive(Debug)]
@@ -28,7 +25,7 @@ pub(crate) struct Settings {
     /// Whether the ends of leases are recorded in the history.
     pub history: bool,
     /// How long history entries are kept.
-    pub history_keep: Duration,
+    pub history_keep: HistoryKeep,
     /// Warnings about the configuration.
     pub warnings: Vec<String>,
 }
@@ -63,8 +60,9 @@ pub(crate) fn settings_if_any(args: &StoreArgs) -> Result<Option<Settings>, Conf
 #[must_use]
 pub(crate) fn nothing_configured() -> ConfigError {
     ConfigError::Config(
-        "no store is configured: set DBLOCK_URL=mysql://USER@HOST/DATABASE (or --url) for locks \
-         between hosts, or use --local for locks on this host alone"
+        "no store is configured: write url = \"mysql://USER@HOST/DATABASE\" into \
+         /etc/dblock/config.toml (or set DBLOCK_URL or --url), or use --local for locks on this \
+         host alone"
             .to_owned(),
     )
 }
@@ -93,7 +91,7 @@ pub(super) struct Resolved {
     pub(super) source: String,
     pub(super) connect_timeout: Sourced<Duration>,
     pub(super) history: Sourced<bool>,
-    pub(super) history_keep: Sourced<Duration>,
+    pub(super) history_keep: Sourced<HistoryKeep>,
     /// The files that were read, with the sources of their paths.
     pub(super) files: Vec<Sourced<PathBuf>>,
     pub(super) warnings: Vec<String>,
@@ -112,7 +110,7 @@ impl Resolved {
             })?,
             connect_timeout: self.connect_timeout.value,
             history: self.history.value,
-            history_keep: self.history_keep.value,
+            history_keep: self.history_keep.value.clone(),
             warnings: self.warnings.clone(),
         })
     }
@@ -143,7 +141,7 @@ pub(super) fn find(
         Some((entry, place)) => Sourced::new(entry.value == Scalar::Flag(true), place),
         None => Sourced::new(true, DEFAULT),
     };
-    let history_keep = sources.length("history-keep")?;
+    let history_keep = sources.history_keep()?;
     let limit = match (args.connect_timeout, sources.length("connect-timeout")?) {
         (Some(given), _) => Some(Sourced::new(given, "--connect-timeout")),
         (None, set) => set,
@@ -159,7 +157,7 @@ pub(super) fn find(
         source,
         connect_timeout: limit.unwrap_or_else(|| Sourced::new(CONNECT_TIMEOUT, DEFAULT)),
         history,
-        history_keep: history_keep.unwrap_or_else(|| Sourced::new(HISTORY_KEEP, DEFAULT)),
+        history_keep,
         files: file.into_iter().chain(options).collect(),
         warnings,
     }))
@@ -239,10 +237,16 @@ mod tests {
         };
         let settings = |text| read(text).expect("settings");
         let kept = settings("");
-        assert_eq!((kept.history, kept.history_keep), (true, HISTORY_KEEP));
+        assert_eq!(
+            (kept.history, kept.history_keep),
+            (true, HistoryKeep::Unset)
+        );
         let kept = settings("history = false\nhistory-keep = '2d'\n");
         let two_days = Duration::from_secs(2 * 86_400);
-        assert_eq!((kept.history, kept.history_keep), (false, two_days));
+        assert_eq!(
+            (kept.history, kept.history_keep),
+            (false, HistoryKeep::For(two_days))
+        );
         for text in ["history = 1\n", "history-keep = '0s'\n"] {
             let error = read(text).expect_err("nonsense").to_string();
             assert!(error.contains("c.toml"), "{error}");

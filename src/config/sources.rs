@@ -11,9 +11,49 @@ use super::client::{ClientOptions, client};
 use super::environment::{Environment, not_utf8};
 use super::file::{ConfigFile, FileEntry, Scalar};
 use super::secret::read_password;
-use super::settings::Sourced;
+use super::settings::{DEFAULT, Settings, Sourced};
 use crate::cli::{self, StoreArgs};
-use crate::store::{Address, Field, Fields, Login};
+use crate::store::{Address, Field, Fields, Limits, Login, Store};
+
+/// The setting `history-keep`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum HistoryKeep {
+    Unset,
+    For(Duration),
+    /// A number that lacks its unit, with the message about it. That is no reason to fail
+    /// a job, and none to delete anything.
+    Unclear(String),
+}
+
+impl HistoryKeep {
+    /// Returns the age from which runs delete entries. The default is long because a host
+    /// cannot know what `dblock gc` is told to keep on another.
+    pub(crate) fn for_runs(&self) -> Duration {
+        match self {
+            Self::Unset => Duration::from_secs(731 * 86_400),
+            Self::For(keep) => *keep,
+            Self::Unclear(_) => cli::FOREVER,
+        }
+    }
+
+    /// Returns the age from which `dblock gc` deletes entries.
+    pub(crate) fn for_gc(&self) -> Result<Duration, ConfigError> {
+        match self {
+            Self::Unset => Ok(Duration::from_secs(90 * 86_400)),
+            Self::For(keep) => Ok(*keep),
+            Self::Unclear(why) => Err(ConfigError::Config(why.clone())),
+        }
+    }
+}
+
+impl Settings {
+    /// Returns a store that keeps its history within `history-keep`.
+    pub(crate) fn open(&self, limits: Limits) -> Box<dyn Store> {
+        let mut store = self.endpoint.open(limits);
+        store.set_retention(self.history_keep.for_runs());
+        store
+    }
+}
 
 /// All sources, read once.
 #[derive(Debug)]
@@ -92,6 +132,22 @@ impl<'a> Sources<'a> {
         let length = cli::positive_duration(&entry.value.shown())
             .map_err(|why| ConfigError::Config(format!("{place}: {name}: {why}")))?;
         Ok(Some(Sourced::new(length, place)))
+    }
+
+    pub(super) fn history_keep(&self) -> Result<Sourced<HistoryKeep>, ConfigError> {
+        const NAME: &str = "history-keep";
+        let Some((entry, place)) = self.entry(NAME) else {
+            return Ok(Sourced::new(HistoryKeep::Unset, DEFAULT));
+        };
+        let keep = match cli::retention(&entry.value.shown()) {
+            Ok(keep) => HistoryKeep::For(keep),
+            Err(why) => {
+                // What is no duration at all is an error for every command.
+                self.length(NAME)?;
+                HistoryKeep::Unclear(format!("{place}: {NAME}: {why}"))
+            }
+        };
+        Ok(Sourced::new(keep, place))
     }
 
     /// Returns the file that contains the current password, if there is one.

@@ -1,6 +1,7 @@
 //! The job: its processes, the processes that watch it, and the state machine of a
 //! run.
 
+pub(crate) mod capture;
 pub mod child;
 pub mod guard;
 pub(crate) mod lease_file;

@@ -6,6 +6,7 @@
 
 mod backoff;
 mod chance;
+mod far;
 mod wanted;
 
 use std::time::Duration;
@@ -91,6 +92,7 @@ pub struct Acquisition {
     /// The wait, since it was shown to others.
     waiter: Option<Waiter>,
     place: Option<Place>,
+    is_far: bool,
     /// Why to end after the call that is under way.
     ending: Option<LastCall>,
 }
@@ -172,6 +174,7 @@ impl Acquisition {
             pending: None,
             waiter: None,
             place: None,
+            is_far: false,
             ending: None,
         };
         let slot = machine.chance.any_slot(&machine.wanted);
@@ -515,6 +518,7 @@ impl Acquisition {
     fn waited(&mut self, waited: Waited, now: Tick) -> Step {
         self.failures = 0;
         self.place = waited.place.or(self.place);
+        self.is_far = waited.turn == Turn::Far;
         if self.ending.is_some() {
             return self.give_up(now);
         }

@@ -13,6 +13,7 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 use super::store_thread::StoreThread;
 use crate::store::{Answer, Call, Reply, Store};
 use crate::system::clock::{self, Tick, Timer};
+use crate::system::doorbell::Doorbell;
 use crate::system::signals::{Relay, Sig};
 
 /// Something that happened.
@@ -100,17 +101,24 @@ impl Events {
     /// Lets the store's thread finish what it was given and say goodbye to the
     /// server, for a moment. Signals are heard as before.
     pub(crate) fn dismiss_store(&mut self) {
-        self.store = None;
-        let limit = clock::now() + GOODBYE;
-        while clock::now() < limit {
-            let Ok(happened) = self.wait(Some(limit), None) else {
-                return;
-            };
-            let gone = |incoming: &Incoming| matches!(incoming, Incoming::Answer(answer) if matches!(answer.reply, Reply::Gone));
-            if happened.iter().any(gone) {
-                return;
+        self.dismiss_store_within(GOODBYE);
+    }
+
+    /// The same with another limit. Returns what has happened meanwhile.
+    pub(crate) fn dismiss_store_within(&mut self, limit: Duration) -> Vec<Incoming> {
+        let mut happened = Vec::new();
+        if self.store.take().is_none() {
+            return happened;
+        }
+        let limit = clock::now() + limit;
+        let gone = |incoming: &Incoming| matches!(incoming, Incoming::Answer(answer) if matches!(answer.reply, Reply::Gone));
+        while clock::now() < limit && !happened.iter().any(gone) {
+            match self.wait(Some(limit), None) {
+                Ok(more) => happened.extend(more),
+                Err(_) => break,
             }
         }
+        happened
     }
 
     /// Waits until something happens, at the latest until `moment`, and
@@ -126,12 +134,23 @@ impl Events {
         moment: Option<Tick>,
         guard: Option<BorrowedFd<'_>>,
     ) -> io::Result<Vec<Incoming>> {
+        self.wait_or_ring(moment, guard, None)
+    }
+
+    /// The same, but a ring of the `doorbell` ends the wait too, perhaps with nothing to return.
+    pub(super) fn wait_or_ring(
+        &mut self,
+        moment: Option<Tick>,
+        guard: Option<BorrowedFd<'_>>,
+        doorbell: Option<&Doorbell>,
+    ) -> io::Result<Vec<Incoming>> {
         self.timer.set(moment)?;
         loop {
             let mut fds = vec![
                 PollFd::new(self.bell.as_fd(), PollFlags::POLLIN),
                 PollFd::new(self.timer.as_fd(), PollFlags::POLLIN),
             ];
+            fds.extend(doorbell.map(|bell| PollFd::new(bell.as_fd(), PollFlags::POLLIN)));
             let signals = self.relay.as_ref().map(AsFd::as_fd);
             fds.extend(signals.map(|signals| PollFd::new(signals, PollFlags::POLLIN)));
             fds.extend(guard.map(|guard| PollFd::new(guard, PollFlags::POLLIN)));
@@ -140,6 +159,7 @@ impl Events {
                 Err(error) => return Err(error.into()),
             }
             let rang = fds[1].any() == Some(true);
+            let called = doorbell.is_some() && fds[2].any() == Some(true);
             let reported = guard.is_some() && fds.last().and_then(PollFd::any) == Some(true);
             let signals = self.relay.as_mut().map(Relay::pending);
             let mut happened: Vec<_> = signals
@@ -158,7 +178,7 @@ impl Events {
                 self.timer.set(None)?;
                 happened.push(Incoming::Timer);
             }
-            if !happened.is_empty() {
+            if called || !happened.is_empty() {
                 return Ok(happened);
             }
         }

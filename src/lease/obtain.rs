@@ -14,6 +14,7 @@ use crate::lease::events::{Events, Incoming};
 use crate::lock::Grant;
 use crate::store::{Call, End, Reply};
 use crate::system::clock::{self, Tick};
+use crate::system::doorbell::Doorbell;
 use crate::system::signals::Sig;
 
 /// Ends waits for locks from another thread. Its clones are the same handle.
@@ -125,6 +126,7 @@ pub(crate) fn obtain(
     let key = wanted.key.clone();
     let (mut machine, first) = Acquisition::begin(wanted, Chance::from_system(), clock::now());
     let mut steps = vec![first];
+    let mut doorbell: Option<Doorbell> = None;
     loop {
         for step in steps {
             match step {
@@ -143,7 +145,14 @@ pub(crate) fn obtain(
         }
         let show_at = around.show(&machine);
         let until = machine.wake_at().into_iter().chain(show_at).min();
-        let incoming = events.wait(until, around.bell())?;
+        // Without a doorbell the pause only takes its full time.
+        doorbell = machine
+            .far_waiter()
+            .and_then(|id| doorbell.or_else(|| Doorbell::new(&id.to_string()).ok()));
+        let incoming = events.wait_or_ring(until, around.bell(), doorbell.as_ref())?;
+        if doorbell.as_ref().is_some_and(Doorbell::has_rung) {
+            machine.move_up(clock::now());
+        }
         let event = |incoming| match (around.ends(&incoming), incoming) {
             (Some(sig), _) => Some(Event::Signal(sig)),
             (None, Incoming::Answer(answer)) => Some(Event::Answer(answer.sent, answer.reply)),

@@ -165,6 +165,11 @@ impl Entry {
         self.ending == Ending::Exited
             && (self.status == Some(0) || self.reason.as_deref() == Some(Self::ACCEPTED))
     }
+
+    /// Returns whether it is neither a success nor a release by hand.
+    pub(crate) fn failed(&self) -> bool {
+        !self.succeeded() && self.ending != Ending::Released
+    }
 }
 
 /// A selection of endings.
@@ -213,7 +218,7 @@ impl Query {
         let ends = match self.ends {
             Ends::All => true,
             Ends::Succeeded => entry.succeeded(),
-            Ends::Failed => !entry.succeeded() && entry.ending != Ending::Released,
+            Ends::Failed => entry.failed(),
         };
         (self.keys.is_empty() || self.keys.contains(&entry.grant.key))
             && self

@@ -13,8 +13,8 @@ use super::due::{Due, Every, Stamp};
 use super::row::after;
 use super::rules::Rows;
 use super::{
-    Ending, Entry, Holder, Kind, Now, Row, SCHEDULE_SLOT, Schedule, State, millis, schedule,
-    to_millis,
+    Ending, Entry, Holder, Kind, Now, Row, SCHEDULE_SLOT, Schedule, State, TEXT_MAX_CHARS, millis,
+    schedule, to_millis,
 };
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -40,12 +40,24 @@ struct Notes {
     took: Option<u64>,
     /// The end of the last unsuccessful run, by the store's clock.
     failed_at: Option<i64>,
+    /// Its host and exit status, for stores without a history.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    on: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    exit: Option<u8>,
 }
 
 impl Notes {
     fn of(row: &Row) -> Self {
         let text = row.claimant.note.as_deref().unwrap_or_default();
         serde_json::from_str(text).unwrap_or_default()
+    }
+
+    /// Returns the JSON, without the host if it would not fit into its column.
+    fn text(self) -> Option<String> {
+        let whole = serde_json::to_string(&self).ok();
+        let whole = whole.filter(|text| text.len() <= TEXT_MAX_CHARS);
+        whole.or_else(|| serde_json::to_string(&Self { on: None, ..self }).ok())
     }
 
     fn cover(&self, due: &Due, now: i64) -> bool {
@@ -68,6 +80,7 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
     (notes.token, notes.attended) = (token, due.attended);
     if entry.succeeded() {
         (notes.done, notes.took, notes.failed_at) = (true, Some(to_millis(entry.held)), None);
+        (notes.on, notes.exit) = (None, None);
     } else {
         // A lost lease or a missing command is the host's fault, and uses up no try.
         let is_try = matches!(
@@ -78,9 +91,10 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
             .failures
             .saturating_add(u16::from(is_try && !due.attended));
         notes.failed_at = Some(now.day);
+        (notes.on, notes.exit) = (Some(entry.claimant.host.clone()), entry.status);
     }
     let row = schedule::note(rows, entry, due.period(), now);
-    row.claimant.note = serde_json::to_string(&notes).ok();
+    row.claimant.note = notes.text();
     row.claimant.command = match &due.every {
         Every::Interval(_) => String::new(),
         Every::Calendar(calendar) => calendar.to_string(),
@@ -177,6 +191,11 @@ pub(crate) fn is_usual(held: Duration, usually: Option<Duration>) -> bool {
     held <= usually.map_or(24 * HOUR, |usual| usual * 3 + MINUTE)
 }
 
+/// Returns how long after a due time of crontab fields a success may take.
+fn grace(period: Duration) -> Duration {
+    (period / 4).clamp(MINUTE, HOUR)
+}
+
 /// What a store remembers of a scheduled job.
 #[derive(Clone, Debug, Hash)]
 pub struct Logbook {
@@ -225,7 +244,7 @@ impl Logbook {
     }
 
     /// Returns the end of the last success, or else of the first failure.
-    fn since(&self) -> i64 {
+    pub(crate) fn since(&self) -> i64 {
         self.now
             .saturating_sub_unsigned(to_millis(self.schedule.ago))
     }
@@ -238,9 +257,27 @@ impl Logbook {
         }
     }
 
-    /// Returns the end of the last run.
-    pub(crate) fn tried_at(&self) -> i64 {
-        self.failed_at().unwrap_or(self.since())
+    /// Returns the host and the exit status of that failure, as far as they were noted.
+    pub(crate) fn failure(&self) -> (Option<&str>, Option<u8>) {
+        match self.failed_at() {
+            Some(_) => (self.notes.on.as_deref(), self.notes.exit),
+            None => (None, None),
+        }
+    }
+
+    /// Returns whether a host should have started the job again since a moment.
+    pub(crate) fn was_due_after(&self, moment: i64) -> bool {
+        let Some(calendar) = &self.calendar else {
+            let ago = millis(self.now.saturating_sub(moment));
+            return Schedule {
+                ago,
+                ..self.schedule.clone()
+            }
+            .is_overdue();
+        };
+        let due = calendar.next(moment);
+        let period = millis(calendar.next(due).saturating_sub(due));
+        millis(self.now.saturating_sub(due)) > grace(period)
     }
 
     /// Returns the first due time without a success, which may lie in the future.
@@ -268,11 +305,17 @@ impl Logbook {
     pub(crate) fn late(&self) -> Option<Duration> {
         let (late, period) = match &self.calendar {
             None => (self.schedule.late()?, self.schedule.every),
+            // Searching a calendar is slow, and one search clears most jobs of a long list.
+            Some(calendar)
+                if self.schedule.host.is_some() && calendar.next(self.since()) > self.now =>
+            {
+                return None;
+            }
             Some(calendar) => {
                 let due = self.due_at();
                 let period = millis(calendar.next(due).saturating_sub(due));
                 let late = millis(self.now.saturating_sub(due));
-                (late > (period / 4).clamp(MINUTE, HOUR)).then_some((late, period))?
+                (late > grace(period)).then_some((late, period))?
             }
         };
         let is_under_way = |held| late < held + period / 2 && is_usual(held, self.took());

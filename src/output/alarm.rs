@@ -8,9 +8,8 @@ use std::fmt;
 use std::time::Duration;
 
 use super::status::rhythm;
-use super::text::moment_in_zone;
 use crate::lock::{Holder, Key, Logbook, State, Who};
-use crate::output::{local, rough};
+use crate::output::{Diagnosis, Overview, local, rough};
 
 /// The severity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,37 +82,47 @@ pub(crate) struct Verdict {
 }
 
 impl Verdict {
+    fn add(&mut self, level: Level, mut text: String, diagnosis: Option<&Diagnosis>) {
+        if let Some(diagnosis) = diagnosis {
+            text += &format!(": {}, {}", diagnosis.word, diagnosis.headline);
+            // The line cannot contain a bar, and a command without it would be another one.
+            let advice = Some(diagnosis.advice()).filter(|advice| !advice.contains('|'));
+            text.extend(advice.map(|advice| format!(", do now: {advice}")));
+        }
+        self.findings.push((level, text));
+    }
+
+    /// Mentions trouble that raises no alarm by itself.
+    pub(crate) fn mention(&mut self, key: &Key, diagnosis: &Diagnosis) {
+        self.add(
+            Level::Ok,
+            format!("no alarm yet for \"{key}\""),
+            Some(diagnosis),
+        );
+    }
+
     /// Adds the findings about rows. `max_held` is how long a lease may be held.
-    pub(crate) fn add_rows(&mut self, rows: &[Holder], max_held: Option<Duration>) {
-        for row in rows {
+    pub(crate) fn add_rows(&mut self, seen: &Overview, max_held: Option<Duration>) {
+        for row in &seen.rows {
             let (key, who, held) = (&row.grant.key, Who(row), rough(row.held));
             self.held += u64::from(row.state.is_live());
             self.expired += u64::from(row.state == State::Expired);
             if row.state == State::Expired {
                 let text = format!("\"{key}\" of {who} expired and was never released");
-                self.findings.push((Level::Warning, text));
+                self.add(Level::Warning, text, seen.diagnoses.get(key));
             } else if row.state.is_live() && max_held.is_some_and(|most| row.held > most) {
                 let text = format!("\"{key}\" has been held by {who} for {held}");
-                self.findings.push((Level::Warning, text));
+                self.add(Level::Warning, text, seen.diagnoses.get(key));
             }
         }
     }
 
     /// Adds a job that has missed its time.
-    pub(crate) fn add_overdue(&mut self, book: &Logbook, why: Option<Obstacle>) {
+    pub(crate) fn add_overdue(&mut self, book: &Logbook, diagnosis: &Diagnosis) {
         self.overdue += 1;
         let (key, ago) = (&book.schedule.key, rough(book.schedule.ago));
-        let tried = moment_in_zone(book.tried_at(), book.now);
-        let why = match (why, book.failed_at()) {
-            (Some(obstacle), _) => obstacle.to_string(),
-            (None, Some(_)) => format!("the last run failed at {tried}"),
-            (None, None) => format!("no host has tried since {tried}"),
-        };
-        let text = format!(
-            "no success of \"{key}\" for {ago}, due {}: {why}",
-            rhythm(book)
-        );
-        self.findings.push((Level::Critical, text));
+        let text = format!("no success of \"{key}\" for {ago}, due {}", rhythm(book));
+        self.add(Level::Critical, text, Some(diagnosis));
     }
 
     /// Adds the finding about a key's last success, with what stands in the way of the
@@ -124,6 +133,7 @@ impl Verdict {
         last: Option<Success>,
         max_age: Duration,
         why: Option<Obstacle>,
+        diagnosis: Option<&Diagnosis>,
     ) {
         let (level, text) = match last {
             Some(last) if last.recent => (
@@ -143,7 +153,11 @@ impl Verdict {
                 format!("no success of \"{key}\" is on record"),
             ),
         };
-        self.findings.push((level, with_reason(text, why)));
+        self.add(
+            level,
+            with_reason(text, why.filter(|_| diagnosis.is_none())),
+            diagnosis,
+        );
     }
 
     /// Adds a warning if at least `most` attempts in a row gave up on a key.
@@ -244,12 +258,19 @@ mod tests {
         }
     }
 
+    fn seen(rows: Vec<Holder>) -> Overview {
+        Overview {
+            rows,
+            ..Overview::default()
+        }
+    }
+
     #[test]
     fn rows_are_judged_by_state_and_age() {
         let limit = Some(Duration::from_secs(60));
         let verdict = |row: Holder, limit| {
             let mut verdict = Verdict::default();
-            verdict.add_rows(&[row], limit);
+            verdict.add_rows(&seen(vec![row]), limit);
             verdict.to_string()
         };
         let fine = "OK: no problems with the locks";
@@ -278,11 +299,11 @@ mod tests {
             })
         };
         let mut verdict = Verdict::default();
-        verdict.add_rows(&[row(State::Expired, 1)], None);
-        verdict.add_success(&key, success(true), age, None);
+        verdict.add_rows(&seen(vec![row(State::Expired, 1)]), None);
+        verdict.add_success(&key, success(true), age, None, None);
         assert_eq!(verdict.level(), Level::Warning);
-        verdict.add_success(&key, success(false), age, None);
-        verdict.add_success(&key, None, age, None);
+        verdict.add_success(&key, success(false), age, None, None);
+        verdict.add_success(&key, None, age, None, None);
         assert_eq!(verdict.level(), Level::Critical);
         assert_eq!(
             verdict.to_string(),
@@ -290,7 +311,7 @@ mod tests {
              no success of \"k\" is on record"
         );
         let mut verdict = Verdict::default();
-        verdict.add_rows(&vec![row(State::Expired, 1); 12], None);
+        verdict.add_rows(&seen(vec![row(State::Expired, 1); 12]), None);
         let text = verdict.to_string();
         assert_eq!(text.matches("expired and").count(), 5, "{text}");
         assert!(text.ends_with("; and 7 more"), "{text}");

@@ -1,14 +1,18 @@
 //! Metrics in the text format of Prometheus. Pure.
 //!
 //! Names follow Prometheus' conventions: base units, with the unit at the end. Only
-//! keys that the user named become labels, so that their number is bounded.
+//! keys that the user named and some in trouble become labels, so that their number is
+//! bounded.
 //!
 //! This module must not know stores or the command line.
 
 use std::fmt::{self, Display};
 
 use crate::lock::{Entry, Holder, Key, Logbook, State};
-use crate::output::plain;
+use crate::output::{Diagnosis, Trouble, plain};
+
+/// Largest number of keys that become labels only because they are in trouble.
+const UNNAMED: usize = 100;
 
 /// All states, in the order of the output.
 const STATES: [State; 5] = [
@@ -28,6 +32,8 @@ pub(crate) struct Figures {
     waiters: u64,
     /// Number of jobs that are due at intervals, and how many of them are overdue.
     scheduled: [u64; 2],
+    /// The most urgent first.
+    troubles: Vec<(Key, Trouble)>,
     keys: Vec<OfKey>,
 }
 
@@ -71,6 +77,14 @@ impl Figures {
         self.scheduled = [schedules.len() as u64, overdue.count() as u64];
     }
 
+    /// Sets the keys in trouble.
+    pub(crate) fn set_troubles(&mut self, troubles: &[(&Key, &Diagnosis)]) {
+        self.troubles = troubles
+            .iter()
+            .map(|&(key, found)| (key.clone(), found.word))
+            .collect();
+    }
+
     /// Adds the values of a key.
     pub(crate) fn add(&mut self, of_key: OfKey) {
         self.keys.push(of_key);
@@ -103,6 +117,7 @@ impl Display for Figures {
         let help = "Number of keys with --every whose job has missed its time.";
         family(f, name, help)?;
         writeln!(f, "{name} {overdue}")?;
+        self.diagnoses(f)?;
         if self.keys.is_empty() {
             return Ok(());
         }
@@ -157,6 +172,24 @@ impl Display for Figures {
 }
 
 impl Figures {
+    fn diagnoses(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = "dblock_troubled_keys";
+        family(f, name, "Number of keys with this diagnosis.")?;
+        for word in Trouble::ALL {
+            let count = self.troubles.iter().filter(|(_, own)| *own == word).count();
+            writeln!(f, "{name}{{diagnosis=\"{word}\"}} {count}")?;
+        }
+        let name = "dblock_key_trouble";
+        family(f, name, "1 while this key has this diagnosis.")?;
+        for (place, (key, word)) in self.troubles.iter().enumerate() {
+            if place < UNNAMED || self.keys.iter().any(|named| named.key == *key) {
+                let key = Label(key.as_str());
+                writeln!(f, "{name}{{key={key},diagnosis=\"{word}\"}} 1")?;
+            }
+        }
+        Ok(())
+    }
+
     fn moments(
         &self,
         f: &mut fmt::Formatter<'_>,

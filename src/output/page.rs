@@ -1,17 +1,20 @@
 //! The HTML page of `history --html`: a single file without scripts or external
 //! resources, so that it can be sent by mail. Pure.
 
-use std::collections::BTreeSet;
+use std::collections::HashMap;
 use std::fmt::Write;
 use std::time::Duration;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::chart::ticks;
-use super::tables::{at_present, because, command, holder, outcome, reason, remark, rfc3339};
-use super::text::{to_the_second, zone};
+use super::chart::{dated, last_lines, mark_of, ticks};
+use super::diagnosis::is_command;
+use super::status::headline;
+use super::tables::{because, command, holder, outcome, reason, remark, rfc3339};
+use super::text::zone;
 use super::{Overview, plain, rough};
-use crate::lock::{Entry, Key, Kind, Skips, State};
+use crate::lock::{Grant, Kind, Skips, State};
+use crate::output::timeline::failures::Failures;
 use crate::output::timeline::{Bar, HistoryChart, Lane, Lease, Mark, Spread};
 
 const STYLE: &str = include_str!("page.css");
@@ -19,20 +22,36 @@ const STYLE: &str = include_str!("page.css");
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'";
 /// Width of the axis, in characters, for the distance between its labels.
 const COLUMNS: usize = 90;
-/// Largest number of problems in the list.
+/// Largest number of items in a list.
 const WRONG: usize = 50;
 /// Longest command and remark, in columns.
 const LONGEST: usize = 120;
+/// Number of a failed job's last lines.
+const QUOTED: usize = 10;
+/// Shorter times are mostly the store's round trips, and get no chart.
+const WORTH_A_CHART: Duration = Duration::from_secs(1);
+/// Number of labels that fit on the axis of a phone.
+const NARROW: usize = 8;
+
+/// Returns the runs whose last lines the page and the chart may show.
+#[must_use]
+pub(crate) fn quoted(timeline: &HistoryChart<'_>) -> Vec<Grant> {
+    let listed = Failures::of(timeline).into_iter().take(WRONG);
+    listed.map(|failures| failures.last.grant.clone()).collect()
+}
 
 /// Returns the page for a timeline by key, for the skip counters, and for the state of
-/// the keys now.
+/// the keys now. `outputs` are the last lines of failed jobs.
 #[must_use]
-pub(crate) fn page(timeline: &HistoryChart<'_>, skips: &[Skips], seen: Overview) -> String {
+pub(crate) fn page(
+    timeline: &HistoryChart<'_>,
+    skips: &[Skips],
+    seen: &Overview,
+    outputs: &HashMap<Grant, String>,
+) -> String {
     let length = Duration::from_millis(timeline.length().unsigned_abs());
     let mut bars: Vec<&Bar<'_>> = timeline.lanes.iter().flat_map(|lane| &lane.bars).collect();
     bars.sort_by_key(|bar| std::cmp::Reverse((bar.to, bar.from)));
-    let wrong = |bar: &&&Bar<'_>| matches!(bar.mark, Mark::Failed | Mark::Broken);
-    let wrong: Vec<&Bar<'_>> = bars.iter().filter(wrong).copied().collect();
     let markup = html! {
         (DOCTYPE)
         html lang="en" {
@@ -57,7 +76,8 @@ pub(crate) fn page(timeline: &HistoryChart<'_>, skips: &[Skips], seen: Overview)
                     }
                 }
                 main {
-                    (what_went_wrong(&wrong, &trouble_now(timeline, seen)))
+                    (right_now(seen))
+                    (what_went_wrong(timeline, outputs))
                     @if timeline.lanes.is_empty() {
                         p { "Nothing is recorded." }
                     } @else {
@@ -185,16 +205,20 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
         // Keeps the narrowest bar visible at the end, too.
         format!("left:min({left:.3}%,100% - 3px);width:{width:.3}%")
     };
+    let ticks = ticks(timeline, COLUMNS);
     html! {
         h2 id="timeline" { "Timeline" }
         p class="faint" { "A bar leads to its line in the table of all leases." }
         div class="lanes" {
             span {}
-            div class="axis" aria-hidden="true" {
-                @for (at, label) in ticks(timeline, COLUMNS) {
-                    @let (left, _) = percent(timeline, at, at);
-                    @if left < 92.0 {
-                        span style={ "left:" (format!("{left:.3}")) "%" } { (label) }
+            div.axis.crowded[ticks.len() > NARROW] aria-hidden="true" {
+                @for tick in &ticks {
+                    @let (left, _) = percent(timeline, tick.at, tick.at);
+                    @if left < 90.0 {
+                        span style={ "left:" (format!("{left:.3}")) "%" } {
+                            (tick.label)
+                            @if let Some(date) = &tick.date { " " small { (date) } }
+                        }
                     }
                 }
             }
@@ -202,9 +226,13 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
                 span class="name" { (plain(&lane.name)) }
                 // The tables contain the same, for those who cannot see the chart.
                 div class="lane" role="img" aria-label=(spoken(lane)) {
+                    @if let Some(block) = &lane.block {
+                        span class="bar blocked" style=(place(block.from, block.to))
+                            title=(told(block)) {}
+                    }
                     @for bar in &lane.bars {
                         a class={ "bar " (class(bar.mark)) } tabindex="-1"
-                            href={ "#" (anchor(bar)) } style=(place(bar.from, bar.to))
+                            href={ "#" (anchor(bar.lease.grant())) } style=(place(bar.from, bar.to))
                             title=(told(bar)) {}
                     }
                     // On top, because skips happen while a lease is held.
@@ -226,6 +254,7 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
 
 fn class(mark: Mark) -> &'static str {
     match mark {
+        Mark::Blocked => "blocked",
         Mark::Well => "well",
         Mark::ByHand => "by-hand",
         Mark::Held => "held",
@@ -238,7 +267,10 @@ fn class(mark: Mark) -> &'static str {
 fn spoken(lane: &Lane<'_>) -> String {
     let marks = Mark::ALL.into_iter();
     let counts = marks.map(|mark| (lane.count(mark) as u64, mark.as_str()));
-    let counts = counts.chain([(lane.skipped(), "skipped")]);
+    let counts = counts.chain([
+        (lane.block.is_some().into(), "blocked"),
+        (lane.skipped(), "skipped"),
+    ]);
     let counts = counts.filter(|(count, _)| *count > 0);
     let counts: Vec<String> = counts
         .map(|(count, what)| format!("{what}: {count}"))
@@ -247,23 +279,20 @@ fn spoken(lane: &Lane<'_>) -> String {
 }
 
 /// Returns the anchor of a lease in the table.
-fn anchor(bar: &Bar<'_>) -> String {
-    let grant = match bar.lease {
-        Lease::Ended(entry) => &entry.grant,
-        Lease::Held(row) => &row.grant,
-    };
+fn anchor(grant: &Grant) -> String {
     format!("t{}", grant.token)
 }
 
 fn told(bar: &Bar<'_>) -> String {
     let how = match bar.lease {
         Lease::Ended(entry) => outcome(entry),
-        Lease::Held(_) => Mark::Held.as_str().to_owned(),
+        Lease::Held(row) if row.state == State::Expired => row.state.as_str().to_owned(),
+        Lease::Held(_) => bar.mark.as_str().to_owned(),
     };
     let who = who(bar);
     format!(
         "{how}, {} for {}, {who}",
-        to_the_second(bar.from),
+        dated(bar.from),
         brief(bar.length())
     )
 }
@@ -278,38 +307,51 @@ fn who(bar: &Bar<'_>) -> String {
 
 /// Draws how long leases were held and waited for, one picture per key.
 fn times(timeline: &HistoryChart<'_>) -> Markup {
+    // A single lease has nothing to compare with.
+    let lanes = timeline.lanes.iter().filter(|lane| lane.bars.len() > 1);
+    let both = |lane| {
+        [
+            figure(timeline, lane, "held", held),
+            figure(timeline, lane, "waited", waited),
+        ]
+    };
+    let figures: Vec<Markup> = lanes.flat_map(both).flatten().collect();
     html! {
-        h2 { "Hold and wait times" }
-        @for lane in &timeline.lanes {
-            @let held_most = lane.bars.iter().filter_map(held).max();
-            @let waited_most = lane.bars.iter().filter_map(waited).max();
-            // A single lease has nothing to compare with.
-            @let several = lane.bars.len() > 1;
-            @if let Some(most) = held_most.filter(|_| several) {
-                h3 { (plain(&lane.name)) }
-                @let label = format!("held for up to {}", brief(most));
-                p class="faint" { (label) }
-                svg class="times" viewBox="0 0 1000 100" preserveAspectRatio="none"
-                    role="img" aria-label={ (plain(&lane.name)) ": " (label) } {
-                    @for mark in Mark::ALL {
-                        @let of_mark = lane.bars.iter().filter(|bar| bar.mark == mark);
-                        @let path = path(timeline, of_mark, held, most);
-                        @if !path.is_empty() {
-                            path class=(class(mark)) d=(path) {}
-                        }
+        @if !figures.is_empty() {
+            h2 { "Hold and wait times" }
+            div class="figures" { @for figure in &figures { (figure) } }
+        }
+    }
+}
+
+fn figure(
+    timeline: &HistoryChart<'_>,
+    lane: &Lane<'_>,
+    verb: &str,
+    which: fn(&Bar<'_>) -> Option<Duration>,
+) -> Option<Markup> {
+    let most = lane.bars.iter().filter_map(which).max();
+    let most = most.filter(|most| *most >= WORTH_A_CHART)?;
+    let (name, label) = (
+        plain(&lane.name),
+        format!("{verb} for up to {}", brief(most)),
+    );
+    Some(html! {
+        div {
+            h3 { (name) }
+            p class="faint" { (label) }
+            svg class="times" viewBox="0 0 1000 100" preserveAspectRatio="none"
+                role="img" aria-label={ (name) ": " (label) } {
+                @for mark in Mark::ALL {
+                    @let of_mark = lane.bars.iter().filter(|bar| bar.mark == mark);
+                    @let path = path(timeline, of_mark, which, most);
+                    @if !path.is_empty() {
+                        path class=(class(mark)) d=(path) {}
                     }
                 }
             }
-            @if let Some(most) = waited_most.filter(|most| several && !most.is_zero()) {
-                @let label = format!("waited for up to {}", brief(most));
-                p class="faint" { (label) }
-                svg class="times" viewBox="0 0 1000 100" preserveAspectRatio="none"
-                    role="img" aria-label={ (plain(&lane.name)) ": " (label) } {
-                    path class="waited" d=(path(timeline, lane.bars.iter(), waited, most)) {}
-                }
-            }
         }
-    }
+    })
 }
 
 /// Returns a vertical line for each time, as the path of an SVG picture.
@@ -334,74 +376,70 @@ fn path<'a>(
     path
 }
 
-/// Returns the keys that are overdue, blocked, held too long or expired now, with their
-/// states.
-fn trouble_now(timeline: &HistoryChart<'_>, mut seen: Overview) -> Vec<(Key, String)> {
-    let rows = seen.rows.iter().map(|row| &row.grant.key);
-    let overdue = seen.schedules.iter().filter(|book| book.is_overdue());
-    let overdue: Vec<&Key> = overdue.map(|book| &book.schedule.key).collect();
-    let keys: BTreeSet<Key> = rows.chain(overdue.iter().copied()).cloned().collect();
-    for bar in timeline.lanes.iter().flat_map(|lane| &lane.bars) {
-        if let Lease::Ended(entry) = bar.lease
-            && entry.succeeded()
-            && keys.contains(&entry.grant.key)
-        {
-            let successes = seen.successes.entry(entry.grant.key.clone());
-            successes.or_default().push(entry.clone());
+/// Lists the keys in trouble with their next steps, and the blocks.
+fn right_now(seen: &Overview) -> Markup {
+    let blocks = seen
+        .rows
+        .iter()
+        .filter(|row| row.state == State::Blocked && !seen.diagnoses.contains_key(&row.grant.key));
+    let blocks: Vec<_> = blocks.collect();
+    let more = seen.diagnoses.len().saturating_sub(WRONG) + blocks.len().saturating_sub(WRONG);
+    html! {
+        h2 { "Right now" }
+        @if seen.diagnoses.is_empty() { p { "No key needs a look." } }
+        ul class="notes" {
+            @for (key, diagnosis) in seen.troubles().into_iter().take(WRONG) {
+                @let class = class(mark_of(diagnosis.word));
+                li class=(class) {
+                    strong { (plain(key.as_str())) } " "
+                    span class={ "outcome " (class) } { (diagnosis.word) } " " (diagnosis.headline)
+                    p { "Do now: " (step(&diagnosis.step)) }
+                    @if let Some(effect) = &diagnosis.effect { p class="faint" { (effect) } }
+                    @if let Some(then) = &diagnosis.then { p { "Run it: " (step(then)) } }
+                }
+            }
+            @for row in blocks.iter().take(WRONG) {
+                li class="blocked" {
+                    strong { (plain(row.grant.key.as_str())) } " " (cut(&headline(row, seen)))
+                    @if let Some(reason) = &row.claimant.note { " (" (cut(reason)) ")" }
+                }
+            }
         }
+        @if more > 0 { p { "And " (more) " more: " code { "dblock status" } } }
     }
-    let troubled = |key: &Key| {
-        let mut rows = seen.rows.iter().filter(|row| row.grant.key == *key);
-        overdue.contains(&key)
-            || rows.any(|row| row.state == State::Blocked || seen.is_trouble(row))
-    };
-    let keys = keys.into_iter().filter(troubled);
-    keys.filter_map(|key| at_present(&key, &seen).map(|state| (key, state)))
-        .collect()
 }
 
-fn what_went_wrong(wrong: &[&Bar<'_>], now: &[(Key, String)]) -> Markup {
+/// Sets a command apart from advice in words.
+fn step(text: &str) -> Markup {
+    html! { @if is_command(text) { code { (text) } } @else { (text) } }
+}
+
+fn what_went_wrong(timeline: &HistoryChart<'_>, outputs: &HashMap<Grant, String>) -> Markup {
+    let all = Failures::of(timeline);
     html! {
         h2 { "What went wrong" }
-        @if !now.is_empty() {
-            ul {
-                @for (key, state) in now {
-                    li {
-                        span class="outcome broken" { "now" } " "
-                        strong { (plain(key.as_str())) } " " (cut(state))
-                    }
+        @if all.is_empty() { p { "No failure is recorded." } }
+        ul class="notes" {
+            @for Failures { last, sentence, .. } in all.iter().take(WRONG) {
+                li class=(class(Mark::of(last))) {
+                    strong { (plain(last.grant.key.as_str())) } ": "
+                    a href={ "#" (anchor(&last.grant)) } { (sentence) }
+                    @if let Some(reason) = reason(last) { p class="faint" { (cut(&reason)) } }
+                    @let lines = last_lines(outputs.get(&last.grant), QUOTED);
+                    @if !lines.is_empty() { pre { (lines.join("\n")) } }
                 }
             }
         }
-        @if wrong.is_empty() && now.is_empty() {
-            p { "Nothing." }
-        } @else {
-            ul {
-                @for bar in wrong.iter().take(WRONG) {
-                    @if let Lease::Ended(entry) = bar.lease {
-                        li {
-                            a href={ "#" (anchor(bar)) } { (moment(bar.to)) }
-                            " " strong { (plain(entry.grant.key.as_str())) } " "
-                            span class={ "outcome " (class(bar.mark)) } { (outcome(entry)) }
-                            " on " (plain(&entry.claimant.host))
-                            @if let Some(reason) = reason(entry) {
-                                ": " (cut(&reason))
-                            }
-                        }
-                    }
-                }
-            }
-            @if wrong.len() > WRONG {
-                p { "And " (wrong.len() - WRONG) " more, in the table of all leases." }
-            }
+        @if all.len() > WRONG {
+            p { "And " (all.len() - WRONG) " more, in the table of all leases." }
         }
     }
 }
 
 fn skipped(skips: &[Skips]) -> Markup {
     let columns = [
-        ("Hour", false),
         ("Key", false),
+        ("Hour", false),
         ("Skipped", true),
         ("Reason", false),
         ("Last", false),
@@ -409,8 +447,8 @@ fn skipped(skips: &[Skips]) -> Markup {
     let rows = html! {
         @for hour in skips.iter().rev() {
             tr {
-                td class="moment" { (moment(hour.hour)) }
                 th scope="row" { (plain(hour.key.as_str())) }
+                td class="moment" { (moment(hour.hour)) }
                 td class="number" { (hour.count) }
                 td { (because(hour.cause)) }
                 td class="moment" { (moment(hour.last_at)) }
@@ -429,14 +467,14 @@ fn skipped(skips: &[Skips]) -> Markup {
 
 fn leases(bars: &[&Bar<'_>]) -> Markup {
     let columns = [
+        ("Key", false),
+        ("Outcome", false),
         ("Granted", false),
         ("Ended", false),
-        ("Key", false),
         ("Slot", true),
         ("Holder", false),
         ("Waited", true),
         ("Held", true),
-        ("Outcome", false),
         ("Command", false),
         ("Note", false),
     ];
@@ -452,14 +490,14 @@ fn leases(bars: &[&Bar<'_>]) -> Markup {
 }
 
 fn lease(bar: &Bar<'_>) -> Markup {
-    let (key, slot) = match bar.lease {
-        Lease::Ended(Entry { grant, .. }) => (&grant.key, grant.slot),
-        Lease::Held(row) => (&row.grant.key, row.grant.slot),
-    };
+    let Grant { key, slot, .. } = bar.lease.grant();
     let (how, what, note) = match bar.lease {
         Lease::Ended(entry) => (outcome(entry), command(entry), remark(entry)),
         Lease::Held(row) => (
-            format!("{}, {} left", row.state.as_str(), rough(row.remaining)),
+            match row.state {
+                State::Expired => row.state.as_str().to_owned(),
+                state => format!("{}, {} left", state.as_str(), rough(row.remaining)),
+            },
             match row.kind {
                 Kind::Run => row.claimant.command.clone(),
                 Kind::Acquire | Kind::Block => "(held by hand)".to_owned(),
@@ -468,17 +506,17 @@ fn lease(bar: &Bar<'_>) -> Markup {
         ),
     };
     html! {
-        tr id=(anchor(bar)) {
+        tr id=(anchor(bar.lease.grant())) {
+            th scope="row" { (plain(key.as_str())) }
+            td class={ "outcome " (class(bar.mark)) } { (how) }
             td class="moment" { (moment(bar.from)) }
             td class="moment" {
                 @if let Lease::Ended(_) = bar.lease { (moment(bar.to)) }
             }
-            th scope="row" { (plain(key.as_str())) }
             td class="number" { (slot) }
-            td { (who(bar)) }
+            td class="holder" { (who(bar)) }
             (time(waited(bar)))
-            (time(Some(held(bar).unwrap_or(bar.length()))))
-            td class={ "outcome " (class(bar.mark)) } { (how) }
+            (time(held(bar).or((bar.mark == Mark::Held).then(|| bar.length()))))
             td { (cut(&what)) }
             td { (note.as_deref().map_or_else(String::new, cut)) }
         }
@@ -491,6 +529,55 @@ fn cut(text: &str) -> String {
 
 fn moment(at: i64) -> Markup {
     html! {
-        time datetime=[rfc3339(at)] { (to_the_second(at)) }
+        time datetime=[rfc3339(at)] { (dated(at)) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::lock::{Ending, Entry, HOUR};
+    use crate::output::timeline::Grouping;
+    use crate::output::timeline::tests::{entry, row};
+
+    /// Returns the page of a block, and of two failures that waited so many milliseconds.
+    fn sample(waited: u64) -> String {
+        let runs = [5000, 9000].map(|to| Entry {
+            waited: Some(Duration::from_millis(waited)),
+            ..entry("a", "web-1", 0, to, Ending::Timeout)
+        });
+        let rows = vec![row("b", State::Blocked, 0)];
+        let seen = Overview {
+            rows,
+            ..Overview::default()
+        };
+        let timeline = HistoryChart::new(&runs, &seen.rows, &[], Grouping::Key, HOUR, None);
+        let outputs = quoted(&timeline)
+            .into_iter()
+            .map(|grant| (grant, "<no> API\n".to_owned()));
+        page(&timeline, &[], &seen, &outputs.collect())
+    }
+
+    #[test]
+    fn tiny_waits_get_no_chart() {
+        assert_eq!(sample(9).matches("<svg").count(), 1);
+        assert_eq!(sample(2000).matches("<svg").count(), 2);
+    }
+
+    #[test]
+    fn failures_and_blocks_are_listed_once() {
+        let page = sample(0);
+        for part in [
+            "failed 2 times since",
+            "<pre>&lt;no&gt; API</pre>",
+            "<li class=\"blocked\">",
+        ] {
+            assert_eq!(page.matches(part).count(), 1, "{part} in {page}");
+        }
+    }
+
+    #[test]
+    fn tables_begin_with_the_key() {
+        assert_eq!(sample(0).matches("<tr><th scope=\"col\">Key<").count(), 2);
     }
 }

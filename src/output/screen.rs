@@ -52,6 +52,8 @@ pub(crate) enum Tone {
     Good,
     /// In progress.
     Busy,
+    /// Stopped on purpose.
+    Paused,
     /// Worth a look.
     Odd,
     /// A problem.
@@ -66,7 +68,9 @@ impl Tone {
         match self {
             Self::Good => color(AnsiColor::Green),
             Self::Busy => color(AnsiColor::Cyan),
-            Self::Odd => color(AnsiColor::Yellow),
+            Self::Paused => color(AnsiColor::Magenta),
+            // Yellow is hard to read on white.
+            Self::Odd => color(AnsiColor::Red),
             Self::Bad => color(AnsiColor::Red).bold(),
             Self::Faint => Style::new().dimmed(),
         }
@@ -77,7 +81,7 @@ impl Tone {
     pub(super) fn paint_line(self, line: &str, screen: Option<Screen>) -> String {
         match self {
             Self::Good | Self::Busy => line.to_owned(),
-            Self::Odd | Self::Bad | Self::Faint => self.paint(line, screen),
+            Self::Paused | Self::Odd | Self::Bad | Self::Faint => self.paint(line, screen),
         }
     }
 
@@ -122,8 +126,30 @@ pub(super) fn shortened(text: &str, columns: usize) -> String {
     short + "…"
 }
 
+/// Breaks a line that is too wide, at blanks if it can, and indents the continuations.
+/// Such a line loses its colours.
+pub(super) fn wrapped(line: &str, columns: usize, indent: usize) -> Vec<String> {
+    let bare = without_colors(line);
+    if width(&bare) <= columns {
+        return vec![line.to_owned()];
+    }
+    let margin = " ".repeat(indent.min(columns / 2));
+    let (mut lines, mut line) = (Vec::new(), String::new());
+    for word in bare.split_inclusive(' ') {
+        let is_long = margin.len() + width(word.trim_end()) > columns;
+        for piece in word.split_inclusive(|_| is_long) {
+            if piece != " " && width(&line) + width(piece.trim_end()) > columns {
+                lines.push(line.trim_end().to_owned());
+                line.clone_from(&margin);
+            }
+            line += piece;
+        }
+    }
+    lines.push(line.trim_end().to_owned());
+    lines
+}
+
 /// Removes the sequences of [`Tone::paint`].
-#[cfg(test)]
 pub(super) fn without_colors(text: &str) -> String {
     let mut parts = text.split("\u{1b}[");
     let first = parts.next().unwrap_or_default().to_owned();
@@ -151,6 +177,12 @@ mod tests {
             assert_eq!(Tone::Bad.paint("lost", screen), "lost");
         }
         assert_eq!(Tone::Good.paint_line("held", screen(true)), "held");
+    }
+
+    #[test]
+    fn wrapping_loses_no_letter() {
+        assert_eq!(wrapped("one two three", 7, 2), ["one two", "  three"]);
+        assert_eq!(wrapped("a 日本語日本", 7, 1), ["a 日本", " 語日本"]);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //! are left out.
 
 use comfy_table::presets::NOTHING;
-use comfy_table::{ContentArrangement, Row};
+use comfy_table::{ColumnConstraint, ContentArrangement, Row};
 
 use super::plain;
 use super::screen::{Screen, Tone, shortened, width};
@@ -27,6 +27,9 @@ pub(super) const fn column(header: &'static str, narrowest: usize, rank: u8) -> 
     }
 }
 
+/// The smallest width of a column that is cut only if nothing else can give way.
+pub(super) const WHOLE: usize = usize::MAX;
+
 /// Space between two columns.
 const GAP: usize = 2;
 
@@ -36,6 +39,8 @@ pub(super) struct Table {
     columns: &'static [Column],
     headers: Vec<String>,
     rows: Vec<(Vec<String>, Tone)>,
+    /// The only column that takes the tone of its row.
+    painted: Option<usize>,
 }
 
 impl Table {
@@ -45,12 +50,25 @@ impl Table {
             columns,
             headers: headers.collect(),
             rows: Vec::new(),
+            painted: None,
         }
     }
 
     /// Names the time zone of the first column in its header.
     pub(super) fn name_zone(&mut self, now: i64) {
-        self.headers[0] += &format!(" ({})", zone(now));
+        self.name_zone_of(0, now);
+    }
+
+    pub(super) fn name_zone_of(&mut self, column: usize, now: i64) {
+        self.headers[column] += &format!(" ({})", zone(now));
+    }
+
+    /// Colours one column instead of whole lines.
+    pub(super) fn paint_only(&mut self, header: &'static str) {
+        self.painted = self
+            .columns
+            .iter()
+            .position(|column| column.header == header);
     }
 
     /// Adds a row. If it has fewer cells than the table has columns, the last cell
@@ -70,8 +88,8 @@ impl Table {
         }
     }
 
-    /// Returns the indexes of the visible columns.
-    fn shown(&self, screen: Option<Screen>) -> Vec<usize> {
+    /// Returns the indexes of the visible columns, and whether they fit.
+    fn shown(&self, screen: Option<Screen>) -> (Vec<usize>, bool) {
         let widest = |column: usize| {
             let cells = self.rows.iter().map(|(row, _)| self.cells(row));
             let widths = cells.filter_map(|cells| cells.get(column).map(|cell| width(cell)));
@@ -82,13 +100,14 @@ impl Table {
             .filter(|(_, widest)| *widest > 0)
             .collect();
         let Some(screen) = screen else {
-            return shown.into_iter().map(|(column, _)| column).collect();
+            return (shown.into_iter().map(|(column, _)| column).collect(), true);
         };
         let least = |(column, widest): &(usize, usize)| {
             let narrowest = self.columns[*column].narrowest;
             (*widest).min(narrowest).max(width(&self.headers[*column])) + GAP
         };
-        while shown.iter().map(least).sum::<usize>() > screen.width + GAP {
+        let fit = |shown: &[_]| shown.iter().map(least).sum::<usize>() <= screen.width + GAP;
+        while !fit(&shown) {
             let rank = |(column, _): &(usize, usize)| self.columns[*column].rank;
             let last = shown.iter().map(rank).max().unwrap_or(0);
             if last == 0 {
@@ -96,12 +115,15 @@ impl Table {
             }
             shown.retain(|one| rank(one) != last);
         }
-        shown.into_iter().map(|(column, _)| column).collect()
+        (
+            shown.iter().map(|(column, _)| *column).collect(),
+            fit(&shown),
+        )
     }
 
     /// Returns the lines, each with a line end.
     pub(super) fn text(&self, screen: Option<Screen>) -> String {
-        let shown = self.shown(screen);
+        let (shown, fit) = self.shown(screen);
         let mut table = comfy_table::Table::new();
         table.load_style(NOTHING).set_truncation_indicator("…");
         table.set_header(shown.iter().map(|column| &self.headers[*column]));
@@ -114,7 +136,10 @@ impl Table {
             line.max_height(1);
             table.add_row(line);
         }
-        for column in table.column_iter_mut() {
+        for (column, number) in table.column_iter_mut().zip(&shown) {
+            if fit && self.columns[*number].narrowest == WHOLE {
+                column.set_constraint(ColumnConstraint::ContentWidth);
+            }
             column.set_padding((0, GAP as u16));
         }
         if let Some(screen) = screen {
@@ -123,6 +148,7 @@ impl Table {
             table.set_content_arrangement(ContentArrangement::Dynamic);
             table.set_width(columns);
         }
+        let painted = self.painted.filter(|_| screen.is_some());
         let lines: Vec<String> = table.lines().collect();
         let header = lines.first().map_or("", |line| line.trim_end());
         let mut text = shortened(header, screen.map_or(usize::MAX, |screen| screen.width)) + "\n";
@@ -136,7 +162,23 @@ impl Table {
                 line += rest;
             }
             let line = shortened(&line, screen.map_or(usize::MAX, |screen| screen.width));
-            text += &tone.paint_line(&line, screen);
+            let (from, to) = painted.map_or((0, line.len()), |column| {
+                let place = |column| offset(&line, self.begin(header, &shown, column));
+                let is_last = shown.last() == Some(&column);
+                (
+                    place(column),
+                    if is_last {
+                        line.len()
+                    } else {
+                        place(column + 1)
+                    },
+                )
+            });
+            text.extend([
+                &line[..from],
+                &tone.paint_line(&line[from..to], screen),
+                &line[to..],
+            ]);
             text.push('\n');
         }
         text
@@ -149,11 +191,19 @@ impl Table {
             let name = self.columns[*number].header;
             place += header[place..].find(name).unwrap_or(0);
             if *number >= column {
-                return place;
+                return width(&header[..place]);
             }
         }
         header.len() + GAP
     }
+}
+
+/// Returns the byte at which a line has filled this many columns of the terminal.
+fn offset(line: &str, columns: usize) -> usize {
+    let mut places = line.char_indices().map(|(place, _)| place);
+    places
+        .find(|place| width(&line[..*place]) >= columns)
+        .unwrap_or(line.len())
 }
 
 #[cfg(test)]
@@ -196,6 +246,22 @@ mod tests {
                      b                  shut   because of this\n";
         assert_eq!(table().text(None), whole);
         assert_eq!(text(80), whole);
+    }
+
+    #[test]
+    fn one_column_can_take_the_colour() {
+        let mut table = table();
+        table.paint_only("STATE");
+        let screen = Some(Screen {
+            width: 80,
+            height: 24,
+            color: true,
+        });
+        let line = format!(
+            "\n日本               {}y\n",
+            Tone::Faint.paint("free   ", screen)
+        );
+        assert!(table.text(screen).contains(&line), "{}", table.text(screen));
     }
 
     #[test]

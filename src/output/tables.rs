@@ -1,11 +1,12 @@
 //! Tables, and their JSON forms. Pure.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
 use serde::Serialize;
 
-use super::screen::{Screen, Tone};
+use super::screen::{Screen, Tone, shortened, width};
 use super::sentences::has_no_end;
 use super::status::{headline, last_success};
 use super::table::{Column, Table, column};
@@ -13,7 +14,7 @@ use super::text::{local, moment};
 use super::{Overview, plain, rough};
 use crate::config::InForce;
 use crate::lock::{
-    Cause, Claimant, Ending, Entry, Holder, Key, Kind, Owner, Skips, State, Token, Waiter,
+    Cause, Claimant, Ending, Entry, Grant, Holder, Key, Kind, Owner, Skips, State, Token, Waiter,
     serialize_millis, to_millis,
 };
 use crate::output::timeline::Mark;
@@ -188,12 +189,13 @@ pub(crate) struct HistoryRow<'a> {
     waited_ms: Option<u64>,
     held_ms: u64,
     renewals: u64,
+    output: Option<&'a str>,
 }
 
 impl<'a> HistoryRow<'a> {
     /// Returns the JSON form of an entry.
     #[must_use]
-    pub(crate) fn new(entry: &'a Entry) -> Self {
+    pub(crate) fn new(entry: &'a Entry, outputs: &'a HashMap<Grant, String>) -> Self {
         let who = &entry.claimant;
         Self {
             key: &entry.grant.key,
@@ -215,6 +217,7 @@ impl<'a> HistoryRow<'a> {
             waited_ms: entry.waited.map(to_millis),
             held_ms: to_millis(entry.held),
             renewals: entry.renewals,
+            output: outputs.get(&entry.grant).map(String::as_str),
         }
     }
 }
@@ -222,9 +225,21 @@ impl<'a> HistoryRow<'a> {
 /// Returns the table of `history`.
 #[must_use]
 pub(crate) fn history_table(entries: &[Entry], screen: Option<Screen>) -> String {
-    if entries.is_empty() {
-        return "nothing is recorded\n".to_owned();
-    }
+    let mut table = HistoryTable::new(screen);
+    table.measure(entries);
+    table.page(entries, &HashMap::new()) + table.end()
+}
+
+/// The table of `history`, a page at a time. Pages line up if all were measured first.
+pub(crate) struct HistoryTable {
+    screen: Option<Screen>,
+    now: i64,
+    /// The widest cell of each column.
+    widest: [String; 9],
+    begun: bool,
+}
+
+impl HistoryTable {
     const COLUMNS: &[Column] = &[
         column("ENDED", 16, 0),
         column("KEY", 12, 0),
@@ -236,16 +251,26 @@ pub(crate) fn history_table(entries: &[Entry], screen: Option<Screen>) -> String
         column("COMMAND", 16, 3),
         column("NOTE", 16, 4),
     ];
-    let mut table = Table::new(COLUMNS);
-    let slots = entries.iter().any(|entry| entry.grant.slot > 0);
-    let now = super::now();
-    table.name_zone(now);
-    for entry in entries {
-        let slot = slots.then(|| entry.grant.slot.to_string());
-        let cells = [
+    const SLOT: usize = 2;
+    /// How many lines of output a terminal shows of a failure that is not the latest.
+    const EARLIER_LINES: usize = 3;
+
+    pub(crate) fn new(screen: Option<Screen>) -> Self {
+        Self {
+            screen,
+            now: super::now(),
+            widest: Default::default(),
+            begun: false,
+        }
+    }
+
+    fn cells(&self, entry: &Entry) -> [String; 9] {
+        let has_slots = entry.grant.slot > 0 || !self.widest[Self::SLOT].is_empty();
+        let slot = has_slots.then(|| entry.grant.slot.to_string());
+        [
             entry
                 .ended_at
-                .map_or_else(|| "?".to_owned(), |at| moment(at, now)),
+                .map_or_else(|| "?".to_owned(), |at| moment(at, self.now)),
             entry.grant.key.to_string(),
             slot.unwrap_or_default(),
             holder(entry.kind, &entry.claimant),
@@ -254,20 +279,68 @@ pub(crate) fn history_table(entries: &[Entry], screen: Option<Screen>) -> String
             outcome(entry),
             command(entry),
             remark(entry).unwrap_or_default(),
-        ];
-        table.push(cells, mark_tone(Mark::of(entry)));
+        ]
     }
-    table.text(screen)
-}
 
-/// Returns the tone of a mark.
-pub(super) fn mark_tone(mark: Mark) -> Tone {
-    match mark {
-        Mark::Well => Tone::Good,
-        Mark::ByHand => Tone::Faint,
-        Mark::Held => Tone::Busy,
-        Mark::Failed => Tone::Odd,
-        Mark::Broken => Tone::Bad,
+    /// Makes room for these entries.
+    pub(crate) fn measure(&mut self, entries: &[Entry]) {
+        let mut widths = self.widest.each_ref().map(|cell| width(cell));
+        for entry in entries {
+            for (column, cell) in self.cells(entry).iter().map(|cell| plain(cell)).enumerate() {
+                if width(&cell) > widths[column] {
+                    (widths[column], self.widest[column]) = (width(&cell), cell);
+                }
+            }
+        }
+    }
+
+    /// Returns the next rows, each with the output of its job below it.
+    pub(crate) fn page(&mut self, entries: &[Entry], outputs: &HashMap<Grant, String>) -> String {
+        let mut table = Table::new(Self::COLUMNS);
+        table.name_zone(self.now);
+        table.paint_only("OUTCOME");
+        for entry in entries {
+            table.push(self.cells(entry), Mark::of(entry).tone());
+        }
+        // This row only sets the widths.
+        table.push(self.widest.clone(), Tone::Good);
+        let rows = table.text(self.screen);
+        let mut rows = rows.split_inclusive('\n');
+        let header = rows.next().filter(|_| !self.begun && !entries.is_empty());
+        self.begun |= header.is_some();
+        let mut text = header.unwrap_or_default().to_owned();
+        let latest = entries
+            .iter()
+            .rfind(|entry| outputs.contains_key(&entry.grant));
+        for (entry, row) in entries.iter().zip(rows) {
+            text += row;
+            if let Some(output) = outputs.get(&entry.grant) {
+                text += &Self::quote(output, self.screen.filter(|_| Some(entry) != latest));
+            }
+        }
+        text
+    }
+
+    /// Returns the output of a job: whole, or its end cut to a screen.
+    fn quote(output: &str, screen: Option<Screen>) -> String {
+        let surplus = output.lines().count().saturating_sub(Self::EARLIER_LINES);
+        let (omitted, room) = screen.map_or((0, usize::MAX), |screen| (surplus, screen.width));
+        let lines = (omitted > 0)
+            .then_some("…")
+            .into_iter()
+            .chain(output.lines().skip(omitted));
+        lines
+            .map(|line| shortened(&format!("  | {}", plain(line)), room) + "\n")
+            .collect()
+    }
+
+    /// Returns what follows the last page.
+    pub(crate) fn end(self) -> &'static str {
+        if self.begun {
+            ""
+        } else {
+            "nothing is recorded\n"
+        }
     }
 }
 

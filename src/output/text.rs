@@ -75,7 +75,7 @@ fn at_clock(at: i64, now: i64, with_zone: bool) -> String {
 }
 
 /// Returns a time in the reader's zone, from milliseconds since 1970 UTC.
-fn zoned(at: i64) -> Option<ZonedDateTime> {
+pub(super) fn zoned(at: i64) -> Option<ZonedDateTime> {
     let at = Timestamp::from_millisecond(at).ok()?;
     Some(at.to_zoned_datetime(TimeZone::system()))
 }
@@ -83,11 +83,6 @@ fn zoned(at: i64) -> Option<ZonedDateTime> {
 /// Returns the name of the reader's time zone at a time, such as `CET`.
 pub(crate) fn zone(at: i64) -> String {
     formatted(Some(at), "%Z")
-}
-
-/// Formats a time to the second, without its zone.
-pub(crate) fn to_the_second(at: i64) -> String {
-    formatted(Some(at), "%Y-%m-%d %H:%M:%S")
 }
 
 /// Formats a time to the second, with its zone.

@@ -4,14 +4,21 @@
 //!
 //! This module must not know the command line, stores or terminals.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
-use crate::lock::{Cause, Claimant, Ending, Entry, HOUR, Holder, Key, Kind, Skips, to_millis};
+use super::screen::Tone;
+use crate::lock::{
+    Cause, Claimant, Ending, Entry, Grant, HOUR, Holder, Kind, Skips, State, to_millis,
+};
+
+pub(super) mod failures;
 
 /// The look of a lease in a chart. The more important a mark, the larger its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Mark {
+    /// An operator has blocked the key.
+    Blocked,
     /// The job ended with status 0.
     Well,
     /// The lease was held by hand, and released.
@@ -26,7 +33,8 @@ pub(crate) enum Mark {
 
 impl Mark {
     /// All marks, the least important first.
-    pub(crate) const ALL: [Self; 5] = [
+    pub(crate) const ALL: [Self; 6] = [
+        Self::Blocked,
         Self::Well,
         Self::ByHand,
         Self::Held,
@@ -49,10 +57,23 @@ impl Mark {
         }
     }
 
+    /// Returns the mark's colour on a terminal.
+    pub(super) fn tone(self) -> Tone {
+        match self {
+            Self::Blocked => Tone::Paused,
+            Self::Well => Tone::Good,
+            Self::ByHand => Tone::Faint,
+            Self::Held => Tone::Busy,
+            Self::Failed => Tone::Odd,
+            Self::Broken => Tone::Bad,
+        }
+    }
+
     /// Returns the mark's name in a legend.
     #[must_use]
     pub(crate) fn as_str(self) -> &'static str {
         match self {
+            Self::Blocked => "blocked",
             Self::Well => "ok",
             Self::ByHand => "held by hand",
             Self::Held => "still held",
@@ -74,7 +95,31 @@ pub(crate) struct Bar<'a> {
     pub lease: Lease<'a>,
 }
 
-impl Bar<'_> {
+impl<'a> Bar<'a> {
+    /// Returns the bar of a row, unless its lease was released.
+    fn of_row(row: &'a Holder, now: i64) -> Option<Self> {
+        let from = row.acquired_at?;
+        let after = |length| from.saturating_add_unsigned(length);
+        let (mark, to) = match row.state {
+            State::Held | State::Revoked => (Mark::Held, after(to_millis(row.held))),
+            State::Blocked => (Mark::Blocked, now),
+            // A store does not say when a lease expired, but `run` renews at a known pace.
+            State::Expired => {
+                let ttl = to_millis(row.ttl);
+                let pace = if row.kind == Kind::Run { ttl / 3 } else { ttl };
+                let length = pace.saturating_mul(row.renewals).saturating_add(ttl);
+                (Mark::Broken, after(length).min(now))
+            }
+            State::Closing | State::Done => return None,
+        };
+        Some(Self {
+            from,
+            to: to.max(from),
+            mark,
+            lease: Lease::Held(row),
+        })
+    }
+
     /// Returns its length.
     #[must_use]
     pub(crate) fn length(&self) -> Duration {
@@ -82,7 +127,7 @@ impl Bar<'_> {
     }
 }
 
-/// An ended lease or a current one.
+/// A lease in the history, or one that still has its row.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Lease<'a> {
     Ended(&'a Entry),
@@ -90,10 +135,10 @@ pub(crate) enum Lease<'a> {
 }
 
 impl<'a> Lease<'a> {
-    fn key(self) -> &'a Key {
+    pub(super) fn grant(self) -> &'a Grant {
         match self {
-            Self::Ended(entry) => &entry.grant.key,
-            Self::Held(row) => &row.grant.key,
+            Self::Ended(entry) => &entry.grant,
+            Self::Held(row) => &row.grant,
         }
     }
 
@@ -125,6 +170,8 @@ pub(crate) struct Lane<'a> {
     pub name: String,
     /// In the order of their ends, followed by those still held.
     pub bars: Vec<Bar<'a>>,
+    /// The block of a key, which does not count as a lease.
+    pub block: Option<Bar<'a>>,
     /// Skips that indicate trouble, in order of time. None for hosts, because skips
     /// are not counted by host.
     pub missed: Vec<Missed>,
@@ -149,7 +196,7 @@ impl Lane<'_> {
         // A lease without any length is visible, too.
         let ends = |bar: &Bar<'_>| bar.to.max(bar.from.saturating_add(1));
         let inside = |bar: &&Bar<'_>| bar.from < to && ends(bar) > from;
-        let touching = self.bars.iter().filter(inside);
+        let touching = self.bars.iter().chain(&self.block).filter(inside);
         touching.map(|bar| bar.mark).max()
     }
 
@@ -202,34 +249,35 @@ impl<'a> HistoryChart<'a> {
                 lease: Lease::Ended(entry),
             })
         });
-        let live = rows.iter().filter(|row| row.state.is_live());
-        let live = live.filter(|row| row.kind != Kind::Block);
-        let held = live.filter_map(|row| {
-            let from = row.acquired_at?;
-            Some(Bar {
-                from,
-                to: from.saturating_add_unsigned(to_millis(row.held)),
-                mark: Mark::Held,
-                lease: Lease::Held(row),
-            })
-        });
-        let bars: Vec<Bar<'a>> = ended.chain(held).collect();
+        let since = since.map(|since| now.saturating_sub_unsigned(to_millis(since)));
+        let recorded: HashSet<&Grant> = entries.iter().map(|entry| &entry.grant).collect();
+        let current = rows
+            .iter()
+            .filter(|row| row.state.is_live() || !recorded.contains(&row.grant))
+            .filter_map(|row| Bar::of_row(row, now))
+            .filter(|bar| bar.mark != Mark::Broken || Some(bar.to) >= since);
+        let (blocks, bars): (Vec<_>, Vec<_>) = ended
+            .chain(current)
+            .partition(|bar| bar.mark == Mark::Blocked);
         let counted = || skips.iter().filter(|skips| skips.cause != Cause::Done);
         let ends = bars.iter().map(|bar| bar.to);
         let to = ends.chain(counted().map(|skips| skips.last_at));
         let to = to.max().map_or(now, |last| last.max(now));
         let starts = bars.iter().map(|bar| bar.from);
-        let from = match since {
-            Some(since) => now.saturating_sub_unsigned(to_millis(since)),
-            None => starts.min().unwrap_or_else(|| to.saturating_sub(HOUR)),
-        };
+        let from = since.or(starts.min()).unwrap_or(to.saturating_sub(HOUR));
         let mut lanes: BTreeMap<String, Lane<'a>> = BTreeMap::new();
         for bar in bars {
             let name = match grouping {
-                Grouping::Key => bar.lease.key().as_str(),
+                Grouping::Key => bar.lease.grant().key.as_str(),
                 Grouping::Host => &bar.lease.claimant().host,
             };
             lanes.entry(name.to_owned()).or_default().bars.push(bar);
+        }
+        for bar in blocks.into_iter().filter(|_| grouping == Grouping::Key) {
+            lanes
+                .entry(bar.lease.grant().key.to_string())
+                .or_default()
+                .block = Some(bar);
         }
         let in_sight = |skips: &&Skips| grouping == Grouping::Key && skips.last_at >= from;
         for skips in counted().filter(in_sight) {
@@ -285,11 +333,11 @@ impl Spread {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
-    use crate::lock::{Grant, Owner, Token};
+    use crate::lock::{Key, Owner, Token};
 
-    fn entry(key: &str, host: &str, from: i64, to: i64, ending: Ending) -> Entry {
+    pub(crate) fn entry(key: &str, host: &str, from: i64, to: i64, ending: Ending) -> Entry {
         Entry {
             grant: Grant {
                 key: Key::new(key).expect("a key"),
@@ -314,6 +362,55 @@ mod tests {
             ended_at: Some(to),
             reported_by_others: false,
         }
+    }
+
+    /// Returns a row with a lease of 30 s that was renewed for ten minutes.
+    pub(crate) fn row(key: &str, state: State, from: i64) -> Holder {
+        let Entry {
+            grant,
+            kind,
+            claimant,
+            ..
+        } = entry(key, "web-3", from, from, Ending::Expired);
+        Holder {
+            grant,
+            state,
+            kind,
+            claimant,
+            slots: 1,
+            acquired_at: Some(from),
+            held: Duration::ZERO,
+            remaining: Duration::ZERO,
+            ttl: Duration::from_secs(30),
+            renewals: 60,
+            revocation: None,
+        }
+    }
+
+    #[test]
+    fn the_run_of_a_dead_host_is_drawn_once_and_ends_with_its_lease() {
+        let rows = [row("a", State::Expired, 0)];
+        let bars = |entries: &[Entry], grouping, since| {
+            let timeline = HistoryChart::new(entries, &rows, &[], grouping, HOUR, since);
+            let bars = timeline.lanes.iter().flat_map(|lane| &lane.bars);
+            bars.map(|bar| (bar.mark, bar.to)).collect::<Vec<_>>()
+        };
+        for grouping in [Grouping::Key, Grouping::Host] {
+            assert_eq!(bars(&[], grouping, None), [(Mark::Broken, 630_000)]);
+        }
+        assert_eq!(bars(&[], Grouping::Key, Some(Duration::from_secs(60))), []);
+        let mut lost = entry("a", "web-3", 0, 5, Ending::Lost);
+        lost.grant = rows[0].grant.clone();
+        assert_eq!(bars(&[lost], Grouping::Key, None), [(Mark::Broken, 5)]);
+    }
+
+    #[test]
+    fn a_block_is_neither_a_run_nor_a_fault() {
+        let rows = [row("a", State::Blocked, 0)];
+        let lanes = |grouping| HistoryChart::new(&[], &rows, &[], grouping, HOUR, None).lanes;
+        let lane = &lanes(Grouping::Key)[0];
+        assert_eq!(lane.mark_in(HOUR - 1, HOUR), Some(Mark::Blocked));
+        assert!(lane.bars.is_empty() && lanes(Grouping::Host).is_empty());
     }
 
     fn skips(key: &str, hour: i64, cause: Cause, count: u64) -> Skips {

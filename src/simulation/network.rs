@@ -94,7 +94,7 @@ fn failure(call: &Call, error: StoreError) -> Reply {
         Call::Renew(..) => Reply::Renewed(Err(error)),
         Call::Release(..) | Call::Conclude(..) => Reply::Released(Err(error)),
         Call::Logbook(_) => Reply::Logbook(Err(error)),
-        Call::Record(_) => Reply::Recorded(Err(error)),
+        Call::Record(_) | Call::KeepOutput(..) => Reply::Recorded(Err(error)),
         Call::Skip(_) => Reply::Skipped(Err(error)),
         Call::Wait(..) => Reply::Waited(Err(error)),
         Call::Forget(..) => Reply::Forgot(Err(error)),

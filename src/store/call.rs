@@ -23,6 +23,8 @@ pub enum Call {
     Logbook(Key),
     /// Record the end of a lease that is already over.
     Record(Box<Entry>),
+    /// Add the last lines of a job to its entry in the history.
+    KeepOutput(Grant, String),
     /// Count an attempt that gave up.
     Skip(Skip),
     /// Wait for the key, up to this time.
@@ -42,6 +44,7 @@ impl Call {
                 Reply::Released(release(store, &grant, end, entry.as_deref()))
             }
             Self::Record(entry) => Reply::Recorded(store.record(&entry)),
+            Self::KeepOutput(grant, text) => Reply::Recorded(store.keep_output(&grant, &text)),
             Self::Skip(skip) => Reply::Skipped(store.skip(&skip)),
             Self::Wait(waiter, limit) => Reply::Waited(store.wait(&waiter, limit)),
             Self::Forget(key, owners) => Reply::Forgot(store.forget(&key, &owners)),
@@ -95,7 +98,7 @@ pub enum Reply {
     Released(Result<Released, StoreError>),
     /// To [`Call::Logbook`].
     Logbook(Result<Option<Box<Logbook>>, StoreError>),
-    /// To [`Call::Record`].
+    /// To [`Call::Record`] and [`Call::KeepOutput`].
     Recorded(Result<(), StoreError>),
     /// To [`Call::Skip`].
     Skipped(Result<(), StoreError>),

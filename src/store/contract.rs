@@ -1,5 +1,6 @@
 //! The contract of a store. One suite of tests checks it for every store.
 
+use std::collections::HashMap;
 use std::fmt::Debug;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use super::answers::{Connected, Initialized, Page, Swept, Turn, Waited};
 use super::endpoint::{Endpoint, Limits};
 use super::error::StoreError;
 use super::finding::Finding;
+use super::history::{HistoryPage, Recent, Span};
 use crate::lock::{
     Acquired, Claimant, Due, End, Entry, Grant, Holder, Key, Logbook, Owner, Query, Released,
     Renewed, Request, Revive, Revocation, Schedule, Skip, Skips, Ttl, Waiter,
@@ -144,6 +146,37 @@ pub trait Store: Debug + Send {
     fn history(&mut self, _query: &Query) -> Result<Vec<Entry>, StoreError> {
         Err(StoreError::not_offered("a history"))
     }
+
+    /// Does the same for the next page of `span`, in a time that does not depend on the size
+    /// of the history. The query's limit applies to this page.
+    fn history_page(&mut self, _query: &Query, _span: Span) -> Result<HistoryPage, StoreError> {
+        Err(StoreError::not_offered("a history"))
+    }
+
+    /// Returns the last `per_key` entries and successes of each of these keys that has any.
+    /// A key whose last entries were all released by hand has no successes.
+    fn recent(&mut self, _keys: &[Key], _per_key: u32) -> Result<HashMap<Key, Recent>, StoreError> {
+        Ok(HashMap::new())
+    }
+
+    /// Returns the first `limit` keys with a history that come after a key, in order.
+    fn known_keys(&mut self, _after: Option<&Key>, _limit: u32) -> Result<Vec<Key>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    /// Adds the last lines of a job to its history entry, if that has been recorded.
+    fn keep_output(&mut self, _grant: &Grant, _text: &str) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    /// Returns the lines that were kept for these grants.
+    fn outputs(&mut self, _grants: &[Grant]) -> Result<HashMap<Grant, String>, StoreError> {
+        Ok(HashMap::new())
+    }
+
+    /// Lets releases and skips from now on delete some of their key's entries and counters
+    /// that are older than `keep`, but never its last success.
+    fn set_retention(&mut self, _keep: Duration) {}
 
     /// Counts an attempt that gave up because the key was busy. Does nothing without
     /// a history.

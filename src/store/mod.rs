@@ -14,6 +14,7 @@
 //! | `cells/` | locks on servers that have no tables |
 //! | `net/` | connections to servers |
 //! | `call.rs`, `retry.rs` | calls as values, and calls with retries |
+//! | `history.rs` | pages of the history, and what a release deletes from it |
 //! | `finding.rs` | the findings of `dblock doctor` |
 
 #![cfg_attr(
@@ -39,6 +40,7 @@ mod error;
 mod etcd;
 mod fields;
 mod finding;
+mod history;
 #[doc(hidden)] // For the simulation, and for the contract suite that checks it.
 pub mod memory;
 #[cfg(feature = "mysql")]
@@ -65,6 +67,7 @@ pub use endpoint::{Endpoint, Limits};
 pub use error::StoreError;
 pub use fields::{Field, Fields};
 pub use finding::{CLUSTER, Finding, Severity, WRITABLE};
+pub use history::{HistoryPage, Recent, Span};
 pub use offers::{Feature, Need, Offers};
 pub use url::{Secret, UrlError};
 

@@ -4,8 +4,10 @@
 //! Nothing here knows locks.
 
 pub mod clock;
+pub(crate) mod doorbell;
 pub mod errors;
 pub(crate) mod group;
+pub(crate) mod keyboard;
 pub mod origin;
 pub mod processes;
 pub mod shell;

@@ -72,6 +72,7 @@ mod lease {
     mod waiting;
 }
 mod job {
+    mod capture;
     mod endings;
     mod guard;
     mod nesting;
@@ -89,6 +90,7 @@ mod output {
 mod commands {
     mod check;
     mod completions;
+    mod diagnosis;
     pub(crate) mod doctor;
     mod every;
     mod force_release;
@@ -96,6 +98,8 @@ mod commands {
     mod hooks;
     mod lease;
     mod nights;
+    mod retention;
+    mod retire;
     mod run;
     mod watch;
 }

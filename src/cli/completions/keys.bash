@@ -1,7 +1,7 @@
 
 # Completes keys from the store, and the command of a job as if dblock were not there.
 _dblock_or_key() {
-    local command=${COMP_WORDS[1]} word=$2 previous=$3 key at
+    local command=${COMP_WORDS[1]} word=$2 previous=$3 keys key at
     for ((at = 2; at < COMP_CWORD; at++)); do
         if [[ $command == run && ${COMP_WORDS[at]} == -- ]]; then
             if declare -F _command_offset >/dev/null; then
@@ -37,11 +37,14 @@ _dblock_or_key() {
             ;;
     esac
     COMPREPLY=()
+    # All at once, because the time that this loop takes must not count against the limit.
+    keys=$(timeout 1 dblock status --keys 2>/dev/null)
     while IFS= read -r key; do
-        if [[ $key == "$word"* ]]; then
-            COMPREPLY+=("$(printf '%q' "$key")")
+        if [[ -n $key && $key == "$word"* ]]; then
+            printf -v key %q "$key"
+            COMPREPLY+=("$key")
         fi
-    done < <(timeout 1 dblock status --keys 2>/dev/null)
+    done <<<"$keys"
     if declare -F __ltrim_colon_completions >/dev/null; then
         __ltrim_colon_completions "$word"
     fi

@@ -211,6 +211,21 @@ fn the_first_in_the_queue_looks_often_and_the_last_seldom() {
 }
 
 #[test]
+fn a_far_waiter_that_is_called_asks_for_its_place_at_once() {
+    // The second one would pause until its last look.
+    for patience in [Patience::Forever, Patience::For(10 * SECOND)] {
+        let (mut machine, _) = begin(patience);
+        machine.answer(at(0), busy(900 * SECOND), at(0));
+        assert!(machine.far_waiter().is_none());
+        machine.answer(at(0), waited(Turn::Far, 70), at(0));
+        machine.move_up(at(5));
+        assert!(matches!(machine.timer(at(5)), Step::Ask(Call::Wait(..))));
+        machine.answer(at(5), waited(Turn::First, 0), at(5));
+        assert!(machine.far_waiter().is_none());
+    }
+}
+
+#[test]
 fn any_free_slot_is_taken_and_no_other() {
     let (mut machine, first) = with_terms(Patience::None, slots(3));
     assert!(first.slot < 3 && first.terms.slots == 3);

@@ -115,3 +115,14 @@ fn the_notes_fit_in_their_column() {
     let text = serde_json::to_string(&notes).expect("JSON");
     assert!(text.len() <= crate::lock::TEXT_MAX_CHARS, "{text}");
 }
+
+#[test]
+fn the_host_of_a_failure_is_noted_if_it_fits() {
+    for (host, noted) in [("web-1".to_owned(), Some("web-1")), ("x".repeat(200), None)] {
+        let (mut rows, mut entry) = (Rows::new(), ended(&run(1, 1), 3));
+        entry.claimant.host = host;
+        note_run(&mut rows, &entry, &due(60), now(61));
+        let book = Logbook::of(rows[&SCHEDULE_SLOT].clone(), now(62)).expect("a logbook");
+        assert_eq!(book.failure(), (noted, Some(3)));
+    }
+}

@@ -1,11 +1,23 @@
 //! The history and the skip counters: statements and rows.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
+use super::link::Link;
+use super::packet::Packet;
 use super::schema::{HISTORY, Missing};
-use super::sql::{Columns, NOW, claimant, of_keys, optional, owner, text, upsert};
-use crate::lock::{Cause, Ending, Ends, Entry, HOUR, Key, Query, Skip, Skips, Token, to_millis};
-use crate::store::StoreError;
+use super::sql::{Columns, NOW, claimant, of_keys, optional, owner, read, text, upsert};
+use crate::lock::{
+    Cause, Ending, Ends, Entry, Grant, HOUR, Key, Query, Skip, Skips, Token, to_millis,
+};
+use crate::store::history::{dispensable, lanes};
+use crate::store::{HistoryPage, SWEEP, Span, StoreError};
+
+/// How many keys or grants one statement names.
+const BATCH: usize = 100;
+
+/// The error number of ER_BAD_FIELD_ERROR.
+const NO_COLUMN: u16 = 1054;
 
 /// Records the end of a lease, in the form that [`entry`] reads. The holder's report
 /// replaces those of others, but not vice versa.
@@ -70,14 +82,20 @@ pub(super) fn entry(row: &Columns<'_>) -> Result<Entry, StoreError> {
     })
 }
 
+/// Returns the part of a query's condition that an index answers.
+fn within(keys: &[Key], since: Option<Duration>, Span { from, to, .. }: Span) -> String {
+    let mut which = format!("{} AND ended_at BETWEEN {from} AND {to}", of_keys(keys));
+    if let Some(since) = since {
+        which += &format!(" AND ended_at>={NOW}-{}", to_millis(since));
+    }
+    which
+}
+
 /// Selects history entries, the latest first.
-pub(super) fn history(query: &Query) -> String {
-    let mut which = of_keys(&query.keys);
+fn history(query: &Query, span: Span) -> String {
+    let mut which = within(&query.keys, query.since, span);
     if let Some(host) = &query.host {
         which.push_str(&format!(" AND host={}", text(host)));
-    }
-    if let Some(since) = query.since {
-        which.push_str(&format!(" AND ended_at>={NOW}-{}", to_millis(since)));
     }
     let accepted = format!("(status=0 OR reason<=>{})", text(Entry::ACCEPTED));
     which += &match query.ends {
@@ -89,6 +107,147 @@ pub(super) fn history(query: &Query) -> String {
         "SELECT * FROM dblock_history WHERE {which} ORDER BY ended_at DESC, token DESC LIMIT {}",
         query.limit
     )
+}
+
+/// Reads the latest entries of a span, in the order of their ends.
+pub(super) fn entries(
+    link: &mut Link,
+    query: &Query,
+    span: Span,
+) -> Result<Vec<Entry>, StoreError> {
+    let mut entries = read(&link.ask(history(query, span))?, entry)?;
+    entries.reverse();
+    Ok(entries)
+}
+
+/// Reads a page. Its size counts the rows that the server looks at, not those that match:
+/// a search for something rare would otherwise outlast the time limit of a call.
+pub(super) fn page(link: &mut Link, query: &Query, span: Span) -> Result<HistoryPage, StoreError> {
+    let edges = lanes(query).map(|keys| {
+        let which = within(keys, query.since, span);
+        format!(
+            "SELECT ended_at FROM dblock_history WHERE {which} {}",
+            span.edge(query)
+        )
+    });
+    let edges = read(&link.ask(union(edges))?, |row| row.get("ended_at"))?;
+    let (page, rest) = span.split(edges);
+    let entries = entries(link, query, page)?;
+    Ok(HistoryPage { entries, rest })
+}
+
+/// Reads up to `limit` entries of each key.
+pub(super) fn last(
+    link: &mut Link,
+    keys: &[Key],
+    ends: Ends,
+    limit: u32,
+) -> Result<Vec<Entry>, StoreError> {
+    let select = |key| {
+        history(
+            &Query {
+                limit,
+                ..Query::last(key, ends)
+            },
+            Span::ALL,
+        )
+    };
+    let mut entries = Vec::new();
+    for keys in keys.chunks(BATCH) {
+        entries.extend(read(&link.ask(union(keys.iter().map(select)))?, entry)?);
+    }
+    Ok(entries)
+}
+
+fn union(selects: impl Iterator<Item = String>) -> String {
+    format!("({})", selects.collect::<Vec<_>>().join(") UNION ALL ("))
+}
+
+/// Reads keys. With GROUP BY, the server jumps from one to the next in the index.
+pub(super) fn keys(
+    link: &mut Link,
+    after: Option<&Key>,
+    limit: u32,
+) -> Result<Vec<Key>, StoreError> {
+    let answer = link.ask(format!(
+        "SELECT lock_key FROM dblock_history WHERE lock_key>{} \
+         GROUP BY lock_key ORDER BY lock_key LIMIT {limit}",
+        text(after.map_or("", Key::as_str))
+    ))?;
+    read(&answer, |row| row.text("lock_key").map(Key::from_store))
+}
+
+fn of_grants<'a>(grants: impl IntoIterator<Item = &'a Grant>) -> String {
+    let one = |grant: &Grant| {
+        format!(
+            "(token={} AND owner_id={})",
+            grant.token,
+            owner(&grant.owner)
+        )
+    };
+    grants.into_iter().map(one).collect::<Vec<_>>().join(" OR ")
+}
+
+pub(super) fn keep_output(link: &mut Link, grant: &Grant, output: &str) -> Result<(), StoreError> {
+    let mut packet = Packet::default();
+    let (output, which) = (text(output), of_grants([grant]));
+    let update = packet.push(format!(
+        "UPDATE dblock_history SET output={output} WHERE {which}"
+    ));
+    let mut exchange = link.exchange(&packet);
+    if exchange.failed_at(update) == Some(NO_COLUMN) {
+        return Err(StoreError::Schema(
+            "the tables lack dblock_history.output: run 'dblock init' as an administrator"
+                .to_owned(),
+        ));
+    }
+    exchange.answer(update).map(drop)
+}
+
+pub(super) fn outputs(
+    link: &mut Link,
+    grants: &[Grant],
+) -> Result<HashMap<Grant, String>, StoreError> {
+    let mut found = HashMap::new();
+    for grants in grants.chunks(BATCH) {
+        let answer = link.ask(format!(
+            "SELECT * FROM dblock_history WHERE {}",
+            of_grants(grants)
+        ))?;
+        for row in answer.rows.iter().map(Columns) {
+            if let Some(output) = row.optional_text("output")? {
+                found.insert(row.grant()?, output);
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// Returns `keep` if it is this call's turn to delete old rows. One call in 16 deletes up to
+/// [`SWEEP`], which outpaces the growth and costs the others nothing.
+pub(super) fn turn_to_trim(keep: Option<Duration>) -> Option<Duration> {
+    keep.filter(|_| fastrand::u8(..16) == 0)
+}
+
+/// Selects some entries of a key that are older than `keep`, the oldest first.
+pub(super) fn oldest(key: &Key, keep: Duration) -> String {
+    format!(
+        "SELECT * FROM dblock_history WHERE lock_key={} AND ended_at<{NOW}-{} \
+         ORDER BY ended_at, token LIMIT {SWEEP}",
+        text(key.as_str()),
+        to_millis(keep)
+    )
+}
+
+/// Deletes what [`oldest`] has found, by primary key, so that no gap is locked in which
+/// others record. After a failure, a later release does it.
+pub(super) fn trim(link: &mut Link, old: Vec<Entry>, latest: &Entry) {
+    let old = dispensable(old, latest);
+    if !old.is_empty() {
+        let which = of_grants(old.iter().map(|entry| &entry.grant));
+        link.ask(format!("DELETE FROM dblock_history WHERE {which}"))
+            .ok();
+    }
 }
 
 /// Deletes some history entries that are older than `keep`.
@@ -149,10 +308,11 @@ pub(super) fn skips(keys: &[Key], since: Option<Duration>, limit: u32) -> String
     )
 }
 
-/// Deletes some skip counters that are older than `keep`.
-pub(super) fn delete_skips(keep: Duration, limit: u32) -> String {
+/// Deletes some skip counters of these keys, or of all, that are older than `keep`.
+pub(super) fn delete_skips(keys: &[Key], keep: Duration, limit: u32) -> String {
     format!(
-        "DELETE FROM dblock_skip WHERE hour_at<{NOW}-{}-{HOUR} ORDER BY hour_at LIMIT {limit}",
+        "DELETE FROM dblock_skip WHERE {} AND hour_at<{NOW}-{}-{HOUR} ORDER BY hour_at LIMIT {limit}",
+        of_keys(keys),
         to_millis(keep)
     )
 }

@@ -4,6 +4,9 @@
 //! `GET_LOCK` wakes waiters and decides nothing. The holder of a key's only slot has
 //! the key's user-level lock, the baton. The next waiter in the queue gets it from
 //! there.
+//!
+//! The server cannot wake a waiter that has no connection. A waiter on the same host does
+//! that when its own turn comes, which costs nothing while the queue stands still.
 
 use std::time::Duration;
 
@@ -14,6 +17,7 @@ use super::sql::{Columns, NOW, lock_name, owner, owners, read, text, upsert};
 use crate::lock::{Key, Kind, Owner, Request, SLOTS_MAX, Waiter, to_millis};
 use crate::store::{Place, StoreError, Turn, WAITER_FORGOTTEN, Waited};
 use crate::system::clock::{self, Tick};
+use crate::system::doorbell::Doorbell;
 
 /// A client's knowledge of the queue for its key.
 #[derive(Debug)]
@@ -31,6 +35,8 @@ pub(super) struct Queue {
     shown_as: Option<Owner>,
     /// Whether a waiter behind others has just seen a free slot.
     saw_free: bool,
+    /// How many waiters may keep a connection, once it seems that there are more.
+    front: Option<u64>,
 }
 
 /// How a waiter learns that a key is free.
@@ -62,7 +68,17 @@ impl QueueView {
     /// or the server has no room. On a small server, half of the connections are left to
     /// other clients.
     fn is_far(&self) -> bool {
-        !self.has_room || self.place.ahead >= (self.connections / 2).clamp(2, CONNECTED)
+        !self.has_room || self.place.ahead >= self.front()
+    }
+
+    /// Returns how many waiters may keep a connection.
+    fn front(&self) -> u64 {
+        (self.connections / 2).clamp(2, CONNECTED)
+    }
+
+    /// Returns whether there may be waiters without a connection by this one's turn.
+    fn is_crowded(&self) -> bool {
+        !self.has_room || self.place.waiting > self.front() / 2
     }
 }
 
@@ -74,6 +90,8 @@ const SLEEP_SECONDS: u64 = 60;
 const TRIES: u32 = 3;
 /// Largest number of a key's waiters that keep a connection.
 const CONNECTED: u64 = 64;
+/// How many waiters one calls: several, so that the chain survives those that give up.
+const CALLED: usize = 3;
 
 impl Queue {
     /// Returns the initial state. `sleeps` enables the server's queue, which wakes
@@ -91,6 +109,7 @@ impl Queue {
             shown: None,
             shown_as: None,
             saw_free: false,
+            front: None,
         }
     }
 
@@ -142,6 +161,9 @@ impl Queue {
     ) -> Result<Waited, StoreError> {
         let standing = self.show(link, waiter)?;
         let place = standing.map(|standing| standing.place);
+        if let Some(crowd) = standing.filter(QueueView::is_crowded) {
+            self.front = Some(crowd.front());
+        }
         let answer = |turn| Ok(Waited { turn, place });
         if link.has_baton() {
             return answer(Turn::First);
@@ -155,6 +177,7 @@ impl Queue {
         let is_left = is_free && (self.saw_free || is_first);
         self.saw_free = is_free && !is_left;
         if is_left {
+            self.call_next(link, &waiter.key);
             return answer(Turn::Look);
         }
         if let Some(far) = far {
@@ -172,9 +195,23 @@ impl Queue {
         match self.wake {
             Wake::Sleeps { refusals } if seconds > 0 => {
                 self.sleep(link, &waiter.key, seconds, refusals)?;
+                if link.has_baton() {
+                    self.call_next(link, &waiter.key);
+                }
                 answer(Turn::Look)
             }
             _ => answer(Turn::NoQueue),
+        }
+    }
+
+    /// Wakes waiters on this host that have reached the front without knowing it. If that
+    /// fails, they come after their pause.
+    fn call_next(&self, link: &mut Link, key: &Key) {
+        if let (Some(front), Wake::Sleeps { .. }) = (self.front, self.wake)
+            && let Ok(answer) = link.ask(format!("{} LIMIT {front}", waiters(Some(key))))
+            && let Ok(ids) = read(&answer, |row| row.text("waiter_id"))
+        {
+            Doorbell::ring(&ids, CALLED).ok();
         }
     }
 

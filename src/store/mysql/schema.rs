@@ -52,6 +52,9 @@ pub(super) fn script(database: &str, user: Option<&str>, host: &str) -> String {
 pub(super) const LOCKS: &str = "dblock_lock";
 pub(super) const HISTORY: &str = "dblock_history";
 
+/// Only those who keep the output of jobs miss this column.
+const OUTPUT: &str = "output";
+
 /// The schema version. A dblock refuses a newer one: raise it with a change that
 /// older dblocks must not work with.
 const VERSION: u32 = 1;
@@ -254,7 +257,9 @@ pub(super) fn judge(
 /// Returns the columns that a table of an earlier version lacks, and that dblock can do
 /// without.
 fn missing(want: &TableSchema, table: &TableSchema) -> Missing {
-    let lacking = want.lacking(table).filter(|column| column.is_nullable());
+    let lacking = want
+        .lacking(table)
+        .filter(|column| column.is_nullable() && column.name != OUTPUT);
     Missing(
         lacking
             .map(|column| format!("{}.{}", want.name, column.name))
@@ -271,18 +276,28 @@ pub(super) fn init(link: &mut Link) -> Result<Initialized, StoreError> {
         there.push(shown.as_ref().and_then(read_table));
     }
     let upgrades = upgrades(&there);
+    let mut tables = TABLES.iter().zip(&there);
+    let suffices = tables.all(|(want, table)| match table {
+        Some(table) => want.lacking(table).all(|column| column.name == OUTPUT),
+        None => false,
+    });
+    let changed = match upgrades.is_empty() {
+        true => Initialized::Created,
+        false => Initialized::Upgraded,
+    };
+    let steps = [statements(SCHEMA), upgrades.clone()].concat();
     // Correct tables are left alone, so that an account without the privilege to
     // create tables can repeat `dblock init`.
     let state = match look(link) {
         Ok(_) if upgrades.is_empty() && there.iter().all(Option::is_some) => Initialized::Unchanged,
+        Ok(_) if suffices => match link.exchange_all(&steps) {
+            Err(StoreError::Denied(_) | StoreError::ReadOnly(_)) => Initialized::Unchanged,
+            created => created.map(|_| changed)?,
+        },
         Ok(_) | Err(StoreError::Schema(_)) => {
-            link.exchange_all(&[statements(SCHEMA), upgrades.clone()].concat())?;
+            link.exchange_all(&steps)?;
             look(link)?;
-            if upgrades.is_empty() {
-                Initialized::Created
-            } else {
-                Initialized::Upgraded
-            }
+            changed
         }
         Err(other) => return Err(other),
     };

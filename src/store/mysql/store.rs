@@ -1,5 +1,9 @@
 //! The operations: which statements go to the server, and what its answers mean.
 
+mod sweep;
+
+use std::collections::HashMap;
+use std::slice;
 use std::time::Duration;
 
 use super::link::Link;
@@ -17,8 +21,8 @@ use crate::lock::{
     Revocation, Row, SCHEDULE_SLOT, Skip, Skips, State, Ttl, Waiter, logbook, schedule,
 };
 use crate::store::{
-    Acquired, Canceller, Connected, End, Finding, Initialized, Limits, Page, Released, Renewed,
-    Revive, SWEEP, Store, StoreError, Swept, Waited,
+    self, Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page,
+    Recent, Released, Renewed, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
 };
 
 #[derive(Debug)]
@@ -26,6 +30,7 @@ pub(super) struct MysqlStore {
     link: Link,
     tables: Tables,
     history: History,
+    retention: Option<Duration>,
     /// The history entry of the previous holder, whose lease expired, until it is
     /// recorded.
     untold: Option<Entry>,
@@ -81,6 +86,8 @@ struct ReleasePacket {
     deletion: Handle,
     /// The statement that makes the deletion permanent.
     last: Handle,
+    /// The entries of the key that are too old.
+    old: Option<Handle>,
 }
 
 impl MysqlStore {
@@ -95,6 +102,7 @@ impl MysqlStore {
             } else {
                 History::Off
             },
+            retention: None,
             untold: None,
             is_scheduled: false,
             queue: Queue::new(limits.queue),
@@ -136,20 +144,6 @@ impl MysqlStore {
         }
         self.history = if lasts { History::Off } else { History::Passed };
         lasts
-    }
-
-    /// Executes statements in one transaction, and returns the number of rows that
-    /// each has changed.
-    fn transact(&mut self, statements: Vec<String>) -> Result<Vec<u64>, StoreError> {
-        let mut packet = vec![BEGIN.to_owned()];
-        packet.extend(statements);
-        packet.push(COMMIT.to_owned());
-        let answers = self.link.exchange_all(&packet).inspect_err(|_| {
-            // Do not leave a transaction open.
-            self.link.part();
-        })?;
-        let answers = &answers[1..answers.len() - 1];
-        Ok(answers.iter().map(|answer| answer.affected).collect())
     }
 
     fn attempt(&self, request: &Request) -> AcquirePacket {
@@ -293,11 +287,14 @@ impl MysqlStore {
         if let End::Finished { .. } = end {
             packet.extend(self.queue.forget_shown());
         }
+        let keep = history::turn_to_trim(self.retention).filter(|_| tells);
+        let old = keep.map(|keep| packet.push(history::oldest(&grant.key, keep)));
         ReleasePacket {
             packet,
             entries,
             deletion,
             last,
+            old,
         }
     }
 
@@ -494,6 +491,10 @@ impl Store for MysqlStore {
             self.change_schedule(&grant.key, |rows, now| schedule::note_end(rows, entry, now))
                 .ok();
         }
+        if let Some((old, entry)) = sent.old.and_then(|old| exchange.get(old)).zip(entry) {
+            let old = read(old, history::entry).unwrap_or_default();
+            history::trim(&mut self.link, old, entry);
+        }
         self.link.set_holding(false);
         Ok(if gone || closed {
             Released::Released
@@ -582,14 +583,45 @@ impl Store for MysqlStore {
     }
 
     fn history(&mut self, query: &Query) -> Result<Vec<Entry>, StoreError> {
-        let mut entries = read(&self.link.ask(history::history(query))?, history::entry)?;
-        entries.reverse();
-        Ok(entries)
+        history::entries(&mut self.link, query, Span::ALL)
+    }
+
+    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage, StoreError> {
+        history::page(&mut self.link, query, span)
+    }
+
+    fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>, StoreError> {
+        store::history::recent(keys, per_key, |keys, ends| {
+            history::last(&mut self.link, keys, ends, per_key)
+        })
+    }
+
+    fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>, StoreError> {
+        history::keys(&mut self.link, after, limit)
+    }
+
+    fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<(), StoreError> {
+        if self.history == History::Off {
+            return Ok(());
+        }
+        history::keep_output(&mut self.link, grant, text)
+    }
+
+    fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>, StoreError> {
+        history::outputs(&mut self.link, grants)
+    }
+
+    fn set_retention(&mut self, keep: Duration) {
+        self.retention = Some(keep);
     }
 
     fn skip(&mut self, skip: &Skip) -> Result<(), StoreError> {
         if self.history != History::Off {
-            self.link.ask(history::skip(skip))?;
+            let mut packet = Packet::default();
+            let counted = packet.push(history::skip(skip));
+            let trim = |keep| history::delete_skips(slice::from_ref(&skip.key), keep, SWEEP);
+            packet.extend(history::turn_to_trim(self.retention).map(trim));
+            self.link.exchange(&packet).answer(counted)?;
         }
         Ok(())
     }
@@ -607,37 +639,7 @@ impl Store for MysqlStore {
     }
 
     fn sweep(&mut self, keep: Duration) -> Result<Swept, StoreError> {
-        let found = self.link.ask(locks::over(SWEEP))?;
-        let grants = read(&found, |row| row.grant())?;
-        // One commit for all, because each one delays renewals. The lock table comes
-        // last, so that nobody waits for its rows as long as this takes.
-        let mut packet = vec![
-            queue::delete_waiters(SWEEP),
-            history::delete_history(keep, SWEEP),
-            history::delete_skips(keep, SWEEP),
-        ];
-        packet.extend(grants.iter().map(locks::delete_over));
-        let affected = self.transact(packet)?;
-        let (others, deleted) = affected.split_at(3);
-        let mut swept = Swept {
-            waiters: others[0],
-            entries: others[1] + others[2],
-            more: grants.len() == SWEEP as usize || others.contains(&u64::from(SWEEP)),
-            ..Swept::default()
-        };
-        for ((row, now), deleted) in read(&found, locks::read_row)?.into_iter().zip(deleted) {
-            match row.holder(now) {
-                _ if *deleted == 0 => {}
-                Some(expired) if expired.state == State::Expired => swept.expired.push(expired),
-                _ => swept.closed += 1,
-            }
-        }
-        if self.history != History::Off && !swept.expired.is_empty() {
-            let told = |row| self.record_of(&Entry::reported_by_others(row, Ending::Expired, None));
-            let told = swept.expired.iter().map(told).collect();
-            self.transact(told)?;
-        }
-        Ok(swept)
+        self.sweep_once(keep)
     }
 
     fn init(&mut self) -> Result<Initialized, StoreError> {

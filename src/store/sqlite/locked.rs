@@ -1,4 +1,4 @@
-//! The file while a call has its write lock.
+//! The file while a call has its write lock, or a snapshot to read.
 
 use std::cell::{Cell, OnceCell};
 
@@ -22,6 +22,7 @@ pub(super) struct Locked<'a> {
     pub(super) boot_id: &'a str,
     pub(super) log: &'a Log,
     pub(super) trusts_copies: bool,
+    pub(super) is_indexed: bool,
     /// Whether the commit has to be on the disk before the call returns, because a reboot
     /// must not undo it. No lease outlives a reboot.
     pub(super) must_last: Cell<bool>,
@@ -29,7 +30,15 @@ pub(super) struct Locked<'a> {
 
 impl<'a> Locked<'a> {
     pub(super) fn begin(open: &'a mut OpenFile) -> rusqlite::Result<Self> {
-        let behavior = TransactionBehavior::Immediate;
+        Self::new(open, TransactionBehavior::Immediate)
+    }
+
+    /// Begins to read without keeping anybody from writing.
+    pub(super) fn snapshot(open: &'a mut OpenFile) -> rusqlite::Result<Self> {
+        Self::new(open, TransactionBehavior::Deferred)
+    }
+
+    fn new(open: &'a mut OpenFile, behavior: TransactionBehavior) -> rusqlite::Result<Self> {
         let transaction = open.connection.transaction_with_behavior(behavior)?;
         let began = clock::now();
         let since_boot = to_millis(began.since_boot());
@@ -41,6 +50,7 @@ impl<'a> Locked<'a> {
             boot_id: &open.boot_id,
             log: &open.log,
             trusts_copies: open.trusts_copies,
+            is_indexed: open.is_indexed,
             must_last: Cell::new(false),
         })
     }

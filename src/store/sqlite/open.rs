@@ -29,6 +29,10 @@ pub(super) const SPARE: u64 = 256 << 10;
 /// Number of empty pages that counts as few.
 const FEW_PAGES: i64 = 16;
 
+/// Largest file of an earlier version, in bytes, that is indexed without `dblock init`.
+/// No lease can be renewed meanwhile, so it must take only a moment.
+const QUICK_TO_INDEX: u64 = 16 << 20;
+
 /// The file with the id of the current boot.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
@@ -44,6 +48,8 @@ pub(super) struct OpenFile {
     pub(super) clock_shift: i64,
     /// See [`schema::trusts_copies`].
     pub(super) trusts_copies: bool,
+    /// See [`schema::is_indexed`].
+    pub(super) is_indexed: bool,
 }
 
 impl OpenFile {
@@ -85,7 +91,13 @@ pub(super) fn open(path: &Path, patience: Duration) -> Result<(OpenFile, Initial
     }
     let log = Log::open(&real, writable)
         .map_err(|error| unopened(&file::beside(&real, "-wal"), &error))?;
+    let mut is_indexed = schema::is_indexed(&known);
     if writable {
+        let is_small = |size| size <= QUICK_TO_INDEX && log.has_room(size + 8 * SPARE);
+        if !is_indexed && fs::metadata(&real).is_ok_and(|file| is_small(file.len())) {
+            // Locks do without it.
+            is_indexed = schema::index(&mut connection).is_ok();
+        }
         keep_empty_pages(&connection, &log).map_err(in_file)?;
     }
     let open = OpenFile {
@@ -96,6 +108,7 @@ pub(super) fn open(path: &Path, patience: Duration) -> Result<(OpenFile, Initial
         boot_id: boot_id.trim().to_owned(),
         clock_shift: file::clock_shift(),
         trusts_copies: schema::trusts_copies(&known),
+        is_indexed,
     };
     Ok((open, state))
 }

@@ -27,7 +27,15 @@ pub(super) struct Table {
     rest: &'static str,
 }
 
-const TABLES: [Table; 7] = [LOCK, SCHEDULE_COPY, WAITER, HISTORY, SKIP, COUNTER, BOOT];
+const TABLES: [Table; 7] = [
+    LOCK,
+    SCHEDULE_COPY,
+    WAITER,
+    HISTORY_WITH_OUTPUT,
+    SKIP,
+    COUNTER,
+    BOOT,
+];
 
 /// Earlier versions rely on this order, so new columns come last.
 pub(super) const LOCK: Table = Table {
@@ -88,7 +96,7 @@ pub(super) const WAITER: Table = Table {
 };
 
 /// The end of each lease, for people. No row here decides anything.
-pub(super) const HISTORY: Table = Table {
+const HISTORY_WITH_OUTPUT: Table = Table {
     name: "dblock_history",
     columns: &[
         ("lock_key", "TEXT NOT NULL"),
@@ -112,10 +120,36 @@ pub(super) const HISTORY: Table = Table {
         ("acquired_at", "INTEGER"),
         ("ended_at", "INTEGER NOT NULL"),
         ("hearsay", "INTEGER NOT NULL"),
+        ("output", "TEXT"),
     ],
     rest: ", PRIMARY KEY (token, owner_id)) WITHOUT ROWID; \
            CREATE INDEX dblock_history_ended_at ON dblock_history (ended_at)",
 };
+
+/// The columns of an entry, which the files of all versions have.
+pub(super) const HISTORY: Table = Table {
+    columns: HISTORY_WITH_OUTPUT.columns.split_at(20).0,
+    ..HISTORY_WITH_OUTPUT
+};
+
+/// The condition of the index of failures, which a query has to repeat in order to use it.
+pub(super) const NOT_ZERO: &str = "(outcome NOT IN ('exited', 'released') OR status <> 0)";
+
+/// Returns whether the history has the indexes of [`index`].
+pub(super) fn is_indexed(known: &Known) -> bool {
+    known.contains_key("dblock_history_key")
+}
+
+/// Indexes the history by key, and its failures by time.
+pub(super) fn index(connection: &mut Connection) -> rusqlite::Result<()> {
+    let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+    transaction.execute_batch(&format!(
+        "CREATE INDEX IF NOT EXISTS dblock_history_key ON dblock_history (lock_key, ended_at); \
+         CREATE INDEX IF NOT EXISTS dblock_history_failed ON dblock_history (ended_at) \
+         WHERE {NOT_ZERO}"
+    ))?;
+    transaction.commit()
+}
 
 /// How many attempts gave up because a key was busy, for people.
 pub(super) const SKIP: Table = Table {
@@ -172,18 +206,19 @@ impl Table {
     }
 }
 
-/// The existing tables of a file, with their columns.
+/// The existing tables of a file, with their columns, and its indexes.
 pub(super) type Known = BTreeMap<String, Vec<String>>;
 
 pub(super) fn known(connection: &Connection) -> rusqlite::Result<Known> {
     let mut known = Known::new();
     let mut statement = connection.prepare(
-        "SELECT t.name, c.name FROM sqlite_schema AS t JOIN pragma_table_info(t.name) AS c \
-         WHERE t.type = 'table' AND t.name LIKE 'dblock%'",
+        "SELECT t.name, c.name FROM sqlite_schema AS t LEFT JOIN pragma_table_info(t.name) AS c \
+         WHERE t.name LIKE 'dblock%'",
     )?;
     let mut rows = statement.query([])?;
     while let Some(row) = rows.next()? {
-        known.entry(row.get(0)?).or_default().push(row.get(1)?);
+        let column: Option<String> = row.get(1)?;
+        known.entry(row.get(0)?).or_default().extend(column);
     }
     Ok(known)
 }

@@ -1,5 +1,6 @@
 //! The operations of the embedded store.
 
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,13 +12,15 @@ use super::fault::{disk_full, fault, unavailable};
 use super::file::{self, Log};
 use super::locked::Locked;
 use super::open::{OpenFile, SPARE, empty_pages, open};
+use super::schema;
 use crate::lock::{
     Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query, Request,
     Revocation, Row, Skip, Skips, Ttl, Waiter, logbook, rules, schedule,
 };
 use crate::store::{
-    Acquired, Canceller, End, Finding, Initialized, Limits, Page, Place, Released, Renewed, Revive,
-    SWEEP, Store, StoreError, Swept, Turn, WAITER_FORGOTTEN, WRITABLE, Waited,
+    self, Acquired, Canceller, End, Finding, HistoryPage, Initialized, Limits, Page, Place, Recent,
+    Released, Renewed, Revive, SWEEP, Span, Store, StoreError, Swept, Turn, WAITER_FORGOTTEN,
+    WRITABLE, Waited,
 };
 use crate::system::clock::{self, Tick};
 
@@ -25,6 +28,7 @@ use crate::system::clock::{self, Tick};
 pub(super) struct SqliteStore {
     path: PathBuf,
     limits: Limits,
+    retention: Option<Duration>,
     open: Option<OpenFile>,
     /// The row of the last grant, as it was written.
     own: Option<Row>,
@@ -40,6 +44,7 @@ impl SqliteStore {
         Self {
             path,
             limits,
+            retention: None,
             open: None,
             own: None,
             bell: None,
@@ -66,6 +71,25 @@ impl SqliteStore {
         &mut self,
         work: impl FnOnce(&Locked<'_>) -> rusqlite::Result<T>,
     ) -> Result<T, StoreError> {
+        self.within(|open| Locked::begin(open), work)
+    }
+
+    /// Reads the past, which may take long, without delaying a renewal.
+    fn read<T: Default>(
+        &mut self,
+        work: impl FnOnce(&Locked<'_>) -> rusqlite::Result<T>,
+    ) -> Result<T, StoreError> {
+        if matches!(self.path.try_exists(), Ok(false)) {
+            return Ok(T::default());
+        }
+        self.within(|open| Locked::snapshot(open), work)
+    }
+
+    fn within<T>(
+        &mut self,
+        begin: fn(&mut OpenFile) -> rusqlite::Result<Locked<'_>>,
+        work: impl FnOnce(&Locked<'_>) -> rusqlite::Result<T>,
+    ) -> Result<T, StoreError> {
         if self.is_forsaken() {
             // The rows in it exclude nobody, because others now use another file.
             self.open = None;
@@ -77,7 +101,7 @@ impl SqliteStore {
         let Some(open) = &mut self.open else {
             return Err(unavailable(&self.path, "it did not open"));
         };
-        let done = Locked::begin(open).and_then(|locked| {
+        let done = begin(open).and_then(|locked| {
             let answer = work(&locked)?;
             locked.transaction.commit()?;
             let log = locked.must_last.get().then_some(locked.log);
@@ -181,7 +205,7 @@ impl Store for SqliteStore {
         end: End,
         entry: Option<&Entry>,
     ) -> Result<Released, StoreError> {
-        let history = self.limits.history;
+        let (history, retention) = (self.limits.history, self.retention);
         self.look(Released::NotHeld, |file| {
             // The entry is for people. A lack of space for it must not keep a key
             // closed.
@@ -190,6 +214,7 @@ impl Store for SqliteStore {
                 && (file.log.has_room(SPARE) || empty_pages(&file.transaction)? > 1)
             {
                 file.record(entry)?;
+                retention.map_or(Ok(()), |keep| file.trim(entry, keep))?;
             }
             file.change(&grant.key, |rows| {
                 let released = rules::release(rows, grant, end, file.now());
@@ -225,14 +250,41 @@ impl Store for SqliteStore {
     }
 
     fn history(&mut self, query: &Query) -> Result<Vec<Entry>, StoreError> {
-        self.look(Vec::new(), |file| file.history(query))
+        self.read(|file| file.history(query, Span::ALL))
+    }
+
+    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage, StoreError> {
+        self.read(|file| file.history_page(query, span))
+    }
+
+    fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>, StoreError> {
+        store::history::recent(keys, per_key, |keys, ends| {
+            self.read(|file| file.last(keys, ends, per_key))
+        })
+    }
+
+    fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>, StoreError> {
+        self.read(|file| file.known_keys(after, limit))
+    }
+
+    fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<(), StoreError> {
+        self.look((), |file| file.keep_output(grant, text))
+    }
+
+    fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>, StoreError> {
+        self.read(|file| file.outputs(grants))
+    }
+
+    fn set_retention(&mut self, keep: Duration) {
+        self.retention = Some(keep);
     }
 
     fn skip(&mut self, skip: &Skip) -> Result<(), StoreError> {
         if !self.limits.history {
             return Ok(());
         }
-        self.look((), |file| file.skip(skip))
+        let retention = self.retention;
+        self.look((), |file| file.skip(skip, retention))
     }
 
     fn skips(
@@ -241,7 +293,7 @@ impl Store for SqliteStore {
         since: Option<Duration>,
         limit: u32,
     ) -> Result<Vec<Skips>, StoreError> {
-        self.look(Vec::new(), |file| file.skips(keys, since, limit))
+        self.read(|file| file.skips(keys, since, limit))
     }
 
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited, StoreError> {
@@ -329,19 +381,32 @@ impl Store for SqliteStore {
     fn examine(&mut self) -> Result<Vec<Finding>, StoreError> {
         // Changes nothing, but fails for a user who may only read.
         let write = "DELETE FROM dblock_lock WHERE 0";
-        match self.transaction(|file| file.execute(write, []).map(drop)) {
+        match self.transaction(|file| file.execute(write, []).map(|_| file.is_indexed)) {
             Err(error) if !error.may_pass() => Ok(vec![Finding::failure(
                 WRITABLE,
                 error.to_string(),
                 "no lock can be acquired",
                 "fix this, or choose another file",
             )]),
-            other => other.map(|()| Vec::new()),
+            Ok(false) => Ok(vec![Finding::warning(
+                "history",
+                "it has no index by key",
+                "'dblock status' is slow, and runs delete no old history",
+                "run 'dblock init' while no job runs: it locks the file for some seconds",
+            )]),
+            other => other.map(|_| Vec::new()),
         }
     }
 
     fn init(&mut self) -> Result<Initialized, StoreError> {
-        let (open, state) = open(&self.path, self.limits.call)?;
+        let (mut open, mut state) = open(&self.path, self.limits.call)?;
+        // Indexing a large file takes longer than a lease may have left.
+        if !open.is_indexed
+            && !self.holders(None)?.iter().any(Holder::is_running)
+            && schema::index(&mut open.connection).is_ok()
+        {
+            (open.is_indexed, state) = (true, Initialized::Upgraded);
+        }
         self.open = Some(open);
         Ok(state)
     }

@@ -57,6 +57,19 @@ fn fish_completes_keys() {
     }
 }
 
+#[test]
+fn bash_offers_each_of_many_keys() {
+    // A function stands in for the store, whose speed is not the point here.
+    let script = "source <(dblock completions bash); timeout() { seq -f \"job %g\" 10000; }; \
+                  COMP_WORDS=(dblock status j); COMP_CWORD=2; _dblock_or_key dblock j status; \
+                  read -a stat </proc/$$/stat; \
+                  echo ${#COMPREPLY[@]} ${COMPREPLY[0]}, forks: $((stat[10] > 100000))";
+    let store = TestStore::embedded();
+    // The page faults of its children show whether bash has started one for each key.
+    let output = store.shell(&format!("bash -c '{script}'")).run();
+    output.code(0).stdout("10000 job\\ 1, forks: 0\n");
+}
+
 /// A server that does not answer must not hold up whoever types.
 #[test]
 fn without_a_store_nothing_is_completed_or_said() {
@@ -64,7 +77,9 @@ fn without_a_store_nothing_is_completed_or_said() {
     let script = "source <(dblock completions bash); COMP_WORDS=(dblock status n); COMP_CWORD=2; \
                   _dblock_or_key dblock n status; echo \"${#COMPREPLY[@]}\"";
     let bash = store.shell(&format!("bash -c '{script}'"));
-    let bash = bash.env("DBLOCK_URL", "mysql://nobody@192.0.2.1/none");
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = silent.local_addr().expect("an address");
+    let bash = bash.env("DBLOCK_URL", format!("mysql://nobody@{address}/none"));
     let output = bash.run().code(0).stdout("0\n");
     output.took_at_most(std::time::Duration::from_secs(10));
 }

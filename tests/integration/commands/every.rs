@@ -121,7 +121,8 @@ fn an_overdue_job_is_trouble_until_it_is_retired(store: &TestStore) {
     let card = dblock("status k").code(77);
     assert!(card.text().contains("overdue for 1h"), "{}", card.text());
     let check = dblock("status --check").code(2);
-    let told = "CRITICAL: no success of \"k\" for 2h, due every 1h: no host has tried since ";
+    let told =
+        "CRITICAL: no success of \"k\" for 2h, due every 1h: NOT TRIED, no host has tried since ";
     assert!(check.text().starts_with(told), "{check:?}");
     assert!(check.text().ends_with(" | held=0 expired=0 overdue=1\n"));
     let metrics = dblock("metrics k").code(0);
@@ -140,11 +141,7 @@ fn an_overdue_job_is_trouble_until_it_is_retired(store: &TestStore) {
         assert!(objects[1].get(field).is_some(), "no {field} in {objects}");
     }
     let check = dblock("status --check").code(2);
-    assert!(
-        check.text().contains("due every 1h: held by "),
-        "{}",
-        check.text()
-    );
+    assert!(check.text().contains(", held by "), "{}", check.text());
     holder.signal(SIGKILL);
     holder.wait().signal(SIGKILL);
 

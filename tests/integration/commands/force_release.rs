@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::support::dblock::Dblock;
 use crate::support::mysql_proxy::{Act, MysqlProxy, Stage, Times, Upstream};
-use crate::support::pty::{DASH, Terminal};
+use crate::support::pty::{CTRL_C, DASH, Terminal};
 use crate::support::running::Running;
 use crate::support::store::TestStore;
 use crate::support::{assert_promise, on_every_store, on_one_store, outcome, soak, wait};
@@ -405,6 +405,40 @@ fn the_question_says_what_a_yes_does() {
 }
 
 #[test]
+fn after_ctrl_c_the_revocation_stands_and_the_answer_names_the_next_host() {
+    let store = TestStore::embedded();
+    let gates = [store.gate(), store.gate()];
+    let first = hold(
+        &store,
+        "k",
+        &["--ttl=10m"],
+        &format!("echo $$; {}", gates[0].wait()),
+    );
+    let next = store.run("k").arg("--wait").job(&gates[1].wait()).start();
+    let host = wait::until("the waiter to be shown", || {
+        let hosts = store.query("SELECT host FROM dblock_waiter");
+        hosts.concat().pop().ok_or_else(String::new)
+    });
+    let mut terminal = Terminal::with(&store, DASH);
+    terminal.line("dblock force-release k --yes");
+    terminal.expect("waiting for");
+    terminal.key(CTRL_C);
+    terminal.expect("the revocation stands");
+    terminal.prompt();
+    assert_eq!(terminal.status(), 130);
+    await_state(&store, "revoked");
+
+    terminal.line("dblock force-release k --yes");
+    terminal.expect("waiting for");
+    gates[0].open();
+    terminal.expect(&format!("stopped; {host} "));
+    assert!(!terminal.prompt().contains("token"));
+    gates[1].open();
+    first.wait().code(0);
+    next.wait().code(0);
+}
+
+#[test]
 fn a_key_that_is_only_blocked_is_unblocked() {
     let store = TestStore::embedded();
     let block = ["block", "k", "--for", "1h", "--reason", "disk full"];
@@ -441,7 +475,7 @@ fn a_terminal_shows_the_time_going_by() {
     terminal.expect("dblock: free within ");
     let line = terminal.expect("\r\x1b[2Kdblock: free within ");
     assert!(line.ends_with('…') && line.chars().count() < 12, "{line:?}");
-    let shown = terminal.expect_within(Duration::from_secs(12), "stopped: \"k\" of ");
+    let shown = terminal.expect_within(Duration::from_secs(12), "stopped; ");
     assert!(shown.ends_with("\r\x1b[2K"), "{shown:?}");
     terminal.prompt();
     assert_eq!(terminal.status(), 0);

@@ -360,7 +360,7 @@ fn the_table_ends_with_what_keeps_a_key_busy(store: &TestStore) {
     }
     let block = ["block", "shut", "--reason", "disk full"];
     store.dblock().args(block).run().code(0);
-    for (options, is_all) in [(&[][..], true), (&["--failed"], true), (&["k"], false)] {
+    for (options, is_all) in [(&[][..], true), (&["k"], false)] {
         let history = store.dblock().arg("history").args(options);
         let output = history.run().code(0).quiet();
         let (table, end) = output.text().split_once("\n\n").expect("two parts");
@@ -377,6 +377,18 @@ fn the_table_ends_with_what_keeps_a_key_busy(store: &TestStore) {
         // Only people are told what else there is.
         assert!(!end.contains("--timeline"), "{end}");
     }
+    store
+        .dblock()
+        .args(["acquire", "--ttl", "10m", "--key", "well"])
+        .run()
+        .code(0);
+    crash(store, "crashed");
+    let failed = store.dblock().args(["history", "--failed"]).run().code(0);
+    let (_, end) = failed.text().split_once("\n\n").expect("two parts");
+    assert!(
+        end.contains("crashed: ") && !end.contains("well: "),
+        "{end}"
+    );
 }
 
 /// Leaves something of each kind to be drawn.
@@ -611,7 +623,9 @@ fn figures_are_printed_for_prometheus(store: &TestStore) {
         has(&text, &format!("dblock_locks{{state=\"{state}\"}} {count}"));
     }
     has(&text, "dblock_waiters 0");
-    assert!(!text.contains("key="), "{text}");
+    // Only a key in trouble is named unasked.
+    assert_eq!(text.matches("key=").count(), 1, "{text}");
+    has(&text, "dblock_key_trouble{key=\"crashed\",");
 
     let file = store.file("dblock.prom");
     let path = file.to_str().expect("UTF-8");

@@ -106,7 +106,7 @@ fn a_failure_is_told_to_a_command(store: &TestStore) {
         run.args(["--on-busy", "echo busy >&2", "--on-lost", "echo lost >&2"])
     };
     // The lock has been given back by then.
-    let free = "k: free";
+    let free = " free\n";
     let failed = run().job("exit 3").run().code(3);
     failed.says(&[
         "k exited: the job under \"k\" failed: it exited with 3\n",

@@ -283,7 +283,7 @@ fn status_shows_what_is_wanted(store: &TestStore) {
     wait::until("the lease to expire", || {
         let status = store.dblock().args(["status", "expired"]).run();
         let text = status.text().to_owned();
-        wait::check(text.starts_with("expired: expired"), text)
+        wait::check(text.starts_with("expired: HOST DIED"), text)
     });
     store.query("UPDATE dblock_lock SET host = 'web-9' WHERE lock_key LIKE 'tenant-2%'");
     let shown = |options: &[&str]| -> Vec<String> {
@@ -325,7 +325,7 @@ fn status_shows_what_is_wanted(store: &TestStore) {
         .run()
         .code(64);
     let none = store.dblock().args(["status", "--match", "none*"]).run();
-    none.code(0).stdout("no locks are held\n");
+    none.code(0).stdout("no lock matches the filter\n");
     let none = store
         .dblock()
         .args(["status", "--match", "none*", "--json"])
@@ -345,7 +345,7 @@ fn status_shows_any_number_of_rows(store: &TestStore) {
     assert_eq!(rows[1001]["key"], "z");
     let table = store.dblock().arg("status").run().code(0).quiet();
     let last = table.text().lines().last().unwrap_or_default();
-    assert!(last.starts_with("and 2 more"), "{last}");
+    assert!(last.starts_with("z "), "{last}");
 }
 
 fn force_release_removes_a_lease_held_by_hand(store: &TestStore) {

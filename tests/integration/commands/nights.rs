@@ -214,7 +214,9 @@ fn any_success_ends_the_alarm(fleet: &Fleet) {
         fleet.cron(&every, "exit 3").wait().code(3).quiet();
         let alarm = fleet.dblock("status --check --quiet $K").code(2);
         assert!(
-            alarm.text().contains("the last run failed at "),
+            ["FAILING, the last run failed at ", "(exit 3)"]
+                .iter()
+                .all(|part| alarm.text().contains(part)),
             "{alarm:?}"
         );
         assert!(fleet.runs(repair));

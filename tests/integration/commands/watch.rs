@@ -1,19 +1,26 @@
-//! `status --watch`: the same text again and again, on a terminal in its place.
+//! `status --watch`: a screen with keys on a terminal, and tables for a pipe.
 
-use nix::sys::signal::Signal::SIGINT;
+use nix::sys::signal::Signal::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+use nix::sys::signal::killpg;
+use nix::unistd::Pid;
 
+use crate::support::process::Process;
 use crate::support::proxy::Proxy;
-use crate::support::pty::{BASH, CTRL_C, Terminal};
+use crate::support::pty::{BASH, CTRL_C, CTRL_Z, DASH, Terminal};
 use crate::support::store::TestStore;
-use crate::support::{on_every_store, on_one_store};
+use crate::support::{on_every_store, on_one_store, wait};
 
 on_every_store!(the_screen_shows_what_becomes_of_locks);
-on_one_store!(a_pipe_gets_tables);
+on_one_store!(
+    a_pipe_gets_tables,
+    every_way_out_restores_the_terminal,
+    the_screen_ends_with_its_terminal
+);
 
 const WATCH: &str = "TERM=xterm dblock status --watch";
 
-/// Begins each text on a terminal.
-const HOME: &str = "\u{1b}[H";
+/// Shows the cursor, and leaves the alternate screen.
+const LEAVE: &str = "\x1b[?25h\x1b[?1049l";
 
 fn the_screen_shows_what_becomes_of_locks(store: &TestStore) {
     for key in ["a", "b"] {
@@ -24,9 +31,12 @@ fn the_screen_shows_what_becomes_of_locks(store: &TestStore) {
     let mut terminal = Terminal::with(store, BASH);
     let before = terminal.command("stty -a");
     terminal.line(WATCH);
-    terminal.expect(HOME);
     terminal.expect("2 held.");
+    terminal.type_text("\x1b[B\r");
+    terminal.expect("b: held");
     terminal.expect("a note");
+    terminal.type_text("\x1b");
+    terminal.expect("2 held.");
     store
         .dblock()
         .args(["release", "--key", "b", "--owner", &owner])
@@ -38,6 +48,42 @@ fn the_screen_shows_what_becomes_of_locks(store: &TestStore) {
     assert_eq!(terminal.status(), 0);
     assert_eq!(terminal.command("stty -a"), before);
     terminal.exit();
+}
+
+/// Unlike bash, dash does not repair the terminal after a command.
+fn every_way_out_restores_the_terminal(store: &TestStore) {
+    let mut terminal = Terminal::with(store, DASH);
+    let before = terminal.command("stty -a");
+    let assert_restored = |terminal: &mut Terminal, status| {
+        terminal.expect(LEAVE);
+        terminal.prompt();
+        assert_eq!(terminal.status(), status);
+        assert_eq!(terminal.command("stty -a"), before);
+    };
+    for (line, key, status) in [(WATCH, CTRL_C, 0), (WATCH, CTRL_Z, 148), ("fg", b'q', 0)] {
+        terminal.line(line);
+        terminal.expect("q quit");
+        terminal.key(key);
+        assert_restored(&mut terminal, status);
+    }
+    for signal in [SIGTERM, SIGHUP, SIGQUIT] {
+        terminal.line(WATCH);
+        terminal.expect("q quit");
+        killpg(Pid::from_raw(terminal.foreground()), signal).expect("it runs");
+        assert_restored(&mut terminal, 128 + signal as i32);
+    }
+    terminal.exit();
+}
+
+fn the_screen_ends_with_its_terminal(store: &TestStore) {
+    let mut terminal = Terminal::with(store, DASH);
+    terminal.line(&format!("trap '' HUP; {WATCH}"));
+    terminal.expect("q quit");
+    let watch = Process::printed(&terminal.foreground().to_string());
+    terminal.hang_up();
+    wait::until("dblock to end", || {
+        wait::check(!watch.is_alive(), terminal.facts())
+    });
 }
 
 fn a_pipe_gets_tables(store: &TestStore) {
@@ -66,12 +112,19 @@ fn the_screen_outlives_the_database() {
     terminal.line(&format!("DBLOCK_URL='{url}' {WATCH}"));
     terminal.expect("1 held.");
     proxy.refuse();
-    // The fault, and below it what was seen last.
     terminal.expect("127.0.0.1");
-    terminal.expect("1 held.");
+    store
+        .dblock()
+        .args(["acquire", "--ttl", "10m", "--key", "l"])
+        .run()
+        .code(0);
     proxy.pass();
-    terminal.expect(&format!("{HOME}1 held."));
-    terminal.key(CTRL_C);
+    terminal.expect("2 held.");
+    proxy.hold();
+    terminal.expect("s old: waiting for the store");
+    terminal.type_text("/x\r");
+    terminal.expect("No key contains \"x\".");
+    terminal.key(b'q');
     terminal.prompt();
     terminal.exit();
 }

@@ -524,3 +524,26 @@ fn files_with_a_password_that_all_may_read_are_warned_of() {
     let other = calls("my.cnf").env(PASSWORD_VARIABLE, PASSWORD);
     other.run().code(0).quiet();
 }
+
+#[test]
+fn another_user_is_told_who_may_read_the_files() {
+    use std::os::unix::fs::{PermissionsExt as _, chown};
+
+    if !nix::unistd::geteuid().is_root() {
+        return crate::support::users::skipped("only root can give a file away");
+    }
+    let directory = crate::support::cleanup::directory();
+    let file = directory.path().join("closed");
+    std::fs::write(&file, "").expect("a file");
+    std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o600)).expect("a mode");
+    chown(&file, Some(65534), None).expect("another owner");
+    // Without its capabilities, root is a user like any other.
+    let status = "setpriv --bounding-set -all --inh-caps -all dblock status";
+    for line in [
+        format!("{status} --config $FILE"),
+        format!("DBLOCK_PASSWORD_FILE=$FILE {status} --url mysql://u@127.0.0.1:1/d"),
+    ] {
+        let output = Dblock::shell(&line).env("FILE", &file).run().code(78);
+        output.one_line(&["only nobody may read it", "sudo -u nobody dblock status"]);
+    }
+}

@@ -4,6 +4,8 @@
 //! `DBLOCK_TEST_SECONDS` makes the crowds as large, and the turns as long, as
 //! `tests/soak` wants them.
 
+mod far;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;

@@ -1,0 +1,133 @@
+//! The value of `--since`: a duration, or a time as people say it.
+
+use std::str::FromStr;
+use std::time::Duration;
+
+use jiff::ZonedDateTime;
+use jiff::civil::{Date, Time};
+
+use super::values::{duration, positive_duration};
+use crate::lock::to_millis;
+
+const WEEKDAYS: [&str; 7] = [
+    "monday",
+    "tuesday",
+    "wednesday",
+    "thursday",
+    "friday",
+    "saturday",
+    "sunday",
+];
+
+#[derive(Clone, Copy, Debug)]
+pub enum Since {
+    Ago(Duration),
+    /// Milliseconds since 1970 UTC.
+    Exactly(i64),
+    On(Date, Time),
+    DaysAgo(usize, Time),
+    /// The last time that the clock showed this, on any day or so many days after a Monday.
+    Last(Option<i8>, Time),
+}
+
+impl FromStr for Since {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if let Ok(at) = text.parse::<jiff::Timestamp>() {
+            return Ok(Self::Exactly(at.as_millisecond()));
+        }
+        match Self::civil(&text.trim().to_ascii_lowercase()) {
+            Some(since) => Ok(since),
+            None if duration(text).is_ok() => positive_duration(text).map(Self::Ago),
+            None => Err(
+                "not a duration or a time, such as 7d, yesterday, monday, 02:00 or \
+                         '2026-12-24 02:00'"
+                    .to_owned(),
+            ),
+        }
+    }
+}
+
+impl Since {
+    fn civil(text: &str) -> Option<Self> {
+        let clock = |text: &str| {
+            let read = |format| Time::strptime(format, text.trim()).ok();
+            read("%H:%M").or_else(|| read("%H:%M:%S"))
+        };
+        if let Some(time) = clock(text) {
+            return Some(Self::Last(None, time));
+        }
+        // Eight digits that begin otherwise are seconds.
+        let is_date = text.starts_with("20") || text.contains('-');
+        let parts = text.split_once(|c| c == ' ' || (is_date && c == 't'));
+        let (day, time) = parts.unwrap_or((text, "00:00"));
+        let time = clock(time)?;
+        Some(match day {
+            "today" => Self::DaysAgo(0, time),
+            "yesterday" => Self::DaysAgo(1, time),
+            _ if is_date => Self::On(day.parse().ok()?, time),
+            _ => {
+                let mut names = (0..).zip(WEEKDAYS);
+                let found = names.find(|(_, name)| day.len() >= 3 && name.starts_with(day))?;
+                Self::Last(Some(found.0), time)
+            }
+        })
+    }
+
+    /// Returns the moment that is meant at `now`, in milliseconds since 1970 UTC.
+    pub(crate) fn moment(self, now: &ZonedDateTime) -> Option<i64> {
+        let millis = |at: &ZonedDateTime| at.timestamp().as_millisecond();
+        let mut days = std::iter::successors(Some(now.date()), |day| day.yesterday().ok());
+        let civil = match self {
+            Self::Ago(ago) => return Some(millis(now).saturating_sub_unsigned(to_millis(ago))),
+            Self::Exactly(at) => return Some(at),
+            Self::On(day, time) => day.to_datetime(time),
+            Self::DaysAgo(count, time) => days.nth(count)?.to_datetime(time),
+            Self::Last(weekday, time) => days
+                .filter(|day| weekday.is_none_or(|it| it == day.weekday().to_monday_zero_offset()))
+                .map(|day| day.to_datetime(time))
+                .find(|at| *at <= now.datetime())?,
+        };
+        Some(millis(
+            &civil.to_zoned_datetime(now.time_zone().clone()).ok()?,
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use jiff::Timestamp;
+
+    use super::*;
+
+    #[test]
+    fn times_are_read_as_people_type_them() {
+        let thursday: ZonedDateTime = "2026-12-24T03:00+01:00[+01:00]".parse().expect("a time");
+        for (text, meant) in [
+            ("7d", "17T03:00"),
+            ("3600", "24T02:00"),
+            ("20h 30m", "23T06:30"),
+            ("2026-12-20", "20T00:00"),
+            ("20261220", "20T00:00"),
+            ("2026-12-20 02:00", "20T02:00"),
+            ("2026-12-20T02:00:30", "20T02:00:30"),
+            ("2026-12-20T02:00:00.000Z", "20T03:00"),
+            ("today", "24T00:00"),
+            ("yesterday 18:00", "23T18:00"),
+            ("monday", "21T00:00"),
+            ("Tue 04:04", "22T04:04"),
+            ("thursday", "24T00:00"),
+            ("thursday 09:00", "17T09:00"),
+            ("2:00", "24T02:00"),
+            ("22:00", "23T22:00"),
+        ] {
+            let meant: Timestamp = format!("2026-12-{meant}+01:00").parse().expect(meant);
+            let read = text.parse::<Since>().expect(text).moment(&thursday);
+            assert_eq!(read, Some(meant.as_millisecond()), "{text}");
+        }
+        for text in ["", "0", "t", "25:00", "2026-02-30", "monday noon"] {
+            assert!(text.parse::<Since>().is_err(), "{text}");
+        }
+    }
+}

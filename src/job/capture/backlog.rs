@@ -1,0 +1,87 @@
+//! Output that has not been passed on yet: the older part in an unnamed file, the rest in
+//! memory.
+
+use std::collections::VecDeque;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use nix::unistd::mkstemp;
+
+/// Up to this many bytes need no file.
+const IN_MEMORY: usize = 64 << 10;
+
+/// Bytes of one stream: 0 is standard output, 1 is standard error.
+#[derive(Debug)]
+pub(super) struct Piece {
+    pub(super) stream: u8,
+    pub(super) bytes: Vec<u8>,
+}
+
+/// A queue of pieces.
+#[derive(Debug, Default)]
+pub(super) struct Backlog {
+    /// Holds records of stream, length and bytes, from `start` to `end`.
+    file: Option<File>,
+    start: u64,
+    end: u64,
+    memory: VecDeque<Piece>,
+    bytes_in_memory: usize,
+}
+
+impl Backlog {
+    pub(super) fn push(&mut self, stream: u8, bytes: &[u8]) {
+        self.bytes_in_memory += bytes.len();
+        match self.memory.back_mut() {
+            Some(last) if last.stream == stream => last.bytes.extend_from_slice(bytes),
+            _ => self.memory.push_back(Piece {
+                stream,
+                bytes: bytes.to_vec(),
+            }),
+        }
+    }
+
+    /// Moves the pieces to a file in `directory` if they take much memory. An error loses
+    /// nothing.
+    pub(super) fn spill(&mut self, directory: &Path) -> io::Result<()> {
+        if self.bytes_in_memory <= IN_MEMORY {
+            return Ok(());
+        }
+        let file = match &mut self.file {
+            Some(file) => file,
+            none => {
+                let (file, path) = mkstemp(&directory.join("dblock-XXXXXX"))?;
+                fs::remove_file(path)?;
+                none.insert(file.into())
+            }
+        };
+        let mut records = Vec::new();
+        for piece in &self.memory {
+            records.push(piece.stream);
+            records.extend_from_slice(&piece.bytes.len().to_ne_bytes());
+            records.extend_from_slice(&piece.bytes);
+        }
+        file.write_all_at(&records, self.end)?;
+        self.end += records.len() as u64;
+        self.memory.clear();
+        self.bytes_in_memory = 0;
+        Ok(())
+    }
+
+    /// Takes the oldest piece. An error loses the rest of the file.
+    pub(super) fn pop(&mut self) -> io::Result<Option<Piece>> {
+        let Some(file) = self.file.take().filter(|_| self.start < self.end) else {
+            let piece = self.memory.pop_front();
+            return Ok(piece.inspect(|piece| self.bytes_in_memory -= piece.bytes.len()));
+        };
+        let mut head = [0; 1 + size_of::<usize>()];
+        file.read_exact_at(&mut head, self.start)?;
+        let [stream, length @ ..] = head;
+        let mut bytes = vec![0; usize::from_ne_bytes(length)];
+        file.read_exact_at(&mut bytes, self.start + head.len() as u64)?;
+        self.start += (head.len() + bytes.len()) as u64;
+        self.file = Some(file);
+        Ok(Some(Piece { stream, bytes }))
+    }
+}

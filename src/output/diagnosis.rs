@@ -1,0 +1,399 @@
+//! What is wrong with a key, and what to do now. Pure: every command that speaks of trouble
+//! gets its words from [`diagnose`].
+
+mod past;
+mod typed;
+
+use std::fmt;
+use std::time::Duration;
+
+pub(crate) use self::past::{Past, RUNS, Success};
+pub(crate) use self::typed::{on_key, run_line};
+use super::text::{moment_in_zone, plain, rough};
+use crate::lock::logbook::is_usual;
+use crate::lock::{Claimant, Ending, Holder, Key, Kind, Logbook, State, Waiter, millis};
+use crate::system::signals;
+
+/// How long the failures of a job without a schedule count. Nothing says that such a job is
+/// still wanted.
+const REMEMBERED: Duration = Duration::from_secs(7 * 86_400);
+
+/// The kinds of trouble, the most urgent first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Trouble {
+    /// A job runs for much longer than usual.
+    Stuck,
+    /// A lease has ended without a release.
+    HostDied,
+    /// A job is overdue, and no host has asked for its key.
+    NotTried,
+    /// The last runs have failed.
+    Failing,
+    /// A job is overdue because a person keeps its key.
+    Blocked,
+    /// A run or a renewal is late, which may pass by itself.
+    Late,
+}
+
+impl Trouble {
+    pub(crate) const ALL: [Self; 6] = [
+        Self::Stuck,
+        Self::HostDied,
+        Self::NotTried,
+        Self::Failing,
+        Self::Blocked,
+        Self::Late,
+    ];
+}
+
+impl fmt::Display for Trouble {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Stuck => "STUCK",
+            Self::HostDied => "HOST DIED",
+            Self::NotTried => "NOT TRIED",
+            Self::Failing => "FAILING",
+            Self::Blocked => "BLOCKED",
+            Self::Late => "LATE",
+        })
+    }
+}
+
+/// The trouble of one key. Its texts are safe to print.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Diagnosis {
+    pub word: Trouble,
+    /// What has happened, without the key and the word.
+    pub headline: String,
+    /// What to do now: a command, or a sentence.
+    pub step: String,
+    /// What the step does, or where to take it.
+    pub effect: Option<String>,
+    /// The command that follows a step that is none.
+    pub then: Option<String>,
+}
+
+impl Diagnosis {
+    fn new(word: Trouble, headline: &str, step: &str) -> Self {
+        Self {
+            word,
+            headline: plain(headline),
+            step: plain(step),
+            effect: None,
+            then: None,
+        }
+    }
+
+    fn with_effect(self, effect: &str) -> Self {
+        let effect = Some(plain(effect));
+        Self { effect, ..self }
+    }
+
+    fn followed_by(self, then: Option<String>) -> Self {
+        Self { then, ..self }
+    }
+
+    /// Returns the step and its effect, for a message of one line. A shell refuses the
+    /// parentheses if they are copied with a command.
+    pub(crate) fn advice(&self) -> String {
+        match &self.effect {
+            Some(effect) => format!("{} ({effect})", self.step),
+            None => self.step.clone(),
+        }
+    }
+}
+
+impl fmt::Display for Diagnosis {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.word, self.headline)
+    }
+}
+
+/// Returns whether a step is there to be copied, so that it must not be cut or broken.
+pub(super) fn is_command(step: &str) -> bool {
+    step.starts_with("dblock ")
+}
+
+/// All that is known of a key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Facts<'a> {
+    pub key: &'a Key,
+    pub rows: &'a [Holder],
+    pub book: Option<&'a Logbook>,
+    /// Empty without a history.
+    pub past: &'a Past,
+    pub waiters: &'a [Waiter],
+    /// Milliseconds since 1970 UTC.
+    pub now: i64,
+}
+
+/// Returns the trouble of a key, if it has any. An overdue job always has some.
+pub(crate) fn diagnose(facts: Facts<'_>) -> Option<Diagnosis> {
+    // What stands in the way now comes before what went wrong earlier.
+    facts
+        .silent()
+        .or_else(|| facts.stuck())
+        .or_else(|| facts.blocked())
+        .or_else(|| facts.expired())
+        .or_else(|| facts.not_tried())
+        .or_else(|| facts.failing())
+        .or_else(|| facts.late())
+}
+
+pub(super) fn at_host(who: &Claimant) -> String {
+    format!("{}@{}", who.user, who.host)
+}
+
+impl Facts<'_> {
+    /// Returns how long the job usually takes.
+    pub(super) fn usual(&self) -> Option<Duration> {
+        self.past.usual.or_else(|| self.book?.took())
+    }
+
+    /// Returns the last success. A logbook also knows of hosts that write no history.
+    pub(super) fn success(&self) -> Option<Success> {
+        let recorded = self.past.success.as_ref();
+        let noted = self.book.and_then(|book| {
+            Some(Success {
+                at: book.since(),
+                host: book.schedule.host.clone()?,
+                took: recorded.and_then(|run| run.took).or(book.took()),
+            })
+        });
+        noted.or_else(|| recorded.cloned())
+    }
+
+    /// Says who gets the key when it is free.
+    pub(super) fn successor(&self) -> String {
+        match self.waiters.first() {
+            Some(first) => format!("{} starts next", first.host),
+            None => "nobody waits for it".to_owned(),
+        }
+    }
+
+    /// Returns the command that ends one lease, and its effect.
+    pub(super) fn force_release(&self, row: &Holder) -> (String, String) {
+        let mut command = on_key("force-release", self.key);
+        if row.slots > 1 {
+            command += &format!(" --slot {}", row.grant.slot);
+        }
+        let next = match self.oldest(|row| row.state == State::Blocked) {
+            Some(_) => "the key stays blocked".to_owned(),
+            None => self.successor(),
+        };
+        let who = &row.claimant;
+        let effect = match row.kind {
+            Kind::Run => format!(
+                "stops {} on {}; {next}",
+                typed::name(&who.command),
+                who.host
+            ),
+            Kind::Acquire | Kind::Block => format!("frees it at once; {next}"),
+        };
+        (command, effect)
+    }
+
+    fn oldest(&self, which: impl Fn(&Holder) -> bool) -> Option<&Holder> {
+        let rows = self.rows.iter().filter(|row| which(row));
+        rows.max_by_key(|row| row.held)
+    }
+
+    /// Returns a row that would turn a new run away.
+    fn obstacle(&self) -> Option<&Holder> {
+        self.oldest(|row| !matches!(row.state, State::Done | State::Expired))
+    }
+
+    fn at(&self, moment: i64) -> String {
+        moment_in_zone(moment, self.now)
+    }
+
+    /// Returns the end of the last run in the history, if it failed and the logbook knows
+    /// of no later success.
+    fn recorded_failure(&self) -> Option<i64> {
+        let last = self.past.last.as_ref().filter(|_| self.past.failures > 0)?;
+        let at = last.ended_at?;
+        let is_mended = |book: &Logbook| book.schedule.host.is_some() && book.since() >= at;
+        (!self.book.is_some_and(is_mended)).then_some(at)
+    }
+
+    /// Returns the command that repeats a run. The history does not know `--slots`, and a
+    /// run with another number would turn all others away.
+    fn rerun(&self, who: &Claimant) -> Option<String> {
+        let has_slots = self.past.has_slots || self.rows.iter().any(|row| row.slots > 1);
+        typed::run_again(self.key, &who.command).filter(|_| !has_slots)
+    }
+
+    /// Returns a diagnosis whose remedy is another run like that of `who`.
+    fn needs_a_run(&self, word: Trouble, headline: &str, who: Option<&Claimant>) -> Diagnosis {
+        let new = |step: &str| Diagnosis::new(word, headline, step);
+        if let Some(row) = self.obstacle() {
+            let (host, left) = (&row.claimant.host, rough(row.remaining));
+            return new(&match (row.state, row.kind) {
+                (State::Closing, _) => format!("wait: the key opens in {left}"),
+                (State::Revoked, _) => format!("wait: {host} has to stop within {left}"),
+                (_, Kind::Run) => format!("wait: {host} is running it now"),
+                _ => format!("ask {}, who keeps the key", at_host(&row.claimant)),
+            });
+        }
+        if !self.waiters.is_empty() {
+            return new(&format!("wait: {}", self.successor()));
+        }
+        let step = who.and_then(|who| self.rerun(who));
+        let step = step.as_deref().unwrap_or(match self.book {
+            Some(_) => "run its crontab line by hand",
+            None => "start the job again",
+        });
+        let place = who.map(|who| match word {
+            Trouble::HostDied => format!("as {} on a host that is up", who.user),
+            _ => format!("as {} on {}", who.user, who.host),
+        });
+        let time = (word == Trouble::Failing).then(|| "once the cause is fixed".to_owned());
+        let effect: Vec<_> = place.into_iter().chain(time).collect();
+        match effect.is_empty() {
+            true => new(step),
+            false => new(step).with_effect(&effect.join(", ")),
+        }
+    }
+
+    fn last_runner(&self) -> Option<&Claimant> {
+        self.past.last.as_ref().map(|entry| &entry.claimant)
+    }
+
+    fn silent(&self) -> Option<Diagnosis> {
+        let row = self
+            .oldest(|row| row.state == State::Held && row.kind == Kind::Run && !row.is_running())?;
+        let (who, silent) = (at_host(&row.claimant), rough(row.silent()));
+        let left = rough(row.remaining);
+        Some(Diagnosis::new(
+            Trouble::Late,
+            &format!("no renewal from {who} for {silent}"),
+            &format!("wait: without one, the lease expires in {left}"),
+        ))
+    }
+
+    fn stuck(&self) -> Option<Diagnosis> {
+        let (row, usual) = (self.oldest(Holder::is_running)?, self.usual());
+        // Without a schedule or earlier runs, it may be a service that never ends.
+        let has_to_end = usual.is_some() || self.book.is_some_and(Logbook::is_overdue);
+        if !has_to_end || is_usual(row.held, usual) {
+            return None;
+        }
+        let mut headline = format!("held for {} by {}", rough(row.held), at_host(&row.claimant));
+        if let Some(usual) = usual {
+            headline += &format!(", usually {}", rough(usual));
+        }
+        let (command, effect) = self.force_release(row);
+        Some(Diagnosis::new(Trouble::Stuck, &headline, &command).with_effect(&effect))
+    }
+
+    fn blocked(&self) -> Option<Diagnosis> {
+        let by_hand = |row: &Holder| row.state == State::Held && row.kind == Kind::Acquire;
+        let row = self.oldest(|row| row.state == State::Blocked || by_hand(row))?;
+        let late = rough(self.book?.late()?);
+        let (how, command) = match row.state {
+            State::Blocked => ("blocked", on_key("unblock", self.key)),
+            _ => ("held by hand", self.force_release(row).0),
+        };
+        let mut headline = format!("overdue for {late}, {how} for {}", rough(row.held));
+        if let Some(note) = &row.claimant.note {
+            headline += &format!(" ({note})");
+        }
+        let step = format!("ask {} whether the job may run", at_host(&row.claimant));
+        Some(Diagnosis::new(Trouble::Blocked, &headline, &step).followed_by(Some(command)))
+    }
+
+    fn expired(&self) -> Option<Diagnosis> {
+        let row = self.oldest(|row| row.state == State::Expired)?;
+        let (who, ago) = (at_host(&row.claimant), rough(row.held));
+        if row.kind != Kind::Run {
+            return Some(Diagnosis::new(
+                Trouble::HostDied,
+                &format!("acquired by hand {ago} ago, and never released"),
+                &format!("ask {who} whether the work was finished"),
+            ));
+        }
+        let headline = format!("started {ago} ago by {who}, then silence");
+        Some(self.needs_a_run(Trouble::HostDied, &headline, Some(&row.claimant)))
+    }
+
+    fn not_tried(&self) -> Option<Diagnosis> {
+        let book = self.book.filter(|book| book.is_overdue())?;
+        let refused = self.past.refused_at.filter(|at| *at > book.since());
+        let asked = book.failed_at().max(self.recorded_failure()).max(refused);
+        let is_asking = self.obstacle().is_some() || !self.waiters.is_empty();
+        if is_asking || asked.is_some_and(|at| !book.was_due_after(at)) {
+            return None;
+        }
+        let since = self.at(asked.unwrap_or(book.since()));
+        let who = self.last_runner();
+        let host = who.map(|who| who.host.as_str()).or(book.failure().0);
+        let step = match host.or(book.schedule.host.as_deref()) {
+            Some(host) => format!("see whether cron runs on {host}, which ran it last"),
+            None => "see whether cron runs on its hosts".to_owned(),
+        };
+        let headline = format!("no host has tried since {since}");
+        let command = who.and_then(|who| self.rerun(who));
+        Some(Diagnosis::new(Trouble::NotTried, &headline, &step).followed_by(command))
+    }
+
+    fn failing(&self) -> Option<Diagnosis> {
+        let (Some(at), Some(last)) = (self.recorded_failure(), &self.past.last) else {
+            return self.failing_by_logbook();
+        };
+        let is_repeated = self.past.failures > 1;
+        let counts = match self.oldest(Holder::is_running) {
+            // A run that has long outlived the failed ones has got past their fault.
+            Some(row) => is_repeated && is_usual(row.held, Some(last.held)),
+            None => is_repeated || self.book.is_some(),
+        };
+        let is_forgotten = self.book.is_none() && millis(self.now.saturating_sub(at)) > REMEMBERED;
+        if !counts || is_forgotten {
+            return None;
+        }
+        let (who, host) = (&last.claimant, &last.claimant.host);
+        if last.ending == Ending::Expired {
+            let start = self.at(last.acquired_at.unwrap_or(at));
+            let headline = format!("started at {start} by {}, then silence", at_host(who));
+            return Some(self.needs_a_run(Trouble::HostDied, &headline, Some(who)));
+        }
+        let how = match (last.ending, last.status, last.signal) {
+            (Ending::Exited, Some(status), _) => format!("exit {status}"),
+            (Ending::Signaled, _, Some(signal)) => signals::name(signal),
+            (ending, ..) => ending.as_str().to_owned(),
+        };
+        let since = self.at(self.past.failing_since.unwrap_or(at));
+        let headline = match self.past.failures {
+            1 => format!("the last run failed at {since} on {host} ({how})"),
+            RUNS.. => format!("failed {RUNS} times or more, last on {host} ({how})"),
+            count => format!("failed {count} times since {since}, last on {host} ({how})"),
+        };
+        Some(self.needs_a_run(Trouble::Failing, &headline, Some(who)))
+    }
+
+    fn failing_by_logbook(&self) -> Option<Diagnosis> {
+        let is_running = self.rows.iter().any(Holder::is_running);
+        let book = self.book.filter(|_| !is_running)?;
+        let mut headline = format!("the last run failed at {}", self.at(book.failed_at()?));
+        let (host, status) = book.failure();
+        headline.extend(host.map(|host| format!(" on {host}")));
+        headline.extend(status.map(|status| format!(" (exit {status})")));
+        Some(self.needs_a_run(Trouble::Failing, &headline, None))
+    }
+
+    fn late(&self) -> Option<Diagnosis> {
+        let late = rough(self.book?.late()?);
+        let why = match (self.obstacle(), self.past.refused_at) {
+            (Some(row), _) if row.state.is_live() => {
+                format!(", held by {} for {}", row.claimant.host, rough(row.held))
+            }
+            (Some(row), _) => format!(", closed after a run on {}", row.claimant.host),
+            (None, Some(at)) => format!(", found busy at {}", self.at(at)),
+            (None, None) => String::new(),
+        };
+        let headline = format!("overdue for {late}{why}");
+        Some(self.needs_a_run(Trouble::Late, &headline, self.last_runner()))
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests;

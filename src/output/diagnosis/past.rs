@@ -1,0 +1,63 @@
+//! What the history says of a key, in little space.
+
+use std::time::Duration;
+
+use crate::lock::{Ending, Entry, Kind};
+
+/// Number of runs by which a key is judged.
+pub(crate) const RUNS: u32 = 20;
+
+/// Number of successes that are needed to know how long a job usually takes.
+const ENOUGH: usize = 3;
+
+/// A successful run.
+#[derive(Clone, Debug)]
+pub(crate) struct Success {
+    /// Its end, in milliseconds since 1970 UTC.
+    pub at: i64,
+    pub host: String,
+    pub took: Option<Duration>,
+}
+
+/// The last runs of a key.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Past {
+    /// The last run. It may be left out if it tells no more than `success`.
+    pub last: Option<Box<Entry>>,
+    pub success: Option<Success>,
+    /// The median length of the last successes.
+    pub usual: Option<Duration>,
+    /// How many runs in a row have failed, and the end of the first of them.
+    pub failures: u32,
+    pub failing_since: Option<i64>,
+    /// When a host last gave up because the key was busy.
+    pub refused_at: Option<i64>,
+    /// Whether a run had another slot than the first.
+    pub has_slots: bool,
+}
+
+impl Past {
+    /// Sums up the last entries of a key and its last successes, both with the latest last.
+    pub(crate) fn of(entries: &[Entry], successes: &[Entry]) -> Self {
+        let runs = entries.iter().rev().filter(|entry| entry.kind == Kind::Run);
+        let has_failed = |entry: &&Entry| !entry.succeeded() && entry.ending != Ending::Released;
+        let failed: Vec<_> = runs.clone().take_while(has_failed).collect();
+        let mut lengths: Vec<_> = successes.iter().map(|entry| entry.held).collect();
+        lengths.sort_unstable();
+        Self {
+            last: runs.clone().next().cloned().map(Box::new),
+            success: successes.last().and_then(|entry| {
+                Some(Success {
+                    at: entry.ended_at?,
+                    host: entry.claimant.host.clone(),
+                    took: Some(entry.held),
+                })
+            }),
+            usual: (lengths.len() >= ENOUGH).then(|| lengths[lengths.len() / 2]),
+            failures: u32::try_from(failed.len()).unwrap_or(RUNS),
+            failing_since: failed.last().and_then(|entry| entry.ended_at),
+            refused_at: None,
+            has_slots: entries.iter().any(|entry| entry.grant.slot > 0),
+        }
+    }
+}

@@ -1,0 +1,363 @@
+//! The screen of `status --watch`: what it shows, and what each key does. Pure.
+
+use std::time::Duration;
+
+use anstyle::Style;
+
+use super::diagnosis::is_command;
+use super::screen::{Screen, Tone, shortened, width, without_colors, wrapped};
+use super::{plain, rough};
+use crate::lock::Key;
+use crate::system::clock::Tick;
+use crate::system::keyboard::Press;
+
+/// Switches to the alternate screen, and hides the cursor.
+pub(crate) const ENTER: &str = "\x1b[?1049h\x1b[?25l";
+/// Undoes [`ENTER`]. The line end is for terminals without an alternate screen.
+pub(crate) const LEAVE: &str = "\n\x1b[?25h\x1b[?1049l";
+
+/// The age from which the screen says that it is out of date.
+const STALE: Duration = Duration::from_secs(3);
+/// Lines that stay on top of a scrolled list: the summary and the table's header.
+const PINNED: usize = 2;
+/// The column in which the values of a card begin.
+const VALUES: usize = 12;
+/// Begins a line into which the terminal wraps the one above. The sequence has no effect.
+const CONTINUED: &str = "\x1b[m";
+
+/// A line of the list, and the key that it is about.
+type Line = (Option<Key>, String);
+
+/// What was read from the store.
+pub(crate) enum Reading {
+    List(Vec<Line>),
+    Card(Key, String),
+}
+
+/// The state of the screen.
+#[derive(Default)]
+pub(crate) struct View {
+    list: List,
+    /// Covers the list while it is open.
+    card: Option<Card>,
+    /// Whether letters go to the filter.
+    typing: bool,
+    /// Why the last reading failed.
+    fault: Option<String>,
+    /// How far PgUp and PgDn move.
+    page: usize,
+}
+
+impl View {
+    /// Returns a screen that begins with the list, or with the card of a key.
+    pub(crate) fn new(key: Option<Key>) -> Self {
+        Self {
+            card: key.map(Card::new),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the key whose card is open.
+    pub(crate) fn opened(&self) -> Option<&Key> {
+        self.card.as_ref().map(|card| &card.key)
+    }
+
+    /// Takes in a reading that began `at`. After a failure, the previous one stays.
+    pub(crate) fn update(&mut self, reading: Result<Reading, String>, at: Tick) {
+        self.fault = None;
+        match reading {
+            Ok(Reading::List(lines)) => self.list.update(lines, at),
+            Ok(Reading::Card(key, text)) => {
+                if let Some(card) = self.card.as_mut().filter(|card| card.key == key) {
+                    (card.text, card.read_at) = (text, Some(at));
+                }
+            }
+            Err(fault) => self.fault = Some(plain(&fault)),
+        }
+    }
+
+    /// Acts on a key. Returns `false` if the user quits.
+    pub(crate) fn press(&mut self, press: Press) -> bool {
+        use Press::{Backspace, Enter, Escape, Left, Letter, Right};
+        let list = &mut self.list;
+        match (press, &mut self.card) {
+            (Letter(letter), _) if self.typing => list.edit(|filter| filter.push(letter)),
+            (Backspace, _) if self.typing => list.edit(String::pop),
+            (Enter | Right, _) if self.typing => self.typing = false,
+            (Letter('q' | 'Q'), _) => return false,
+            (Letter('/'), _) => (self.card, self.typing) = (None, true),
+            (Escape | Left | Backspace, Some(_)) => self.card = None,
+            (Escape, None) if self.typing || !list.filter.is_empty() => {
+                self.typing = false;
+                list.edit(String::clear);
+            }
+            (Enter | Right, None) => self.card = list.key(list.selected).cloned().map(Card::new),
+            (_, Some(card)) => card.top = moved(card.top, press, self.page),
+            (_, None) => list.select(moved(list.selected, press, self.page)),
+        }
+        true
+    }
+
+    /// Returns one text for each line of the screen.
+    pub(crate) fn frame(&mut self, screen: Screen, now: Tick) -> Vec<String> {
+        let warnings = self.warnings(screen, now);
+        let room = screen.height.saturating_sub(warnings.len() + 1).max(1);
+        self.page = room.saturating_sub(PINNED).max(1);
+        let (mut lines, below) = match &mut self.card {
+            Some(card) => card.window(room, screen.width),
+            None => self.list.window(room, screen.width),
+        };
+        lines.resize(room, String::new());
+        lines.extend(warnings);
+        lines.push(self.footer(below, screen));
+        lines.truncate(screen.height);
+        lines
+            .iter()
+            .map(|line| clipped(line, screen.width))
+            .collect()
+    }
+
+    /// Returns why the screen is out of date, and by how much.
+    fn warnings(&self, screen: Screen, now: Tick) -> Vec<String> {
+        let (what, read_at) = match &self.card {
+            Some(card) => ("card", card.read_at),
+            None => ("list", self.list.read_at),
+        };
+        let fault = self
+            .fault
+            .iter()
+            .flat_map(|fault| wrapped(fault, screen.width, 0));
+        let mut lines: Vec<String> = fault.take(screen.height / 4).collect();
+        match read_at.map(|at| now - at) {
+            None => lines.push("Waiting for the store".to_owned()),
+            Some(age) if age >= STALE => {
+                let text = format!("This {what} is {} old: waiting for the store", rough(age));
+                lines.push(Tone::Bad.paint(&text, Some(screen)));
+            }
+            Some(_) => {}
+        }
+        lines
+    }
+
+    fn footer(&self, below: usize, screen: Screen) -> String {
+        let filter = plain(&self.list.filter);
+        let (mut left, keys) = match &self.card {
+            Some(_) => (String::new(), "↑↓ scroll  Esc back  q quit"),
+            None if self.typing => (format!("/{filter}_  "), "Enter keep  Esc clear"),
+            None if filter.is_empty() => (String::new(), "↑↓ select  Enter card  / filter  q quit"),
+            None => (format!("/{filter}  "), "Enter card  Esc clear  q quit"),
+        };
+        if below > 0 {
+            left += &format!("{below} more below  ");
+        }
+        let gap = " ".repeat(screen.width.saturating_sub(width(&left) + width(keys)));
+        left + &gap + &Tone::Faint.paint(keys, Some(screen))
+    }
+}
+
+/// Returns the place to which a key leads. The letters are those of less(1).
+fn moved(place: usize, press: Press, page: usize) -> usize {
+    match press {
+        Press::Up | Press::Letter('k') => place.saturating_sub(1),
+        Press::Down | Press::Letter('j') => place.saturating_add(1),
+        Press::PageUp | Press::Letter('b') => place.saturating_sub(page),
+        Press::PageDown | Press::Letter(' ') => place.saturating_add(page),
+        Press::Home | Press::Letter('g') => 0,
+        Press::End | Press::Letter('G') => usize::MAX,
+        _ => place,
+    }
+}
+
+/// Cuts a line that was laid out for a wider terminal.
+fn clipped(line: &str, columns: usize) -> String {
+    let bare = without_colors(line);
+    if width(&bare) > columns {
+        return shortened(&bare, columns);
+    }
+    line.to_owned()
+}
+
+/// Returns what turns one frame into the next (ECMA-48: CUP and EL). Lines that stay are
+/// not written again, so that the mouse can select a command.
+pub(crate) fn changes(before: &[String], after: &[String]) -> String {
+    let (mut text, mut rows) = (String::new(), 0..0);
+    for lines in after.chunk_by(|_, next| next.starts_with(CONTINUED)) {
+        rows = rows.end..rows.end + lines.len();
+        if before.get(rows.clone()) != Some(lines) {
+            text.extend(
+                rows.clone()
+                    .rev()
+                    .map(|row| format!("\x1b[{}H\x1b[K", row + 1)),
+            );
+            text += &lines.concat();
+        }
+    }
+    text
+}
+
+/// Breaks a line of a card. A command breaks where the terminal wraps it, because a copy
+/// with a line end in it would run half of the command.
+fn folded(line: &str, columns: usize) -> Vec<String> {
+    if !line.get(VALUES..).is_some_and(is_command) {
+        return wrapped(line, columns, VALUES);
+    }
+    let (mut lines, mut last, mut used) = (Vec::new(), String::new(), 0);
+    for letter in line.split_inclusive(|_| true) {
+        if used + width(letter) > columns {
+            lines.push(std::mem::replace(&mut last, CONTINUED.to_owned()));
+            used = 0;
+        }
+        last += letter;
+        used += width(letter);
+    }
+    lines.push(last);
+    lines
+}
+
+#[derive(Default)]
+struct List {
+    lines: Vec<Line>,
+    read_at: Option<Tick>,
+    filter: String,
+    /// The lines that pass the filter, as indexes of `lines`.
+    shown: Vec<usize>,
+    /// Those of them that have a key, as indexes of `shown`.
+    rows: Vec<usize>,
+    /// An index of `rows`.
+    selected: usize,
+    /// The first line on the screen, as an index of `shown`.
+    top: usize,
+}
+
+impl List {
+    fn line(&self, place: usize) -> &Line {
+        &self.lines[self.shown[place]]
+    }
+
+    fn key(&self, row: usize) -> Option<&Key> {
+        self.line(*self.rows.get(row)?).0.as_ref()
+    }
+
+    fn select(&mut self, row: usize) {
+        self.selected = row.min(self.rows.len().saturating_sub(1));
+    }
+
+    /// Replaces the lines. The selection follows its key, except from the first row: a
+    /// screen that nobody touches has to stay where new trouble appears.
+    fn update(&mut self, lines: Vec<Line>, at: Tick) {
+        let before = self.selected;
+        let key = self.key(before).filter(|_| before > 0).cloned();
+        (self.lines, self.read_at) = (lines, Some(at));
+        self.sift();
+        let same = (0..self.rows.len()).filter(|row| self.key(*row) == key.as_ref());
+        let nearest = same.min_by_key(|row| row.abs_diff(before));
+        self.select(nearest.unwrap_or(before));
+    }
+
+    fn edit<T>(&mut self, change: impl FnOnce(&mut String) -> T) {
+        change(&mut self.filter);
+        self.sift();
+        self.selected = 0;
+    }
+
+    /// Applies the filter. A table without a match loses its header, too.
+    fn sift(&mut self) {
+        let filter = self.filter.to_lowercase();
+        let mut is_wanted = true;
+        self.shown.clear();
+        for (number, (key, _)) in self.lines.iter().enumerate().rev() {
+            let shows = match key {
+                None => is_wanted || number == 0,
+                Some(key) => {
+                    let matches = key.as_str().to_lowercase().contains(&filter);
+                    let next = self.lines.get(number + 1);
+                    let table_goes_on = next.is_some_and(|(key, _)| key.is_some());
+                    is_wanted = matches || (is_wanted && table_goes_on);
+                    matches
+                }
+            };
+            self.shown.extend(shows.then_some(number));
+        }
+        self.shown.reverse();
+        let places = 0..self.shown.len();
+        self.rows = places
+            .filter(|place| self.line(*place).0.is_some())
+            .collect();
+    }
+
+    /// Scrolls to the selection. Returns the lines in sight, and the number of rows below.
+    fn window(&mut self, room: usize, columns: usize) -> (Vec<String>, usize) {
+        let selected = self.rows.get(self.selected).copied();
+        let pinned = if room > PINNED { PINNED } else { 0 };
+        let last_top = self.shown.len().saturating_sub(room);
+        let top = match self.selected {
+            0 => 0,
+            row if row + 1 == self.rows.len() => last_top,
+            _ => self.top.min(last_top),
+        };
+        let place = selected.unwrap_or(0);
+        self.top = top.clamp(
+            (place + 1).saturating_sub(room),
+            place.saturating_sub(pinned),
+        );
+        let end = self.shown.len().min(self.top + room);
+        let mut places: Vec<usize> = (self.top..end).collect();
+        if self.top > 0 && pinned > 0 {
+            let header = (1..=places[1]).rfind(|place| self.line(*place).0.is_none());
+            (places[0], places[1]) = (0, header.unwrap_or(places[1]));
+        }
+        let text = |place| match Some(place) == selected {
+            true => highlighted(&self.line(place).1, columns),
+            false => self.line(place).1.clone(),
+        };
+        let mut lines: Vec<String> = places.into_iter().map(text).collect();
+        if selected.is_none() && !self.filter.is_empty() {
+            lines.push(format!("No key contains \"{}\".", plain(&self.filter)));
+        }
+        (
+            lines,
+            self.rows.len() - self.rows.partition_point(|place| *place < end),
+        )
+    }
+}
+
+/// Returns a line in reverse video, which needs no colours.
+fn highlighted(line: &str, columns: usize) -> String {
+    let line = shortened(&without_colors(line), columns);
+    let rest = " ".repeat(columns.saturating_sub(width(&line)));
+    let style = Style::new().invert();
+    format!("{style}{line}{rest}{style:#}")
+}
+
+struct Card {
+    key: Key,
+    text: String,
+    read_at: Option<Tick>,
+    top: usize,
+}
+
+impl Card {
+    fn new(key: Key) -> Self {
+        Self {
+            text: plain(key.as_str()),
+            key,
+            read_at: None,
+            top: 0,
+        }
+    }
+
+    /// Returns the lines in sight, and the number of lines below.
+    fn window(&mut self, room: usize, columns: usize) -> (Vec<String>, usize) {
+        let lines = self.text.lines().flat_map(|line| folded(line, columns));
+        let lines: Vec<String> = lines.collect();
+        let hidden = lines.len().saturating_sub(room);
+        self.top = self.top.min(hidden);
+        (
+            lines.into_iter().skip(self.top).take(room).collect(),
+            hidden - self.top,
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests;

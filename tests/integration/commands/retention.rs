@@ -1,0 +1,295 @@
+//! A history that has grown: what runs delete from it, and how it is read.
+
+use std::fs;
+use std::time::Duration;
+
+use dblock::lock::{Cause, Ends, Key, Query, Skip, Token};
+use dblock::store::{self, End, Limits, Secret, Store};
+
+use crate::support::PASSWORD;
+use crate::support::dblock::Dblock;
+use crate::support::on_every_store;
+use crate::support::store::TestStore;
+
+on_every_store!(
+    releases_delete_old_entries_except_the_last_success,
+    skips_delete_old_counters,
+    a_long_history_is_listed_whole_and_in_order,
+    a_frequent_key_hides_no_other,
+    the_last_lines_of_a_job_are_shown,
+);
+
+const DAY: i64 = 86_400_000;
+const MONTH: Duration = Duration::from_secs(30 * 86_400);
+/// So many calls include one whose turn it is to delete.
+const CALLS: usize = 1000;
+
+fn key(name: &str) -> Key {
+    Key::new(name).expect("a key")
+}
+
+fn open(store: &TestStore<'_>) -> Box<dyn Store> {
+    let endpoint =
+        store::endpoint(&store.url(), Some(Secret::new(PASSWORD.into()))).expect("a URL");
+    endpoint.open(Limits::for_command(Duration::from_secs(60)))
+}
+
+/// Records jobs by key, status and age in milliseconds. Their tokens count from 1.
+fn fill<'a>(store: &TestStore<'_>, jobs: impl IntoIterator<Item = (&'a str, u8, i64)>) {
+    open(store).init().expect("tables");
+    let now = jiff::Timestamp::now().as_millisecond();
+    let rows = (1..).zip(jobs).map(|(token, (key, status, age))| {
+        format!(
+            "({token},'o','{key}',0,'run','h',{token},'u','job','exited',{status},{},1,0,0)",
+            now - age
+        )
+    });
+    store.query(&format!(
+        "INSERT INTO dblock_history (token, owner_id, lock_key, slot, kind, host, pid, user_name, \
+         command, outcome, status, ended_at, held_ms, renewals, hearsay) VALUES {}",
+        rows.collect::<Vec<_>>().join(",")
+    ));
+}
+
+/// Returns the tokens of those that are left.
+fn left(store: &TestStore<'_>) -> Vec<String> {
+    store
+        .query("SELECT token FROM dblock_history WHERE owner_id = 'o' ORDER BY token")
+        .concat()
+}
+
+fn configured(store: &TestStore<'_>, text: &str) -> Dblock {
+    let file = store.file("config.toml");
+    fs::write(&file, text).expect("a file");
+    store.dblock().env("DBLOCK_CONFIG", file)
+}
+
+fn history(store: &TestStore<'_>, options: &[&str]) -> String {
+    let output = store.dblock().arg("history").args(options).run();
+    output.code(0).quiet().text().to_owned()
+}
+
+fn releases_delete_old_entries_except_the_last_success(store: &TestStore) {
+    let jobs = [
+        ("other", 1, 50),
+        ("k", 0, 40),
+        ("k", 0, 39),
+        ("k", 1, 31),
+        ("k", 1, 29),
+        ("k", 1, 0),
+    ];
+    fill(
+        store,
+        jobs.map(|(key, status, days)| (key, status, days * DAY)),
+    );
+    let mut client = open(store);
+    client.set_retention(MONTH);
+    let mut entry = client
+        .history(&Query::last(&key("k"), Ends::All))
+        .expect("entries")
+        .remove(0);
+    for (status, expected) in [(1, "1356"), (0, "156")] {
+        entry.status = Some(status);
+        let before = left(store);
+        let after = (0..CALLS).find_map(|_| {
+            client
+                .release(&entry.grant, End::Dropped, Some(&entry))
+                .expect("an answer");
+            Some(left(store)).filter(|now| *now != before)
+        });
+        assert_eq!(after.expect("a deletion").concat(), expected);
+    }
+}
+
+fn skips_delete_old_counters(store: &TestStore) {
+    let mut client = open(store);
+    client.init().expect("tables");
+    let skip = |name| Skip {
+        key: key(name),
+        cause: Cause::Held,
+        token: Token(1),
+    };
+    for (name, days) in [("other", 0), ("k", 2), ("k", 29)] {
+        client.skip(&skip(name)).expect("an answer");
+        store.query(&format!(
+            "UPDATE dblock_skip SET hour_at = hour_at - {}",
+            days * DAY
+        ));
+    }
+    store.query("UPDATE dblock_skip SET token = 0");
+    client.set_retention(MONTH);
+    let earlier = "SELECT lock_key FROM dblock_skip WHERE token = 0 ORDER BY lock_key";
+    let after = (0..CALLS).find_map(|_| {
+        client.skip(&skip("k")).expect("an answer");
+        Some(store.query(earlier).concat()).filter(|keys| keys.len() < 3)
+    });
+    assert_eq!(after.expect("a deletion"), ["k", "other"]);
+}
+
+#[test]
+fn runs_keep_what_is_configured_or_else_two_years() {
+    let store = TestStore::embedded();
+    fill(&store, [2000, 732, 730, 1].map(|days| ("k", 0, days * DAY)));
+    for (setting, expected) in [
+        ("history-keep = 'forever'", "1234"),
+        ("history-keep = 90", "1234"),
+        ("history = false", "1234"),
+        ("history-keep = '5y'", "234"),
+        ("", "34"),
+        ("history-keep = 7776000", "4"),
+    ] {
+        configured(&store, setting)
+            .args(["run", "--key", "k"])
+            .job("true")
+            .run()
+            .code(0)
+            .quiet();
+        assert_eq!(left(&store).concat(), expected, "{setting}");
+    }
+}
+
+#[test]
+fn gc_asks_for_a_unit_and_warns_if_runs_keep_less() {
+    let store = TestStore::embedded();
+    fill(&store, [("k", 0, DAY)]);
+    let gc = |keep| store.dblock().args(["gc", "--keep", keep]).run();
+    gc("90").code(64).says(&["90d"]);
+    configured(&store, "history-keep = 90")
+        .arg("gc")
+        .run()
+        .code(78)
+        .one_line(&["config.toml", "90d"]);
+    gc("2y").code(0).quiet();
+    gc("5y").code(0).one_line(&["history-keep"]);
+    assert_eq!(left(&store), ["1"]);
+    gc("3600").code(0).quiet();
+    assert!(left(&store).is_empty());
+}
+
+fn a_long_history_is_listed_whole_and_in_order(store: &TestStore) {
+    // Seven end in each millisecond, so that pages and limits fall between them.
+    let name = |number| if number % 3 == 0 { "a" } else { "b" };
+    fill(
+        store,
+        (1..=5200).map(|number| (name(number), u8::from(number == 2), 3 * DAY - number / 7)),
+    );
+    for (options, tokens) in [
+        (&["--since", "7d"][..], 1..5201),
+        (&["a", "b", "--limit", "5100"], 101..5201),
+        (&["--failed", "--since", "2020-01-01"], 2..3),
+        (&["--since", "yesterday"], 0..0),
+    ] {
+        let text = history(store, options);
+        let rows = || text.lines().skip(1);
+        let pid = |row: &str| row.split_once("u@h:")?.1.split(' ').next()?.parse().ok();
+        assert!(rows().map(pid).eq(tokens.map(Some::<u32>)), "{options:?}");
+        let column = text.find("COMMAND");
+        assert!(rows().all(|row| row.find("job") == column), "{options:?}");
+    }
+}
+
+fn a_frequent_key_hides_no_other(store: &TestStore) {
+    let rare = [("rare", 0, 90), ("rare", 1, 80), ("rare", 1, 70)];
+    fill(store, rare.into_iter().chain([("often", 0, 0); 9]));
+    let mut client = open(store);
+    let keys = ["never", "often", "rare"].map(key);
+    let found = client.recent(&keys, 2).expect("an answer");
+    let tokens = |name| -> [Vec<u64>; 2] {
+        let past = &found[&key(name)];
+        [&past.entries, &past.successes]
+            .map(|list| list.iter().map(|entry| entry.grant.token.0).collect())
+    };
+    assert_eq!(found.len(), 2);
+    assert_eq!(tokens("often"), [[11, 12], [11, 12]]);
+    assert_eq!(tokens("rare"), [vec![2, 3], vec![1]]);
+    assert_eq!(client.known_keys(None, 1).expect("keys"), keys[1..2]);
+    assert_eq!(
+        client.known_keys(Some(&keys[1]), 9).expect("keys"),
+        keys[2..]
+    );
+}
+
+fn the_last_lines_of_a_job_are_shown(store: &TestStore) {
+    fill(store, [("k", 0, 9), ("k", 3, 0)]);
+    let mut client = open(store);
+    let last = client
+        .history(&Query::last(&key("k"), Ends::All))
+        .expect("entries");
+    let lines = "can't reach é\n\u{1b}[2Jgiving up";
+    client
+        .keep_output(&last[0].grant, lines)
+        .expect("an answer");
+    let text = history(store, &["k"]);
+    assert!(
+        text.contains("job\n  | can't reach é\n  |  [2Jgiving up\n"),
+        "{text}"
+    );
+    assert!(!history(store, &[]).contains("giving up"));
+    let rows = store.dblock().args(["history", "--json"]).run().json();
+    assert_eq!(
+        [0, 1].map(|row| rows[row]["output"].as_str()),
+        [None, Some(lines)]
+    );
+}
+
+#[test]
+fn tables_without_a_column_for_output_work_as_before() {
+    let store = TestStore::on_one_server();
+    store.query("ALTER TABLE dblock_history DROP COLUMN output");
+    store.run("k").job("exit 3").run().code(3).quiet();
+    assert!(history(&store, &["k"]).contains("failed (3)"));
+    // This account may not change tables.
+    store
+        .dblock()
+        .arg("init")
+        .run()
+        .code(0)
+        .one_line(&["up to date"]);
+    let doctor = store.dblock().arg("doctor").run();
+    assert!(!doctor.text().contains("earlier version"), "{doctor:?}");
+    let (port, name) = (store.database().server().port(), store.database().name());
+    let admin = store.dblock().env(
+        "DBLOCK_URL",
+        format!("mysql://admin@127.0.0.1:{port}/{name}"),
+    );
+    admin.arg("init").run().code(0).one_line(&["upgraded"]);
+}
+
+#[test]
+fn a_large_file_is_indexed_only_by_init() {
+    let store = TestStore::embedded();
+    fill(&store, [("k", 0, 9), ("k", 3, 0), ("l", 0, 0)]);
+    store.query("DROP INDEX dblock_history_key");
+    store.query("CREATE TABLE ballast AS SELECT zeroblob(17000000)");
+    let read = || {
+        let mut client = open(&store);
+        let keys = client.known_keys(None, 9).expect("keys");
+        let past = client
+            .recent(&keys, 1)
+            .expect("an answer")
+            .remove(&key("k"));
+        (
+            keys,
+            format!("{past:?}"),
+            history(&store, &["k"]).lines().count(),
+        )
+    };
+    let advises = || {
+        store
+            .dblock()
+            .arg("doctor")
+            .run()
+            .text()
+            .contains("no index")
+    };
+    let before = read();
+    assert!(advises());
+    store
+        .dblock()
+        .arg("init")
+        .run()
+        .code(0)
+        .one_line(&["upgraded"]);
+    assert!(!advises());
+    assert_eq!(read(), before);
+}
