@@ -74,7 +74,7 @@ impl SqliteStore {
         self.within(|open| Locked::begin(open), work)
     }
 
-    /// Reads the past, which may take long, without delaying a renewal.
+    /// Reads what may take long, without delaying a renewal.
     fn read<T: Default>(
         &mut self,
         work: impl FnOnce(&Locked<'_>) -> rusqlite::Result<T>,
@@ -227,7 +227,7 @@ impl Store for SqliteStore {
     }
 
     fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>, StoreError> {
-        self.look(Vec::new(), |file| file.rows(key, Logbook::of))
+        self.read(|file| file.rows(key, Logbook::of))
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<(), StoreError> {
@@ -357,7 +357,7 @@ impl Store for SqliteStore {
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page, StoreError> {
-        self.look(Page::default(), |file| file.page(after, limit))
+        self.read(|file| file.page(after, limit))
     }
 
     fn sweep(&mut self, keep: Duration) -> Result<Swept, StoreError> {
