@@ -85,7 +85,15 @@ fn a_job_that_fails_is_run_by_the_next_host(store: &TestStore) {
 }
 
 fn a_crowd_runs_it_once(store: &TestStore) {
-    let crowd: Vec<Running> = (0..50).map(|_| host(store, "echo ran")).collect();
+    let crowd: Vec<Running> = (0..50)
+        .map(|_| {
+            store
+                .run("k")
+                .args(["--every", "1h"])
+                .job("echo ran")
+                .start()
+        })
+        .collect();
     let told: Vec<String> = crowd
         .into_iter()
         .map(|running| running.wait().code(0).quiet().text().to_owned())
