@@ -1478,7 +1478,7 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__retire)
-            opts="-k -q -v -h --key --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --help"
+            opts="-k -y -q -v -h --key --yes --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1548,7 +1548,7 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__run)
-            opts="-k -t -n -w -E -q -v -h --key --ttl --no-wait --wait --busy-exit --slots --slot-by --at-least --once-per --lock-delay --wake --note --every --tries --success-exit --kill-after --timeout --leftovers --reentrant --on-busy --on-lost --on-failure --report --pass-credentials --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --help"
+            opts="-k -t -n -w -E -q -v -h --key --ttl --no-wait --wait --busy-exit --slots --slot-by --at-least --once-per --lock-delay --wake --note --every --tries --success-exit --kill-after --timeout --leftovers --reentrant --on-busy --on-lost --on-failure --keep-output --output-on-failure --report --pass-credentials --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1710,7 +1710,7 @@ _dblock() {
             return 0
             ;;
         dblock__subcmd__status)
-            opts="-k -q -v -h --key --match --host --expired --json --keys --watch --check --max-age --max-skips --max-held --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --help"
+            opts="-k -q -v -h --key --match --host --expired --all --json --keys --watch --check --max-age --max-skips --max-held --url --local --config --defaults-file --defaults-extra-file --defaults-group-suffix --no-defaults --ssl-mode --ssl-ca --ssl-cert --ssl-key --server-public-key-path --connect-timeout --quiet --verbose --log-format --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1880,7 +1880,7 @@ fi
 
 # Completes keys from the store, and the command of a job as if dblock were not there.
 _dblock_or_key() {
-    local command=${COMP_WORDS[1]} word=$2 previous=$3 key at
+    local command=${COMP_WORDS[1]} word=$2 previous=$3 keys key at
     for ((at = 2; at < COMP_CWORD; at++)); do
         if [[ $command == run && ${COMP_WORDS[at]} == -- ]]; then
             if declare -F _command_offset >/dev/null; then
@@ -1916,11 +1916,14 @@ _dblock_or_key() {
             ;;
     esac
     COMPREPLY=()
+    # All at once, because the time that this loop takes must not count against the limit.
+    keys=$(timeout 1 dblock status --keys 2>/dev/null)
     while IFS= read -r key; do
-        if [[ $key == "$word"* ]]; then
-            COMPREPLY+=("$(printf '%q' "$key")")
+        if [[ -n $key && $key == "$word"* ]]; then
+            printf -v key %q "$key"
+            COMPREPLY+=("$key")
         fi
-    done < <(timeout 1 dblock status --keys 2>/dev/null)
+    done <<<"$keys"
     if declare -F __ltrim_colon_completions >/dev/null; then
         __ltrim_colon_completions "$word"
     fi

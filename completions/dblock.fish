@@ -87,6 +87,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l log-format -d 'For
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s n -l no-wait -d 'Give up at once if the key is busy (the default)'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l reentrant -d 'If the enclosing job holds the key, run the command under that lease'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l keep-output -d 'If the job fails, keep the last 4 KiB of its output in the history, for all its readers to see'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l output-on-failure -d 'Hold the job\'s output back, and print it only if the job fails'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l pass-credentials -d 'Keep the variables with dblock\'s credentials in the job\'s environment'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l no-defaults -d 'Read no MySQL option files'
@@ -228,9 +230,10 @@ complete -c dblock -n "__fish_dblock_using_subcommand status" -l connect-timeout
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l expired -d 'Show only expired leases'
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l all -d 'List every key, also if they do not fit on the screen'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l json -d 'Print a JSON array'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l keys -d 'Print only the keys, one per line'
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l watch -d 'Print it again every second until Ctrl-C'
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l watch -d 'Keep it up to date; on a terminal, Enter shows a key, / filters, q quits'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l check -d 'Print one line for a monitoring system; status 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l no-defaults -d 'Read no MySQL option files'
@@ -238,7 +241,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand status" -s q -l quiet -d '
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s k -l key -d 'Key to show; may be repeated' -r
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l since -d 'Show only leases that ended in the last D' -r
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l since -d 'Show only leases that ended since then: 7d, monday, 02:00, 2026-12-24' -r
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l host -d 'Show only leases held by this host' -r
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l timeline -d 'Draw a timeline with a lane for each key or host' -r -f -a "key\t'A lane for each key'
 host\t'A lane for each host'"
@@ -389,12 +392,13 @@ complete -c dblock -n "__fish_dblock_using_subcommand retire" -l server-public-k
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -s y -l yes -d 'Do not ask for confirmation in a terminal'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l no-defaults -d 'Read no MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -l keep -d 'How long to keep the history; default: 90d' -r
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -l keep -d 'How long to keep the history, such as 30d or forever; default: history-keep, or 90d' -r
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l defaults-file -d 'Read MySQL options from this file only' -r -F
