@@ -3,21 +3,27 @@
 use anyhow::Error;
 
 use super::listing::{RowFilter, survey};
+use super::pasts;
 use super::session::Session;
 use crate::cli::MetricsArgs;
 use crate::exit::Exit;
 use crate::lock::{Ends, Logbook, Query};
 use crate::output;
 use crate::output::metrics::{Figures, OfKey};
+use crate::store::StoreError;
 
 pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, Error> {
     let mut figures = Figures::default();
-    let seen = survey(&mut session, &RowFilter::default())?;
+    // A scrape must not grow with every key that was ever used.
+    let mut wanted = RowFilter::default();
+    wanted.skips_former_keys = true;
+    let mut seen = survey(&mut session, &wanted)?;
     if let Some(gap) = &seen.gap {
-        session
-            .console
-            .say(&format_args!("warning: left out: {gap}"));
+        // Missing series would resolve their alerts.
+        return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());
     }
+    pasts::study(&mut session, &args.keys.get(), &mut seen)?;
+    seen.judge();
     figures.count(&seen.rows);
     figures.set_waiters(seen.waiters.values().flatten().count() as u64);
     figures.count_schedules(&seen.schedules);

@@ -67,7 +67,7 @@ fn glance(session: &mut Session, keys: &[Key], seen: &mut Overview) -> Result<Ve
 }
 
 /// Reads the last runs of each key, and its skips.
-fn study(session: &mut Session, keys: &[Key], seen: &mut Overview) -> Result<(), Error> {
+pub(super) fn study(session: &mut Session, keys: &[Key], seen: &mut Overview) -> Result<(), Error> {
     for keys in keys.chunks(KEYS as usize) {
         let recent = session.see(|store| store.recent(keys, RUNS))?;
         for (key, recent) in &recent {
