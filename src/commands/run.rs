@@ -178,11 +178,12 @@ fn run_locked(
 
 /// Returns the due time that this start belongs to, if the job is a scheduled one.
 fn due(args: &RunArgs) -> Option<Due> {
+    let now = output::now();
     let every = match args.every.clone()? {
-        Every::Calendar(calendar) => Every::Calendar(calendar.or_in(config::cron_zone())),
+        Every::Calendar(calendar) => Every::Calendar(calendar.or_in(&config::cron_zones(), now)),
         interval => interval,
     };
-    let mut due = Due::new(every, output::now());
+    let mut due = Due::new(every, now);
     due.attended = output::is_attended();
     due.tries = args.tries;
     Some(due)

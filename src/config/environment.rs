@@ -43,10 +43,19 @@ fn folder(name: &str) -> Option<OsString> {
     variable(name).filter(|path| Path::new(path).is_absolute())
 }
 
-/// Returns the time zone of the crontab that has started dblock.
-pub(crate) fn cron_zone() -> TimeZone {
+/// Returns the time zones that cron may go by, the likeliest first. Not every cron obeys the
+/// `CRON_TZ` and `TZ` that it passes on.
+pub(crate) fn cron_zones() -> Vec<TimeZone> {
     let named = variable("CRON_TZ").and_then(|name| TimeZone::get(name.to_str()?).ok());
-    named.unwrap_or_else(TimeZone::system)
+    let of_host = variable("TZ").and_then(|_| {
+        let file = std::fs::canonicalize("/etc/localtime").ok()?;
+        TimeZone::get(file.to_str()?.split_once("zoneinfo/")?.1).ok()
+    });
+    named
+        .into_iter()
+        .chain([TimeZone::system()])
+        .chain(of_host)
+        .collect()
 }
 
 impl Environment {

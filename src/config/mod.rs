@@ -28,7 +28,7 @@ mod sources;
 
 pub(crate) use caller::{claimant, outer_leases, surrounding_lease};
 pub(crate) use defaults::with_defaults;
-pub(crate) use environment::{cron_zone, has_screen, search_path, wants_colors};
+pub(crate) use environment::{cron_zones, has_screen, search_path, wants_colors};
 pub(crate) use in_force::{InForce, in_force};
 pub(crate) use secret::credentials;
 pub(crate) use secret::protect;

@@ -28,10 +28,23 @@ impl Calendar {
         &self.fields
     }
 
-    /// Sets the zone, unless the text has named one.
-    pub(crate) fn or_in(mut self, zone: TimeZone) -> Self {
-        self.zone.get_or_insert(zone);
-        self
+    /// Sets the zone, unless the text has named one: the first of `zones` in which the job has
+    /// just become due, or else the first.
+    pub(crate) fn or_in(self, zones: &[TimeZone], now: i64) -> Self {
+        if self.zone.is_some() {
+            return self;
+        }
+        let within = |zone: &TimeZone| Self {
+            zone: Some(zone.clone()),
+            ..self.clone()
+        };
+        let fitting = zones
+            .iter()
+            .find(|zone| now - within(zone).last(now) < 60_000);
+        Self {
+            zone: fitting.or(zones.first()).cloned(),
+            ..self
+        }
     }
 
     /// Returns the last due time at or before `moment`.
@@ -169,7 +182,7 @@ mod tests {
         for line in table.lines() {
             let cells: Vec<&str> = line.split('|').map(str::trim).collect();
             let calendar: Calendar = cells[0].parse().expect(line);
-            let calendar = calendar.or_in(berlin.clone());
+            let calendar = calendar.or_in(std::slice::from_ref(&berlin), 0);
             let [start, last, next] = [1, 2, 3].map(|cell| {
                 let moment: Timestamp = format!("2027-{}", cells[cell]).parse().expect(line);
                 moment.as_millisecond()
@@ -179,6 +192,16 @@ mod tests {
                 (last, next),
                 "{line}"
             );
+        }
+    }
+
+    #[test]
+    fn the_zone_is_the_one_that_explains_the_start() {
+        let zones = [TimeZone::fixed(jiff::tz::offset(-5)), TimeZone::UTC];
+        let calendar: Calendar = "* 1-2 * * *".parse().expect("a calendar");
+        for hour in [1, 6] {
+            let start = hour * 3_600_000;
+            assert_eq!(calendar.clone().or_in(&zones, start).last(start), start);
         }
     }
 

@@ -16,6 +16,9 @@ const STAGGER: i64 = 30 * 60_000;
 /// It must not cancel all runs until then.
 const SKEW_MAX: i64 = 24 * 3_600_000;
 
+/// How long a run of an interval in a terminal counts for cron's starts.
+pub(super) const TRIAL: Duration = Duration::from_secs(300);
+
 /// When a job is due.
 #[derive(Clone, Debug, Hash)]
 #[non_exhaustive]
@@ -122,9 +125,13 @@ impl Due {
             Every::Interval(_) => 0,
             Every::Calendar(calendar) => crc32fast::hash(calendar.fields().as_bytes()),
         };
+        let mut until = self.at + (self.at - self.previous).min(self.next - self.at) / 2;
+        if self.attended && matches!(self.every, Every::Interval(_)) {
+            until = until.min(after(self.at, TRIAL));
+        }
         Stamp {
             at: self.at,
-            until: self.at + (self.at - self.previous).min(self.next - self.at) / 2,
+            until,
             line,
         }
     }

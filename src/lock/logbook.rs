@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::calendar::Calendar;
-use super::due::{Due, Every, Stamp};
+use super::due::{Due, Every, Stamp, TRIAL};
 use super::row::after;
 use super::rules::Rows;
 use super::{
@@ -19,9 +19,6 @@ use super::{
 
 const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3600);
-
-/// How long a run in a terminal counts for cron's starts of an interval.
-const TRIAL: Duration = Duration::from_secs(300);
 
 /// The JSON in the row's note, which earlier versions ignore.
 #[derive(Clone, Debug, Default, Hash, Serialize, Deserialize)]
@@ -101,6 +98,15 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
     };
 }
 
+/// Notes that a run out of turn has made up for the last due time that was tried.
+pub(super) fn note_repair(row: &mut Row, entry: &Entry) {
+    let mut notes = Notes::of(row);
+    if entry.succeeded() && notes.due.is_some() && entry.grant.token.0 > notes.token {
+        notes.done = true;
+        row.claimant.note = serde_json::to_string(&notes).ok();
+    }
+}
+
 /// Why a host does not run a job that is due.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
@@ -156,7 +162,10 @@ impl Due {
             return Some(Excuse::OutOfTries(failures));
         }
         let run = rows.iter().find(|row| row.is_running())?;
-        if self.is_run_by(run, waited) {
+        // A run from well before this due time may be a late one for the last.
+        let is_recent = matches!(self.every, Every::Interval(_))
+            || run.held < waited + millis(self.started - self.at) + self.period() / 10;
+        if is_recent && self.is_run_by(run, waited) {
             return Some(Excuse::Running);
         }
         is_usual(run.held, book.and_then(Logbook::took)).then_some(Excuse::Overrun)
@@ -176,7 +185,9 @@ impl Due {
             .filter(|notes| notes.token == row.grant.token.0);
         match self.every {
             Every::Interval(length) => {
-                let age_at_start = length.saturating_sub(row.remaining + waited);
+                // The first age survives a reboot, the second a change of the interval.
+                let age = length.saturating_sub(row.remaining).max(row.held);
+                let age_at_start = age.saturating_sub(waited);
                 let was_trial = !self.attended && notes.is_some_and(|notes| notes.attended);
                 age_at_start < length / 2 && (!was_trial || age_at_start < TRIAL)
             }

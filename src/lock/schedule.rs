@@ -89,7 +89,7 @@ impl Row {
 pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
     let known = rows.get(&SCHEDULE_SLOT).map(|row| row.ttl);
     if let Some(every) = entry.every.or(known) {
-        note(rows, entry, every, now);
+        super::logbook::note_repair(note(rows, entry, every, now), entry);
     }
 }
 

@@ -126,3 +126,35 @@ fn the_host_of_a_failure_is_noted_if_it_fits() {
         assert_eq!(book.failure(), (noted, Some(3)));
     }
 }
+
+#[test]
+fn a_late_run_for_the_last_due_time_does_not_serve_this_one() {
+    let excuse = due(120).excuse(None, &[run(1, 45)], 30 * MINUTE);
+    assert_eq!(excuse, Some(Excuse::Overrun));
+}
+
+#[test]
+fn a_shorter_interval_takes_effect_at_once() {
+    let mut success = run(1, 60);
+    (success.state, success.remaining) = (State::Done, 23 * HOUR);
+    let hourly = Due::new(Every::Interval(HOUR), 0);
+    assert_eq!(hourly.excuse(None, &[success], Duration::ZERO), None);
+}
+
+#[test]
+fn a_repair_settles_a_due_time_and_a_trial_does_not() {
+    let mut rows = Rows::new();
+    let is_open = |rows: &Rows, minute| {
+        due(minute)
+            .excuse(Some(&book(rows, minute)), &[], Duration::ZERO)
+            .is_none()
+    };
+    note_run(&mut rows, &ended(&run(1, 1), 3), &due(60), now(61));
+    assert!(is_open(&rows, 62));
+    schedule::note_end(&mut rows, &ended(&run(2, 1), 0), now(70));
+    assert!(!is_open(&rows, 71));
+    let mut trial = Due::new(Every::Interval(HOUR), now(100).day);
+    trial.attended = true;
+    note_run(&mut rows, &ended(&run(3, 1), 0), &trial, now(101));
+    assert!(is_open(&rows, 120));
+}
