@@ -52,7 +52,7 @@ fn a_failing_job_is_named_everywhere_and_its_step_cures_it(store: &TestStore) {
     shows(store, "status k", 77, "| cat: ");
     shows(
         store,
-        "metrics",
+        "metrics k",
         0,
         "dblock_key_trouble{key=\"k\",diagnosis=\"FAILING\"} 1\n",
     );
