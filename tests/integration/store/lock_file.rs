@@ -297,8 +297,10 @@ fn a_paused_writer_is_named() {
     let mut writer = writer.arg(store.file("locks.db-shm")).start();
     let paused = writer.job();
     paused.wait_until_stopped();
-    let status = store.dblock().args(["status", "--connect-timeout", "1s"]);
-    status
+    let block = store
+        .dblock()
+        .args(["block", "k", "--connect-timeout", "1s"]);
+    block
         .run()
         .code(69)
         .one_line(&[&format!("process {} was paused", paused.pid())]);

@@ -75,6 +75,7 @@ impl Etcd {
             "--data-dir",
             "data",
             "--unsafe-no-fsync",
+            "--bcrypt-cost=4",
             "--heartbeat-interval",
             "10",
             "--election-timeout",
