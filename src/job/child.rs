@@ -9,7 +9,7 @@
 //!
 //! The exception is a pid namespace that the job has joined (`nsenter -p`): its orphans go
 //! to its own init, past every subreaper. Members of the group show there once the first
-//! process is reaped, and are signalled through a [`PinnedGroup`]. Other processes are
+//! process is reaped, and are signalled through a `PinnedGroup`. Other processes are
 //! remembered before their parents are signalled.
 //!
 //! This module must not know leases.
