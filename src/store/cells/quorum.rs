@@ -17,8 +17,8 @@ use std::time::Duration;
 use super::contract::Cells;
 use super::store::CellStore;
 use crate::lock::{
-    Claimant, Due, Entry, Grant, Holder, Key, Kind, Logbook, Owner, Request, Revocation, Ttl,
-    Waiter,
+    Claimant, Due, Entry, Grant, Holder, Key, Kind, Logbook, Owner, Request, Revocation, Terms,
+    Ttl, Waiter,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Released, Renewed, Revive, Store, StoreError,
@@ -345,7 +345,15 @@ impl<C: Cells> Store for Quorum<C> {
     }
 
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited, StoreError> {
-        self.first(|server| server.wait(waiter, limit))
+        self.first(|server| {
+            // A release may have reached this server before the majority, and will not wake
+            // the waiter a second time.
+            let rows = server.holders(Some(&waiter.key))?;
+            match rows.iter().any(|row| row.excludes(&Terms::default())) {
+                true => server.wait(waiter, limit),
+                false => server.wait(waiter, limit.min(Duration::from_millis(250))),
+            }
+        })
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>, StoreError> {
