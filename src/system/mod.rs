@@ -6,6 +6,7 @@
 pub mod clock;
 pub(crate) mod doorbell;
 pub mod errors;
+pub(crate) mod files;
 pub(crate) mod group;
 pub(crate) mod keyboard;
 pub mod origin;

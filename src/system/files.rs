@@ -1,0 +1,39 @@
+//! Files as people save and name them.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+/// Reads a text file, see [`as_text`].
+pub(crate) fn read_text(path: &Path) -> io::Result<Vec<u8>> {
+    fs::read(path).map(|bytes| as_text(&bytes))
+}
+
+/// Undoes what Windows does to text: a byte-order mark, UTF-16 behind such a mark, and CRLF.
+/// All other bytes stay, UTF-8 or not.
+pub(crate) fn as_text(bytes: &[u8]) -> Vec<u8> {
+    let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        let units: Vec<_> = rest.as_chunks().0.iter().copied().map(unit).collect();
+        String::from_utf16(&units).map_or_else(|_| bytes.to_vec(), String::into_bytes)
+    };
+    let text = match bytes {
+        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => rest.to_vec(),
+    };
+    let kept = (0..text.len()).filter(|&at| !text[at..].starts_with(b"\r\n"));
+    kept.map(|at| text[at]).collect()
+}
+
+/// Expands a leading `~`, `$HOME` or `${HOME}`, which no shell does in a file or behind `=`.
+/// A file that exists under the literal name is the one that is meant.
+pub(crate) fn expand_home(path: &Path) -> PathBuf {
+    let rest = below_home(path).filter(|_| !path.exists());
+    let expanded = rest.and_then(|rest| Some(std::env::home_dir()?.join(rest)));
+    expanded.unwrap_or_else(|| path.to_owned())
+}
+
+/// Returns the rest of a path that begins with a name for the home directory.
+pub(crate) fn below_home(path: &Path) -> Option<&Path> {
+    let mut names = ["~", "$HOME", "${HOME}"].into_iter();
+    names.find_map(|home| path.strip_prefix(home).ok())
+}
