@@ -247,7 +247,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -325,7 +325,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -407,7 +407,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -547,7 +547,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -617,7 +617,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -707,7 +707,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -773,7 +773,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -1143,7 +1143,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -1205,7 +1205,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -1279,7 +1279,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -1357,7 +1357,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -1443,7 +1443,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -1513,7 +1513,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -1675,7 +1675,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -1765,7 +1765,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)
@@ -1835,7 +1835,7 @@ _dblock() {
                     return 0
                     ;;
                 --ssl-mode)
-                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "disabled preferred required verify-ca verify-identity verify-password" -- "${cur}"))
                     return 0
                     ;;
                 --ssl-ca)

@@ -77,7 +77,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-mode -d 'TLS m
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -116,7 +117,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-mode -d 'T
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -143,7 +145,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-mode -d 'TLS
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -167,7 +170,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-mode -d 'T
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -192,7 +196,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-mode -d 'TLS
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -221,7 +226,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-mode -d 'TL
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -256,7 +262,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-mode -d 'T
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -284,7 +291,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-mode -d 'T
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -311,7 +319,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-mode
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -338,7 +347,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-mode -d 'TLS
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -361,7 +371,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-mode -d 'T
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -384,7 +395,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-mode -d 'TL
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -408,7 +420,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-mode -d 'TLS mo
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -430,7 +443,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-mode -d 'TLS 
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -454,7 +468,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-mode -d 'TL
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-key -d 'Private key of the client certificate' -r -F
@@ -481,7 +496,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_su
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'"
+verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
+verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l ssl-key -d 'Private key of the client certificate' -r -F

@@ -16,6 +16,8 @@
 mod advice;
 mod command;
 mod completions;
+#[cfg(test)]
+mod fuzz;
 mod help;
 mod lease;
 mod maintenance;

@@ -34,7 +34,7 @@ impl FromStr for Since {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        if let Ok(at) = text.parse::<jiff::Timestamp>() {
+        if let Ok(at) = text.trim().parse::<jiff::Timestamp>() {
             return Ok(Self::Exactly(at.as_millisecond()));
         }
         match Self::civil(&text.trim().to_ascii_lowercase()) {

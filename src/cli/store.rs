@@ -82,6 +82,9 @@ pub enum SslModeArg {
     /// As verify-ca, and the certificate must be for the host in the URL
     #[value(alias = "verify_identity")]
     VerifyIdentity,
+    /// TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)
+    #[value(alias = "verify_password")]
+    VerifyPassword,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]

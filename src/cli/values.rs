@@ -9,12 +9,14 @@ pub(super) fn key(text: &str) -> Result<Key, crate::lock::KeyError> {
 }
 
 pub(super) fn exit_status(text: &str) -> Result<u8, String> {
-    text.parse()
+    text.trim()
+        .parse()
         .map_err(|_| "not a number from 0 to 255".to_owned())
 }
 
 pub(super) fn slots(text: &str) -> Result<u16, String> {
-    text.parse()
+    text.trim()
+        .parse()
         .ok()
         .filter(|slots| (1..=SLOTS_MAX).contains(slots))
         .ok_or_else(|| format!("not a number from 1 to {SLOTS_MAX}"))
@@ -77,7 +79,8 @@ pub(crate) const FOREVER: Duration = Duration::from_secs(365_000 * 86_400);
 /// Parses how long to keep the history. Whoever writes `90` means days, so a bare number
 /// passes only if it looks like seconds: whole hours, or a day and more.
 pub(crate) fn retention(text: &str) -> Result<Duration, String> {
-    if text == "forever" {
+    let text = text.trim();
+    if text.eq_ignore_ascii_case("forever") {
         return Ok(FOREVER);
     }
     let length = positive_duration(text)?;
@@ -97,6 +100,12 @@ pub(crate) fn retention(text: &str) -> Result<Duration, String> {
 ///
 /// Returns an error that shows what a valid value looks like.
 pub fn duration(text: &str) -> Result<Duration, String> {
+    // Only M differs from its small letter: it is months.
+    let has_months = text
+        .split(|c: char| !c.is_alphabetic())
+        .any(|unit| unit == "M");
+    let small = text.to_ascii_lowercase();
+    let text = if has_months { text } else { &small }.trim();
     let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let unit = match &text[number.len()..] {
         "" | "s" => Some(1.0),
@@ -106,12 +115,19 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         _ => None,
     };
     let is_one_number = number.chars().all(|c| c.is_ascii_digit() || c == '.');
+    // humantime panics on some sums that overflow, so it gets one term at a time.
+    let sum = |text: &str| {
+        text.as_bytes()
+            .chunk_by(|a, b| !a.is_ascii_alphabetic() || b.is_ascii_alphabetic())
+            .map(|term| humantime::parse_duration(str::from_utf8(term).ok()?).ok())
+            .reduce(|a, b| a?.checked_add(b?))?
+    };
     let read = match (unit, number.parse::<f64>()) {
         (Some(unit), Ok(number)) if is_one_number => {
             Duration::try_from_secs_f64(number * unit).ok()
         }
-        _ if text.ends_with("mo") => humantime::parse_duration(&format!("{number}months")).ok(),
-        _ => humantime::parse_duration(text).ok(),
+        _ if text.ends_with("mo") => sum(&format!("{number}months")),
+        _ => sum(text),
     };
     read.ok_or_else(|| "not a duration, such as 10s, '1m 30s' or 500ms".to_owned())
 }
@@ -140,7 +156,7 @@ mod tests {
             "-1s",
             ".",
             "1.2.3",
-            "10S",
+            "1H30M",
             "s",
             "1e3",
             "inf",

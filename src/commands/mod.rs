@@ -39,6 +39,7 @@ use crate::config::{self, ConfigError};
 use crate::exit::Exit;
 use crate::lock::Owner;
 use crate::output::{self, Console, JsonLog, Screen};
+use crate::system::files::expand_home;
 
 /// Carries out a command and says in one line what went wrong, if anything.
 pub(crate) fn carry_out(cli: &Cli) -> Exit {
@@ -51,6 +52,9 @@ pub(crate) fn carry_out(cli: &Cli) -> Exit {
     }
     let needs = needs::of(&cli.command);
     let session = Session::new(store.unwrap_or(&StoreArgs::default()), needs);
+    for slip in config::slips(&cli.command) {
+        session.console.say(&format_args!("warning: {slip}"));
+    }
     let done = match &cli.command {
         Command::Run(args) => run::run(session, args),
         Command::Acquire(args) => lease::acquire(session, args),
@@ -93,6 +97,7 @@ fn screen() -> Option<Screen> {
 /// link stays a link, and a device or a pipe is written to: it must not become
 /// a file.
 fn replace(path: &Path, text: &str) -> Result<(), ConfigError> {
+    let path = &expand_home(path);
     let written = match fs::metadata(path) {
         Ok(facts) if !facts.is_file() => fs::write(path, text),
         Ok(_) => fs::canonicalize(path).and_then(|path| exchange(&path, text)),

@@ -21,6 +21,7 @@ use crate::lease::events::Events;
 use crate::lock::{Due, Excuse, Holder, Key, State, Who, foremost, to_millis};
 use crate::output::diagnosis::{on_key, run_line};
 use crate::output::{self, Console, Diagnosis, HeldBy, RunReport, StatusRow};
+use crate::system::files::expand_home;
 use crate::system::shell::quote;
 use crate::system::signals::Inherited;
 use crate::system::terminal;
@@ -305,7 +306,7 @@ pub(super) fn write_report(args: &RunArgs, console: Console, report: &RunReport<
                 .create(true)
                 .truncate(true)
                 .custom_flags(libc::O_NONBLOCK)
-                .open(path)?;
+                .open(expand_home(path))?;
             file.write_all(text.as_bytes())
         });
     if let Err(error) = written {

@@ -95,6 +95,15 @@ pub(super) fn options() -> Vec<Known> {
     options.collect()
 }
 
+/// Returns whether `run` has this option, other than the key, which jobs find in a variable.
+pub(super) fn is_option(name: &str) -> bool {
+    static RUN: std::sync::LazyLock<Command> = std::sync::LazyLock::new(|| subcommand("run"));
+    name != "key"
+        && RUN
+            .get_arguments()
+            .any(|option| option.get_long() == Some(name))
+}
+
 /// Returns the file's settings for a command and a key. Of two values for one option,
 /// and of two options that exclude each other, the later one counts.
 ///

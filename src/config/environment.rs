@@ -19,6 +19,7 @@ pub(super) struct Environment {
     pub(super) xdg_config_home: Option<OsString>,
     pub(super) xdg_state_home: Option<OsString>,
     pub(super) home: Option<OsString>,
+    pub(super) mysql_home: Option<OsString>,
     pub(super) mysql_host: Option<OsString>,
     pub(super) mysql_tcp_port: Option<OsString>,
     pub(super) mysql_unix_port: Option<OsString>,
@@ -34,6 +35,23 @@ pub(super) struct Environment {
 )]
 pub(super) fn variable(name: &str) -> Option<OsString> {
     std::env::var_os(name).filter(|value| !value.is_empty())
+}
+
+/// Returns the names that begin with `DBLOCK_` in any case, and whether their values are empty.
+#[expect(clippy::disallowed_methods, reason = "as for `variable`")]
+pub(super) fn own_variables() -> impl Iterator<Item = (String, bool)> {
+    std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.is_empty())))
+        .filter(|(name, _)| name.to_ascii_uppercase().starts_with("DBLOCK_"))
+}
+
+/// Returns a variable with the path of a file, without what a `.env` file leaves around it.
+fn file(name: &str) -> Option<OsString> {
+    let path = variable(name)?;
+    match path.to_str().filter(|path| !Path::new(path).exists()) {
+        Some(text) => Some(text.trim().trim_matches(['"', '\'']).into()),
+        None => Some(path),
+    }
 }
 
 /// Returns a variable with the path of a directory. A relative path must be ignored
@@ -63,11 +81,12 @@ impl Environment {
         Self {
             url: variable("DBLOCK_URL"),
             password: variable("DBLOCK_PASSWORD"),
-            password_file: variable("DBLOCK_PASSWORD_FILE"),
-            config: variable("DBLOCK_CONFIG"),
+            password_file: file("DBLOCK_PASSWORD_FILE"),
+            config: file("DBLOCK_CONFIG"),
             xdg_config_home: folder("XDG_CONFIG_HOME"),
             xdg_state_home: folder("XDG_STATE_HOME"),
             home: folder("HOME"),
+            mysql_home: variable("MARIADB_HOME").or_else(|| variable("MYSQL_HOME")),
             mysql_host: variable("MYSQL_HOST"),
             mysql_tcp_port: variable("MYSQL_TCP_PORT"),
             mysql_unix_port: variable("MYSQL_UNIX_PORT"),

@@ -11,6 +11,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::ConfigError;
+use crate::system::files::{expand_home, read_string};
 
 pub(super) use access::why_unreadable;
 
@@ -98,7 +99,8 @@ const MATCH: &str = "match";
 impl ConfigFile {
     /// Reads a file that the user named, which must exist.
     pub(super) fn read_named(path: &Path) -> Result<Self, ConfigError> {
-        let text = fs::read_to_string(path).map_err(|error| unreadable(path, &error))?;
+        let path = &expand_home(path);
+        let text = read_string(path).map_err(|error| unreadable(path, &error))?;
         Self::parse(path, &text)
     }
 
@@ -111,7 +113,7 @@ impl ConfigFile {
         decides: bool,
     ) -> Result<Option<Self>, ConfigError> {
         for path in paths {
-            match fs::read_to_string(path) {
+            match read_string(path) {
                 Ok(text) => return Self::parse(path, &text).map(Some),
                 Err(error)
                     if matches!(
@@ -135,6 +137,13 @@ impl ConfigFile {
             // Only the first line of the error, because the others quote the file.
             let said = error.message().lines().next();
             let said = said.filter(|said| !said.contains("invalid "));
+            let is_pasted = text
+                .lines()
+                .nth(line - 1)
+                .is_some_and(|it| it.contains('\u{a0}'));
+            let said = is_pasted
+                .then_some("replace the no-break space with a blank")
+                .or(said);
             reader.wrong(
                 line,
                 said.unwrap_or("this is not TOML: strings need quotes"),

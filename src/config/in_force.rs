@@ -88,7 +88,7 @@ impl Resolved {
         all.push(shown("store", self.address.scheme(), ""));
         for field in Field::ALL {
             if let (Some(value), Some(origin)) = (fields.get(field), fields.origin(field)) {
-                let value = if field == Field::Password {
+                let value = if field == self.address.secret_field() {
                     "***"
                 } else {
                     value

@@ -13,6 +13,7 @@
 //! | `client.rs`, `option_file.rs` | the settings of MySQL's own clients |
 //! | `in_force.rs` | `dblock config show` |
 //! | `caller.rs` | this process, and the job that it runs in |
+//! | `slips.rs` | warnings about input that was hardly meant |
 //! | `secret.rs` | the protection of passwords |
 
 mod caller;
@@ -20,17 +21,20 @@ mod client;
 mod defaults;
 mod environment;
 mod file;
+#[cfg(test)]
+mod fuzz;
 mod in_force;
 pub mod option_file;
 mod secret;
 mod settings;
+mod slips;
 mod sources;
 
 pub(crate) use caller::{claimant, outer_leases, surrounding_lease};
 pub(crate) use defaults::with_defaults;
 pub(crate) use environment::{cron_zones, has_screen, search_path, wants_colors};
 pub(crate) use in_force::{InForce, in_force};
-pub(crate) use secret::credentials;
-pub(crate) use secret::protect;
+pub(crate) use secret::{credentials, protect, without_passwords};
 pub use settings::ConfigError;
 pub(crate) use settings::{Settings, nothing_configured, settings, settings_if_any};
+pub(crate) use slips::slips;

@@ -1,7 +1,8 @@
 //! Protection of passwords in files, on the command line and in memory.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::fs;
+use std::ops::Range;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -9,7 +10,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::ConfigError;
 use super::file::why_unreadable;
-use crate::store::Secret;
+use crate::store::{Address, Secret};
+use crate::system::files::{expand_home, read_string};
 use crate::system::origin;
 
 /// Variables that may contain credentials. The last one is also for other programs.
@@ -54,29 +56,48 @@ pub(crate) fn protect(args: &[OsString]) {
 /// Overwrites the passwords in the command line that ps(1) shows.
 fn mask(line: &mut [u8]) {
     for word in line.split_mut(|&byte| byte == 0) {
-        if let Some((place, length)) = password(word) {
-            word[place..place + length].fill(b'*');
+        if let Some(place) = password(word) {
+            word[place].fill(b'*');
         }
     }
 }
 
-/// Returns the position and length of the password of a URL in an argument.
-fn password(argument: &[u8]) -> Option<(usize, usize)> {
+/// Returns where the password is in an argument that is a URL.
+fn password(argument: &[u8]) -> Option<Range<usize>> {
     let scheme = argument.windows(3).position(|part| part == b"://")?;
+    let (front, rest) = argument.split_at(scheme + 3);
     // In an argument of the job such a text may be anything.
-    let named = argument[..scheme].strip_prefix(b"--url=");
-    if !named
-        .unwrap_or(&argument[..scheme])
-        .iter()
-        .all(|&byte| is_of_scheme(byte.into()))
-    {
-        return None;
-    }
-    let login = scheme + 3;
-    let end = login + argument[login..].iter().rposition(|&byte| byte == b'@')?;
-    let colon = login + argument[login..end].iter().position(|&byte| byte == b':')?;
-    let length = end - colon - 1;
-    (length > 0).then_some((colon + 1, length))
+    let front = str::from_utf8(front).ok().filter(|front| is_url(front))?;
+    let place = password_behind(front, rest)?;
+    Some(front.len() + place.start..front.len() + place.end)
+}
+
+/// Returns whether an argument that begins so, up to its `://`, is a URL and nothing else.
+fn is_url(front: &str) -> bool {
+    let front = front
+        .trim_end_matches("://")
+        .trim_end_matches(|c| is_of_scheme(c) || c == ':');
+    ["", "--url=", "DBLOCK_URL="].contains(&front.trim_end_matches(Address::is_padding))
+}
+
+/// Returns where a password may be in the `rest` of a URL, whose `front` ends with `://`.
+fn password_behind(front: &str, rest: &[u8]) -> Option<Range<usize>> {
+    let scheme = front
+        .trim_end_matches("://")
+        .rsplit(|c| !is_of_scheme(c))
+        .next()?;
+    let login = rest.iter().rposition(|&byte| byte == b'@').and_then(|end| {
+        let colon = rest[..end].iter().position(|&byte| byte == b':');
+        let alone = Address::takes_password_alone(scheme).then_some(0);
+        Some(colon.map(|colon| colon + 1).or(alone)?..end)
+    });
+    // Nothing tells where a password ends that is not encoded.
+    let parameter = Secret::in_parameter(rest).map(|start| start..rest.len());
+    let places = login
+        .into_iter()
+        .chain(parameter)
+        .filter(|place| !place.is_empty());
+    places.reduce(|login, parameter| login.start.min(parameter.start)..parameter.end)
 }
 
 /// Returns whether a URL's scheme may contain the character (RFC 3986, 3.1).
@@ -86,27 +107,23 @@ fn is_of_scheme(letter: char) -> bool {
 
 /// Reads a password from a file, without the line end that editors and `echo` add.
 pub(super) fn read_password(path: &Path, source: &str) -> Result<Secret, ConfigError> {
-    let failed = |why: &dyn std::fmt::Display| {
+    let path = &expand_home(path);
+    let text = read_string(path).map_err(|error| {
         ConfigError::Config(format!(
-            "cannot read the password from {} ({source}): {why}",
-            path.display()
+            "cannot read the password from {} ({source}): {}",
+            path.display(),
+            why_unreadable(path, &error)
         ))
-    };
-    let bytes = fs::read(path).map_err(|error| failed(&why_unreadable(path, &error)))?;
-    let mut text = String::from_utf8(bytes).map_err(|_| failed(&"it is not UTF-8"))?;
-    if text.ends_with('\n') {
-        text.pop();
-        if text.ends_with('\r') {
-            text.pop();
-        }
-    }
-    Ok(Secret::new(text))
+    })?;
+    Ok(Secret::new(
+        text.strip_suffix('\n').unwrap_or(&text).to_owned(),
+    ))
 }
 
 /// Returns a warning if every user of this host may read the file, which contains a
 /// password.
 pub(super) fn warning(path: &Path) -> Option<String> {
-    is_open_to_all(path).then(|| {
+    is_open_to_all(&expand_home(path)).then(|| {
         format!(
             "every user of this host can read the password in {}; chmod o-r it",
             path.display()
@@ -126,14 +143,9 @@ fn is_open_to_all(path: &Path) -> bool {
     allows(&path, 0o004) && path.ancestors().skip(1).all(|folder| allows(folder, 0o001))
 }
 
-/// Returns whether an argument is a URL with a password.
-pub(super) fn has_password(url: &OsStr) -> bool {
-    password(url.as_bytes()).is_some()
-}
-
 /// Hides passwords in an argument of a command, which may be a shell script: those in
 /// URLs, and dblock's own.
-pub(super) fn without_passwords(argument: &str) -> String {
+pub(crate) fn without_passwords(argument: &str) -> String {
     const VARIABLE: &str = "DBLOCK_PASSWORD=";
     let shown = without_logins(argument);
     let Some((before, value)) = shown.split_once(VARIABLE) else {
@@ -155,17 +167,12 @@ fn without_logins(argument: &str) -> String {
     while let Some(scheme) = rest.find("://") {
         let (before, url) = rest.split_at(scheme + 3);
         // A password may contain blanks if the URL is the whole argument.
-        let front = before[..scheme].trim_end_matches(is_of_scheme);
-        let is_whole = shown.is_empty() && ["", "--url=", "DBLOCK_URL="].contains(&front);
+        let is_whole = shown.is_empty() && is_url(before);
         shown.push_str(before);
         let ends = |c: char| !is_whole && (c.is_whitespace() || "'\"".contains(c));
         let (url, behind) = url.split_at(url.find(ends).unwrap_or(url.len()));
-        let login = url.rfind('@').and_then(|end| {
-            let colon = url[..end].find(':')?;
-            Some((&url[..=colon], &url[end..]))
-        });
-        match login {
-            Some((user, host)) => shown.extend([user, "***", host]),
+        match password_behind(before, url.as_bytes()) {
+            Some(place) => shown.extend([&url[..place.start], "***", &url[place.end..]]),
             None => shown.push_str(url),
         }
         rest = behind;
@@ -179,12 +186,15 @@ mod tests {
 
     #[test]
     fn the_password_of_a_url_is_found() {
-        let found = |text: &str| {
-            password(text.as_bytes()).map(|(place, length)| text[place..place + length].to_owned())
-        };
+        let found = |text: &str| password(text.as_bytes()).map(|place| text[place].to_owned());
         assert_eq!(found("mysql://u:p@h/d").as_deref(), Some("p"));
         assert_eq!(found("--url=mysql://u:p@w:x@h/d").as_deref(), Some("p@w:x"));
         assert_eq!(found("redis://:p@h").as_deref(), Some("p"));
+        assert_eq!(found("--url= Valkeys://p@h").as_deref(), Some("p"));
+        assert_eq!(
+            found("jdbc:mysql://h/d?Password=p&w").as_deref(),
+            Some("p&w")
+        );
         assert_eq!(found("mysql://u@h/d"), None);
         assert_eq!(found("mysql://u:@h/d"), None);
         assert_eq!(found("mysql://h:3306/d"), None);
@@ -245,6 +255,11 @@ mod tests {
                 "dblock run --url 'mysql://u:***@h/d' -k k -- mail a@b",
             ),
             ("mysql://u@h:3306/d", "mysql://u@h:3306/d"),
+            (
+                "redis-cli -u redis://p@h ping",
+                "redis-cli -u redis://***@h ping",
+            ),
+            ("mysql://u@h/d?pwd=p@w", "mysql://u@h/d?pwd=***"),
             ("https://u:p@h/", "https://u:***@h/"),
             (
                 "curl rediss://:p@h ftp://a:b@c",

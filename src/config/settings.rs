@@ -7,7 +7,8 @@ use thiserror::Error;
 
 use super::environment::Environment;
 use super::file::Scalar;
-use super::secret::{self, has_password, set_password_origin};
+use super::secret::{self, set_password_origin};
+use super::slips;
 use super::sources::{HistoryKeep, Sources, wrong_url};
 use crate::cli::StoreArgs;
 use crate::store::{Address, Endpoint, Field, Login};
@@ -126,7 +127,17 @@ pub(super) fn find(
         return Ok(None);
     };
     let mut warnings = Vec::new();
-    if args.url.as_ref().is_some_and(|url| has_password(url)) {
+    let file = sources.file.as_ref().map(|(file, _)| file);
+    let sections = file.iter().flat_map(|file| &file.sections);
+    warnings.extend(sections.filter_map(|section| slips::lookalike(section.pattern.as_ref()?)));
+    if let Some(path) = address.fields.get(Field::Path).filter(|_| !args.local) {
+        let is_variable = args.url.is_none() && environment.url.is_some();
+        let file = file.filter(|_| args.url.is_none() && !is_variable);
+        let slip = slips::lock_file(path, is_variable, file.map(|file| &*file.path));
+        warnings.extend(slip.map_err(|why| wrong_url(&source, &why))?);
+    }
+    let in_url = address.fields.get(Field::Password);
+    if args.url.is_some() && in_url.is_some_and(|password| !password.is_empty()) {
         warnings.push(
             "other users can see a password on the command line; use DBLOCK_PASSWORD_FILE or an \
              option file"
@@ -135,6 +146,7 @@ pub(super) fn find(
     }
     if address.login() != Login::None {
         sources.complete(&mut address)?;
+        warnings.extend(slips::password(&address));
         warnings.extend(sources.password_file(&address).and_then(secret::warning));
     }
     let history = match sources.entry("history") {

@@ -581,7 +581,8 @@ fn start_fault(spec: &JobSpec, error: &io::Error) -> StartFault {
         Some(file) if missing => StartFault {
             kind: Unstarted::NotExecutable,
             text: format!(
-                "cannot execute {}: its interpreter ('#!' line or loader) was not found",
+                "cannot execute {}: its interpreter ('#!' line or loader) was not found, or it has \
+                 Windows line ends",
                 file.display()
             ),
         },
@@ -608,7 +609,9 @@ fn shell_needed(command: &str) -> &'static str {
     let is_name = |name: &str| {
         !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
     };
-    if command.contains(|c: char| c.is_whitespace() || "&|;<>$`".contains(c))
+    if command.ends_with('\r') {
+        "; it ends with a carriage return: save the crontab or script with Unix line ends"
+    } else if command.contains(|c: char| c.is_whitespace() || "&|;<>$`".contains(c))
         || BUILTINS.contains(&command)
     {
         "; dblock does not use a shell: run sh -c with the whole line in quotes"

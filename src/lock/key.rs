@@ -30,7 +30,9 @@ pub enum KeyError {
     #[error("a key has at most {KEY_MAX_BYTES} bytes of UTF-8, this one has {0}")]
     TooLong(usize),
     /// There is a control character at this byte.
-    #[error("a key must not contain control characters (there is one at byte {0})")]
+    #[error(
+        "a key must not contain control characters, such as a Windows line end (there is one at byte {0})"
+    )]
     Control(usize),
     /// The text starts or ends with white space.
     #[error("a key must not start or end with a blank")]

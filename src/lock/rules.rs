@@ -117,7 +117,7 @@ pub fn renew(rows: &mut Rows, grant: &Grant, ttl: Ttl, revive: Revive, now: Now)
     }
     row.expires_at = after(now.clock, ttl.get());
     row.ttl = ttl.get();
-    row.renewals += 1;
+    row.renewals = row.renewals.saturating_add(1);
     Renewed::Extended
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::backends::{BACKENDS, Backend, Login};
+use super::backends::{BACKENDS, Backend, Login, own_scheme};
 use super::endpoint::Endpoint;
 use super::fields::{Field, Fields};
 use super::url::{Secret, UrlError};
@@ -26,6 +26,8 @@ impl Address {
         // `echo` adds a line end to a secret or variable.
         let url = url.strip_suffix('\n').unwrap_or(url);
         let url = url.strip_suffix('\r').unwrap_or(url);
+        let url = url.trim_start_matches(Self::is_padding);
+        let url = url.strip_prefix("jdbc:").unwrap_or(url);
         if url.starts_with(['"', '\'']) {
             return Err(UrlError::quoted());
         }
@@ -33,6 +35,7 @@ impl Address {
         let (scheme, rest) = url
             .split_once(':')
             .ok_or_else(|| UrlError::new(format!("not a store URL: expected {}", expected())))?;
+        let scheme = &*own_scheme(scheme);
         let named =
             |backend: &Backend| backend.scheme == scheme || backend.tls_scheme == Some(scheme);
         let mut address = Self::of(named)
@@ -42,10 +45,33 @@ impl Address {
             let mode = "verify-identity";
             address.fields.set(Field::SslMode, mode, origin);
         }
+        let rest = match address.login() {
+            // A file may have such a name, and locks in it.
+            Login::None => rest,
+            _ => rest.trim_end(),
+        };
         for (field, text) in (address.backend.code()?.read)(rest)? {
             address.fields.set(field, text, origin);
         }
         Ok(address)
+    }
+
+    /// Returns whether a character in front of a URL is no part of it.
+    pub(crate) fn is_padding(c: char) -> bool {
+        c.is_whitespace() || c == '\u{feff}'
+    }
+
+    /// Returns whether a login without a colon may be a password, as for redis-cli(1).
+    pub(crate) fn takes_password_alone(scheme: &str) -> bool {
+        own_scheme(scheme).starts_with("redis")
+    }
+
+    /// Returns the field that must not be shown.
+    pub(crate) fn secret_field(&self) -> Field {
+        match self.fields.get(Field::Password) {
+            None if Self::takes_password_alone(self.scheme()) => Field::User,
+            _ => Field::Password,
+        }
     }
 
     /// Returns the address of the store that the option files of MySQL's clients

@@ -126,6 +126,24 @@ pub(super) const BACKENDS: &[Backend] = &[
     },
 ];
 
+/// Returns dblock's name for a scheme of other clients. Only drivers may follow a `+`:
+/// `+srv`, `+sentinel` or `+ssl` would change the meaning.
+pub(super) fn own_scheme(scheme: &str) -> String {
+    const DRIVERS: &str = "pymysql mysqldb mysqlconnector mariadbconnector aiomysql asyncmy";
+    let scheme = scheme.to_ascii_lowercase();
+    let parts = scheme.split_once('+');
+    let parts = parts.filter(|(_, driver)| DRIVERS.split(' ').any(|known| known == *driver));
+    let own = match parts.map_or(&*scheme, |(name, _)| name) {
+        "mariadb" | "mysql2" | "trilogy" => "mysql",
+        "sqlite3" => "sqlite",
+        "valkey" => "redis",
+        "valkeys" => "rediss",
+        "zk" => "zookeeper",
+        other => other,
+    };
+    own.to_owned()
+}
+
 impl Backend {
     pub(super) fn code(&self) -> Result<&Code, UrlError> {
         let left_out = || {

@@ -153,9 +153,9 @@ impl Fields {
 
     /// Returns whether a field is 1.
     pub(super) fn is_on(&self, field: Field) -> Result<bool, UrlError> {
-        match self.get(field) {
-            None | Some("0") => Ok(false),
-            Some("1") => Ok(true),
+        match self.get(field).map(str::to_ascii_lowercase).as_deref() {
+            None | Some("0" | "false") => Ok(false),
+            Some("1" | "true") => Ok(true),
             Some(_) => Err(self.wrong(field, &"must be 0 or 1")),
         }
     }

@@ -26,6 +26,32 @@ impl Secret {
     pub fn reveal(&self) -> &str {
         &self.0
     }
+
+    /// Returns a property of the password that its owner may have missed.
+    pub(crate) fn oddity(&self) -> Option<&'static str> {
+        let text = self.reveal();
+        let is_quoted = |quote| text.len() > 1 && text.starts_with(quote) && text.ends_with(quote);
+        if text.ends_with(['\r', '\n']) {
+            Some("ends with a line end, which is part of it")
+        } else if text.trim() != text {
+            Some("begins or ends with a blank, which is part of it")
+        } else if is_quoted('"') || is_quoted('\'') {
+            Some("has quotes around it, which are part of it")
+        } else {
+            None
+        }
+    }
+
+    /// Returns where a password begins that follows its name, as in `?password=`.
+    pub(crate) fn in_parameter(text: &[u8]) -> Option<usize> {
+        let text = text.to_ascii_lowercase();
+        let names = ["password=", "passwd=", "pass=", "pwd=", "auth="];
+        (0..=text.len()).find(|&at| {
+            names
+                .iter()
+                .any(|name| text[..at].ends_with(name.as_bytes()))
+        })
+    }
 }
 
 impl fmt::Debug for Secret {
@@ -187,6 +213,8 @@ fn second_meaning(authority: &str, login: &str, path: &str) -> Option<String> {
     } else if user.contains(',') || after_first.contains(&format!(",{user}:")) {
         "write the login once, before the first host, as in //USER@a,b; a ',' that belongs to \
          the login is %2C"
+    } else if authority.ends_with(')') {
+        "write HOST:PORT without tcp(…) around it"
     } else if path.contains([',', ';']) {
         "write the path once, after the last host, as in //a,b/PATH; a ',' that belongs to the \
          path is %2C, and a ';' is %3B"

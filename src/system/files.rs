@@ -27,13 +27,15 @@ pub(crate) fn as_text(bytes: &[u8]) -> Vec<u8> {
 /// Expands a leading `~`, `$HOME` or `${HOME}`, which no shell does in a file or behind `=`.
 /// A file that exists under the literal name is the one that is meant.
 pub(crate) fn expand_home(path: &Path) -> PathBuf {
-    let rest = below_home(path).filter(|_| !path.exists());
+    let mut names = ["~", "$HOME", "${HOME}"].into_iter();
+    let rest = names.find_map(|home| path.strip_prefix(home).ok());
+    let rest = rest.filter(|_| !path.exists());
     let expanded = rest.and_then(|rest| Some(std::env::home_dir()?.join(rest)));
     expanded.unwrap_or_else(|| path.to_owned())
 }
 
-/// Returns the rest of a path that begins with a name for the home directory.
-pub(crate) fn below_home(path: &Path) -> Option<&Path> {
-    let mut names = ["~", "$HOME", "${HOME}"].into_iter();
-    names.find_map(|home| path.strip_prefix(home).ok())
+/// Reads a text file that has to be Unicode.
+pub(crate) fn read_string(path: &Path) -> io::Result<String> {
+    String::from_utf8(read_text(path)?)
+        .map_err(|_| io::Error::other("it is not UTF-8; save it as UTF-8"))
 }

@@ -326,7 +326,7 @@ fn odd_ttls() {
         refused(64, call, &["1s", "30d"]);
     }
     for ttl in [
-        "", "-1", "-1s", "10S", "ten", "1e3", "nan", "inf", "1s;", "١",
+        "", "-1", "-1s", "10X", "ten", "1e3", "nan", "inf", "1s;", "١",
     ] {
         let call = configured()
             .args(["run", "--key", "k"])
@@ -397,7 +397,9 @@ fn a_url_that_makes_no_sense_is_usage_on_the_command_line() {
 
 #[test]
 fn a_url_that_makes_no_sense_is_configuration_in_the_environment() {
-    for url in nonsense() {
+    let empty = run().env("DBLOCK_URL", "").args(TRUE).run();
+    empty.code(78).says(&["DBLOCK_URL", "empty"]);
+    for url in nonsense().into_iter().filter(|url| !url.is_empty()) {
         refused(
             78,
             run().env("DBLOCK_URL", &url).args(TRUE),

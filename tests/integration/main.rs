@@ -80,6 +80,7 @@ mod job {
     mod unkillable;
 }
 mod config {
+    mod forms;
     mod option_files;
     mod settings;
 }

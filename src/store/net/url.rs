@@ -34,14 +34,9 @@ pub(in crate::store) fn read_url(
         said.push((Field::Database, parts.database));
     }
     for (name, value) in parts.parameters {
-        let field = Field::named(&name).filter(|field| parameters.contains(field));
-        let field = field.ok_or_else(|| {
-            let known: Vec<_> = parameters.iter().map(|field| field.name()).collect();
-            UrlError::new(format!(
-                "unknown parameter after '?'; supported are {}",
-                known.join(", ")
-            ))
-        })?;
+        let Some(field) = parameter(&name, parameters)? else {
+            continue;
+        };
         if said
             .iter()
             .any(|(earlier, text)| *earlier == field && *text != value)
@@ -61,7 +56,46 @@ pub(in crate::store) fn read_url(
         }
         said.push((field, value));
     }
+    // All other fields appear in messages.
+    let mut shown = said.iter().filter(|(field, _)| *field != Field::Password);
+    if shown.any(|(_, text)| Secret::in_parameter(text.as_bytes()).is_some()) {
+        return Err(UrlError::new(
+            "write '?' before the first parameter, and '&' before the others",
+        ));
+    }
     Ok(said)
+}
+
+/// Returns the field of a parameter, also by the names that other clients have for it, or
+/// `None` if it only concerns an application's data. An unknown name may be part of a password.
+fn parameter(name: &str, known: &[Field]) -> Result<Option<Field>, UrlError> {
+    let plain = |name: &str| name.to_ascii_lowercase().replace(['-', '_'], "");
+    let name = plain(name);
+    let name = match name.as_str() {
+        "user" | "username" => return Ok(Some(Field::User)),
+        "password" => return Ok(Some(Field::Password)),
+        "db" | "database" => return Ok(Some(Field::Database)),
+        "charset" | "encoding" | "characterencoding" | "useunicode" | "collation" | "parsetime"
+        | "servertimezone" => return Ok(None),
+        // Clients disagree on whether these check the server's identity.
+        "ssl" | "usessl" | "tls" => {
+            return Err(UrlError::new(
+                "for TLS write ssl-mode=verify-identity, ssl-mode=required or ssl-mode=disabled",
+            ));
+        }
+        "unixsocket" | "socketpath" => "socket",
+        "sslrootcert" | "sslcacerts" | "cacert" => "sslca",
+        "allowpublickeyretrieval" => "getserverpublickey",
+        other => other,
+    };
+    let field = known.iter().find(|field| plain(field.name()) == name);
+    field.map(|field| Some(*field)).ok_or_else(|| {
+        let known: Vec<_> = known.iter().map(|field| field.name()).collect();
+        UrlError::new(format!(
+            "unknown parameter after '?'; supported are {}",
+            known.join(", ")
+        ))
+    })
 }
 
 fn is_this_host(host: &Host) -> bool {

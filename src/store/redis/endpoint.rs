@@ -95,7 +95,7 @@ fn number(fields: &Fields, field: Field) -> Result<u32, UrlError> {
 impl Server {
     fn new(fields: &Fields) -> Result<Self, UrlError> {
         let tls = Tls::new(fields)?;
-        let settle = fields.get(Field::Settle).map(humantime::parse_duration);
+        let settle = fields.get(Field::Settle).map(crate::cli::duration);
         let settle = settle
             .transpose()
             .map_err(|_| fields.wrong(Field::Settle, &"not a length of time, such as 60s or 0s"))?;

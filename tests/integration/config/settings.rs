@@ -39,13 +39,12 @@ fn keys_of_different_bytes_are_different_locks(store: &TestStore) {
                 .arg(format!("--key={key}"))
                 .run()
         };
-        let owner = acquire(held).code(0).quiet().text().trim_end().to_owned();
+        let owner = acquire(held).code(0).text().trim_end().to_owned();
         store
             .dblock()
             .args(["run", "--key", other, "--", "true"])
             .run()
-            .code(0)
-            .quiet();
+            .code(0);
         store
             .dblock()
             .args(["run", "--key", held, "--", "true"])
@@ -223,9 +222,9 @@ fn a_line_end_behind_a_url_is_no_part_of_it() {
         let run = store.run("k").env("DBLOCK_URL", store.url() + end);
         run.job("exit 5").run().code(5).quiet();
     }
-    let on_server = Dblock::unconfigured().env("DBLOCK_URL", "mysql://u@h/d\n\n");
+    let on_server = Dblock::unconfigured().env("DBLOCK_URL", "mysql://u@h/d\nx");
     on_server
-        .arg("status")
+        .args(["config", "show"])
         .run()
         .code(78)
         .one_line(&["line end"]);
