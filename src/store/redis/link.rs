@@ -149,7 +149,9 @@ fn log_in(
     };
     // First, because a Sentinel also refuses the password and the database.
     health::admit(server, peer, &info).map_err(failed)?;
-    for answer in &answers {
+    // A server that answers INFO needs no password, whatever it says of a name taken for one.
+    let is_name = server.user.is_some() && server.password.is_none() && !info.is_empty();
+    for answer in answers.iter().skip(is_name.into()) {
         if let Value::ServerError(error) = answer {
             return Err(failed(fault::at_login(server, error)));
         }
@@ -163,6 +165,9 @@ fn login(server: &Server) -> Vec<Cmd> {
     let mut commands = Vec::new();
     if let Some(password) = &server.password {
         commands.push(cmd("AUTH").arg(&server.user).arg(password.reveal()).clone());
+    } else if let Some(word) = &server.user {
+        // redis-cli takes a single word before the `@` for the password.
+        commands.push(cmd("AUTH").arg(word).clone());
     }
     if server.database != 0 {
         commands.push(cmd("SELECT").arg(server.database).clone());
