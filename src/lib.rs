@@ -27,6 +27,8 @@ pub mod client;
 mod commands;
 mod config;
 pub mod exit;
+#[cfg(test)]
+mod fuzz;
 pub mod job;
 mod lease;
 pub mod lock;
@@ -132,7 +134,7 @@ fn usage(error: &clap::Error, args: &[OsString]) -> Exit {
     let tip = cli::advice(error, command.trim_end()).or(tip);
     let tip = tip.map_or(String::new(), |tip| format!(" ({tip})"));
     let line = format!("{wrong}{tip}; see 'dblock {command}--help'");
-    Console::default().say(&redacted(&line));
+    Console::default().say(&redacted(&config::without_passwords(&line)));
     Status::Usage.into()
 }
 

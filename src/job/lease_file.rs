@@ -316,6 +316,9 @@ impl LeaseFileLocation {
 }
 
 #[cfg(test)]
+mod fuzz;
+
+#[cfg(test)]
 mod tests {
     use super::*;
 

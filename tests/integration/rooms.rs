@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 /// The rooms from the ground up. `cli` and `exit` stand for their files.
 const ROOMS: &[&str] = &[
     "system",
+    "fuzz",
     "exit",
     "lock",
     "cli",

@@ -18,6 +18,8 @@
 //! | `quorum.rs` | several servers, most of which have to agree |
 
 mod contract;
+#[cfg(test)]
+mod fuzz;
 mod quorum;
 mod record;
 mod store;

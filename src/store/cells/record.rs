@@ -89,7 +89,9 @@ impl Record {
             Phase::Held | Phase::Revoked => Some(to_millis(row.ttl)),
             Phase::Released | Phase::Done => Some(0),
             Phase::Blocked if row.expires_at == i64::MAX => None,
-            Phase::Blocked => Some(to_millis(millis(row.expires_at - row.granted_at))),
+            Phase::Blocked => Some(to_millis(millis(
+                row.expires_at.saturating_sub(row.granted_at),
+            ))),
         };
         Self {
             owner: row.grant.owner.to_string(),

@@ -25,6 +25,8 @@
 mod endpoint;
 mod examine;
 mod fault;
+#[cfg(test)]
+mod fuzz;
 mod http;
 mod keys;
 mod link;

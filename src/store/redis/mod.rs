@@ -18,6 +18,8 @@
 
 mod endpoint;
 mod fault;
+#[cfg(test)]
+mod fuzz;
 mod health;
 mod link;
 mod server;

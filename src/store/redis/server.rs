@@ -104,7 +104,7 @@ fn describe(script: &mut Cmd, change: &Change) {
 }
 
 /// Reads a cell as `change.lua` writes it.
-fn cell(name: &str, value: &[u8]) -> Option<Cell> {
+pub(super) fn cell(name: &str, value: &[u8]) -> Option<Cell> {
     let value = String::from_utf8_lossy(value);
     let mut parts = value.splitn(5, ' ');
     Some(Cell {

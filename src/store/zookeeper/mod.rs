@@ -30,6 +30,8 @@
 mod endpoint;
 mod examine;
 mod fault;
+#[cfg(test)]
+mod fuzz;
 mod known;
 mod link;
 mod nodes;

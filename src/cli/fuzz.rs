@@ -1,0 +1,69 @@
+//! Fuzzing of the values that people type.
+
+use jiff::{Timestamp, tz::TimeZone};
+
+use super::{Since, values};
+use crate::fuzz;
+use crate::lock::{Due, Every};
+
+const NOW: i64 = 1_800_000_000_000;
+
+#[test]
+fn durations() {
+    let samples = ["10s", "1m 30s", "1.5h", "90", "2mo", "1s 500ms 500ms"];
+    fuzz::text(5000, &samples, "ns|ms|d|w|y|M|:|,|forever", |text| {
+        values::ttl(text).ok();
+        values::retention(text).ok();
+        let read = values::duration(text).inspect(|length| {
+            let written = format!("{}s {}ns", length.as_secs(), length.subsec_nanos());
+            assert_eq!(values::duration(&written), Ok(*length));
+        });
+        read.is_ok()
+    });
+}
+
+#[test]
+fn dates() {
+    let samples = [
+        "7d",
+        "mon 02:00",
+        "2026-12-24 02:00:59",
+        "2026-12-24T02:00:00+01:00",
+    ];
+    fuzz::text(
+        5000,
+        &samples,
+        "yesterday|today| ago|T|Z|:|@|9999-12-31",
+        |text| {
+            let now = Timestamp::from_millisecond(NOW).expect("a time");
+            let now = now.to_zoned_datetime(TimeZone::UTC);
+            text.parse()
+                .is_ok_and(|since: Since| since.moment(&now).is_some())
+        },
+    );
+}
+
+#[test]
+fn schedules() {
+    let samples = [
+        "1h",
+        "@daily",
+        "*/5 2 * * 1-5; 0 6 1,29 feb sun",
+        "CRON_TZ=UTC 0 2 31 * *",
+    ];
+    fuzz::text(2000, &samples, "*|/|,|;|?|#5|L|W|+|@reboot|TZ=", |text| {
+        let every = values::every(text);
+        if let Ok(Every::Calendar(calendar)) = &every {
+            let again: crate::lock::Calendar = calendar.to_string().parse().expect("its own text");
+            assert_eq!(again.to_string(), calendar.to_string());
+            assert!(calendar.last(NOW) <= NOW && NOW < calendar.next(NOW));
+        }
+        every.map(|every| Due::new(every, NOW).period()).is_ok()
+    });
+}
+
+#[test]
+fn the_longest_duration_does_not_overflow() {
+    assert!(values::duration("18446744073709551615s 500ms 500ms").is_err());
+    assert!(values::duration("307445734561825860m 15s 1000ms").is_err());
+}

@@ -1,0 +1,27 @@
+//! Fuzzing of the lease file.
+
+use super::Record;
+use crate::fuzz;
+
+#[test]
+fn records() {
+    let sample = "dblock-lease 1\nkey a b\nslot 2\nslots 3\n\
+                  owner 01234567-89ab-4def-8123-456789abcdef\ntoken 7\nttl_ms 30000\nstate held\n\
+                  expires_ms 9\ntable `a`.b\nfence SELECT 1\n";
+    fuzz::text(
+        5000,
+        &[sample],
+        "\nstate lost\n|\nstate over\n|\nkey ",
+        |text| {
+            let Some((mut record, standing)) = Record::parse(text) else {
+                return false;
+            };
+            let written = record.text(standing);
+            for sql in [&mut record.table, &mut record.fence] {
+                sql.take_if(|sql| sql.contains(char::is_control));
+            }
+            assert_eq!(Record::parse(&written), Some((record, standing)));
+            true
+        },
+    );
+}
