@@ -276,13 +276,26 @@ fn tls_checks_whom_it_talks_to() {
         TcpStream::connect(("127.0.0.1", port)).map_err(|error| error.to_string())
     });
     let url = format!("zookeeper://localhost:{port}/?ssl-mode=verify-identity");
-    let unknown = run(&url, &[]).job("echo one").run();
+    // Java loads its TLS during the first handshakes, which on a busy host outlast the limits.
+    let answered = |url: &str| {
+        wait::within(Duration::from_secs(120), "an answer over TLS", || {
+            let output = run_for(url, "30s")
+                .arg("--connect-timeout=10s")
+                .job("true")
+                .run();
+            match crate::support::outcome::status(&output) == 69 {
+                true => Err(output.stderr),
+                false => Ok(output),
+            }
+        })
+    };
+    let unknown = answered(&url);
     unknown.code(78).one_line(&["unknown authority", "ssl-ca"]);
     let known = format!("{url}&ssl-ca={}", path("ca.pem"));
-    let nameless = run(&known, &[]).job("echo one").run().code(78);
+    let nameless = answered(&known).code(78);
     nameless.one_line(&["requires a client certificate", "ssl.clientAuth=none"]);
     let named = format!("{known}&ssl-cert={}", path("own.pem"));
-    run(&named, &[]).job("true").run().code(0);
+    answered(&named).code(0);
 }
 
 #[test]
