@@ -90,6 +90,11 @@ fn read(args: &StoreArgs, environment: &Environment) -> Result<Found, ConfigErro
     for file in USUAL {
         found.read_usual(Path::new(file)).map_err(failed)?;
     }
+    if let Some(folder) = &environment.mysql_home {
+        found
+            .read_usual(&Path::new(folder).join("my.cnf"))
+            .map_err(failed)?;
+    }
     if let Some(extra) = &args.defaults_extra_file {
         found.read_named(extra).map_err(failed)?;
     }
@@ -123,6 +128,9 @@ impl Flags {
         }
         let mode = match (self.ssl, self.verify) {
             (Some((false, origin)), _) => ("disabled", origin),
+            (_, Some((true, origin))) if fields.get(Field::SslCa).is_none() => {
+                ("verify-password", origin)
+            }
             (_, Some((true, origin))) => ("verify-identity", origin),
             (Some((true, _)), Some((false, origin))) => ("required", origin),
             // An authority alone already requires more.
@@ -391,7 +399,11 @@ mod tests {
             ("ssl=1\nssl-ca=/ca", None),
             ("ssl=0", Some("disabled")),
             ("skip-ssl", Some("disabled")),
-            ("ssl-verify-server-cert", Some("verify-identity")),
+            ("ssl-verify-server-cert", Some("verify-password")),
+            (
+                "ssl-verify-server-cert\nssl-ca=/ca",
+                Some("verify-identity"),
+            ),
             ("ssl\nskip-ssl-verify-server-cert", Some("required")),
             ("ssl_verify_server_cert=OFF", Some("preferred")),
             ("ssl\nssl-mode=VERIFY_CA", Some("VERIFY_CA")),

@@ -12,6 +12,8 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
+use crate::system::files::{as_text, expand_home};
+
 /// How deep includes may be nested.
 const DEEPEST: usize = 10;
 
@@ -91,6 +93,7 @@ impl Found {
 
     /// Reads a file, with its includes in place.
     fn read(&mut self, path: &Path, depth: usize) -> Result<io::Result<()>, OptionFileError> {
+        let path = &expand_home(path);
         let bytes = match contents(path) {
             Ok(Some(bytes)) => bytes,
             Ok(None) => {
@@ -158,6 +161,9 @@ impl Found {
                 "the path after '!include' or '!includedir' is missing",
             ));
         }
+        if self.files.len() > 1000 || self.settings.len() > 10_000 {
+            return Err(wrong("too much is included; remove the circular include"));
+        }
         if depth + 1 >= DEEPEST {
             return Ok(());
         }
@@ -169,7 +175,7 @@ impl Found {
             file: path.clone(),
             cause,
         };
-        let mut files: Vec<_> = fs::read_dir(&path)
+        let mut files: Vec<_> = fs::read_dir(expand_home(&path))
             .map_err(unreadable)?
             .filter_map(|entry| Some(entry.ok()?.path()))
             .filter(|path| path.extension().is_some_and(|end| end == "cnf"))
@@ -194,7 +200,7 @@ fn contents(path: &Path) -> io::Result<Option<Vec<u8>>> {
     }
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
-    Ok(Some(bytes))
+    Ok(Some(as_text(&bytes)))
 }
 
 /// Returns the path of a directive, if it begins with this word.

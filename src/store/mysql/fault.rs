@@ -306,13 +306,14 @@ pub(super) fn at_login(error: &mysql::Error, server: &Server, encrypted: bool) -
     match classify(error, server).error {
         StoreError::Unavailable(said) => StoreError::Unreachable(said),
         StoreError::Denied(said) if server.password.is_some() && is_access_denied(error) => {
-            if let Some(wrong) = server.password.as_ref().and_then(oddity) {
+            if let Some(wrong) = server.password.as_ref().and_then(Secret::oddity) {
                 return StoreError::Denied(format!("{said}; the given password {wrong}"));
             }
             // The server reports the same for a wrong password.
             let demand = match (&server.site, encrypted) {
                 (Site::Hosts(_), false) => "TLS (ssl-mode)",
-                (Site::Hosts(_), true) if !server.tls.has_identity() => {
+                (Site::Socket(_), false) => "TLS (ssl-mode=required)",
+                (_, true) if !server.tls.has_identity() => {
                     "a client certificate (ssl-cert, ssl-key)"
                 }
                 _ => return StoreError::Denied(format!("{said}; check the user and the password")),
@@ -321,21 +322,6 @@ pub(super) fn at_login(error: &mysql::Error, server: &Server, encrypted: bool) -
             StoreError::Denied(format!("{said}; {hint} {demand}"))
         }
         other => other,
-    }
-}
-
-/// Returns a property of a password that its owner may have missed.
-fn oddity(password: &Secret) -> Option<&'static str> {
-    let text = password.reveal();
-    let is_quoted = |quote| text.len() > 1 && text.starts_with(quote) && text.ends_with(quote);
-    if text.ends_with('\n') {
-        Some("ends with a line end, which is part of it")
-    } else if text.trim() != text {
-        Some("begins or ends with a blank, which is part of it")
-    } else if is_quoted('"') || is_quoted('\'') {
-        Some("has quotes around it, which are part of it")
-    } else {
-        None
     }
 }
 
@@ -432,7 +418,7 @@ mod tests {
 
     #[test]
     fn what_cannot_be_seen_of_a_password_is_named() {
-        let oddity = |text: &str| oddity(&Secret::new(text.to_owned())).unwrap_or_default();
+        let oddity = |text: &str| Secret::oddity(&Secret::new(text.to_owned())).unwrap_or_default();
         for plain in ["", "p", "p w", "'", "\"p'", "'p"] {
             assert_eq!(oddity(plain), "", "{plain}");
         }

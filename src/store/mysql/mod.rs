@@ -28,6 +28,8 @@ mod doctor;
 mod endpoint;
 mod examine;
 mod fault;
+#[cfg(test)]
+mod fuzz;
 mod history;
 mod link;
 mod locks;
@@ -39,6 +41,7 @@ mod room;
 mod row_lock;
 mod schema;
 mod server;
+mod server_proof;
 mod session;
 mod sql;
 mod store;

@@ -21,13 +21,14 @@ use mysql_common::proto::codec::error::PacketCodecError;
 use mysql_common::proto::sync_framed::MySyncFramed;
 use mysql_common::proto::{MySerialize, Text};
 use mysql_common::row::RowDeserializer;
-use rustls::ClientConnection;
+use rustls::{CertificateError, ClientConnection};
 
 use super::packet::StatementResult;
 use super::public_key::{self, ServerKey};
 use super::server::Server;
+use super::server_proof;
 use crate::store::Secret;
-use crate::store::net::{Peer, Stream, Tls};
+use crate::store::net::{Certificate, Peer, Stream};
 use crate::system::clock::{self, Tick};
 
 /// Largest packet of an answer, in bytes.
@@ -58,6 +59,8 @@ pub(super) struct Packets {
     framed: MySyncFramed<Stream>,
     /// What both sides can do.
     capabilities: CapabilityFlags,
+    /// Whether TLS lets a self-signed certificate pass, for the login to verify.
+    is_trial: bool,
 }
 
 impl Packets {
@@ -66,27 +69,50 @@ impl Packets {
     pub(super) fn greet(
         stream: Stream,
         peer: &Peer,
-        tls: &Tls,
+        server: &Server,
     ) -> Result<(Self, HandshakePacket<'static>)> {
         let mut packets = Self {
             framed: MySyncFramed::new(stream),
             capabilities: CapabilityFlags::empty(),
+            is_trial: false,
         };
         let packet = packets.read()?;
+        // The library's arithmetic overflows on these lengths of the challenge.
+        if let Some(128..=135) = packet.iter().skip(1).skip_while(|byte| **byte != 0).nth(21) {
+            return Err(DriverError::UnexpectedPacket.into());
+        }
         let greeting: HandshakePacket<'_> = ParseBuf(&packet).parse(())?;
         let offered = greeting.capabilities();
         packets.capabilities = offered & CAPABILITIES;
         if !offered.contains(CapabilityFlags::CLIENT_PROTOCOL_41) {
             return Err(DriverError::Protocol41NotSet.into());
         }
-        if let Peer::Address(host, _) = peer {
-            if offered.contains(CapabilityFlags::CLIENT_SSL) {
-                if let Some(client) = tls.client(host) {
-                    packets = packets.encrypt(client.map_err(stream_error)?)?;
-                }
-            } else if tls.is_required() {
-                return Err(DriverError::TlsNotSupported.into());
-            }
+        let tls = &server.tls;
+        let host = match peer {
+            Peer::Address(host, _) => Some(host.as_str()),
+            // Nobody listens in on a socket, so MySQL's clients do not prefer TLS there.
+            Peer::Socket(_) => tls.is_required().then_some("localhost"),
+        };
+        packets.is_trial = tls.allows_trial
+            && server
+                .password
+                .as_ref()
+                .is_some_and(|password| !password.reveal().is_empty())
+            && greeting.server_version_str().contains("MariaDB")
+            // The library panics on digits of other scripts.
+            && greeting.server_version_ref().is_ascii()
+            && greeting
+                .maria_db_server_version_parsed()
+                .max(greeting.server_version_parsed())
+                >= Some((11, 4, 0));
+        let client = match host.filter(|_| offered.contains(CapabilityFlags::CLIENT_SSL)) {
+            Some(host) if packets.is_trial => Some(tls.client_on_trial(host)),
+            host => host.and_then(|host| tls.client(host)),
+        };
+        match client {
+            Some(client) => packets = packets.encrypt(client.map_err(stream_error)?)?,
+            None if tls.is_required() => return Err(DriverError::TlsNotSupported.into()),
+            None => {}
         }
         Ok((packets, greeting.into_owned()))
     }
@@ -107,6 +133,13 @@ impl Packets {
 
     pub(super) fn is_encrypted(&self) -> bool {
         self.framed.get_ref().is_encrypted()
+    }
+
+    /// Returns the server's certificate if TLS has not verified it.
+    fn unverified(&self) -> Option<&[u8]> {
+        let der = self.framed.get_ref().certificate().unwrap_or_default();
+        (self.is_trial && Certificate::new(der).is_none_or(|read| read.is_self_issued()))
+            .then_some(der)
     }
 
     /// Reads a packet. One that reports an error is an error.
@@ -272,6 +305,17 @@ impl Conn {
         packets.introduce(server, &demand)?;
         loop {
             let packet = packets.read()?;
+            if let Some(certificate) = packets.unverified() {
+                let (password, challenge) = (password.unwrap_or_default(), greeting.nonce());
+                let proof =
+                    server_proof::expected(&demand.plugin, password, &challenge, certificate);
+                let is_proof = proof.is_some_and(|proof| packet.ends_with(proof.as_bytes()));
+                // Anything else might be a request for the password itself.
+                if !matches!((packet[0], is_proof), (0, true) | (0xfe, _)) {
+                    let unproven = CertificateError::ApplicationVerificationFailure;
+                    return Err(stream_error(rustls::Error::from(unproven)).into());
+                }
+            }
             let answer = match (&packet[..], &mut demand.plugin) {
                 ([0, ..], _) => break,
                 ([0xfe, request @ ..], _) => {
@@ -294,6 +338,8 @@ impl Conn {
                     let parameters = parameters.strip_prefix(&[1]).unwrap_or(parameters);
                     plugin
                         .read_add_data(parameters)
+                        // A million rounds of hashing and more would outlast the deadline.
+                        .filter(|_| !matches!(parameters, [b'P', 10..=255, ..]))
                         .ok_or(DriverError::InvalidParsecSalt)?;
                     demand.proof(password)
                 }

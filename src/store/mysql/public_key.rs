@@ -7,7 +7,7 @@ use mysql_common::num_bigint::BigUint;
 use rustls::pki_types::SubjectPublicKeyInfoDer;
 use rustls::pki_types::pem::PemObject as _;
 
-use crate::store::net::{KeyFile, Peer};
+use crate::store::net::{KeyFile, Peer, element};
 use crate::store::{Field, Fields, UrlError};
 
 /// The key that may encrypt the password.
@@ -71,24 +71,12 @@ pub(super) fn parse(pem: &[u8]) -> Option<PublicKey> {
     let (numbers, _) = element(bits.strip_prefix(&[0])?, 0x30)?;
     let (modulus, rest) = element(numbers, 0x02)?;
     let (exponent, _) = element(rest, 0x02)?;
+    // Larger numbers would take minutes.
+    if modulus.len() > 2049 || exponent.len() > 8 {
+        return None;
+    }
     let [modulus, exponent] = [modulus, exponent].map(BigUint::from_bytes_be);
     Some(PublicKey::new(modulus, exponent))
-}
-
-/// Returns the content of the DER element with this tag, and what follows it.
-fn element(der: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
-    let (&[found, length], rest) = der.split_first_chunk()?;
-    let (length, rest) = match length {
-        0x81 => rest
-            .split_first()
-            .map(|(&length, rest)| (length.into(), rest))?,
-        0x82 => {
-            let (&length, rest) = rest.split_first_chunk()?;
-            (u16::from_be_bytes(length).into(), rest)
-        }
-        length => (length.into(), rest),
-    };
-    rest.split_at_checked(length).filter(|_| found == tag)
 }
 
 /// Encrypts a password for `caching_sha2_password`. Returns `None` if it is too long

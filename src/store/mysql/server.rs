@@ -17,12 +17,21 @@ const DEFAULTS: Defaults = Defaults {
     form: FORM,
 };
 
+/// The sockets of Debian's packages, Red Hat's, and the vendors' archives.
+const USUAL_SOCKETS: [&str; 3] = [
+    "/run/mysqld/mysqld.sock",
+    "/var/lib/mysql/mysql.sock",
+    "/tmp/mysql.sock",
+];
+
 /// How to reach the server and log in.
 #[derive(Clone)]
 pub(super) struct Server {
     pub(super) user: Option<String>,
     pub(super) password: Option<Secret>,
     pub(super) site: Site,
+    /// The sockets that MySQL's clients may take `localhost` for.
+    pub(super) sockets: Vec<String>,
     pub(super) database: String,
     pub(super) tls: Tls,
     pub(super) public_key: ServerKey,
@@ -48,12 +57,25 @@ impl Server {
             Some("row") => true,
             Some(_) => return Err(fields.wrong(Field::Lock, &"must be 'row', if it is given")),
         };
+        let is_localhost =
+            fields.get(Field::Host) == Some("localhost") && fields.get(Field::Protocol).is_none();
+        // Debian's files name a socket even on hosts without a server, and released versions
+        // keep the locks of `localhost` with TLS behind its port.
+        let source = |field| fields.origin(field)?.split(", line ").next();
+        let keeps_tcp =
+            is_localhost && tls.is_required() && source(Field::Host) != source(Field::Socket);
+        let sockets = match fields.get(Field::Socket) {
+            _ if !is_localhost => Vec::new(),
+            Some(named) => vec![named.to_owned()],
+            None => USUAL_SOCKETS.map(str::to_owned).into(),
+        };
         Ok(Self {
             user: fields.get(Field::User).map(str::to_owned),
             password: fields
                 .get(Field::Password)
                 .map(|text| Secret::new(text.to_owned())),
-            site: Site::new(fields, tls.is_required(), DEFAULTS)?,
+            site: Site::new(fields, keeps_tcp, DEFAULTS)?,
+            sockets,
             database: database.to_owned(),
             tls,
             public_key: ServerKey::new(fields)?,

@@ -11,8 +11,12 @@
 //! | `sleeper.rs` | ending a wait for an answer that may never come |
 //! | `fault.rs` | the errors of broken connections |
 //! | `tls.rs`, `trust.rs` | TLS modes, certificates, and the reasons for TLS errors |
+//! | `certificate.rs` | the fields of a certificate |
 
+mod certificate;
 mod fault;
+#[cfg(test)]
+mod fuzz;
 mod operation;
 mod place;
 mod reach;
@@ -22,6 +26,7 @@ mod tls;
 mod trust;
 mod url;
 
+pub(super) use certificate::{Certificate, element};
 pub(super) use fault::{at_login, lost};
 pub(super) use operation::{Opener, Operation};
 pub(super) use place::{Defaults, Site};

@@ -55,8 +55,8 @@ impl fmt::Display for Site {
 
 impl Site {
     /// Follows the rules of MySQL's clients: no host, or `localhost` without a port, means
-    /// the Unix socket if its path is known, unless `protocol` says otherwise. If TLS is
-    /// required, TCP is used, because a socket has no TLS.
+    /// the Unix socket if its path is known, unless `protocol` says otherwise. `needs_tls` is
+    /// for servers that have TLS only over TCP.
     ///
     /// # Errors
     ///
@@ -74,7 +74,7 @@ impl Site {
             if needs_tls {
                 return Err(fields.wrong(
                     Field::SslMode,
-                    &"a Unix socket has no TLS, and needs none because it is on this host: set \
+                    &"this store has no TLS on a Unix socket, which needs none: set \
                       ssl-mode=preferred, or connect to a host",
                 ));
             }

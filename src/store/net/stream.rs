@@ -90,6 +90,11 @@ impl Stream {
         self.socket.inner.try_clone()
     }
 
+    /// Returns the server's certificate in DER format, after the handshake.
+    pub(in crate::store) fn certificate(&self) -> Option<&[u8]> {
+        Some(self.tls.as_ref()?.peer_certificates()?.first()?)
+    }
+
     pub(in crate::store) fn is_encrypted(&self) -> bool {
         self.tls.is_some()
     }

@@ -13,6 +13,7 @@ use super::trust;
 use crate::store::url::UrlError;
 use crate::store::{Field, Fields};
 use crate::system::errors::describe;
+use crate::system::files::{as_text, expand_home};
 
 /// How much TLS is required: `--ssl-mode` of MySQL's clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,12 +28,17 @@ pub(in crate::store) enum Mode {
     VerifyCa,
     /// The certificate must also be for the host's name.
     VerifyIdentity,
+    /// The same, but a self-signed certificate passes: the login has to verify it.
+    VerifyPassword,
 }
 
 impl Mode {
     /// Returns whether an authority must have issued the server's certificate.
     pub(in crate::store) fn verifies(self) -> bool {
-        matches!(self, Self::VerifyCa | Self::VerifyIdentity)
+        matches!(
+            self,
+            Self::VerifyCa | Self::VerifyIdentity | Self::VerifyPassword
+        )
     }
 }
 
@@ -45,8 +51,10 @@ pub(in crate::store) fn mode(name: &str) -> Result<Mode, String> {
         "required" => Ok(Mode::Required),
         "verify-ca" => Ok(Mode::VerifyCa),
         "verify-identity" => Ok(Mode::VerifyIdentity),
+        "verify-password" => Ok(Mode::VerifyPassword),
         _ => Err(
-            "ssl-mode must be disabled, preferred, required, verify-ca or verify-identity"
+            "ssl-mode must be disabled, preferred, required, verify-password, verify-ca or \
+             verify-identity"
                 .to_owned(),
         ),
     }
@@ -57,6 +65,8 @@ pub(in crate::store) fn mode(name: &str) -> Result<Mode, String> {
 #[derive(Clone)]
 pub(in crate::store) struct Tls {
     mode: Mode,
+    /// Whether [`Self::client_on_trial`] may be used.
+    pub(in crate::store) allows_trial: bool,
     has_identity: bool,
     current: Arc<Mutex<(Files, Arc<ClientConfig>)>>,
 }
@@ -79,6 +89,10 @@ impl Tls {
             let why = "verify-ca needs the authority's certificate in ssl-ca";
             return Err(fields.wrong(Field::SslMode, &why));
         }
+        let (mode, allows_trial) = match mode {
+            Mode::VerifyPassword => (Mode::VerifyIdentity, authority.is_none()),
+            mode => (mode, false),
+        };
         let identity = match (
             KeyFile::new(fields, Field::SslCert)?,
             KeyFile::new(fields, Field::SslKey)?,
@@ -96,6 +110,7 @@ impl Tls {
         let config = config.map_err(|(field, why)| fields.wrong(field, &why))?;
         Ok(Self {
             mode,
+            allows_trial,
             has_identity: files.identity.is_some(),
             current: Arc::new(Mutex::new((files, Arc::new(config)))),
         })
@@ -116,10 +131,21 @@ impl Tls {
         &self,
         host: &str,
     ) -> Option<Result<ClientConnection, rustls::Error>> {
-        // No certificate is for the address that stands for a name which none can contain.
-        let nobody = ServerName::IpAddress(Ipv4Addr::UNSPECIFIED.into());
-        let name = ServerName::try_from(host.to_owned()).unwrap_or(nobody);
-        (self.mode != Mode::Disabled).then(|| ClientConnection::new(self.config(), name))
+        (self.mode != Mode::Disabled).then(|| ClientConnection::new(self.config(), name(host)))
+    }
+
+    /// Returns a client that accepts any self-signed certificate, which the caller has to
+    /// verify. No other connection resumes its session.
+    pub(in crate::store) fn client_on_trial(
+        &self,
+        host: &str,
+    ) -> Result<ClientConnection, rustls::Error> {
+        // For the files that have been renewed.
+        self.config();
+        let current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let config = trust::config(Mode::VerifyPassword, &current.0);
+        let config = config.map_err(|(_, why)| rustls::Error::General(why))?;
+        ClientConnection::new(config.into(), name(host))
     }
 
     /// Returns the configuration. A certificate may be renewed while a job runs, so
@@ -136,6 +162,12 @@ impl Tls {
     }
 }
 
+fn name(host: &str) -> ServerName<'static> {
+    // No certificate is for the address that stands for a name which none can contain.
+    let nobody = ServerName::IpAddress(Ipv4Addr::UNSPECIFIED.into());
+    ServerName::try_from(host.to_owned()).unwrap_or(nobody)
+}
+
 /// A file with certificates or a key, and what it contains.
 #[derive(Clone, PartialEq, Eq)]
 pub(in crate::store) struct KeyFile {
@@ -148,7 +180,7 @@ impl KeyFile {
     pub(in crate::store) fn new(fields: &Fields, field: Field) -> Result<Option<Self>, UrlError> {
         let path = fields.get(field).filter(|path| !path.is_empty());
         let read = path.map(|path| {
-            Self::read(path.into()).map_err(|error| {
+            Self::read(expand_home(path.as_ref())).map_err(|error| {
                 fields.wrong(field, &format!("cannot read {path}: {}", describe(&error)))
             })
         });
@@ -156,7 +188,14 @@ impl KeyFile {
     }
 
     fn read(path: PathBuf) -> io::Result<Self> {
-        let text = fs::read(&path)?;
+        let mut text = fs::read(&path)?;
+        // `cat` joins files with their byte order marks, and adds no missing line end.
+        let pem = String::from_utf8_lossy(&as_text(&text))
+            .replace('\u{feff}', "")
+            .replace("----------BEGIN", "-----\n-----BEGIN");
+        if pem.contains("-----BEGIN") {
+            text = Vec::from_iter(pem.lines().map(str::trim)).join("\n").into();
+        }
         Ok(Self { path, text })
     }
 }
@@ -267,7 +306,12 @@ fn certificate(why: &CertificateError) -> String {
         // The latter if another authority has the same name, such as that of another MySQL.
         Wrong::UnknownIssuer | Wrong::BadSignature => {
             "its certificate comes from an unknown authority; set ssl-ca to the certificate of \
-             that authority"
+             that authority, or to the server's own if it is self-signed"
+                .to_owned()
+        }
+        Wrong::ApplicationVerificationFailure => {
+            "its certificate is self-signed, and it did not prove that it knows the password; use \
+             an account with mysql_native_password or ed25519, or set ssl-ca"
                 .to_owned()
         }
         Wrong::Expired | Wrong::ExpiredContext { .. } => {
@@ -288,7 +332,8 @@ fn certificate(why: &CertificateError) -> String {
             expected,
             presented,
         } => format!(
-            "its certificate is for {}, not for {}",
+            "its certificate is for {}, not for {}; connect by a name in it, or set \
+             ssl-mode=verify-ca",
             names(presented),
             expected.to_str()
         ),
@@ -299,10 +344,14 @@ fn certificate(why: &CertificateError) -> String {
         other => {
             // The library does not export the type of these reasons.
             let name = format!("{other:?}");
+            if name.contains("UnsupportedCertVersion") {
+                return "its certificate is older than X.509 version 3, and no authority in ssl-ca \
+                        has signed it with SHA-2; add its direct issuer, or get a new one"
+                    .to_owned();
+            }
             let known = [
                 ("CaUsedAsEndEntity", "is that of an authority (CA:TRUE)"),
                 ("EndEntityUsedAsCa", "has an issuer that is no authority"),
-                ("UnsupportedCertVersion", "is older than X.509 version 3"),
                 ("SignatureAlgorithm", "has an unsupported kind of signature"),
                 ("CriticalExtension", "has an unknown critical extension"),
                 ("Constraint", "is not one that its authority may issue"),
@@ -321,7 +370,10 @@ fn names(presented: &[String]) -> String {
         let inside = name
             .split_once('(')
             .and_then(|(_, rest)| rest.strip_suffix(')'));
-        inside.unwrap_or(name).trim_matches('"').to_owned()
+        inside
+            .unwrap_or(name)
+            .trim_matches('"')
+            .replace(char::is_control, "?")
     };
     presented.iter().map(bare).collect::<Vec<_>>().join(", ")
 }

@@ -3,19 +3,23 @@
 
 use std::sync::Arc;
 
-use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::ring::{self, kx_group};
+use rustls::crypto::{self, CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::pem::{self, PemObject as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
 };
 
+use super::certificate::{ALT_NAMES, Certificate, NAME_CONSTRAINTS, verifies};
 use super::tls::{Files, KeyFile, Mode};
 use crate::store::Field;
 
-const INVALID: &str = "a certificate in the file is damaged, or not X.509 version 3; get a new one";
+const INVALID: &str = "a certificate in the file is damaged or cut off; copy the whole file again";
 
 /// Returns the settings for TLS.
 ///
@@ -27,12 +31,10 @@ pub(in crate::store) fn config(mode: Mode, files: &Files) -> Result<ClientConfig
     // MySQL asks for this one, and MariaDB takes three times as long for P-384.
     provider.kx_groups = vec![kx_group::SECP256R1, kx_group::X25519, kx_group::SECP384R1];
     let provider = Arc::new(provider);
-    let in_ca = |why: String| (Field::SslCa, why);
-    let roots = roots(mode, files.authority.as_ref()).map_err(in_ca)?;
-    let authorities = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone())
-        .build()
-        .map_err(|_| in_ca(INVALID.to_owned()))?;
-    let config = ClientConfig::builder_with_provider(provider)
+    let algorithms = provider.signature_verification_algorithms;
+    let verifier = Verifier::new(mode, files.authority.as_ref(), algorithms);
+    let verifier = verifier.map_err(|why| (Field::SslCa, why))?;
+    let config = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .map_err(|_| {
             (
@@ -41,39 +43,38 @@ pub(in crate::store) fn config(mode: Mode, files: &Files) -> Result<ClientConfig
             )
         })?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Verifier { mode, authorities }));
+        .with_custom_certificate_verifier(Arc::new(verifier));
     match &files.identity {
         Some((chain, key)) if mode != Mode::Disabled => {
-            let chain = certificates(&chain.text).map_err(|why| (Field::SslCert, why))?;
-            let in_key = |why: String| (Field::SslKey, why);
-            let key = private_key(&key.text).map_err(in_key)?;
-            let config = config.with_client_auth_cert(chain, key);
-            config.map_err(|error| match error {
-                Error::InvalidCertificate(_) => (Field::SslCert, INVALID.to_owned()),
-                Error::InconsistentKeys(_) => {
-                    in_key("it is not the key of ssl-cert; name the matching one".to_owned())
-                }
-                _ => in_key(
-                    "unsupported key; use RSA (2048 to 4096 bits), P-256, P-384 or Ed25519"
-                        .to_owned(),
-                ),
-            })
+            let identity = SingleCertAndKey::from(identity(chain, key, &provider)?);
+            Ok(config.with_client_cert_resolver(Arc::new(identity)))
         }
         _ => Ok(config.with_no_client_auth()),
     }
 }
 
-fn roots(mode: Mode, authority: Option<&KeyFile>) -> Result<RootCertStore, String> {
-    let mut roots = RootCertStore::empty();
-    match authority.filter(|_| mode.verifies()) {
-        Some(file) => {
-            for certificate in certificates(&file.text)? {
-                roots.add(certificate).map_err(|_| INVALID)?;
-            }
-        }
-        None => roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned()),
+/// Pairs a client certificate with its key. rustls would refuse one of version 1.
+fn identity(
+    chain: &KeyFile,
+    key: &KeyFile,
+    provider: &CryptoProvider,
+) -> Result<CertifiedKey, (Field, String)> {
+    let chain = certificates(&chain.text).map_err(|why| (Field::SslCert, why))?;
+    let own = Certificate::new(&chain[0]).ok_or((Field::SslCert, INVALID.to_owned()))?;
+    let in_key = |why: &str| (Field::SslKey, why.to_owned());
+    let key = private_key(&key.text).map_err(|why| in_key(&why))?;
+    let key = provider.key_provider.load_private_key(key).map_err(|_| {
+        in_key("unsupported key; use RSA (2048 to 4096 bits), P-256, P-384 or Ed25519")
+    })?;
+    if key
+        .public_key()
+        .is_some_and(|public| !public.ends_with(own.key))
+    {
+        return Err(in_key(
+            "it is not the key of ssl-cert; name the matching one",
+        ));
     }
-    Ok(roots)
+    Ok(CertifiedKey::new(chain, key))
 }
 
 /// Reads certificates in PEM format, or a single one in DER.
@@ -95,7 +96,9 @@ fn private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
 
 fn reason(error: &pem::Error) -> String {
     match error {
-        pem::Error::NoItemsFound => "the file does not contain it in DER or PEM format".to_owned(),
+        pem::Error::NoItemsFound => {
+            "the file does not contain it in DER or PEM format, unencrypted".to_owned()
+        }
         pem::Error::MissingSectionEnd { .. } => {
             "the PEM file lacks an END line; copy the whole file again".to_owned()
         }
@@ -107,7 +110,89 @@ fn reason(error: &pem::Error) -> String {
 #[derive(Debug)]
 struct Verifier {
     mode: Mode,
-    authorities: Arc<WebPkiServerVerifier>,
+    /// The certificates in `ssl-ca`.
+    named: Vec<CertificateDer<'static>>,
+    roots: RootCertStore,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl Verifier {
+    fn new(
+        mode: Mode,
+        file: Option<&KeyFile>,
+        algorithms: WebPkiSupportedAlgorithms,
+    ) -> Result<Self, String> {
+        let (mut named, mut roots) = (Vec::new(), RootCertStore::empty());
+        match file.filter(|_| mode.verifies()) {
+            Some(file) => named = certificates(&file.text)?,
+            None => roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned()),
+        }
+        for der in &named {
+            if Certificate::new(der).ok_or(INVALID)?.is_authority() {
+                roots.add(der.clone()).map_err(|_| INVALID)?;
+            }
+        }
+        Ok(Self {
+            mode,
+            named,
+            roots,
+            algorithms,
+        })
+    }
+
+    /// Returns whether an authority in `ssl-ca` that may issue any name has itself signed it.
+    fn has_issued(&self, certificate: &Certificate<'_>) -> bool {
+        !self.named.is_empty()
+            && self.roots.roots.iter().any(|root| {
+                let signs = |with| certificate.is_signed_by(&root.subject_public_key_info, with);
+                *root.subject == *certificate.issuer
+                    && root.name_constraints.is_none()
+                    && self.algorithms.all.iter().copied().any(signs)
+            })
+    }
+
+    /// Returns whether a common name counts. Nothing holds it to an authority's name
+    /// constraints, and browsers' authorities do not vouch for it.
+    fn reads_common_name(&self, others: &[CertificateDer<'_>]) -> bool {
+        let is_free = |read: Certificate<'_>| read.extension(NAME_CONSTRAINTS).is_none();
+        let mut all = others.iter().chain(&self.named);
+        !self.named.is_empty() && all.all(|der| Certificate::new(der).is_some_and(is_free))
+    }
+
+    /// Verifies that the server has the key of its certificate, unless rustls has to.
+    fn check_key(
+        &self,
+        message: &[u8],
+        der: &[u8],
+        signed: &DigitallySignedStruct,
+    ) -> Option<Result<HandshakeSignatureValid, Error>> {
+        if self.mode.verifies() {
+            let key = Certificate::new(der).filter(|read| read.is_version_1)?.key;
+            let (_, all) = self
+                .algorithms
+                .mapping
+                .iter()
+                .find(|pair| pair.0 == signed.scheme)?;
+            if !all
+                .iter()
+                .any(|with| verifies(key, *with, message, signed.signature()))
+            {
+                return Some(Err(CertificateError::BadSignature.into()));
+            }
+        }
+        Some(Ok(HandshakeSignatureValid::assertion()))
+    }
+}
+
+/// Returns whether a common name is for a host. A `*` stands for the first label of a name.
+fn is_for(common: &str, host: &ServerName<'_>) -> bool {
+    match (common.strip_prefix("*."), host) {
+        (Some(domain), ServerName::DnsName(host)) if domain.contains('.') => {
+            let parts = host.as_ref().split_once('.');
+            parts.is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain))
+        }
+        _ => common.eq_ignore_ascii_case(&host.to_str()),
+    }
 }
 
 impl ServerCertVerifier for Verifier {
@@ -116,22 +201,44 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
         name: &ServerName<'_>,
-        ocsp: &[u8],
+        _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         if !self.mode.verifies() {
             return Ok(ServerCertVerified::assertion());
         }
-        let verified = self
-            .authorities
-            .verify_server_cert(certificate, others, name, ocsp, now);
-        match verified {
-            // The name is the last thing that is checked.
-            Err(Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) if self.mode == Mode::VerifyCa => Ok(ServerCertVerified::assertion()),
-            verified => verified,
+        let read = Certificate::new(certificate).ok_or(CertificateError::BadEncoding)?;
+        read.check_dates(now)?;
+        if self.mode == Mode::VerifyPassword && read.is_self_issued() {
+            return Ok(ServerCertVerified::assertion());
         }
+        let parsed = || ParsedCertificate::try_from(certificate);
+        if !(self.named.contains(certificate) || read.is_version_1 && self.has_issued(&read)) {
+            let all = self.algorithms.all;
+            let chain = |own| {
+                verify_server_cert_signed_by_trust_anchor(&own, &self.roots, others, now, all)
+            };
+            parsed()
+                .and_then(chain)
+                .map_err(|error| match read.is_self_issued() {
+                    // Its other faults would not matter if it were in `ssl-ca`.
+                    true => CertificateError::UnknownIssuer.into(),
+                    false => error,
+                })?;
+        }
+        let common = read
+            .common_name()
+            .filter(|_| self.reads_common_name(others));
+        match (read.extension(ALT_NAMES), common) {
+            _ if self.mode == Mode::VerifyCa => {}
+            (Some(_), _) => verify_server_name(&parsed()?, name)?,
+            (None, Some(common)) if is_for(common, name) => {}
+            (None, _) => Err(CertificateError::NotValidForNameContext {
+                expected: name.to_owned(),
+                presented: Vec::from_iter(common.map(|name| format!("CN({name})"))),
+            })?,
+        }
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -140,11 +247,10 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        if !self.mode.verifies() {
-            return Ok(HandshakeSignatureValid::assertion());
-        }
-        self.authorities
-            .verify_tls12_signature(message, certificate, signature)
+        self.check_key(message, certificate, signature)
+            .unwrap_or_else(|| {
+                crypto::verify_tls12_signature(message, certificate, signature, &self.algorithms)
+            })
     }
 
     fn verify_tls13_signature(
@@ -153,15 +259,14 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        if !self.mode.verifies() {
-            return Ok(HandshakeSignatureValid::assertion());
-        }
-        self.authorities
-            .verify_tls13_signature(message, certificate, signature)
+        self.check_key(message, certificate, signature)
+            .unwrap_or_else(|| {
+                crypto::verify_tls13_signature(message, certificate, signature, &self.algorithms)
+            })
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.authorities.supported_verify_schemes()
+        self.algorithms.supported_schemes()
     }
 }
 
@@ -176,11 +281,29 @@ mod tests {
             path: "ca.pem".into(),
             text: authority.cert.pem().into_bytes(),
         };
+        let algorithms = ring::default_provider().signature_verification_algorithms;
+        let roots = |mode, file| Verifier::new(mode, file, algorithms).map(|made| made.roots);
         for mode in [Mode::VerifyCa, Mode::VerifyIdentity] {
             assert_eq!(roots(mode, Some(&file)).expect("a file").len(), 1);
         }
         let browsers = roots(Mode::VerifyIdentity, None).expect("they are built in");
         assert!(browsers.len() > 50);
+    }
+
+    #[test]
+    fn a_star_is_one_label_of_a_name() {
+        for (common, host, expected) in [
+            ("DB.a.test", "db.a.test", true),
+            ("*.a.test", "db.a.test", true),
+            ("*.a.test", "x.db.a.test", false),
+            ("*.a.test", "a.test", false),
+            ("*.test", "a.test", false),
+            ("*.0.0.1", "127.0.0.1", false),
+            ("db\0.a.test", "db", false),
+        ] {
+            let name = ServerName::try_from(host).expect("a name");
+            assert_eq!(is_for(common, &name), expected, "{common}, {host}");
+        }
     }
 
     #[test]

@@ -12,6 +12,7 @@ use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
 use crate::support::cleanup;
+use crate::support::dblock::Dblock;
 
 const GROUPS: [&str; 4] = ["client", "client-server", "client-mariadb", "dblock"];
 
@@ -185,4 +186,30 @@ fn they_are_read_as_mariadbs_clients_read_them() {
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
 fn they_are_read_as_mysqls_clients_read_them() {
     agree(&Oracle::mysql(), 1000);
+}
+
+#[test]
+fn they_are_found_where_the_clients_find_them() {
+    let home = cleanup::directory();
+    let write = |name: &str, text: &str| fs::write(home.path().join(name), text).expect("a file");
+    fs::create_dir(home.path().join("d")).expect("a folder");
+    write("d/my.cnf", "\u{feff}[client]\r\nuser=wanted\r\n");
+    write("file", "!include ~/d/my.cnf\n");
+    write("folder", "!includedir ~/d\n");
+    let show = || {
+        Dblock::unconfigured().env("HOME", home.path()).args([
+            "config",
+            "show",
+            "--url=mysql://h/d",
+        ])
+    };
+    for call in [
+        show().arg("--defaults-file=~/file"),
+        show().arg("--defaults-extra-file=~/folder"),
+        show().env("MYSQL_HOME", home.path().join("d")),
+        show().env("MARIADB_HOME", home.path().join("d")),
+    ] {
+        let output = call.run().code(0);
+        assert!(output.text().contains("wanted"), "{output:?}");
+    }
 }

@@ -3,7 +3,11 @@
 //!
 //! [`expected`] says what has to come of each combination. One test for each
 //! kind of server makes all of them happen, and holds the table in
-//! `docs/logins.md` to what was seen; with `BLESS=1` it writes the table anew.
+//! `logins/` to what was seen; with `BLESS=1` it writes the table anew.
+
+mod certificates;
+mod proofs;
+mod sockets;
 
 use std::collections::BTreeMap;
 use std::env;
@@ -36,7 +40,7 @@ enum Shows {
 
 const SHOWS: [(Shows, &str); 6] = [
     (Shows::Right, "from the authority, for the host"),
-    (Shows::NoName, "without a subjectAltName"),
+    (Shows::NoName, "with the host in its CN only"),
     (Shows::OtherName, "for another host"),
     (Shows::Expired, "expired"),
     (Shows::OtherAuthority, "from another authority"),
@@ -166,7 +170,9 @@ fn expected(shows: Shows, mode: Option<&str>, authority: bool, login: &Login) ->
         ("disabled", _) | ("preferred", Shows::NoTls) => false,
         (_, Shows::NoTls) => return None,
         ("verify-ca", Shows::Expired | Shows::OtherAuthority) => return None,
-        ("verify-identity", shows) if shows != Shows::Right => return None,
+        ("verify-identity", shows) if !matches!(shows, Shows::Right | Shows::NoName) => {
+            return None;
+        }
         _ => true,
     };
     // No stranger is to get the password, and the key of one would give it to him.
@@ -400,22 +406,16 @@ fn attempt(
     }
 }
 
-/// Holds a part of `docs/logins.md` to what was seen.
-fn check_document(part: &str, table: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/logins.md");
-    let text = fs::read_to_string(&path).expect("the document is there");
-    let begin = format!("<!-- {part}: written by `BLESS=1` and a test -->\n");
-    let end = format!("<!-- end of {part} -->");
-    let (before, rest) = text.split_once(&begin).expect("the part begins");
-    let (old, behind) = rest.split_once(&end).expect("the part ends");
+/// Holds a snapshot to what was seen.
+fn check_snapshot(name: &str, table: &str) {
+    let name = format!("tests/integration/store/logins/{name}.txt");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(&name);
     if env::var_os("BLESS").is_some() {
-        let new = format!("{before}{begin}{table}{end}{behind}");
-        fs::write(&path, new).expect("the document can be written");
-        return;
+        fs::write(&path, table).expect("the snapshot can be written");
     }
     assert!(
-        old == table,
-        "docs/logins.md is not what was seen; BLESS=1 and this test write it anew:\n{table}"
+        fs::read_to_string(&path).is_ok_and(|old| old == table),
+        "{name} is not what was seen; BLESS=1 and this test write it anew:\n{table}"
     );
 }
 
@@ -423,7 +423,7 @@ fn check_document(part: &str, table: &str) {
 fn every_way_into_mariadb() {
     let stage = Stage::mariadb();
     let table = table(&stage, &mariadb_with(&[]), &MARIADB_LOGINS);
-    check_document("mariadb", &table);
+    check_snapshot("mariadb", &table);
 }
 
 #[test]
@@ -432,7 +432,7 @@ fn every_way_into_mysql() {
     let stage = Stage::mysql();
     let without_tls = Server::start_mysql(&["--tls-version="]);
     let table = table(&stage, &without_tls, &MYSQL_LOGINS);
-    check_document("mysql", &table);
+    check_snapshot("mysql", &table);
 }
 
 #[test]
@@ -589,7 +589,7 @@ fn through_the_socket(server: &Server, database: &Database<'_>, user: &str) {
     };
     let connected = format!("connected to {socket} in ");
     let by_url = format!("mysql://{user}@/{name}?socket={socket}");
-    call(by_url.clone()).run().code(0).says(&[&connected]);
+    call(by_url).run().code(0).says(&[&connected]);
     let local = format!("mysql://{user}@localhost/{name}");
     let known = call(local).env("MYSQL_UNIX_PORT", socket);
     known.run().code(0).says(&[&connected]);
@@ -599,11 +599,6 @@ fn through_the_socket(server: &Server, database: &Database<'_>, user: &str) {
     let by_address = call(by_address).env("MYSQL_UNIX_PORT", socket);
     let tcp = format!("connected to 127.0.0.1:{port} in ");
     by_address.run().code(0).says(&[&tcp]);
-    // There is no TLS on a socket, so that it cannot be demanded there.
-    call(format!("{by_url}&ssl-mode=required"))
-        .run()
-        .code(78)
-        .one_line(&["ssl-mode (DBLOCK_URL)", "Unix socket"]);
 }
 
 #[test]
