@@ -1,11 +1,13 @@
-//! The rooms of `src/`: each imports only from those below it, so that a change
-//! has one place and what it touches can be seen.
+//! The structure of `src/`: a room imports only from the rooms below it, and no file
+//! imports from a file that depends on it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-/// The rooms from the ground up. `cli` and `exit` stand for their files.
+/// The rooms from the ground up.
 const ROOMS: &[&str] = &[
+    "allocator",
     "system",
     "fuzz",
     "exit",
@@ -21,48 +23,166 @@ const ROOMS: &[&str] = &[
     "simulation",
 ];
 
-fn floor(room: &str) -> usize {
-    let place = ROOMS.iter().position(|name| *name == room);
-    place.unwrap_or_else(|| panic!("{room} is no room: give it a place in this test's list"))
+/// The code of each module, by its path, such as `crate::store::net`.
+#[derive(Default)]
+struct Modules(BTreeMap<String, String>);
+
+impl Modules {
+    fn of_dblock() -> Self {
+        let mut modules = Self::default();
+        modules.read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), "crate");
+        modules
+    }
+
+    fn read(&mut self, folder: &Path, parent: &str) {
+        for entry in fs::read_dir(folder).expect("a folder") {
+            let path = entry.expect("an entry").path();
+            let module = match &*path.file_stem().expect("a name").to_string_lossy() {
+                "lib" | "main" | "tests" | "fuzz" => continue,
+                "mod" => parent.to_owned(),
+                name => format!("{parent}::{name}"),
+            };
+            if path.is_dir() {
+                self.read(&path, &module);
+            } else if path.extension().is_some_and(|extension| extension == "rs") {
+                self.0
+                    .insert(module, code(&fs::read_to_string(path).expect("text")));
+            }
+        }
+    }
+
+    /// Returns the module that defines what `path` names in `module`, following re-exports.
+    fn resolve(&self, module: &str, path: &str) -> String {
+        let mut at = module.to_owned();
+        for (index, name) in path.split("::").enumerate() {
+            let child = format!("{at}::{name}");
+            at = match name {
+                "crate" => name.to_owned(),
+                "self" => at,
+                "super" => at.rsplit_once("::").expect("a parent").0.to_owned(),
+                _ if self.0.contains_key(&child) => child,
+                _ => {
+                    let code = self.0.get(&at).map_or("", String::as_str);
+                    let uses = code.split(';').filter_map(|part| part.split_once("use "));
+                    let source = uses.flat_map(|(_, tree)| paths(tree)).find(|source| {
+                        source.ends_with(&format!("::{name}"))
+                            && (index > 0 || !source.starts_with(&format!("{name}::")))
+                    });
+                    match source.map(|source| self.resolve(&at, &source)) {
+                        Some(found) if found.ends_with(&format!("::{name}")) => found,
+                        found => return found.unwrap_or(at),
+                    }
+                }
+            };
+        }
+        at
+    }
+
+    /// Returns each module with one that it uses. A re-export is no use, and neither is
+    /// the name of a module without one of its items.
+    fn imports(&self) -> BTreeSet<(String, String)> {
+        let mut imports = BTreeSet::new();
+        for (module, code) in &self.0 {
+            let is_export = |part: &&str| part.contains("pub use ") || part.contains(") use ");
+            for path in code
+                .split(';')
+                .filter(|part| !is_export(part))
+                .flat_map(paths)
+            {
+                let source = self.resolve(module, &path);
+                if source != *module && source.rsplit("::").next() != path.rsplit("::").next() {
+                    imports.insert((module.clone(), source));
+                }
+            }
+        }
+        imports
+    }
+
+    /// Returns the imports that lead back to their own module.
+    fn cycles(&self) -> Vec<String> {
+        let imports = self.imports();
+        let leads_back = |(from, to): &&(String, String)| {
+            let (mut seen, mut next) = (BTreeSet::new(), vec![to]);
+            while let Some(at) = next.pop() {
+                if seen.insert(at) {
+                    let onward = imports.range((at.clone(), String::new())..);
+                    next.extend(onward.map_while(|(user, used)| (user == at).then_some(used)));
+                }
+            }
+            seen.contains(from)
+        };
+        let cycles = imports.iter().filter(leads_back);
+        cycles
+            .map(|(from, to)| format!("{from} -> {to}").replace("crate::", ""))
+            .collect()
+    }
 }
 
-fn files(folder: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder).expect("a folder that can be read");
-    let paths = entries.map(|entry| entry.expect("an entry").path());
-    let (folders, files): (Vec<_>, Vec<_>) = paths.partition(|path| path.is_dir());
-    let below = folders.iter().flat_map(|folder| self::files(folder));
-    files.into_iter().chain(below).collect()
+/// Returns a file without its tests and comments, and what only links in comments import.
+fn code(text: &str) -> String {
+    let text = text.replace("#[cfg(doc)]\n", "//");
+    let lines = text
+        .lines()
+        .take_while(|line| !line.ends_with("mod tests {"));
+    let lines = lines.filter(|line| !line.trim_start().starts_with("//"));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// Returns the paths in some code, with `a::{b, c}` spelled out.
+fn paths(code: &str) -> Vec<String> {
+    let is_separator = |c: char| !(c.is_alphanumeric() || c == '_' || c == ':');
+    let (mut found, mut prefixes) = (Vec::new(), Vec::<String>::new());
+    for piece in code.split_inclusive(is_separator) {
+        let word = piece.trim_end_matches(is_separator);
+        if piece.ends_with("::{") {
+            prefixes.push(word.to_owned());
+        } else if !word.is_empty() {
+            let path = prefixes.concat() + word;
+            found.extend(path.contains("::").then(|| path.replace("::self", "")));
+        }
+        if piece.ends_with('}') {
+            prefixes.pop();
+        }
+    }
+    found
+}
+
+fn floor(module: &str) -> usize {
+    let room = module.split("::").nth(1).unwrap_or(module);
+    let floor = ROOMS.iter().position(|name| *name == room);
+    floor.unwrap_or_else(|| panic!("{room} is not a room: add it to this test's list"))
 }
 
 #[test]
 fn rooms_import_only_from_those_below_them() {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let mut imports = 0;
-    for file in files(&source) {
-        let inside = file.strip_prefix(&source).expect("a file of src/");
-        let first = inside.iter().next().expect("a name").to_string_lossy();
-        let room = first.trim_end_matches(".rs");
-        if matches!(room, "main" | "lib") {
-            continue;
-        }
-        let text = fs::read_to_string(&file).expect("a text");
-        // Each `crate::ROOM`, in an import or in the middle of a line. Links in
-        // the documentation may point anywhere.
-        let code = text
-            .lines()
-            .filter(|line| !line.trim_start().starts_with("//"));
-        for path in code.flat_map(|line| line.split("crate::").skip(1)) {
-            let name: String = path
-                .chars()
-                .take_while(|c| c.is_ascii_alphanumeric() || *c == '_')
-                .collect();
-            imports += 1;
-            assert!(
-                floor(&name) <= floor(room),
-                "{} imports from {name}, which lies above it",
-                inside.display()
-            );
-        }
+    let imports = Modules::of_dblock().imports();
+    assert!(imports.len() > 500, "only {} imports", imports.len());
+    for (from, to) in imports {
+        assert!(floor(&to) <= floor(&from), "{from} imports from {to}");
     }
-    assert!(imports > 100, "only {imports} imports were found");
+}
+
+#[test]
+fn imports_form_no_cycle() {
+    let cycles = Modules::of_dblock().cycles();
+    assert!(cycles.is_empty(), "these form cycles: {cycles:#?}");
+}
+
+#[test]
+fn a_cycle_through_a_re_export_is_found() {
+    let modules = [
+        ("crate::room", "pub use a::A; pub use b::B;"),
+        ("crate::room::a", "use super::{B, c::C};"),
+        ("crate::room::b", "use crate::room; fn f(a: room::A) {}"),
+        ("crate::room::c", "use std::fs;"),
+    ];
+    let modules = Modules(
+        modules
+            .map(|(name, code)| (name.into(), code.into()))
+            .into(),
+    );
+    assert_eq!(
+        modules.cycles(),
+        ["room::a -> room::b", "room::b -> room::a"]
+    );
 }
