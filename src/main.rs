@@ -1,7 +1,10 @@
 //! The program `dblock`. All of its code is in the library.
 
+mod allocator;
+
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
+    allocator::install();
     ExitCode::from(dblock::run(std::env::args_os()).end())
 }
