@@ -34,7 +34,7 @@ pub(crate) fn local(report: &mut Report) {
     let taken = turns::take(vec![dblock, flock], count());
     report.row(
         "dblock run --local -- true / flock FILE true",
-        Goal::Times(3.0),
+        Goal::Times(2.3),
         &format!("{} / {}", taken[0], taken[1]),
         taken[0].median() / taken[1].median(),
     );
@@ -53,7 +53,7 @@ pub(crate) fn server(report: &mut Report) {
     let taken = turns::take(vec![dblock, minimum], count());
     report.row(
         "dblock run -- true / bare minimum (MariaDB)",
-        Goal::Times(1.5),
+        Goal::Times(1.25),
         &format!("{} / {}", taken[0], taken[1]),
         taken[0].median() / taken[1].median(),
     );
