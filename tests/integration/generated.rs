@@ -215,7 +215,7 @@ fn each_link_between_pages_leads_somewhere() {
             .filter_map(|rest| rest.split(')').next());
         let links = links.filter_map(|link| link.split('#').next());
         // Releases are beside the repository, on the site that has it.
-        let elsewhere = ["http", "../../releases"];
+        let elsewhere = ["http", "../../../releases"];
         let is_elsewhere = |link: &&str| elsewhere.iter().any(|site| link.starts_with(site));
         for link in links.filter(|link| !link.is_empty() && !is_elsewhere(link)) {
             let target = page.with_file_name(link);

@@ -19,6 +19,7 @@ static HOUR: LazyLock<i64> = LazyLock::new(|| jiff::Timestamp::now().as_second()
 
 const PAGE: &str = include_str!("../../docs/recipes.md");
 const README: &str = include_str!("../../README.md");
+const SETUP: &str = include_str!("../../docs/setup.md");
 
 /// Returns the blocks of code in a text, each with its language.
 fn blocks(text: &str) -> Vec<(&str, &str)> {
@@ -117,7 +118,7 @@ fn the_commands_of_the_readme() {
         ("/opt/", String::new()),
     ];
     let (mut commands, mut jobs) = (Vec::new(), Vec::new());
-    for (language, code) in blocks(README) {
+    for (language, code) in [README, SETUP].into_iter().flat_map(blocks) {
         let names = names.iter();
         let code = names.fold(code.to_owned(), |code, (from, to)| code.replace(from, to));
         match language {
