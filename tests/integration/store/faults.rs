@@ -2,7 +2,7 @@
 //! phase of a run, and how the run ends.
 //!
 //! [`SECTIONS`] says what is expected. One test makes all of it happen, another
-//! one holds `docs/faults.md` to it; `BLESS=1 tests/run faults` writes
+//! one holds `faults/matrix.md` to it; `BLESS=1 tests/run faults` writes
 //! that document anew.
 
 use std::env;
@@ -435,7 +435,8 @@ fn is_in_time(seen: &Seen) -> bool {
 
 #[test]
 fn the_document_says_what_the_table_says() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/faults.md");
+    let path =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/integration/store/faults/matrix.md");
     let text = document::text();
     if env::var_os("BLESS").is_some() {
         fs::create_dir_all(path.parent().expect("it is in a folder")).expect("the folder");
