@@ -41,6 +41,10 @@ use std::process::ExitCode;
 
 use report::Report;
 
+/// The same as dblock's, or the programs that this one plays would start with a handicap.
+#[global_allocator]
+static ALLOCATOR: dlmalloc::GlobalDlmalloc = dlmalloc::GlobalDlmalloc;
+
 /// A group of rows: the word that selects it, and what measures it.
 type Group = (&'static str, fn(&mut Report));
 
