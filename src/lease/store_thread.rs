@@ -73,6 +73,7 @@ fn next(store: &mut dyn Store, calls: &mpsc::Receiver<Call>) -> Option<Call> {
 fn work(mut store: Box<dyn Store>, calls: &mpsc::Receiver<Call>, answers: AnswerSender) {
     // Tells that the thread is gone also when it panics.
     let answers = Farewell(answers);
+    store.prepare();
     while let Some(call) = next(&mut *store, calls) {
         let sent = clock::now();
         let reply = call.make(&mut *store);

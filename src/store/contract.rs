@@ -85,7 +85,7 @@ pub trait Store: Debug + Send {
         Ok(Page { rows, next })
     }
 
-    /// Shows that somebody waits for a key. Returns when the key may be free, when
+    /// Registers a waiter for a key. Returns when the key may be free, when
     /// `limit` has passed, or earlier. The waiter must call again, or it is forgotten
     /// after [`WAITER_FORGOTTEN`].
     fn wait(&mut self, _waiter: &Waiter, _limit: Duration) -> Result<Waited, StoreError> {
@@ -247,6 +247,10 @@ pub trait Store: Debug + Send {
         None
     }
 
+    /// Connects or opens the file ahead of the first call, which reports any error.
+    /// Requests no lock.
+    fn prepare(&mut self) {}
+
     /// Tells the store that no call has come for a moment, so that it may give up what
     /// others need more, such as its connection to a server that has few left.
     fn rest(&mut self) {}
@@ -268,7 +272,7 @@ pub trait Canceller: Debug + Send {
     fn cancel(&self);
 }
 
-/// After this time without a sign, a waiter no longer counts. It is long enough for
+/// After this time without a call, a waiter no longer counts. It is long enough for
 /// waiters without a connection.
 pub const WAITER_FORGOTTEN: Duration = Duration::from_secs(90);
 
