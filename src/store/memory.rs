@@ -26,7 +26,7 @@ pub struct Memory {
     last_token: u64,
 }
 
-/// A way to a [`Memory`], which several clients may share.
+/// Access to a [`Memory`], which several clients may share.
 pub trait Access: Debug + Send {
     /// Returns the memory for exclusive use, with its clock set.
     fn lock(&mut self) -> impl DerefMut<Target = Memory>;

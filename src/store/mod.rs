@@ -10,11 +10,12 @@
 //! | `answers.rs`, `error.rs` | the results of calls |
 //! | `endpoint.rs`, `offers.rs` | what is known about a store before a connection |
 //! | `backends.rs` | the table of stores |
-//! | `address.rs`, `fields.rs`, `url.rs` | from a URL and other sources to an endpoint |
+//! | `address.rs`, `fields.rs` | from a URL and other sources to an endpoint |
+//! | `sql/` | what the stores with tables share |
 //! | `cells/` | locks on servers that have no tables |
 //! | `net/` | connections to servers |
 //! | `call.rs`, `retry.rs` | calls as values, and calls with retries |
-//! | `history.rs` | pages of the history, and what a release deletes from it |
+//! | `history.rs` | pages of the history, and the recent past of a key |
 //! | `finding.rs` | the findings of `dblock doctor` |
 
 #![cfg_attr(
@@ -51,9 +52,10 @@ mod offers;
 #[cfg(feature = "redis")]
 mod redis;
 pub mod retry;
+#[cfg(any(feature = "mysql", feature = "sqlite"))]
+mod sql;
 #[cfg(feature = "sqlite")]
 mod sqlite;
-mod url;
 #[cfg(feature = "zookeeper")]
 mod zookeeper;
 
@@ -65,13 +67,12 @@ pub use call::{Answer, Call, Reply};
 pub use contract::{Canceller, Store, WAITER_FORGOTTEN};
 pub use endpoint::{Endpoint, Limits};
 pub use error::StoreError;
-pub use fields::{Field, Fields};
+pub use fields::{Field, Fields, Secret, UrlError};
 pub use finding::{CLUSTER, Finding, Severity, WRITABLE};
 pub use history::{HistoryPage, Recent, Span};
 pub use offers::{Feature, Need, Offers};
-pub use url::{Secret, UrlError};
 
-use {answers::SWEEP, fields::Said};
+use {answers::SWEEP, fields::UrlFields};
 
 /// The statements that create the tables in MySQL.
 #[deprecated(since = "0.2.0", note = "use `Endpoint::schema`")]

@@ -9,21 +9,25 @@
 //! | file | contents |
 //! |---|---|
 //! | `store.rs` | the operations: their packets, and the meaning of the answers |
-//! | `locks.rs`, `queue.rs`, `history.rs` | one table each: its statements and rows |
+//! | `locks.rs`, `queue.rs`, `history.rs` | what each table needs beyond `store/sql` |
 //! | `schema.sql`, `schema.rs` | the tables, the check that they exclude, their upgrades |
-//! | `row_lock.rs` | a user-level lock beside the lease, for those who ask for it |
+//! | `row_lock.rs` | a user-level lock beside the lease, for `lock=row` |
 //! | `examine.rs`, `doctor.rs` | queries about the server, and the judgement of the answers |
-//! | `sql.rs`, `session.rs`, `packet.rs` | values, settings and packets |
-//! | `server.rs` | the server's address and login |
+//! | `sql.rs`, `session.rs`, `packet.rs` | the dialect, settings and packets |
+//! | `database.rs` | the server's address and login |
 //! | `public_key.rs` | the server's key for passwords without TLS |
 //! | `link.rs`, `connect.rs`, `fault.rs` | connections, and the meaning of errors |
-//! | `wording.rs` | what to tell people about an error |
+//! | `codes.rs` | the server's error codes |
+//! | `blockers.rs` | the sessions that block dblock's tables |
 //! | `protocol.rs` | the login and the exchange of packets |
 //!
 //! None of them prints a secret. None sleeps or retries, except to connect to a server
 //! that was too busy to notice.
 
+mod blockers;
+mod codes;
 mod connect;
+mod database;
 mod doctor;
 mod endpoint;
 mod examine;
@@ -40,13 +44,10 @@ mod queue;
 mod room;
 mod row_lock;
 mod schema;
-mod server;
 mod server_proof;
 mod session;
 mod sql;
 mod store;
-mod wording;
 
-pub(super) use endpoint::{OFFERS, endpoint};
+pub(super) use endpoint::DRIVER;
 pub(super) use locks::fence;
-pub(super) use server::read_url;

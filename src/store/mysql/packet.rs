@@ -17,8 +17,8 @@ impl Packet {
         Handle(self.0.len() - 1)
     }
 
-    pub(super) fn extend(&mut self, statement: Option<String>) {
-        self.0.extend(statement);
+    pub(super) fn extend(&mut self, statements: impl IntoIterator<Item = String>) {
+        self.0.extend(statements);
     }
 
     pub(super) fn statements(&self) -> &[String] {

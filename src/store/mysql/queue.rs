@@ -11,11 +11,13 @@
 use std::time::Duration;
 
 use super::link::Link;
+use super::packet::{Packet, StatementResult};
 use super::room;
 use super::session::{Lacks, unless_galera};
-use super::sql::{Columns, NOW, lock_name, owner, owners, read, text, upsert};
-use crate::lock::{Key, Kind, Owner, Request, SLOTS_MAX, Waiter, to_millis};
-use crate::store::{Place, StoreError, Turn, WAITER_FORGOTTEN, Waited};
+use super::sql::{NOW, SQL, assertion, lock_name, read};
+use crate::lock::{Key, Kind, Owner, Request, SLOTS_MAX, Waiter};
+use crate::store::sql::{Result, Tables};
+use crate::store::{Place, StoreError, Turn, WAITER_FORGOTTEN, Waited, net};
 use crate::system::clock::{self, Tick};
 use crate::system::doorbell::Doorbell;
 
@@ -26,10 +28,12 @@ pub(super) struct Queue {
     /// Number of slots and kind of the requested lease.
     slots: u16,
     kind: Kind,
-    /// Whether the account may use the table of waiters.
-    sees_waiters: bool,
+    /// Whether the account may see the waiters, and so can yield to them.
+    pub(super) sees_waiters: bool,
     /// When the waiter last updated its row, and its view of the queue then.
-    shown: Option<(Tick, Option<QueueView>)>,
+    shown: Option<(Tick, QueueView)>,
+    /// The waiter whose sleep has just timed out.
+    timed_out: Option<Waiter>,
     /// The waiter that may have a row in the table. The row is deleted when the wait
     /// is over. If a cluster refuses that for the moment, the next call does it.
     shown_as: Option<Owner>,
@@ -44,11 +48,11 @@ pub(super) struct Queue {
 enum Wake {
     /// It polls, in no order, as configured.
     Polls,
-    /// The server wakes it, as far as is known. So many attempts in a row to enter
-    /// the queue have failed.
+    /// The server wakes it, as far as is known. `refusals` counts consecutive failures
+    /// to enter the queue.
     Sleeps { refusals: u32 },
     /// The server has no queue. The first waiter polls.
-    Looks,
+    FirstPolls,
 }
 
 /// The queue as a waiter sees it when it updates its row.
@@ -85,13 +89,15 @@ impl QueueView {
 /// Longest sleep in the server's queue, in seconds. After it, the waiter updates its
 /// row.
 const SLEEP_SECONDS: u64 = 60;
+/// How long a connected waiter's row and view count as fresh.
+const FRESH: Duration = Duration::from_secs(10);
 /// How often a waiter tries to enter the queue before it only polls. Some servers
 /// have no queue, such as a cluster that refuses user-level locks.
 const TRIES: u32 = 3;
 /// Largest number of a key's waiters that keep a connection.
 const CONNECTED: u64 = 64;
-/// How many waiters one calls: several, so that the chain survives those that give up.
-const CALLED: usize = 3;
+/// How many waiters each one wakes: several, so that the chain survives those that give up.
+const WOKEN: usize = 3;
 
 impl Queue {
     /// Returns the initial state. `sleeps` enables the server's queue, which wakes
@@ -107,6 +113,7 @@ impl Queue {
             kind: Kind::Acquire,
             sees_waiters: true,
             shown: None,
+            timed_out: None,
             shown_as: None,
             saw_free: false,
             front: None,
@@ -119,14 +126,14 @@ impl Queue {
         self.kind = request.kind;
     }
 
-    /// Returns whether a request yields to those who already wait.
-    pub(super) fn yields(&self, request: &Request) -> bool {
-        request.yields && self.wake != Wake::Polls && self.sees_waiters
-    }
-
-    /// Notes that the account may not see the waiters, and so cannot yield to them.
-    pub(super) fn set_blind(&mut self) {
-        self.sees_waiters = false;
+    /// If a request yields to waiters, returns a statement that fails when there are any, so
+    /// that the server does not execute the rest of the packet. It takes no locks.
+    pub(super) fn yielding(&self, request: &Request) -> Option<String> {
+        (request.yields && self.wake != Wake::Polls && self.sees_waiters).then(|| {
+            let which = SQL.is_waiting(Some(&request.key));
+            let none = format!("SELECT COUNT(*)=0 FROM dblock_waiter WHERE {which}");
+            assertion("nobody_waits", &none)
+        })
     }
 
     /// Returns whether the holder keeps the baton, to wake the next waiter. The
@@ -137,19 +144,18 @@ impl Queue {
 
     /// Returns the statement that deletes the waiter's row, if it may still exist.
     pub(super) fn forget_shown(&self) -> Option<String> {
-        let waiter = self.shown_as.as_ref()?;
-        Some(forget_waiters(std::slice::from_ref(waiter)))
+        self.forget(self.shown_as.as_slice())
     }
 
     /// Returns the statement that deletes the rows of these waiters, if there may be
     /// any.
     pub(super) fn forget(&self, waiters: &[Owner]) -> Option<String> {
-        self.shown_as.as_ref().map(|_| forget_waiters(waiters))
+        self.shown_as.as_ref().map(|_| SQL.forget_waiters(waiters))
     }
 
     /// Notes that the waiter's row is gone.
     pub(super) fn set_forgotten(&mut self) {
-        self.shown_as = None;
+        (self.shown_as, self.timed_out) = (None, None);
     }
 
     /// See [`Store::wait`](crate::store::Store::wait).
@@ -158,36 +164,35 @@ impl Queue {
         link: &mut Link,
         waiter: &Waiter,
         limit: Duration,
-    ) -> Result<Waited, StoreError> {
-        let standing = self.show(link, waiter)?;
-        let place = standing.map(|standing| standing.place);
-        if let Some(crowd) = standing.filter(QueueView::is_crowded) {
+    ) -> Result<Waited> {
+        let view = self.show(link, waiter)?;
+        let place = view.map(|view| view.place);
+        if let Some(crowd) = view.filter(QueueView::is_crowded) {
             self.front = Some(crowd.front());
         }
         let answer = |turn| Ok(Waited { turn, place });
         if link.has_baton() {
             return answer(Turn::First);
         }
-        let looks = self.wake == Wake::Looks;
-        let far = standing.filter(|at| at.is_far() || (looks && at.place.ahead > 0));
+        let first_polls = self.wake == Wake::FirstPolls;
+        let far = view.filter(|at| at.is_far() || (first_polls && at.place.ahead > 0));
         // The waiters ahead may all be far as well, or gone, so whoever finds a slot free
         // twice takes it. In between, the first one had the time to do so.
         let is_free = far.is_some_and(|far| far.taken < self.slots.into());
-        let is_first = standing.is_some_and(|at| at.place.ahead == 0);
+        let is_first = view.is_some_and(|at| at.place.ahead == 0);
         let is_left = is_free && (self.saw_free || is_first);
         self.saw_free = is_free && !is_left;
         if is_left {
-            self.call_next(link, &waiter.key);
+            self.wake_next(link, &waiter.key);
             return answer(Turn::Look);
         }
         if let Some(far) = far {
             if far.is_far() {
                 link.part();
-                self.shown = None;
             }
             return answer(Turn::Far);
         }
-        if looks && standing.is_some() {
+        if first_polls && view.is_some() {
             return answer(Turn::First);
         }
         // MySQL rounds to whole seconds.
@@ -196,7 +201,9 @@ impl Queue {
             Wake::Sleeps { refusals } if seconds > 0 => {
                 self.sleep(link, &waiter.key, seconds, refusals)?;
                 if link.has_baton() {
-                    self.call_next(link, &waiter.key);
+                    self.wake_next(link, &waiter.key);
+                } else if self.shown.is_some_and(|(at, _)| clock::now() - at >= FRESH) {
+                    self.timed_out = Some(waiter.clone());
                 }
                 answer(Turn::Look)
             }
@@ -206,30 +213,25 @@ impl Queue {
 
     /// Wakes waiters on this host that have reached the front without knowing it. If that
     /// fails, they come after their pause.
-    fn call_next(&self, link: &mut Link, key: &Key) {
+    fn wake_next(&self, link: &mut Link, key: &Key) {
         if let (Some(front), Wake::Sleeps { .. }) = (self.front, self.wake)
-            && let Ok(answer) = link.ask(format!("{} LIMIT {front}", waiters(Some(key))))
-            && let Ok(ids) = read(&answer, |row| row.text("waiter_id"))
+            && let query = format!("{} LIMIT {front}", SQL.waiters(Some(key)))
+            && let Ok(ids) = link.select(&[query], |row| row.text("waiter_id"))
         {
-            Doorbell::ring(&ids, CALLED).ok();
+            Doorbell::ring(&ids, WOKEN).ok();
         }
     }
 
     /// Sleeps in the server's queue until the key may be free.
-    fn sleep(
-        &mut self,
-        link: &mut Link,
-        key: &Key,
-        seconds: u64,
-        refusals: u32,
-    ) -> Result<(), StoreError> {
-        let asked = queue(key, seconds, link.lacks());
+    fn sleep(&mut self, link: &mut Link, key: &Key, seconds: u64, refusals: u32) -> Result<()> {
+        let lock = format!("GET_LOCK({},{seconds})", baton(key));
+        let asked = format!("SELECT {}", unless_galera(&lock, link.lacks()));
         let got = link.exchange_later(asked, Duration::from_secs(seconds));
         let refusals = got.as_ref().map_or(refusals + 1, |_| 0);
         self.wake = if refusals < TRIES {
             Wake::Sleeps { refusals }
         } else {
-            Wake::Looks
+            Wake::FirstPolls
         };
         let got = got?;
         let got = got.rows.first().and_then(|row| row.get_opt(0));
@@ -237,143 +239,108 @@ impl Queue {
             Some(Ok(Some(1_u8))) => link.set_baton(true),
             Some(Ok(Some(_))) => {}
             // For example on a cluster node, whose user-level locks are local to it.
-            _ => self.wake = Wake::Looks,
+            _ => self.wake = Wake::FirstPolls,
         }
         Ok(())
     }
 
     /// Updates the waiter's row, unless it did so recently, and returns its view of
     /// the queue. An account without the privilege waits unseen.
-    fn show(&mut self, link: &mut Link, waiter: &Waiter) -> Result<Option<QueueView>, StoreError> {
-        if let Some((at, standing)) = self.shown
-            && clock::now() - at < WAITER_FORGOTTEN / 9
+    fn show(&mut self, link: &mut Link, waiter: &Waiter) -> Result<Option<QueueView>> {
+        let age = |at| clock::now() - at;
+        if let Some((at, far)) = self.shown.take_if(|(_, view)| view.is_far())
+            && far.has_room
+            && age(at) < WAITER_FORGOTTEN / 2
         {
+            // Most of a crowd is far back, and one bare query shows that it still is.
+            match link.peek(&position(waiter)).and_then(|it| read_view(&it)) {
+                Ok(Some(view)) if view.is_far() && view.taken >= self.slots.into() => {
+                    self.shown = Some((at, view));
+                    return Ok(Some(view));
+                }
+                Err(error) if error.may_pass() => return Err(error),
+                _ => {}
+            }
+        }
+        if let Some((_, view)) = self.shown.filter(|(at, _)| age(*at) < FRESH) {
             // A waiter that is not woken has to check its position.
-            return if standing.is_some() && self.wake == Wake::Looks {
-                Ok(read(&link.ask(place(waiter))?, read_standing)?.pop())
-            } else {
-                Ok(standing)
+            return match self.wake {
+                Wake::FirstPolls => read_view(&link.ask(position(waiter))?),
+                _ => Ok(Some(view)),
             };
         }
         self.shown_as = Some(waiter.id.clone());
-        let asked = [
-            show_waiter(waiter),
-            place(waiter),
-            room::CONNECTED.to_owned(),
-        ];
-        match link.exchange_all(&asked) {
-            Ok(answers) => {
-                let mut standing = read(&answers[1], read_standing)?.pop();
-                if let (Some(at), Some(connected)) = (&mut standing, room::number(&answers[2])) {
-                    at.has_room = room::is_left(connected, at.connections);
-                }
-                self.shown = Some((clock::now(), standing));
-                Ok(standing)
-            }
+        match link.exchange_all(&refresh(waiter)) {
+            Ok(answers) => self.note_refresh(&answers)?,
             Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
-                self.shown_as = None;
-                Ok(None)
+                (self.shown, self.shown_as) = (None, None);
             }
             // The next call tries again.
-            Err(StoreError::Transient(_)) => Ok(self.shown.and_then(|(_, standing)| standing)),
-            Err(error) => Err(error),
+            Err(StoreError::Transient(_)) => {}
+            Err(error) => return Err(error),
         }
+        Ok(self.shown.map(|(_, view)| view))
+    }
+
+    /// Sends a query. After a sleep that timed out, the same packet updates the waiter's row,
+    /// which saves the next wait a packet. If that part fails, the wait repeats it.
+    pub(super) fn ask_and_refresh(
+        &mut self,
+        link: &mut Link,
+        query: String,
+    ) -> Result<StatementResult> {
+        let mut packet = Packet::default();
+        let query = packet.push(query);
+        packet.extend(self.timed_out.take().iter().flat_map(refresh));
+        let mut exchange = link.exchange(&packet);
+        exchange.answer(query)?;
+        self.note_refresh(&exchange.answers[1..]).ok();
+        Ok(exchange.answers.swap_remove(0))
+    }
+
+    /// Takes the view from the answers to [`refresh`], if they are complete.
+    fn note_refresh(&mut self, answers: &[StatementResult]) -> Result<()> {
+        if let [_, position, connected] = answers
+            && let Some(mut view) = read_view(position)?
+        {
+            let connected = room::number(connected);
+            view.has_room = connected.is_none_or(|count| net::has_room(count, view.connections));
+            self.shown = Some((clock::now(), view));
+        }
+        Ok(())
     }
 }
 
-/// Reads the row of [`place`].
-fn read_standing(row: &Columns<'_>) -> Result<QueueView, StoreError> {
-    Ok(QueueView {
-        place: Place {
-            waiting: row.get("waiting")?,
-            ahead: row.get("ahead")?,
-        },
-        taken: row.get("taken")?,
-        connections: row.get("connections")?,
-        has_room: true,
-    })
+/// Updates a waiter's row, and selects its view of the queue.
+fn refresh(waiter: &Waiter) -> [String; 3] {
+    let show = SQL.show_waiter(waiter, None);
+    [show, position(waiter), room::CONNECTED.to_owned()]
 }
 
-/// Inserts a waiter's row, or updates its time.
-fn show_waiter(waiter: &Waiter) -> String {
-    let row = [
-        ("waiter_id", owner(&waiter.id)),
-        ("lock_key", text(waiter.key.as_str())),
-        ("since", format!("{NOW}-{}", to_millis(waiter.waiting))),
-        ("seen", NOW.to_owned()),
-        ("host", text(&waiter.host)),
-        ("pid", waiter.pid.to_string()),
-        ("user_name", text(&waiter.user)),
-    ];
-    upsert("dblock_waiter", &row, &[format!("seen={NOW}")])
-}
-
-/// Reads a row of [`waiters`].
-pub(super) fn waiter(row: &Columns<'_>) -> Result<Waiter, StoreError> {
-    Ok(Waiter {
-        id: Owner::from_store(row.text("waiter_id")?),
-        key: Key::from_store(row.text("lock_key")?),
-        host: row.text("host")?,
-        pid: row.get("pid")?,
-        user: row.text("user_name")?,
-        waiting: row.millis("waiting_ms")?,
-    })
-}
-
-/// Selects the number of waiters of a key, the number of those ahead, the number of
-/// slots that cannot be granted (all of them if the key is blocked), and the server's
-/// connection limit.
-fn place(waiter: &Waiter) -> String {
-    let key = text(waiter.key.as_str());
-    let id = owner(&waiter.id);
+/// Selects a [`QueueView`]. A block takes all slots.
+fn position(waiter: &Waiter) -> String {
+    let (key, id) = (SQL.text(waiter.key.as_str()), SQL.text(waiter.id.as_str()));
     format!(
         "SELECT COUNT(*) AS waiting, COUNT(IF(place<\
          (SELECT place FROM dblock_waiter WHERE waiter_id={id}),1,NULL)) AS ahead, \
          (SELECT COUNT(*)+COUNT(IF(state='blocked',1,NULL))*{SLOTS_MAX} FROM dblock_lock \
          WHERE lock_key={key} AND (expire_at>{NOW}-delay_ms OR keep_until>{NOW})) AS taken, \
-         @@max_connections AS connections \
-         FROM dblock_waiter WHERE lock_key={key} AND {}",
-        is_waiting()
+         @@max_connections AS connections FROM dblock_waiter WHERE {}",
+        SQL.is_waiting(Some(&waiter.key))
     )
 }
 
-/// Fails with [`WAITED_FOR`] if anybody waits for a key, so that the server does not
-/// execute the rest of the packet. It takes no locks, and has the same form as
-/// [`fence`](super::locks::fence).
-pub(super) fn unless_waited_for(key: &Key) -> String {
-    format!(
-        "SELECT (SELECT n FROM (SELECT 1 AS n UNION ALL SELECT 0) AS one_or_two WHERE n>=\
-         (SELECT COUNT(*)=0 FROM dblock_waiter WHERE lock_key={} AND {})) AS nobody_waits",
-        text(key.as_str()),
-        is_waiting()
-    )
-}
-
-/// The error number of [`unless_waited_for`]: ER_SUBQUERY_NO_1_ROW.
-pub(super) const WAITED_FOR: u16 = 1242;
-
-/// Selects the waiters of a key, or of all keys.
-pub(super) fn waiters(key: Option<&Key>) -> String {
-    let which = key.map_or_else(String::new, |key| {
-        format!("lock_key={} AND ", text(key.as_str()))
-    });
-    format!(
-        "SELECT *, GREATEST({NOW}-since,0) AS waiting_ms \
-         FROM dblock_waiter WHERE {which}{} ORDER BY lock_key, place",
-        is_waiting()
-    )
-}
-
-fn is_waiting() -> String {
-    format!("seen>{NOW}-{}", to_millis(WAITER_FORGOTTEN))
-}
-
-/// Waits in the server's queue for the user-level lock of a key, the baton. It is a
-/// hint, and no grant depends on it. On a Galera node, whose user-level locks are
-/// local to it, the result is null.
-fn queue(key: &Key, seconds: u64, lacks: Lacks) -> String {
-    let lock = format!("GET_LOCK({},{seconds})", baton(key));
-    format!("SELECT {}", unless_galera(&lock, lacks))
+fn read_view(answer: &StatementResult) -> Result<Option<QueueView>> {
+    let mut views = read(answer, |row| {
+        let (waiting, ahead) = (row.number("waiting")?, row.number("ahead")?);
+        Ok(QueueView {
+            place: Place { waiting, ahead },
+            taken: row.number("taken")?,
+            connections: row.number("connections")?,
+            has_room: true,
+        })
+    })?;
+    Ok(views.pop())
 }
 
 /// Takes the baton if it is free.
@@ -390,19 +357,4 @@ pub(super) fn pass_baton(key: &Key, lacks: Lacks) -> String {
 
 fn baton(key: &Key) -> String {
     lock_name("dblock", key)
-}
-
-fn forget_waiters(waiters: &[Owner]) -> String {
-    format!(
-        "DELETE FROM dblock_waiter WHERE waiter_id IN ({})",
-        owners(waiters)
-    )
-}
-
-/// Deletes some waiters that are gone.
-pub(super) fn delete_waiters(limit: u32) -> String {
-    format!(
-        "DELETE FROM dblock_waiter WHERE seen<{NOW}-{} ORDER BY place LIMIT {limit}",
-        to_millis(WAITER_FORGOTTEN)
-    )
 }

@@ -12,11 +12,9 @@
 
 use std::sync::LazyLock;
 
-use mysql::Row;
-
 use super::link::Link;
 use super::packet::{Exchange, Handle, Packet, StatementResult};
-use super::sql::ColumnValue;
+use crate::store::sql::Assignment;
 use crate::store::{Initialized, StoreError};
 
 /// The statements that create the tables.
@@ -52,14 +50,17 @@ pub(super) fn script(database: &str, user: Option<&str>, host: &str) -> String {
 pub(super) const LOCKS: &str = "dblock_lock";
 pub(super) const HISTORY: &str = "dblock_history";
 
-/// Only those who keep the output of jobs miss this column.
+/// This column is needed only to keep the output of jobs.
 const OUTPUT: &str = "output";
 
 /// The schema version. A dblock refuses a newer one: raise it with a change that
 /// older dblocks must not work with.
 const VERSION: u32 = 1;
 
-static TABLES: LazyLock<Vec<TableSchema>> = LazyLock::new(|| tables(SCHEMA));
+static TABLES: LazyLock<Vec<TableSchema>> = LazyLock::new(|| {
+    let parse = |statement: &String| TableSchema::parse(statement);
+    statements(SCHEMA).iter().filter_map(parse).collect()
+});
 
 /// The definition of a table, from `schema.sql` or as a server shows it.
 #[derive(Debug)]
@@ -112,6 +113,17 @@ impl TableSchema {
         })
     }
 
+    fn column(&self, name: &str) -> Option<&Column> {
+        let mut columns = self.columns.iter();
+        columns.find(|column| column.name.eq_ignore_ascii_case(name))
+    }
+
+    /// Returns the columns that `table` lacks.
+    fn lacking<'a>(&'a self, table: &TableSchema) -> impl Iterator<Item = &'a Column> {
+        let columns = self.columns.iter();
+        columns.filter(|column| table.column(&column.name).is_none())
+    }
+
     /// Returns the text after a word of the options.
     fn option(&self, word: &str) -> Option<&str> {
         let (_, rest) = self.options.split_once(word)?;
@@ -150,6 +162,13 @@ impl Column {
         self.after("CHAR(")?.parse().ok()
     }
 
+    /// Returns the collation. A server shows it only if it differs from that of the table,
+    /// or from the usual one of the character set, which is not exact.
+    fn collation<'a>(&'a self, table: &'a TableSchema) -> &'a str {
+        let own = self.after("COLLATE ").or(self.after("CHARACTER SET "));
+        own.or(table.option("COLLATE=")).unwrap_or_default()
+    }
+
     fn has(&self, words: &str) -> bool {
         self.capitals.contains(words)
     }
@@ -178,25 +197,17 @@ fn statements(schema: &str) -> Vec<String> {
         .collect()
 }
 
-fn tables(schema: &str) -> Vec<TableSchema> {
-    let statements = statements(schema);
-    let created = statements.iter();
-    created.filter_map(|one| TableSchema::parse(one)).collect()
-}
-
 /// Columns that tables of an earlier version lack, and that locks can do without.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Missing(Vec<String>);
 
 impl Missing {
-    pub(super) const NOTHING: Self = Self(Vec::new());
-
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Removes the columns that a table lacks from a row.
-    pub(super) fn without(&self, table: &str, mut row: Vec<ColumnValue>) -> Vec<ColumnValue> {
+    pub(super) fn without(&self, table: &str, mut row: Vec<Assignment>) -> Vec<Assignment> {
         row.retain(|(name, _)| !self.0.contains(&format!("{table}.{name}")));
         row
     }
@@ -222,19 +233,14 @@ pub(super) struct Described {
 pub(super) fn describe(packet: &mut Packet) -> Described {
     Described {
         version: packet.push("SELECT value FROM dblock_meta WHERE name='schema_version'"),
-        shown: packet.push(show(LOCKS)),
+        shown: packet.push("SHOW CREATE TABLE dblock_lock"),
     }
 }
 
-/// Shows a table with its current token counter.
-fn show(table: &str) -> String {
-    format!("SHOW CREATE TABLE {table}")
-}
-
-/// Reads the result of [`show`]. `None` if it is not a table.
-fn read_table(shown: &StatementResult) -> Option<TableSchema> {
-    let shown = shown.rows.first().map(|row| field(row, 1))?;
-    TableSchema::parse(&shown)
+/// Reads the definition of a table, with its token counter, if the account can see one.
+fn show(link: &mut Link, table: &str) -> Result<Option<TableSchema>, StoreError> {
+    let shown = link.ask_if_possible(format!("SHOW CREATE TABLE {table}"))?;
+    Ok(shown.and_then(|shown| TableSchema::parse(&field(&shown, 1))))
 }
 
 /// Judges the results of [`describe`], and returns the columns that the lock table
@@ -244,9 +250,9 @@ pub(super) fn judge(
     Described { version, shown }: Described,
 ) -> Option<Result<Missing, StoreError>> {
     let (version, shown) = (exchange.get(version)?, exchange.get(shown)?);
-    let found = version_fault(&version.rows).and_then(|()| {
-        let table = read_table(shown).ok_or("dblock_lock is not a table")?;
-        table_fault(&TABLES[0], &table)?;
+    let found = check_version(&field(version, 0)).and_then(|()| {
+        let table = TableSchema::parse(&field(shown, 1)).ok_or("dblock_lock is not a table")?;
+        check_table(&TABLES[0], &table)?;
         Ok(missing(&TABLES[0], &table))
     });
     Some(found.map_err(|fault| {
@@ -257,40 +263,38 @@ pub(super) fn judge(
 /// Returns the columns that a table of an earlier version lacks, and that dblock can do
 /// without.
 fn missing(want: &TableSchema, table: &TableSchema) -> Missing {
-    let lacking = want
-        .lacking(table)
-        .filter(|column| column.is_nullable() && column.name != OUTPUT);
-    Missing(
-        lacking
-            .map(|column| format!("{}.{}", want.name, column.name))
-            .collect(),
-    )
+    let is_missed = |column: &&Column| column.is_nullable() && column.name != OUTPUT;
+    let name = |column: &Column| format!("{}.{}", want.name, column.name);
+    Missing(want.lacking(table).filter(is_missed).map(name).collect())
 }
 
 /// Brings the tables up to date: creates missing tables, and adds missing columns one
 /// after the other.
 pub(super) fn init(link: &mut Link) -> Result<Initialized, StoreError> {
-    let mut there = Vec::new();
+    let (mut upgrades, mut all_exist, mut suffices) = (Vec::new(), true, true);
     for want in TABLES.iter() {
-        let shown = link.ask_if_possible(show(&want.name))?;
-        there.push(shown.as_ref().and_then(read_table));
+        let table = show(link, &want.name)?;
+        all_exist &= table.is_some();
+        for column in table.iter().flat_map(|table| want.lacking(table)) {
+            suffices &= column.name == OUTPUT;
+            // Both servers add a column without touching a row.
+            let (table, name, definition) = (&want.name, &column.name, &column.definition);
+            let add = format!("ALTER TABLE {table} ADD COLUMN {name} {definition}");
+            upgrades.extend(column.can_be_left_out().then_some(add));
+        }
     }
-    let upgrades = upgrades(&there);
-    let mut tables = TABLES.iter().zip(&there);
-    let suffices = tables.all(|(want, table)| match table {
-        Some(table) => want.lacking(table).all(|column| column.name == OUTPUT),
-        None => false,
-    });
-    let changed = match upgrades.is_empty() {
-        true => Initialized::Created,
-        false => Initialized::Upgraded,
-    };
-    let steps = [statements(SCHEMA), upgrades.clone()].concat();
+    let (mut steps, mut changed) = (statements(SCHEMA), Initialized::Created);
+    if !upgrades.is_empty() {
+        // A session that waits for a table blocks all later ones, including renewals.
+        steps.push("SET SESSION lock_wait_timeout=1".to_owned());
+        steps.extend_from_slice(&upgrades);
+        changed = Initialized::Upgraded;
+    }
     // Correct tables are left alone, so that an account without the privilege to
     // create tables can repeat `dblock init`.
     let state = match look(link) {
-        Ok(_) if upgrades.is_empty() && there.iter().all(Option::is_some) => Initialized::Unchanged,
-        Ok(_) if suffices => match link.exchange_all(&steps) {
+        Ok(_) if all_exist && upgrades.is_empty() => Initialized::Unchanged,
+        Ok(_) if all_exist && suffices => match link.exchange_all(&steps) {
             Err(StoreError::Denied(_) | StoreError::ReadOnly(_)) => Initialized::Unchanged,
             created => created.map(|_| changed)?,
         },
@@ -304,7 +308,8 @@ pub(super) fn init(link: &mut Link) -> Result<Initialized, StoreError> {
     match check_tokens(link) {
         Ok(()) => Ok(state),
         Err(StoreError::Schema(_)) => {
-            link.ask(RESET_TOKENS)?;
+            // This sets the counter to the number after the largest token in the table.
+            link.ask("ALTER TABLE dblock_lock AUTO_INCREMENT=1")?;
             check_tokens(link)?;
             Ok(Initialized::Repaired)
         }
@@ -312,27 +317,7 @@ pub(super) fn init(link: &mut Link) -> Result<Initialized, StoreError> {
     }
 }
 
-/// Returns the statements that add the missing columns of existing tables. Both
-/// servers do that without touching a row.
-fn upgrades(there: &[Option<TableSchema>]) -> Vec<String> {
-    let mut steps = Vec::new();
-    for (want, table) in TABLES.iter().zip(there) {
-        let lacking = table.iter().flat_map(|table| want.lacking(table));
-        for column in lacking.filter(|column| column.can_be_left_out()) {
-            steps.push(format!(
-                "ALTER TABLE {} ADD COLUMN {} {}",
-                want.name, column.name, column.definition
-            ));
-        }
-    }
-    if !steps.is_empty() {
-        // A session that waits for a table blocks all later ones, including renewals.
-        steps.insert(0, "SET SESSION lock_wait_timeout=1".to_owned());
-    }
-    steps
-}
-
-/// Reads the definitions of the tables, judges the one of the locks, and returns the
+/// Reads the definitions of the tables, judges the lock table, and returns the
 /// columns that it and the history lack.
 pub(super) fn look(link: &mut Link) -> Result<Missing, StoreError> {
     let mut packet = Packet::default();
@@ -340,8 +325,7 @@ pub(super) fn look(link: &mut Link) -> Result<Missing, StoreError> {
     let mut exchange = link.exchange(&packet);
     let mut found = judge(&exchange, described).unwrap_or_else(|| Err(exchange.take_error()))?;
     let history = TABLES.iter().find(|table| table.name == HISTORY);
-    let shown = link.ask_if_possible(show(HISTORY))?;
-    if let (Some(want), Some(table)) = (history, shown.as_ref().and_then(read_table)) {
+    if let (Some(want), Some(table)) = (history, show(link, HISTORY)?) {
         found.0.extend(missing(want, &table).0);
     }
     Ok(found)
@@ -350,9 +334,7 @@ pub(super) fn look(link: &mut Link) -> Result<Missing, StoreError> {
 /// Fails if the lock table has run out of tokens. Whoever may write to the table can use
 /// them up, with a single row that has the largest one.
 pub(super) fn check_tokens(link: &mut Link) -> Result<(), StoreError> {
-    let shown = link.ask_if_possible(show(LOCKS))?;
-    let table = shown.as_ref().and_then(read_table);
-    let next = table.and_then(|table| table.option("AUTO_INCREMENT=")?.parse().ok());
+    let next = show(link, LOCKS)?.and_then(|table| table.option("AUTO_INCREMENT=")?.parse().ok());
     if next.unwrap_or(0) < LAST_TOKEN {
         return Ok(());
     }
@@ -366,11 +348,7 @@ pub(super) fn check_tokens(link: &mut Link) -> Result<(), StoreError> {
 /// From here on, the next grants would use up the tokens.
 const LAST_TOKEN: u64 = u64::MAX - 1000;
 
-/// Sets the counter to the number after the largest token in the table.
-const RESET_TOKENS: &str = "ALTER TABLE dblock_lock AUTO_INCREMENT=1";
-
-fn version_fault(rows: &[Row]) -> Result<(), String> {
-    let found = rows.first().map(|row| field(row, 0)).unwrap_or_default();
+fn check_version(found: &str) -> Result<(), String> {
     match found.parse::<u32>() {
         Ok(VERSION) => Ok(()),
         Ok(newer) if newer > VERSION => Err(format!(
@@ -385,21 +363,8 @@ fn version_fault(rows: &[Row]) -> Result<(), String> {
     }
 }
 
-impl TableSchema {
-    fn column(&self, name: &str) -> Option<&Column> {
-        let mut columns = self.columns.iter();
-        columns.find(|column| column.name.eq_ignore_ascii_case(name))
-    }
-
-    /// Returns the columns that `table` lacks.
-    fn lacking<'a>(&'a self, table: &TableSchema) -> impl Iterator<Item = &'a Column> {
-        let columns = self.columns.iter();
-        columns.filter(|column| table.column(&column.name).is_none())
-    }
-}
-
 /// Fails if a table does not guarantee that locks exclude, or would refuse a lease.
-fn table_fault(want: &TableSchema, table: &TableSchema) -> Result<(), String> {
+fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(), String> {
     let engine = table.option("ENGINE=").unwrap_or_default();
     if !engine.eq_ignore_ascii_case("InnoDB") {
         return Err(format!(
@@ -409,7 +374,7 @@ fn table_fault(want: &TableSchema, table: &TableSchema) -> Result<(), String> {
     for column in &want.columns {
         let name = &column.name;
         match table.column(name) {
-            Some(found) => column_fault(column, found, table)?,
+            Some(found) => check_column(column, found, table)?,
             None if column.is_nullable() => {}
             None if column.can_be_left_out() => {
                 return Err(format!(
@@ -420,24 +385,20 @@ fn table_fault(want: &TableSchema, table: &TableSchema) -> Result<(), String> {
             None => return Err(format!("the table dblock_lock has no column {name}")),
         }
     }
-    if let Some(stranger) = table.lacking(want).find(|column| !column.can_be_left_out()) {
+    if let Some(extra) = table.lacking(want).find(|column| !column.can_be_left_out()) {
         return Err(format!(
             "the column dblock_lock.{} does not belong to dblock and needs a default value",
-            stranger.name
+            extra.name
         ));
     }
-    key_fault(&table.keys)
+    check_key(&table.keys)
 }
 
-fn column_fault(want: &Column, found: &Column, table: &TableSchema) -> Result<(), String> {
+fn check_column(want: &Column, found: &Column, table: &TableSchema) -> Result<(), String> {
     let shown = &found.definition;
     let must = if found.kind() != want.kind() || found.has("UNSIGNED") != want.has("UNSIGNED") {
-        let unsigned = if want.has("UNSIGNED") {
-            " unsigned"
-        } else {
-            ""
-        };
-        format!("be {}{unsigned}", want.kind().to_ascii_lowercase())
+        let unsigned = want.has("UNSIGNED").then_some(" unsigned");
+        format!("be {}{}", want.kind(), unsigned.unwrap_or_default()).to_ascii_lowercase()
     } else if let Some(width) = want.width()
         && found.width().is_some_and(|found| found < width)
     {
@@ -460,22 +421,11 @@ fn column_fault(want: &Column, found: &Column, table: &TableSchema) -> Result<()
     ))
 }
 
-impl Column {
-    /// Returns the collation. A server shows it only if it differs from that of the table,
-    /// or from the usual one of the character set, which is not exact.
-    fn collation<'a>(&'a self, table: &'a TableSchema) -> &'a str {
-        let own = self.after("COLLATE ").or(self.after("CHARACTER SET "));
-        own.or(table.option("COLLATE=")).unwrap_or_default()
-    }
-}
-
 /// The primary key must be exactly (lock_key, slot), without any other unique key:
 /// otherwise a grant could fail because of the row of another lock.
-fn key_fault(keys: &[String]) -> Result<(), String> {
-    if !keys
-        .iter()
-        .any(|key| key.starts_with("PRIMARYKEY(lock_key,slot)"))
-    {
+fn check_key(keys: &[String]) -> Result<(), String> {
+    let is_primary = |key: &String| key.starts_with("PRIMARYKEY(lock_key,slot)");
+    if !keys.iter().any(is_primary) {
         return Err(
             "the primary key of the table dblock_lock must be (lock_key, slot), or locks do not \
              exclude"
@@ -491,12 +441,11 @@ fn key_fault(keys: &[String]) -> Result<(), String> {
     })
 }
 
-/// Returns a column as text, empty for NULL.
-fn field(row: &Row, column: usize) -> String {
-    match row.get_opt::<Option<Vec<u8>>, _>(column) {
-        Some(Ok(Some(bytes))) => String::from_utf8_lossy(&bytes).into_owned(),
-        _ => String::new(),
-    }
+/// Returns a column of the first row as text, empty for NULL.
+fn field(answer: &StatementResult, column: usize) -> String {
+    let row = answer.rows.first();
+    let bytes: Option<Vec<u8>> = row.and_then(|row| row.get_opt(column)?.ok());
+    String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
 }
 
 #[cfg(test)]
@@ -519,7 +468,7 @@ mod tests {
             .map(|name| column(name).can_be_left_out())
             .into();
         assert_eq!(left_out, [true, true, false]);
-        assert_eq!(table_fault(&TABLES[0], &TABLES[0]), Ok(()));
+        assert_eq!(check_table(&TABLES[0], &TABLES[0]), Ok(()));
     }
 
     /// A dblock of an earlier version does not write them.
@@ -548,7 +497,7 @@ mod tests {
         assert_eq!(names, ["token", "odd name"]);
         assert_eq!(table.columns[0].definition, "bigint(20) unsigned NOT NULL");
         assert_eq!(table.option("AUTO_INCREMENT="), Some("7"));
-        let fault = key_fault(&table.keys).expect_err("a unique key");
+        let fault = check_key(&table.keys).expect_err("a unique key");
         assert!(fault.contains("one(token)"), "{fault}");
         assert!(TableSchema::parse("CREATE VIEW `t` AS SELECT 1").is_none());
     }

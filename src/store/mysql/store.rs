@@ -1,237 +1,214 @@
 //! The operations: which statements go to the server, and what its answers mean.
 
-mod sweep;
-
 use std::collections::HashMap;
-use std::slice;
 use std::time::Duration;
 
+use super::database::Database;
 use super::link::Link;
-use super::locks::{self, Taking};
-use super::packet::{Exchange, Handle, Packet, StatementResult};
+use super::locks::{self, holders, read_as, read_row};
+use super::packet::{Exchange, Handle, Packet};
 use super::queue::{self, Queue};
 use super::row_lock::{self, RowLock};
-use super::schema::{self, Described, Missing};
-use super::server::Server;
-use super::sql::{Columns, NOW, read};
-use super::{doctor, examine, history};
+use super::schema::{self, Missing};
+use super::sql::{ASSERTION_FAILED, NOW, SQL, read};
+use super::{blockers, doctor, examine, history};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query, Request,
-    Revocation, Row, SCHEDULE_SLOT, Skip, Skips, State, Ttl, Waiter, logbook, schedule,
+    BLOCK_SLOT, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query,
+    Request, Revocation, Row, SCHEDULE_SLOT, Skip, Skips, State, Ttl, Waiter, logbook, schedule,
 };
+use crate::store::sql::{self, Result, Tables};
 use crate::store::{
-    self, Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page,
-    Recent, Released, Renewed, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
+    Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
+    Released, Renewed, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
 };
+
+/// The error number of ER_LOCK_DEADLOCK, after which the server has already rolled back.
+const DEADLOCK: u16 = 1213;
+
+const BEGIN: &str = "START TRANSACTION";
+const COMMIT: &str = "COMMIT";
 
 #[derive(Debug)]
 pub(super) struct MysqlStore {
     link: Link,
-    tables: Tables,
+    checked: Checked,
+    missing: Missing,
     history: History,
     retention: Option<Duration>,
-    /// The history entry of the previous holder, whose lease expired, until it is
-    /// recorded.
-    untold: Option<Entry>,
+    /// The history entry of an expired predecessor, until it is recorded.
+    predecessor: Option<Entry>,
     /// Whether the key of the last grant has a schedule that does not know of its end yet.
     is_scheduled: bool,
     queue: Queue,
-    /// The user-level lock beside the lease, if there is to be one.
+    /// The user-level lock beside the lease, with `lock=row`.
     row_lock: Option<RowLock>,
 }
 
-/// What is known about the tables.
-#[derive(Debug)]
-enum Tables {
-    /// Nothing: the packet of the first attempt to acquire checks that of the locks.
-    Unknown,
-    /// That of the locks excludes, and lacks nothing.
-    Right,
-    /// They have been looked at, and lack these columns.
-    Known(Missing),
+/// Which tables have been checked.
+#[derive(Debug, PartialEq, Eq)]
+enum Checked {
+    Nothing,
+    /// The first attempt to acquire checks this one.
+    Locks,
+    All,
 }
 
-/// Whether the ends of leases are recorded in the history.
+/// Whether the ends of leases are recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum History {
-    /// They are.
-    Told,
-    /// They are, but the history made the last release fail, so the next attempt
-    /// omits it.
-    Passed,
-    /// They are not: the history is off, or the account may not write to it.
+    On,
+    /// The history made the last release fail, so its retry omits the entry.
+    SkipOnce,
+    /// The history is off, or the account may not write to it.
     Off,
 }
 
-/// An attempt to acquire, with the positions of the results in its packet.
-struct AcquirePacket {
-    packet: Packet,
-    described: Option<Described>,
-    /// The rows of the key, and the statement that fails if others wait.
-    waited_for: Option<(Handle, Handle)>,
-    /// The first statement that is part of the transaction.
-    begin: Handle,
-    expired: Option<Handle>,
-    insert: Handle,
-    commit: Handle,
-    rows: Handle,
-}
-
-/// A release, with the positions of the results in its packet.
-struct ReleasePacket {
-    packet: Packet,
-    /// The history entries.
-    entries: Vec<Handle>,
-    deletion: Handle,
-    /// The statement that makes the deletion permanent.
-    last: Handle,
-    /// The entries of the key that are too old.
-    old: Option<Handle>,
-}
-
 impl MysqlStore {
-    pub(super) fn new(server: Server, limits: Limits) -> Self {
-        let locks_row = server.locks_row;
+    pub(super) fn new(database: Database, limits: Limits) -> Self {
+        let locks_row = database.locks_row;
         Self {
-            row_lock: locks_row.then(|| RowLock::new(server.clone(), limits)),
-            link: Link::new(server, limits),
-            tables: Tables::Unknown,
-            history: if limits.history {
-                History::Told
-            } else {
-                History::Off
+            row_lock: locks_row.then(|| RowLock::new(database.clone(), limits)),
+            link: Link::new(database, limits),
+            checked: Checked::Nothing,
+            missing: Missing::default(),
+            history: match limits.history {
+                true => History::On,
+                false => History::Off,
             },
             retention: None,
-            untold: None,
+            predecessor: None,
             is_scheduled: false,
             queue: Queue::new(limits.queue),
-        }
-    }
-
-    fn missing(&self) -> &Missing {
-        static NOTHING: Missing = Missing::NOTHING;
-        match &self.tables {
-            Tables::Unknown | Tables::Right => &NOTHING,
-            Tables::Known(missing) => missing,
         }
     }
 
     /// Checks the tables after an error, if that has not been done. Returns whether
     /// they lack columns, so that a retry without these makes sense.
     fn finds_missing(&mut self) -> bool {
-        if matches!(self.tables, Tables::Known(_)) {
-            return false;
+        if self.checked != Checked::All
+            && let Ok(missing) = schema::look(&mut self.link)
+        {
+            self.link.advise(missing.advice());
+            (self.checked, self.missing) = (Checked::All, missing);
+            return !self.missing.is_empty();
         }
-        let Ok(missing) = schema::look(&mut self.link) else {
-            return false;
-        };
-        self.link.advise(missing.advice());
-        self.tables = Tables::Known(missing);
-        !self.missing().is_empty()
+        false
     }
 
     fn record_of(&self, entry: &Entry) -> String {
-        history::record(entry, self.missing())
+        history::record(entry, &self.missing)
     }
 
     /// Notes that the history made a release fail, which is no reason to keep a lock.
     /// Returns whether to retry at once.
     fn leave_history_out(&mut self, error: &StoreError) -> bool {
-        let lasts = matches!(error, StoreError::Denied(_) | StoreError::Schema(_));
-        if lasts && self.finds_missing() {
-            return true;
+        let is_permanent = matches!(error, StoreError::Denied(_) | StoreError::Schema(_));
+        if !is_permanent {
+            self.history = History::SkipOnce;
+        } else if !self.finds_missing() {
+            self.history = History::Off;
         }
-        self.history = if lasts { History::Off } else { History::Passed };
-        lasts
+        is_permanent
     }
 
-    fn attempt(&self, request: &Request) -> AcquirePacket {
-        let key = &request.key;
-        let mut packet = Packet::default();
-        let described =
-            matches!(self.tables, Tables::Unknown).then(|| schema::describe(&mut packet));
-        if !request.former.is_empty() {
-            packet.push(locks::forget(key, &request.former));
-        }
-        let waited_for = self.queue.yields(request).then(|| {
-            let rows = packet.push(locks::holders(Some(key)));
-            (rows, packet.push(queue::unless_waited_for(key)))
-        });
-        let tells = self.history != History::Off;
-        let taking = Taking::new(request, self.missing());
+    fn acquire_lease(&mut self, request: &Request) -> Result<Acquired> {
+        self.queue.ask_for(request);
+        let (key, mut packet) = (&request.key, Packet::default());
+        let described = (self.checked == Checked::Nothing).then(|| schema::describe(&mut packet));
+        packet.extend((!request.former.is_empty()).then(|| locks::forget(key, &request.former)));
+        let nobody_waits = self.queue.yielding(request).map(|sql| packet.push(sql));
+        let [lock, clear, insert] = locks::take(request, &self.missing);
         let begin = packet.push(BEGIN);
-        packet.push(taking.lock);
-        let expired = tells.then(|| packet.push(locks::expired(key, request.slot)));
-        packet.push(taking.clear);
-        let insert = packet.push(taking.insert);
+        packet.push(lock);
+        let records = self.history != History::Off;
+        let expired = records.then(|| packet.push(locks::expired(key, request.slot)));
+        packet.push(clear);
+        let insert = packet.push(insert);
         let commit = packet.push(COMMIT);
-        let rows = packet.push(locks::holders(Some(key)));
+        let rows = packet.push(locks::select(&SQL.of_keys([key])));
         if self.queue.keeps_baton() && !self.link.has_baton() {
             packet.push(queue::take_baton(key, self.link.lacks()));
         }
-        AcquirePacket {
-            packet,
-            described,
-            waited_for,
-            begin,
-            expired,
-            insert,
-            commit,
-            rows,
+        let mut exchange = self.link.exchange(&packet);
+
+        // A failure must not pass for a busy key. The table comes first, because a wrong one
+        // may also make the attempt fail, and this cause is more useful than the error.
+        let has_begun = exchange.get(begin).is_some();
+        if let Some(missing) = described.and_then(|it| schema::judge(&exchange, it)) {
+            if missing.is_err() && has_begun {
+                // By owner alone, because the keys are unreliable. The refusal stands anyway.
+                let own = format!("owner_id={}", SQL.text(request.owner.as_str()));
+                self.link.ask(locks::delete(&own)).ok();
+            }
+            let is_complete = missing?.is_empty();
+            self.checked = Checked::Locks;
+            if !is_complete && self.finds_missing() && exchange.stopped_at(insert) {
+                return self.acquire_lease(request);
+            }
         }
+        if let Some(code) = nobody_waits.and_then(|it| exchange.failed_at(it)) {
+            if code == ASSERTION_FAILED {
+                return self.holders(Some(key)).map(Acquired::Queued);
+            }
+            self.queue.sees_waiters = false;
+            return match exchange.take_error() {
+                StoreError::Denied(_) | StoreError::Schema(_) => self.acquire_lease(request),
+                error => Err(error),
+            };
+        }
+        if has_begun && exchange.get(commit).is_none() && exchange.code != Some(DEADLOCK) {
+            // Do not leave a transaction open.
+            self.link.part();
+        }
+        if exchange.failed_at(insert) == Some(locks::NO_TOKEN) {
+            schema::check_tokens(&mut self.link)?;
+        }
+        exchange.answer(commit)?;
+        self.read_grant(request, exchange, rows, expired)
     }
 
-    fn acquire_lease(&mut self, request: &Request) -> Result<Acquired, StoreError> {
-        self.queue.ask_for(request);
-        let attempt = self.attempt(request);
-        let mut exchange = self.link.exchange(&attempt.packet);
-        if let Some(answer) = self.hindered(&mut exchange, &attempt, request)? {
-            return Ok(answer);
-        }
-        exchange.answer(attempt.commit)?;
-        // From here on the slot may be ours. Whose it is, the rows say. A Galera node may refuse
-        // the first query after a commit that others have delayed.
-        let rows = match exchange.answer(attempt.rows).and_then(holders) {
+    /// Finds out from the rows whether a committed attempt got the slot.
+    fn read_grant(
+        &mut self,
+        request: &Request,
+        mut exchange: Exchange,
+        rows: Handle,
+        expired: Option<Handle>,
+    ) -> Result<Acquired> {
+        // A Galera node may refuse the first query after a commit that others have delayed.
+        let found = match exchange.answer(rows).and_then(holders) {
             Err(StoreError::Transient(_)) => self.holders(Some(&request.key)),
-            rows => rows,
+            found => found,
         };
-        let rows = rows.map_err(unknown)?;
-        let own = rows.iter().find(|row| row.grant.owner == request.owner);
+        // The slot may be ours, so any error leaves the outcome unknown.
+        let found = found.map_err(|error| StoreError::Unavailable(error.to_string()))?;
+        let own = found.iter().find(|row| row.grant.owner == request.owner);
         let Some(grant) = own.map(|row| row.grant.clone()) else {
-            return Ok(Acquired::Busy(rows));
+            return Ok(Acquired::Busy(found));
         };
         self.link.set_holding(true);
-        let schedules = exchange
-            .get(attempt.rows)
-            .and_then(|rows| meanings(rows, Row::as_schedule).ok());
-        self.is_scheduled = schedules.is_none_or(|found| !found.is_empty());
-        // The grant counts even if this cannot be read.
-        let before = attempt.expired.and_then(|place| exchange.get(place));
-        let before = before.and_then(|answer| holders(answer).ok());
-        if let Some(row) = before.as_ref().and_then(|rows| rows.first()) {
-            self.untold = Some(Entry::reported_by_others(row, Ending::Expired, None));
+        // The grant counts even if the rest cannot be read.
+        let schedules = exchange.get(rows).map(|it| read_as(it, Row::as_schedule));
+        self.is_scheduled = !matches!(schedules, Some(Ok(none)) if none.is_empty());
+        if let Some(row) = expired.and_then(|it| holders(exchange.get(it)?).ok()?.pop()) {
+            self.predecessor = Some(Entry::reported_by_others(&row, Ending::Expired, None));
         }
-        Ok(Acquired::granted(grant, request, rows))
+        Ok(Acquired::granted(grant, request, found))
     }
 
-    fn renew_lease(
-        &mut self,
-        grant: &Grant,
-        ttl: Ttl,
-        revive: Revive,
-    ) -> Result<Renewed, StoreError> {
+    fn renew_lease(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
         let mut packet = Packet::default();
-        let renewal = packet.push(locks::renew(grant, ttl, revive));
-        let rows = packet.push(locks::holders(Some(&grant.key)));
+        let renewal = packet.push(SQL.renew(grant, ttl, revive));
+        let rows = packet.push(locks::select(&SQL.of_keys([&grant.key])));
         // After everything that matters more. The release would do it too.
         let forgotten = self.queue.forget_shown();
         let forgotten = forgotten.map_or(rows, |statement| packet.push(statement));
-        packet.extend(self.untold.as_ref().map(|entry| self.record_of(entry)));
+        packet.extend(self.predecessor.as_ref().map(|entry| self.record_of(entry)));
         let mut exchange = self.link.exchange(&packet);
         if exchange.get(forgotten).is_some() {
             self.queue.set_forgotten();
-            self.untold = None;
+            self.predecessor = None;
         }
         let extended = exchange.answer(renewal)?.affected > 0;
         let rows = match exchange.answer(rows).and_then(holders) {
@@ -265,121 +242,18 @@ impl MysqlStore {
         Ok(Renewed::Lost(rows))
     }
 
-    fn release_packet(&self, grant: &Grant, end: End, entry: Option<&Entry>) -> ReleasePacket {
-        let entries = entry.into_iter().chain(&self.untold);
-        let entries = entries.filter(|_| self.history == History::Told);
-        let entries: Vec<_> = entries.map(|entry| self.record_of(entry)).collect();
-        // One commit for all. The key's row comes last, so that a locked history does
-        // not make others wait for this row as well.
-        let tells = !entries.is_empty();
-        let mut packet = Packet::default();
-        if tells {
-            packet.push(BEGIN);
-        }
-        let entries = entries.into_iter().map(|entry| packet.push(entry));
-        let entries = entries.collect();
-        let deletion = packet.push(locks::release(grant, end));
-        let last = if tells { packet.push(COMMIT) } else { deletion };
-        if self.queue.keeps_baton() {
-            packet.push(queue::pass_baton(&grant.key, self.link.lacks()));
-        }
-        // Whoever returns a lease that it must not use continues to wait.
-        if let End::Finished { .. } = end {
-            packet.extend(self.queue.forget_shown());
-        }
-        let keep = history::turn_to_trim(self.retention).filter(|_| tells);
-        let old = keep.map(|keep| packet.push(history::oldest(&grant.key, keep)));
-        ReleasePacket {
-            packet,
-            entries,
-            deletion,
-            last,
-            old,
-        }
-    }
-
-    /// Finds out what prevented a packet from granting anything, so that it does not
-    /// pass for a busy key. Returns the answer if there is one.
-    fn hindered(
-        &mut self,
-        exchange: &mut Exchange,
-        attempt: &AcquirePacket,
-        request: &Request,
-    ) -> Result<Option<Acquired>, StoreError> {
-        // First, because a wrong table may also make the attempt fail, and this cause
-        // is more useful than the error.
-        if let Some(described) = attempt.described
-            && let Some(judged) = schema::judge(exchange, described)
-        {
-            let missing = judged.inspect_err(|_| {
-                if exchange.get(attempt.begin).is_some() {
-                    self.take_back(&request.owner);
-                }
-            })?;
-            self.tables = Tables::Right;
-            if !missing.is_empty() && self.finds_missing() && exchange.stopped_at(attempt.insert) {
-                return self.acquire_lease(request).map(Some);
-            }
-        }
-        if let Some((rows, condition)) = attempt.waited_for
-            && let Some(code) = exchange.failed_at(condition)
-        {
-            if code == queue::WAITED_FOR {
-                let rows = holders(exchange.answer(rows)?)?;
-                return Ok(Some(Acquired::Queued(rows)));
-            }
-            self.queue.set_blind();
-            return match exchange.answer(condition) {
-                Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
-                    self.acquire_lease(request).map(Some)
-                }
-                other => other.map(|_| None),
-            };
-        }
-        let is_open =
-            exchange.get(attempt.begin).is_some() && exchange.get(attempt.commit).is_none();
-        if is_open && exchange.code != Some(DEADLOCK) {
-            // Do not leave a transaction open.
-            self.link.part();
-        }
-        if exchange.failed_at(attempt.insert) == Some(locks::NO_TOKEN) {
-            schema::check_tokens(&mut self.link)?;
-        }
-        Ok(None)
-    }
-
     /// Applies a rule to the schedule of a key, without keeping a row locked meanwhile.
-    fn change_schedule(
-        &mut self,
-        key: &Key,
-        rule: impl FnOnce(&mut Rows, Now),
-    ) -> Result<(), StoreError> {
-        let answers = self.link.exchange_all(&[
-            locks::schedules(Some(key)),
-            format!("SELECT {NOW} AS now_ms"),
-        ])?;
-        let before = meanings(&answers[0], |row, _| Some(row))?.pop();
-        let now = read(&answers[1], |row| row.get("now_ms"))?
-            .pop()
-            .unwrap_or(0);
-        let mut rows: Rows = before
-            .iter()
-            .map(|row| (SCHEDULE_SLOT, row.clone()))
-            .collect();
-        rule(
-            &mut rows,
-            Now {
-                clock: now,
-                day: now,
-            },
-        );
-        if let Some(row) = rows.get(&SCHEDULE_SLOT)
-            && Some(row) != before.as_ref()
-            && self
-                .link
-                .ask(locks::write_schedule(row, before.as_ref()))?
-                .affected
-                == 0
+    fn change_schedule(&mut self, key: &Key, rule: impl FnOnce(&mut Rows, Now)) -> Result<()> {
+        let time = format!("SELECT {NOW} AS now_ms");
+        let queries = [locks::schedules(Some(key)), time];
+        let answers = self.link.exchange_all(&queries)?;
+        let before = read_as(&answers[0], |row, _| Some(row))?.pop();
+        let now = read(&answers[1], locks::read_now)?.pop();
+        let mut rows = Rows::from_iter(before.clone().map(|row| (SCHEDULE_SLOT, row)));
+        rule(&mut rows, now.unwrap_or_default());
+        let before = before.as_ref();
+        if let Some(row) = rows.get(&SCHEDULE_SLOT).filter(|row| Some(*row) != before)
+            && self.link.execute(&locks::write_schedule(row, before))? == 0
         {
             return Err(StoreError::Transient(format!(
                 "another host is changing the schedule of \"{key}\""
@@ -389,40 +263,24 @@ impl MysqlStore {
         Ok(())
     }
 
-    /// Removes what a refused table let us insert. The refusal stands even if this
-    /// fails.
-    fn take_back(&mut self, owner: &Owner) {
-        self.link.ask(locks::delete_by_owner(owner)).ok();
+    /// Executes statements in one transaction, and returns how many rows each has changed.
+    fn transact(&mut self, mut statements: Vec<String>) -> Result<Vec<u64>> {
+        statements.insert(0, BEGIN.to_owned());
+        statements.push(COMMIT.to_owned());
+        let answers = self.link.exchange_all(&statements);
+        // Do not leave a transaction open.
+        let answers = answers.inspect_err(|_| self.link.part())?;
+        let answers = &answers[1..answers.len() - 1];
+        Ok(answers.iter().map(|answer| answer.affected).collect())
     }
 }
 
-/// The error number of ER_LOCK_DEADLOCK, after which the server has already rolled back.
-const DEADLOCK: u16 = 1213;
-
-const BEGIN: &str = "START TRANSACTION";
-const COMMIT: &str = "COMMIT";
-
-/// Returns the error for a failure after which a row may already exist.
-fn unknown(error: StoreError) -> StoreError {
-    StoreError::Unavailable(error.to_string())
-}
-
-/// Reads the rows of [`locks::holders`], without obsolete ones.
-fn holders(answer: &StatementResult) -> Result<Vec<Holder>, StoreError> {
-    meanings(answer, Row::holder)
-}
-
-/// Reads rows, as far as they mean something to `meaning`.
-fn meanings<T>(
-    answer: &StatementResult,
-    meaning: impl Fn(Row, Now) -> Option<T>,
-) -> Result<Vec<T>, StoreError> {
-    let rows = read(answer, locks::read_row)?.into_iter();
-    Ok(rows.filter_map(|(row, now)| meaning(row, now)).collect())
-}
-
 impl Store for MysqlStore {
-    fn acquire(&mut self, request: &Request) -> Result<Acquired, StoreError> {
+    fn prepare(&mut self) {
+        self.link.prepare();
+    }
+
+    fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         let Some(row_lock) = &mut self.row_lock else {
             return self.acquire_lease(request);
         };
@@ -439,7 +297,7 @@ impl Store for MysqlStore {
         answer
     }
 
-    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed, StoreError> {
+    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
         let answer = self.renew_lease(grant, ttl, revive);
         if let (Ok(Renewed::Extended), Some(row_lock)) = (&answer, &mut self.row_lock) {
             row_lock.keep(grant, ttl);
@@ -447,68 +305,74 @@ impl Store for MysqlStore {
         answer
     }
 
-    fn release(
-        &mut self,
-        grant: &Grant,
-        end: End,
-        entry: Option<&Entry>,
-    ) -> Result<Released, StoreError> {
-        // Whoever comes now finds the lease, and whoever waits is woken by its release.
+    fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
+        // Newcomers still find the lease, and its release wakes the waiters.
         if let Some(row_lock) = &mut self.row_lock {
             row_lock.release();
         }
-        let sent = self.release_packet(grant, end, entry);
-        let mut exchange = self.link.exchange(&sent.packet);
-        if let Err(error) = exchange.answer(sent.last) {
-            if !sent.entries.is_empty() {
+        let entries = entry.into_iter().chain(&self.predecessor);
+        let entries: Vec<_> = entries.filter(|_| self.history == History::On).collect();
+        // One commit for all. The key's row comes last, so that a locked history does
+        // not make others wait for this row as well.
+        let (records, mut packet) = (!entries.is_empty(), Packet::default());
+        packet.extend(records.then(|| BEGIN.to_owned()));
+        let record = |entry| packet.push(self.record_of(entry));
+        let entries: Vec<_> = entries.into_iter().map(record).collect();
+        let deletion = packet.push(locks::delete(&SQL.is_freed_by(grant, end)));
+        let commit = records.then(|| packet.push(COMMIT));
+        if self.queue.keeps_baton() {
+            packet.push(queue::pass_baton(&grant.key, self.link.lacks()));
+        }
+        // A client that returns a lease that it must not use continues to wait.
+        packet.extend(self.queue.forget_shown().filter(|_| end != End::Dropped));
+        let keep = history::turn_to_trim(self.retention).filter(|_| records);
+        let old = keep.map(|keep| packet.push(SQL.oldest(&grant.key, keep)));
+        let mut exchange = self.link.exchange(&packet);
+
+        if let Err(error) = exchange.answer(commit.unwrap_or(deletion)) {
+            if records {
                 // Do not leave a transaction open.
                 self.link.part();
             }
-            let mut entries = sent.entries.iter();
-            let is_deaf = entries.any(|entry| exchange.stopped_at(*entry));
-            return match is_deaf && self.leave_history_out(&error) {
+            let history_failed = entries.iter().any(|entry| exchange.stopped_at(*entry));
+            return match history_failed && self.leave_history_out(&error) {
                 true => self.release(grant, end, entry),
                 false => Err(error),
             };
         }
-        if self.history == History::Passed {
-            self.history = History::Told;
+        if self.history == History::SkipOnce {
+            self.history = History::On;
         }
-        self.untold = None;
-        let gone = exchange.answer(sent.deletion)?.affected > 0;
+        self.predecessor = None;
+        let mut released = exchange.answer(deletion)?.affected > 0;
         self.link.set_baton(false);
-        let closed = match end {
-            End::Finished { succeeded } if !gone => {
-                self.link.ask(locks::close(grant, succeeded))?.affected > 0
-            }
-            _ => false,
-        };
-        if let Some(entry) = entry
-            && (gone || closed)
+        if !released && let End::Finished { succeeded } = end {
+            released = self.link.execute(&SQL.close(grant, succeeded))? > 0;
+        }
+        if let Some(entry) = entry.filter(|_| released)
             && (self.is_scheduled || entry.every.is_some())
         {
             // The lease is released, whatever becomes of this.
             self.change_schedule(&grant.key, |rows, now| schedule::note_end(rows, entry, now))
                 .ok();
         }
-        if let Some((old, entry)) = sent.old.and_then(|old| exchange.get(old)).zip(entry) {
-            let old = read(old, history::entry).unwrap_or_default();
-            history::trim(&mut self.link, old, entry);
+        if let Some((old, entry)) = old.and_then(|old| exchange.get(old)).zip(entry) {
+            let old = read(old, |row| row.entry()).unwrap_or_default();
+            // After a failure, a later release does it.
+            self.link.trim(old, entry).ok();
         }
         self.link.set_holding(false);
-        Ok(if gone || closed {
-            Released::Released
-        } else {
-            Released::NotHeld
+        Ok(match released {
+            true => Released::Released,
+            false => Released::NotHeld,
         })
     }
 
-    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool, StoreError> {
-        let answer = self.link.ask(locks::revoke(grant, revocation))?;
-        Ok(answer.affected > 0)
+    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
+        Ok(self.link.execute(&SQL.revoke(grant, revocation))? > 0)
     }
 
-    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<(), StoreError> {
+    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
         if owners.is_empty() {
             return Ok(());
         }
@@ -524,143 +388,145 @@ impl Store for MysqlStore {
         Ok(())
     }
 
-    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>, StoreError> {
-        holders(&self.link.ask(locks::holders(key))?)
+    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
+        let query = locks::select(&SQL.of_keys(key));
+        holders(&self.queue.ask_and_refresh(&mut self.link, query)?)
     }
 
-    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page, StoreError> {
-        let answer = self.link.ask(locks::page(after, limit))?;
-        let is_last = (answer.rows.len() as u64) < limit.into();
-        let next = answer.rows.last().filter(|_| !is_last);
-        let next = next.map(|row| Columns(row).grant()).transpose()?;
-        Ok(Page {
-            next: next.map(|grant| (grant.key, grant.slot)),
-            rows: holders(&answer)?,
-        })
+    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
+        let query = format!("{} LIMIT {limit}", locks::select(&SQL.is_after(after)));
+        Ok(sql::page(self.link.select(&[query], read_row)?, limit))
     }
 
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited, StoreError> {
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
         self.queue.wait(&mut self.link, waiter, limit)
     }
 
-    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>, StoreError> {
-        read(&self.link.ask(queue::waiters(key))?, queue::waiter)
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
+        self.link.waiters(key)
     }
 
-    fn block(
-        &mut self,
-        key: &Key,
-        length: Option<Duration>,
-        claimant: &Claimant,
-    ) -> Result<(), StoreError> {
+    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
         self.link.ask(locks::block(key, length, claimant)).map(drop)
     }
 
-    fn unblock(&mut self, key: &Key) -> Result<bool, StoreError> {
-        let answers = self.link.exchange_all(&locks::unblock(key))?;
-        Ok(answers[0].affected > 0)
+    fn unblock(&mut self, key: &Key) -> Result<bool> {
+        let any = locks::delete(&SQL.of_slot(key, BLOCK_SLOT));
+        let in_force = format!("{any} AND expire_at>{NOW}");
+        Ok(self.link.exchange_all(&[in_force, any])?[0].affected > 0)
     }
 
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>, StoreError> {
-        meanings(&self.link.ask(locks::schedules(key))?, Logbook::of)
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
+        read_as(&self.link.ask(locks::schedules(key))?, Logbook::of)
     }
 
-    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<(), StoreError> {
+    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
         self.change_schedule(&entry.grant.key, |rows, now| {
             logbook::note_run(rows, entry, due, now)
         })
     }
 
-    fn retire(&mut self, key: &Key) -> Result<bool, StoreError> {
-        Ok(self.link.ask(locks::retire(key))?.affected > 0)
+    fn retire(&mut self, key: &Key) -> Result<bool> {
+        let schedule = SQL.of_slot(key, SCHEDULE_SLOT);
+        Ok(self.link.execute(&locks::delete(&schedule))? > 0)
     }
 
-    fn record(&mut self, entry: &Entry) -> Result<(), StoreError> {
+    fn record(&mut self, entry: &Entry) -> Result<()> {
         if self.history != History::Off {
             self.link.ask(self.record_of(entry))?;
         }
         Ok(())
     }
 
-    fn history(&mut self, query: &Query) -> Result<Vec<Entry>, StoreError> {
-        history::entries(&mut self.link, query, Span::ALL)
+    fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {
+        self.link.history(query, Span::ALL)
     }
 
-    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage, StoreError> {
-        history::page(&mut self.link, query, span)
+    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
+        self.link.history_page(query, span)
     }
 
-    fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>, StoreError> {
-        store::history::recent(keys, per_key, |keys, ends| {
-            history::last(&mut self.link, keys, ends, per_key)
-        })
+    fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>> {
+        self.link.recent(keys, per_key)
     }
 
-    fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>, StoreError> {
-        history::keys(&mut self.link, after, limit)
+    fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
+        let query = history::keys(after, limit);
+        self.link.select(&[query], |row| row.key())
     }
 
-    fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<(), StoreError> {
+    fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<()> {
         if self.history == History::Off {
             return Ok(());
         }
         history::keep_output(&mut self.link, grant, text)
     }
 
-    fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>, StoreError> {
-        history::outputs(&mut self.link, grants)
+    fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>> {
+        self.link.outputs(grants)
     }
 
     fn set_retention(&mut self, keep: Duration) {
         self.retention = Some(keep);
     }
 
-    fn skip(&mut self, skip: &Skip) -> Result<(), StoreError> {
+    fn skip(&mut self, skip: &Skip) -> Result<()> {
         if self.history != History::Off {
             let mut packet = Packet::default();
-            let counted = packet.push(history::skip(skip));
-            let trim = |keep| history::delete_skips(slice::from_ref(&skip.key), keep, SWEEP);
+            let counted = packet.push(SQL.count_skip(skip));
+            let trim = |keep| SQL.trim_skips(Some(&skip.key), keep);
             packet.extend(history::turn_to_trim(self.retention).map(trim));
             self.link.exchange(&packet).answer(counted)?;
         }
         Ok(())
     }
 
-    fn skips(
-        &mut self,
-        keys: &[Key],
-        since: Option<Duration>,
-        limit: u32,
-    ) -> Result<Vec<Skips>, StoreError> {
-        let answer = self.link.ask(history::skips(keys, since, limit))?;
-        let mut counters = read(&answer, history::counter)?;
-        counters.reverse();
-        Ok(counters)
+    fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {
+        self.link.skips(keys, since, limit)
     }
 
-    fn sweep(&mut self, keep: Duration) -> Result<Swept, StoreError> {
-        self.sweep_once(keep)
+    fn sweep(&mut self, keep: Duration) -> Result<Swept> {
+        let is_over = format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free(true));
+        let query = format!("{} LIMIT {SWEEP}", locks::select(&is_over));
+        let found = self.link.select(&[query], read_row)?;
+        // One commit for all, because each one delays renewals. The lock table comes
+        // last, so that nobody waits for its rows as long as this takes.
+        let mut statements = SQL.sweep(keep).to_vec();
+        for (row, _) in &found {
+            // By primary key, because a search would lock the rows of others.
+            let which = format!("{} AND {is_over}", SQL.of_grant(&row.grant));
+            statements.push(locks::delete(&which));
+        }
+        let counts = self.transact(statements)?;
+        let (others, of_locks) = counts.split_at(counts.len() - found.len());
+        let deleted = found.into_iter().zip(of_locks).filter(|(_, n)| **n > 0);
+        let swept = Swept::of(others, of_locks.len(), deleted.map(|(row, _)| row));
+        if self.history != History::Off && !swept.expired.is_empty() {
+            let end = |row| self.record_of(&Entry::reported_by_others(row, Ending::Expired, None));
+            self.transact(swept.expired.iter().map(end).collect())?;
+        }
+        Ok(swept)
     }
 
-    fn init(&mut self) -> Result<Initialized, StoreError> {
+    fn init(&mut self) -> Result<Initialized> {
         schema::init(&mut self.link)
     }
 
-    fn examine(&mut self) -> Result<Vec<Finding>, StoreError> {
+    fn examine(&mut self) -> Result<Vec<Finding>> {
         examine::examine(&mut self.link)
     }
 
-    fn time(&mut self) -> Result<Option<i64>, StoreError> {
+    fn time(&mut self) -> Result<Option<i64>> {
         examine::time(&mut self.link)
     }
 
-    fn cluster_id(&mut self) -> Result<Option<String>, StoreError> {
+    fn cluster_id(&mut self) -> Result<Option<String>> {
         let values = examine::values(&mut self.link)?;
         Ok(Some(doctor::cluster_id(&values)))
     }
 
-    fn blockers(&mut self) -> Result<Vec<String>, StoreError> {
-        examine::blockers(&mut self.link)
+    fn blockers(&mut self) -> Result<Vec<String>> {
+        blockers::find(&mut self.link)
     }
 
     fn take_connected(&mut self) -> Option<Connected> {

@@ -4,26 +4,31 @@ use std::fmt;
 use std::path::PathBuf;
 
 use super::store::SqliteStore;
-use crate::store::url::UrlError;
-use crate::store::{Endpoint, Feature, Field, Fields, Limits, Offers, Said, Store};
+use crate::store::endpoint::Driver;
+use crate::store::{Endpoint, Feature, Field, Fields, Limits, Offers, Store, UrlError, UrlFields};
 
-/// What it offers. A transaction of the job's own cannot reach it.
-pub(in crate::store) const OFFERS: Offers = Offers {
+pub(in crate::store) const DRIVER: Driver = Driver {
+    offers: OFFERS,
+    read_url,
+    endpoint,
+};
+
+/// A job's own transaction cannot reach a lock file.
+const OFFERS: Offers = Offers {
     lacks: &[Feature::Sql],
     ..Offers::everything(&["SQLite"])
 };
 
-/// A lock file.
-struct File(PathBuf);
+struct LockFile(PathBuf);
 
-impl fmt::Debug for File {
+impl fmt::Debug for LockFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "sqlite at {}", self.0.display())
     }
 }
 
 /// Parses the part of a `sqlite:` URL after the colon: a path.
-pub(in crate::store) fn read_url(rest: &str) -> Result<Said, UrlError> {
+fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
     if rest.is_empty() {
         return Err(UrlError::new("the path is missing: expected sqlite:PATH"));
     }
@@ -38,14 +43,14 @@ pub(in crate::store) fn read_url(rest: &str) -> Result<Said, UrlError> {
 }
 
 /// Returns the endpoint that these fields describe.
-pub(in crate::store) fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
+fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let path = fields
         .get(Field::Path)
         .ok_or_else(|| UrlError::new("the path is missing: expected sqlite:PATH"))?;
-    Ok(Box::new(File(PathBuf::from(path))))
+    Ok(Box::new(LockFile(PathBuf::from(path))))
 }
 
-impl Endpoint for File {
+impl Endpoint for LockFile {
     fn open(&self, limits: Limits) -> Box<dyn Store> {
         Box::new(SqliteStore::new(self.0.clone(), limits))
     }

@@ -18,7 +18,7 @@ pub(super) fn unavailable(path: &Path, why: &str) -> StoreError {
     ))
 }
 
-/// Returns the meaning of an error of the system while the file is opened.
+/// Classifies a system error from opening the file.
 pub(super) fn unopened(path: &Path, error: &io::Error) -> StoreError {
     let text = format!("cannot open {}: {}", path.display(), describe(error));
     match error.kind() {
@@ -26,6 +26,14 @@ pub(super) fn unopened(path: &Path, error: &io::Error) -> StoreError {
         io::ErrorKind::ReadOnlyFilesystem => StoreError::ReadOnly(text),
         _ => StoreError::Unavailable(text),
     }
+}
+
+pub(super) fn broken(path: &Path, what: &str) -> StoreError {
+    StoreError::Schema(format!(
+        "the lock file {} {what}; when no job runs, move it away with its -wal and -shm \
+         files, and dblock starts a new one, without the blocks, schedules and history",
+        path.display()
+    ))
 }
 
 /// Returns SQLite's error for a full disk.
@@ -37,16 +45,6 @@ pub(super) fn disk_full() -> Error {
 /// back an uncommitted transaction, so only a failed commit could leave a doubt.
 pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
     let file = path.display();
-    let code = match error {
-        Error::SqliteFailure(failure, _) => Some(failure.code),
-        _ => None,
-    };
-    let broken = |what: &str| {
-        StoreError::Schema(format!(
-            "the lock file {file} {what}; when no job runs, move it away with its -wal and -shm \
-             files, and dblock starts a new one, without the blocks, schedules and history"
-        ))
-    };
     let text = error.to_string();
     if let Some((_, missing)) = text
         .split_once("no such ")
@@ -62,7 +60,7 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
             "the lock file {file} has no {missing}; 'dblock init' creates missing tables"
         ));
     }
-    match code {
+    match error.sqlite_error_code() {
         Some(
             ErrorCode::DatabaseBusy
             | ErrorCode::DatabaseLocked
@@ -100,9 +98,9 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
             "{file} is not a dblock lock file; check the path or, if it was one, move it away \
              with its -wal and -shm files when no job runs"
         )),
-        Some(ErrorCode::DatabaseCorrupt) => broken("is damaged"),
+        Some(ErrorCode::DatabaseCorrupt) => broken(path, "is damaged"),
         Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch) => {
-            broken("has tables that reject dblock's rows")
+            broken(path, "has tables that reject dblock's rows")
         }
         Some(ErrorCode::SystemIoFailure) => unavailable(
             path,
@@ -110,18 +108,11 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
              the kernel's log (dmesg)",
         ),
         Some(ErrorCode::OutOfMemory) => unavailable(path, "out of memory; check ulimit -v"),
-        _ => match error {
-            Error::InvalidColumnType(..)
-            | Error::FromSqlConversionFailure(..)
-            | Error::IntegralValueOutOfRange(..)
-            | Error::Utf8Error(..) => broken("has an invalid row"),
-            Error::QueryReturnedNoRows => broken("lacks a row that dblock needs"),
-            _ if text.contains("unsupported file format") => broken("is damaged"),
-            // Nothing but SQLite's own words can help with an unforeseen error.
-            _ => unavailable(
-                path,
-                &format!("SQLite says \"{text}\"; run 'dblock doctor'"),
-            ),
-        },
+        _ if text.contains("unsupported file format") => broken(path, "is damaged"),
+        // Nothing but SQLite's own words can help with an unforeseen error.
+        _ => unavailable(
+            path,
+            &format!("SQLite says \"{text}\"; run 'dblock doctor'"),
+        ),
     }
 }

@@ -20,7 +20,6 @@ use nix::sys::statfs::fstatfs;
 use nix::sys::statvfs::fstatvfs;
 use nix::unistd::Pid;
 
-use crate::system::errors::describe;
 use crate::system::processes::Entry;
 
 /// Space for the write-ahead log, in bytes: more than it needs before its pages move
@@ -63,8 +62,8 @@ pub(super) fn paused_writer(path: &Path) -> Option<Pid> {
 /// Returns why the locks of a file would not exclude all of its users, if so. `path`
 /// must not contain symbolic links.
 pub(super) fn unsafe_because(path: &Path) -> io::Result<Option<String>> {
-    let file = look_at(path)?;
-    let folder = look_at(path.parent().unwrap_or(Path::new("/")))?;
+    let file = open_path(path)?;
+    let folder = open_path(path.parent().unwrap_or(Path::new("/")))?;
     if let (Some(own), Some(around)) = (mount(&file), mount(&folder))
         && own != around
     {
@@ -95,7 +94,7 @@ pub(super) fn unsafe_because(path: &Path) -> io::Result<Option<String>> {
 
 /// Opens a file or directory only to examine it. This needs no permission to read it,
 /// and leaves its locks alone (open(2), `O_PATH`).
-fn look_at(path: &Path) -> io::Result<File> {
+fn open_path(path: &Path) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.read(true);
     options.custom_flags(libc::O_PATH | libc::O_NOFOLLOW);
@@ -137,7 +136,7 @@ fn shared_by_hosts(kind: u32) -> Option<&'static str> {
 /// The type of all file systems in user space, local and remote alike.
 const FUSE: u32 = 0x6573_5546;
 
-/// Those of them that reach the files of other hosts.
+/// The FUSE drivers that reach the files of other hosts.
 const SHARED_FUSE: &[&str] = &[
     "blobfuse",
     "blobfuse2",
@@ -202,11 +201,9 @@ impl Log {
         }
     }
 
-    /// Waits until everything in the log is on the disk. The error is in words for people.
+    /// Waits until everything in the log is on the disk.
     pub(super) fn sync(&self) -> io::Result<()> {
-        self.0
-            .sync_data()
-            .map_err(|error| io::Error::new(error.kind(), describe(&error)))
+        self.0.sync_data()
     }
 
     /// Returns whether the disk has this number of bytes left, and a file may be that
@@ -214,7 +211,7 @@ impl Log {
     pub(super) fn has_room(&self, bytes: u64) -> bool {
         fstatvfs(&self.0).is_ok_and(|disk| {
             let left = disk.blocks_available() * disk.fragment_size();
-            left.min(longest()) >= bytes
+            left.min(size_limit()) >= bytes
         })
     }
 
@@ -238,7 +235,7 @@ impl Log {
 }
 
 /// Returns the file size limit (`ulimit -f`), in bytes.
-pub(super) fn longest() -> u64 {
+pub(super) fn size_limit() -> u64 {
     getrlimit(Resource::RLIMIT_FSIZE).map_or(u64::MAX, |(soft, _)| soft)
 }
 

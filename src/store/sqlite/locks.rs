@@ -1,16 +1,14 @@
 //! The lock table: reading the rows of a key, and writing their changes.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use rusqlite::params;
-
-use super::locked::{Locked, signed};
-use super::schema::{Columns, LOCK, SCHEDULE_COPY};
+use super::fault::broken;
+use super::transaction::{SQL, Transaction};
 use crate::lock::rules::Rows;
-use crate::lock::{
-    Holder, Key, Kind, Now, Phase, Revocation, Row, SCHEDULE_SLOT, State, Token, to_millis,
-};
-use crate::store::{Page, SWEEP};
+use crate::lock::{Grant, Key, Now, Row, SCHEDULE_SLOT, State, Token};
+use crate::store::sql::{self, Columns, Result, into};
+use crate::store::{Page, SWEEP, Swept};
 
 /// More grants than a host can make before the kernel writes the first of them to the disk,
 /// and fewer than the microseconds that a reboot takes: tokens must stay behind the time.
@@ -19,141 +17,95 @@ const LOST: u64 = 1 << 20;
 /// A row, and the id of its boot.
 type Stored = (Row, String);
 
-impl Locked<'_> {
+/// The token of the next grant.
+#[derive(Clone, Copy)]
+pub(super) struct NextToken {
+    pub(super) token: Token,
+    is_first_of_boot: bool,
+}
+
+/// Returns the tables that hold the row of a grant.
+fn tables(grant: &Grant) -> &'static [&'static str] {
+    match grant.slot {
+        SCHEDULE_SLOT => &["dblock_schedule", "dblock_lock"],
+        _ => &["dblock_lock"],
+    }
+}
+
+impl Transaction<'_> {
     /// Applies a rule to the rows of a key, and writes the changes.
-    pub(super) fn change<T>(
-        &self,
+    pub(super) fn apply<T>(
+        &mut self,
         key: &Key,
-        rule: impl FnOnce(&mut Rows) -> T,
-    ) -> rusqlite::Result<T> {
-        let before = self.stored(Some(key))?;
+        rule: impl FnOnce(&mut Rows, Now) -> T,
+    ) -> Result<T> {
+        let now = self.now();
+        self.change(key, |rows| rule(rows, now))
+    }
+
+    /// Does the same without reading the time of day.
+    pub(super) fn change<T>(&mut self, key: &Key, rule: impl FnOnce(&mut Rows) -> T) -> Result<T> {
         let by_slot = |stored: Stored| (stored.0.grant.slot, stored);
-        let before: BTreeMap<u16, Stored> = before.into_iter().map(by_slot).collect();
+        let mut before: BTreeMap<_, _> = self.stored(Some(key))?.into_iter().map(by_slot).collect();
         let rows = before.iter().map(|(slot, (row, _))| (*slot, row.clone()));
         let mut rows: Rows = rows.collect();
         let answer = rule(&mut rows);
-        for (slot, (row, _)) in before.iter().filter(|(slot, _)| !rows.contains_key(slot)) {
-            self.remove(key, *slot)?;
-            self.outlive(row);
-        }
         for (slot, row) in &rows {
-            match before.get(slot) {
-                Some((before, _)) if before == row => {}
+            let boot_id = match before.remove(slot) {
+                Some((old, _)) if old == *row => continue,
+                // A block without an end belongs to no boot.
+                _ if row.expires_at == i64::MAX => SQL.text(""),
                 // A lease stays in its boot, whoever changes it.
-                Some((before, boot_id)) if before.grant == row.grant => self.write(row, boot_id)?,
-                _ => self.write(row, self.boot_id)?,
+                Some((old, boot_id)) if old.grant == row.grant => SQL.text(&boot_id),
+                _ => SQL.text(&self.file.boot_id),
+            };
+            let mut columns = SQL.lock_columns(row);
+            columns.push(("boot_id", boot_id));
+            columns.push(("granted_at", row.granted_at.to_string()));
+            for table in tables(&row.grant) {
+                self.write(&format!("REPLACE {}", into(table, &columns)))?;
             }
+            self.must_sync |= row.outlives_reboot();
+        }
+        for (row, _) in before.values() {
+            self.remove(&row.grant)?;
+            self.must_sync |= row.outlives_reboot();
         }
         Ok(answer)
     }
 
+    fn remove(&self, grant: &Grant) -> Result<()> {
+        let which = SQL.of_slot(&grant.key, grant.slot);
+        for table in tables(grant) {
+            self.write(&format!("DELETE FROM {table} WHERE {which}"))?;
+        }
+        Ok(())
+    }
+
     /// Reads the rows of all keys, or of one, by key and slot.
-    fn stored(&self, key: Option<&Key>) -> rusqlite::Result<Vec<Stored>> {
-        let which = key.map_or("WHERE ?1 IS NULL", |_| "WHERE lock_key = ?1");
-        let copies = self.trusts_copies.then_some(SCHEDULE_COPY);
+    fn stored(&self, key: Option<&Key>) -> Result<Vec<Stored>> {
+        let (which, key) = key.map_or(("", ""), |key| ("WHERE lock_key=:key", key.as_str()));
+        // Most keys have no schedule, and one column compiles faster than all.
+        let probe = format!("SELECT 1 FROM dblock_schedule {which}");
+        let has_copy =
+            self.file.trusts_copies && !self.scan(&probe, key, 1, |_| Ok(Some(())))?.is_empty();
+        let copies = has_copy.then_some("dblock_schedule");
         let mut found = BTreeMap::new();
-        for table in copies.into_iter().chain([LOCK]) {
-            let sql = table.select(which);
-            found.extend(
-                self.select(&sql, [key.map(Key::as_str)], usize::MAX, |columns| {
-                    let (row, boot_id) = self.read(columns)?;
-                    Ok(Some((
-                        (row.grant.key.clone(), row.grant.slot),
-                        (row, boot_id),
-                    )))
-                })?,
-            );
+        for table in copies.into_iter().chain(["dblock_lock"]) {
+            let query = format!("SELECT * FROM {table} {which}");
+            for stored in self.scan(&query, key, usize::MAX, |row| self.read(row).map(Some))? {
+                found.insert((stored.0.grant.key.clone(), stored.0.grant.slot), stored);
+            }
         }
         Ok(found.into_values().collect())
     }
 
-    fn remove(&self, key: &Key, slot: u16) -> rusqlite::Result<()> {
-        if slot == SCHEDULE_SLOT {
-            self.execute(
-                "DELETE FROM dblock_schedule WHERE lock_key = ?1",
-                [key.as_str()],
-            )?;
-        }
-        let sql = "DELETE FROM dblock_lock WHERE lock_key = ?1 AND slot = ?2";
-        self.execute(sql, params![key.as_str(), slot]).map(drop)
-    }
-
-    /// Notes that a row was changed, which a reboot must not undo if the row outlives one.
-    fn outlive(&self, row: &Row) {
-        self.must_last
-            .set(self.must_last.get() || row.outlives_reboot());
-    }
-
-    fn write(&self, row: &Row, boot_id: &str) -> rusqlite::Result<()> {
-        self.outlive(row);
-        let (grant, who) = (&row.grant, &row.claimant);
-        let revocation = row.revocation.as_ref();
-        let values = params![
-            grant.key.as_str(),
-            grant.slot,
-            grant.owner.as_str(),
-            signed(grant.token.0),
-            // A block without an end belongs to no boot.
-            if row.expires_at == i64::MAX {
-                ""
-            } else {
-                boot_id
-            },
-            row.expires_at,
-            row.acquired_at,
-            row.granted_at,
-            signed(row.renewals),
-            signed(to_millis(row.ttl)),
-            row.slots,
-            row.kind.as_str(),
-            who.host,
-            who.pid,
-            who.user,
-            who.command,
-            who.note,
-            row.phase.as_str(),
-            revocation.map(|revocation| &revocation.by),
-            revocation.and_then(|revocation| revocation.reason.as_ref()),
-            row.delay,
-            row.keep_until,
-            row.done_until,
-        ];
-        if grant.slot == SCHEDULE_SLOT {
-            self.execute(&SCHEDULE_COPY.write("REPLACE"), values)?;
-        }
-        self.execute(&LOCK.write("REPLACE"), values).map(drop)
-    }
-
-    /// Reads a row in its current meaning: after a reboot, little of it remains.
-    fn read(&self, columns: &mut Columns<'_>) -> rusqlite::Result<Stored> {
-        let grant = columns.grant()?;
-        let boot_id = columns.get()?;
-        let expires_at = columns.get()?;
-        let acquired_at = columns.get()?;
-        let granted_at = columns.get()?;
-        let renewals = columns.count()?;
-        let ttl = columns.millis()?;
-        let slots = columns.get()?;
-        let kind = Kind::from_store(&columns.get::<String>()?);
-        let claimant = columns.claimant()?;
-        let phase = Phase::from_store(&columns.get::<String>()?);
-        let row = Row {
-            revocation: Revocation::from_store(phase, columns.get()?, columns.get()?),
-            delay: columns.get()?,
-            keep_until: columns.get()?,
-            done_until: columns.get()?,
-            grant,
-            phase,
-            kind,
-            slots,
-            claimant,
-            ttl,
-            renewals,
-            granted_at,
-            acquired_at,
-            expires_at,
-        };
-        if boot_id == self.boot_id || self.is_of_this_boot(&row) {
+    /// Reads a row as it applies now: after a reboot, little of it remains.
+    fn read(&self, columns: &dyn Columns) -> Result<Stored> {
+        let acquired_at = columns.optional("acquired_at")?;
+        let row = columns.lock(columns.number("granted_at")?, acquired_at)?;
+        let boot_id = columns.text("boot_id")?;
+        if boot_id == self.file.boot_id || self.is_of_this_boot(&row) {
             return Ok((row, boot_id));
         }
         Ok((row.after_reboot(self.now()), boot_id))
@@ -167,101 +119,90 @@ impl Locked<'_> {
     /// the boot-time clock.
     fn is_of_this_boot(&self, row: &Row) -> bool {
         let since_boot = self.clock.saturating_sub(row.granted_at);
-        let by_day = self.day().saturating_sub(row.acquired_at.unwrap_or(0));
-        since_boot.abs_diff(by_day) < 1000 || self.log.is_marked(row.grant.token.0)
+        let by_day = self.now().day.saturating_sub(row.acquired_at.unwrap_or(0));
+        since_boot.abs_diff(by_day) < 1000 || self.file.log.is_marked(row.grant.token.0)
     }
 
-    /// Returns the rows of all keys, or of one, as far as they mean something to
-    /// `meaning`.
+    /// Returns the rows of all keys, or of one, that `view` accepts.
     pub(super) fn rows<T>(
         &self,
         key: Option<&Key>,
-        meaning: impl Fn(Row, Now) -> Option<T>,
-    ) -> rusqlite::Result<Vec<T>> {
+        view: fn(Row, Now) -> Option<T>,
+    ) -> Result<Vec<T>> {
         let rows = self.stored(key)?.into_iter();
-        Ok(rows
-            .filter_map(|(row, _)| meaning(row, self.now()))
-            .collect())
+        Ok(rows.filter_map(|(row, _)| view(row, self.now())).collect())
     }
 
-    pub(super) fn page(&self, after: Option<&(Key, u16)>, limit: u32) -> rusqlite::Result<Page> {
-        let sql = LOCK.select("WHERE (lock_key, slot) > (?1, ?2) ORDER BY lock_key, slot LIMIT ?3");
-        // No key is empty.
-        let (key, slot) = after.map_or(("", 0), |(key, slot)| (key.as_str(), *slot));
-        let rows = self.select(&sql, params![key, slot, limit], usize::MAX, |columns| {
-            Ok(Some(self.read(columns)?.0))
-        })?;
-        let last = rows.last().filter(|_| rows.len() == limit as usize);
-        Ok(Page {
-            next: last.map(|row| (row.grant.key.clone(), row.grant.slot)),
-            rows: rows
-                .into_iter()
-                .filter_map(|row| row.holder(self.now()))
-                .collect(),
-        })
+    pub(super) fn page(&self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
+        let which = SQL.is_after(after);
+        let query = format!("SELECT * FROM dblock_lock WHERE {which} ORDER BY lock_key, slot");
+        let read = |row: &dyn Columns| Ok(Some((self.read(row)?.0, self.now())));
+        let rows = self.scan(&query, "", limit as usize, read)?;
+        Ok(sql::page(rows, limit))
     }
 
-    /// Deletes some rows that no longer prevent a grant. Returns the leases among
-    /// them that nobody has released, and the number of the others.
-    pub(super) fn sweep_locks(&self) -> rusqlite::Result<(Vec<Holder>, u64)> {
-        let over = self.select(&LOCK.select(""), [], SWEEP as usize, |columns| {
-            let row = self.read(columns)?.0;
-            let place = (row.grant.key.clone(), row.grant.slot);
-            let holder = row.holder(self.now());
-            let is_over = holder
-                .as_ref()
-                .is_none_or(|row| row.state == State::Expired);
-            Ok((is_over && place.1 != SCHEDULE_SLOT).then_some((place, holder)))
+    pub(super) fn sweep(&self, keep: Duration) -> Result<Swept> {
+        let over = self.scan("SELECT * FROM dblock_lock", "", SWEEP as usize, |row| {
+            let (row, now) = (self.read(row)?.0, self.now());
+            let is_over = matches!(row.state(now), None | Some((State::Expired, _)));
+            Ok((is_over && row.grant.slot != SCHEDULE_SLOT).then_some((row, now)))
         })?;
-        for ((key, slot), _) in &over {
-            self.remove(key, *slot)?;
+        for (row, _) in &over {
+            self.remove(&row.grant)?;
         }
-        let all = over.len();
-        let expired: Vec<Holder> = over.into_iter().filter_map(|(_, holder)| holder).collect();
-        let closed = (all - expired.len()) as u64;
-        Ok((expired, closed))
+        let counts: Result<Vec<_>> = SQL.sweep(keep).iter().map(|sql| self.write(sql)).collect();
+        Ok(Swept::of(&counts?, over.len(), over.into_iter()))
     }
 
-    /// Returns the token of the next grant. The first one of a boot is larger than all that
-    /// the last moments before a crash of the host may have lost.
-    pub(super) fn next_token(&self) -> rusqlite::Result<Token> {
-        let sql = "SELECT token, dblock_boot.boot_id FROM dblock_counter, dblock_boot";
-        let mut statement = self.transaction.prepare_cached(sql)?;
-        let (last, boot_id) = statement.query_row([], |row| {
-            let mut columns = Columns::of(row);
-            Ok((columns.count()?, columns.get::<String>()?))
+    /// The first token of a boot is larger than all that a crash of the host may have lost.
+    pub(super) fn next_token(&self) -> Result<NextToken> {
+        let query = "SELECT token, dblock_boot.boot_id AS boot FROM dblock_counter, dblock_boot";
+        let mut found = self.scan(query, "", 1, |row| {
+            let is_first_of_boot = row.text("boot")? != self.file.boot_id;
+            let token = Token(row.count("token")? + if is_first_of_boot { LOST } else { 1 });
+            Ok(Some(NextToken {
+                token,
+                is_first_of_boot,
+            }))
         })?;
-        if boot_id == self.boot_id {
-            return Ok(Token(last + 1));
-        }
-        self.must_last.set(true);
-        Ok(Token(last + LOST))
+        let lacking = || broken(self.path, "lacks a row that dblock needs");
+        found.pop().ok_or_else(lacking)
     }
 
     /// Records that a token was granted.
-    pub(super) fn take_token(&self, token: Token) -> rusqlite::Result<()> {
-        self.execute("UPDATE dblock_counter SET token = ?1", [signed(token.0)])?;
-        let sql = "UPDATE dblock_boot SET boot_id = ?1 WHERE boot_id <> ?1";
-        self.execute(sql, [self.boot_id]).map(drop)
+    pub(super) fn take_token(&mut self, next: NextToken) -> Result<Token> {
+        let token = SQL.number(next.token.0);
+        self.write(&format!("UPDATE dblock_counter SET token={token}"))?;
+        if next.is_first_of_boot {
+            let boot_id = SQL.text(&self.file.boot_id);
+            self.write(&format!("UPDATE dblock_boot SET boot_id={boot_id}"))?;
+            self.must_sync = true;
+        }
+        Ok(next.token)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use std::path::Path;
-    use std::time::Duration;
+
+    use rusqlite::TransactionBehavior::Immediate;
 
     use super::*;
-    use crate::lock::{Claimant, End, Owner, Request, Terms, Ttl, rules};
+    use crate::lock::{Claimant, End, Kind, Owner, Request, Terms, Ttl, rules};
     use crate::store::sqlite::open::open;
 
     /// Does something in a transaction, and returns whether that has to reach the disk.
-    fn lasts(path: &Path, work: impl FnOnce(&Locked<'_>) -> rusqlite::Result<()>) -> bool {
-        let mut open = open(path, Duration::from_secs(5)).expect("a file").0;
-        let locked = Locked::begin(&mut open).expect("a transaction");
-        work(&locked).expect("it works");
-        locked.transaction.commit().expect("a commit");
-        locked.must_last.get()
+    fn lasts(path: &Path, work: impl FnOnce(&mut Transaction<'_>) -> Result<()>) -> bool {
+        let open = open(path, Duration::from_secs(5)).expect("a file").0;
+        Transaction::run(&open, path, Immediate, |file| {
+            work(file).map(|()| file.must_sync)
+        })
+        .expect("a commit")
+    }
+
+    fn grant(file: &mut Transaction<'_>) -> Result<Token> {
+        file.take_token(file.next_token()?)
     }
 
     #[test]
@@ -269,11 +210,6 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("locks.db");
         let key = |name: &str| Key::new(name).expect("a key");
-        let grant = |file: &Locked<'_>| -> rusqlite::Result<Token> {
-            let token = file.next_token()?;
-            file.take_token(token)?;
-            Ok(token)
-        };
         let acquire = |name, once_per| {
             let request = Request {
                 key: key(name),
@@ -291,8 +227,8 @@ mod tests {
             };
             lasts(&path, |file| {
                 let token = grant(file)?;
-                file.change(&request.key, |rows| {
-                    rules::acquire(rows, &request, token, file.now());
+                file.apply(&request.key, |rows, now| {
+                    rules::acquire(rows, &request, token, now);
                 })
             })
         };
@@ -300,23 +236,23 @@ mod tests {
         assert!(!acquire("b", None));
         // A lease is none of it, but its success may be.
         assert!(!acquire("c", Some(Duration::from_secs(3600))));
-        assert!(lasts(&path, |file| file.change(&key("c"), |rows| {
+        assert!(lasts(&path, |file| file.apply(&key("c"), |rows, now| {
             let grant = rows[&0].grant.clone();
-            rules::release(rows, &grant, End::Finished { succeeded: true }, file.now());
+            rules::release(rows, &grant, End::Finished { succeeded: true }, now);
         })));
         let key = key("d");
         let block = |length| {
             lasts(&path, |file| {
                 let token = grant(file)?;
-                file.change(&key, |rows| {
-                    rules::block(rows, &key, length, &Claimant::default(), token, file.now());
+                file.apply(&key, |rows, now| {
+                    rules::block(rows, &key, length, &Claimant::default(), token, now);
                 })
             })
         };
         assert!(!block(Some(Duration::from_secs(9))));
         assert!(block(None));
-        assert!(lasts(&path, |file| file.change(&key, |rows| {
-            rules::unblock(rows, file.now());
+        assert!(lasts(&path, |file| file.apply(&key, |rows, now| {
+            rules::unblock(rows, now);
         })));
     }
 
@@ -327,11 +263,9 @@ mod tests {
         let next = |boot_id: &str| {
             let mut open = open(&path, Duration::from_secs(5)).expect("a file").0;
             open.boot_id = boot_id.to_owned();
-            let locked = Locked::begin(&mut open).expect("a transaction");
-            let token = locked.next_token().expect("a token");
-            locked.take_token(token).expect("it is written");
-            locked.transaction.commit().expect("a commit");
-            token.0
+            Transaction::run(&open, &path, Immediate, grant)
+                .expect("a token")
+                .0
         };
         let first = next("a");
         assert_eq!(next("a"), first + 1);

@@ -9,23 +9,22 @@
 //! |---|---|
 //! | `endpoint.rs` | the path in a URL |
 //! | `store.rs` | the operations |
-//! | `locked.rs` | the transaction: the file while a call has its write lock |
-//! | `locks.rs`, `history.rs`, `queue.rs` | the tables, row by row |
-//! | `schema.rs` | their columns |
+//! | `transaction.rs` | the dialect, and the statements and clocks of one call |
+//! | `locks.rs`, `history.rs` | what these tables need beyond `store/sql` |
+//! | `schema.rs` | the tables and their upgrades |
 //! | `open.rs`, `file.rs` | opening a file whose locks exclude all of its users |
-//! | `bell.rs` | waking waiters |
+//! | `log_watch.rs` | waking waiters |
 //! | `fault.rs` | the meaning of errors |
 
-mod bell;
 mod endpoint;
 mod fault;
 mod file;
 mod history;
-mod locked;
 mod locks;
+mod log_watch;
 mod open;
-mod queue;
 mod schema;
 mod store;
+mod transaction;
 
-pub(super) use endpoint::{OFFERS, endpoint, read_url};
+pub(super) use endpoint::DRIVER;

@@ -55,7 +55,7 @@ pub(super) struct OpenFile {
 impl OpenFile {
     /// Returns whether the open file is no longer the one that others find, because
     /// it was removed or replaced.
-    pub(super) fn is_forsaken(&self, path: &Path) -> bool {
+    pub(super) fn is_replaced(&self, path: &Path) -> bool {
         match file::identity(path) {
             Ok(found) => found != self.identity,
             Err(error) => error.kind() == io::ErrorKind::NotFound,
@@ -65,8 +65,8 @@ impl OpenFile {
 
 /// Opens the file, and creates it and its tables if they are missing. Refuses a file
 /// whose locks do not exclude all of its users.
-pub(super) fn open(path: &Path, patience: Duration) -> Result<(OpenFile, Initialized), StoreError> {
-    make_folder(path)?;
+pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initialized), StoreError> {
+    create_directory(path)?;
     let boot_id = fs::read_to_string(BOOT_ID).map_err(|_| {
         StoreError::Denied(format!(
             "cannot read {BOOT_ID}, which identifies leases from before a reboot; mount /proc: a \
@@ -75,11 +75,11 @@ pub(super) fn open(path: &Path, patience: Duration) -> Result<(OpenFile, Initial
     })?;
     file::create(path);
     let in_file = |error| fault(path, &error);
-    let mut connection = connect(path, patience).map_err(in_file)?;
+    let mut connection = connect(path, timeout).map_err(in_file)?;
     let real = connection.path().map_or_else(|| path.into(), PathBuf::from);
     let identity = identify(path, &real, &connection)?;
-    let known = schema::known(&connection).map_err(in_file)?;
-    if let Some(why) = schema::refusal(&connection, &known).map_err(in_file)? {
+    let is_complete = schema::is_complete(&connection).map_err(in_file)?;
+    if let Some(why) = schema::refusal(&connection, is_complete).map_err(in_file)? {
         return Err(StoreError::Schema(format!("{} {why}", path.display())));
     }
     // SQLite falls back to reading, which is enough for a monitoring account.
@@ -87,11 +87,13 @@ pub(super) fn open(path: &Path, patience: Duration) -> Result<(OpenFile, Initial
     let mut state = Initialized::Unchanged;
     if writable {
         set_up(&connection).map_err(in_file)?;
-        state = schema::complete(&mut connection, &known).map_err(in_file)?;
+        if !is_complete {
+            state = schema::complete(&mut connection).map_err(in_file)?;
+        }
     }
     let log = Log::open(&real, writable)
         .map_err(|error| unopened(&file::beside(&real, "-wal"), &error))?;
-    let mut is_indexed = schema::is_indexed(&known);
+    let mut is_indexed = schema::is_indexed(&connection).map_err(in_file)?;
     if writable {
         let is_small = |size| size <= QUICK_TO_INDEX && log.has_room(size + 8 * SPARE);
         if !is_indexed && fs::metadata(&real).is_ok_and(|file| is_small(file.len())) {
@@ -101,19 +103,19 @@ pub(super) fn open(path: &Path, patience: Duration) -> Result<(OpenFile, Initial
         keep_empty_pages(&connection, &log).map_err(in_file)?;
     }
     let open = OpenFile {
+        trusts_copies: schema::trusts_copies(&connection).map_err(in_file)?,
         connection,
         log,
         path: real,
         identity,
         boot_id: boot_id.trim().to_owned(),
         clock_shift: file::clock_shift(),
-        trusts_copies: schema::trusts_copies(&known),
         is_indexed,
     };
     Ok((open, state))
 }
 
-fn make_folder(path: &Path) -> Result<(), StoreError> {
+fn create_directory(path: &Path) -> Result<(), StoreError> {
     let named = |folder: &&Path| !folder.as_os_str().is_empty();
     let Some(folder) = path.parent().filter(named) else {
         return Ok(());
@@ -128,7 +130,7 @@ fn make_folder(path: &Path) -> Result<(), StoreError> {
     })
 }
 
-fn connect(path: &Path, patience: Duration) -> rusqlite::Result<Connection> {
+fn connect(path: &Path, timeout: Duration) -> rusqlite::Result<Connection> {
     // Some names mean other things to SQLite than files, which would exclude nobody.
     // A name with a directory in front is always a file.
     let named = Path::new(".").join(path);
@@ -136,7 +138,7 @@ fn connect(path: &Path, patience: Duration) -> rusqlite::Result<Connection> {
         | OpenFlags::SQLITE_OPEN_CREATE
         | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let connection = Connection::open_with_flags(named, flags)?;
-    connection.busy_timeout(patience)?;
+    connection.busy_timeout(timeout)?;
     Ok(connection)
 }
 
@@ -169,13 +171,13 @@ fn identify(path: &Path, real: &Path, connection: &Connection) -> Result<(u64, u
 fn set_up(connection: &Connection) -> rusqlite::Result<()> {
     // Setting the same journal mode again costs no write.
     connection.pragma_update(None, "journal_mode", "WAL")?;
-    // Only some commits must outlive a crash of the host: `Locked::must_last`.
+    // Only some commits must outlive a crash of the host: `Transaction::must_sync`.
     connection.pragma_update(None, "synchronous", "NORMAL")?;
     // Every process is the last one for a moment. Emptying the log each time would
     // take as long as everything else. A short log keeps the next opening fast
     // instead.
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
-    let pages = if file::longest() < LOG_ROOM {
+    let pages = if file::size_limit() < LOG_ROOM {
         1
     } else {
         LOG_PAGES

@@ -6,21 +6,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use nix::sys::eventfd::EventFd;
+use rusqlite::TransactionBehavior::{self, Deferred, Immediate};
 
-use super::bell::{Bell, Hush};
-use super::fault::{disk_full, fault, unavailable};
-use super::file::{self, Log};
-use super::locked::Locked;
-use super::open::{OpenFile, SPARE, empty_pages, open};
-use super::schema;
+use super::fault::{disk_full, fault};
+use super::log_watch::{LogWatch, WaitCanceller};
+use super::open::{OpenFile, SPARE, open};
+use super::transaction::{SQL, Transaction};
+use super::{file, schema};
 use crate::lock::{
     Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query, Request,
     Revocation, Row, Skip, Skips, Ttl, Waiter, logbook, rules, schedule,
 };
+use crate::store::sql::{Result, Tables};
 use crate::store::{
-    self, Acquired, Canceller, End, Finding, HistoryPage, Initialized, Limits, Page, Place, Recent,
-    Released, Renewed, Revive, SWEEP, Span, Store, StoreError, Swept, Turn, WAITER_FORGOTTEN,
-    WRITABLE, Waited,
+    Acquired, Canceller, End, Finding, HistoryPage, Initialized, Limits, Page, Place, Recent,
+    Released, Renewed, Revive, Span, Store, StoreError, Swept, Turn, WAITER_FORGOTTEN, WRITABLE,
+    Waited,
 };
 use crate::system::clock::{self, Tick};
 
@@ -29,12 +30,13 @@ pub(super) struct SqliteStore {
     path: PathBuf,
     limits: Limits,
     retention: Option<Duration>,
-    open: Option<OpenFile>,
+    /// An error of [`Store::prepare`] waits here for the first call.
+    open: Option<Result<OpenFile>>,
     /// The row of the last grant, as it was written.
     own: Option<Row>,
-    bell: Option<Bell>,
+    watch: Option<LogWatch>,
     /// Cancels a wait.
-    hush: Option<Arc<EventFd>>,
+    cancelled: Option<Arc<EventFd>>,
     /// When the waiter last updated its row.
     shown_at: Option<Tick>,
 }
@@ -47,79 +49,61 @@ impl SqliteStore {
             retention: None,
             open: None,
             own: None,
-            bell: None,
-            hush: EventFd::new().ok().map(Arc::new),
+            watch: None,
+            cancelled: EventFd::new().ok().map(Arc::new),
             shown_at: None,
         }
     }
 
-    /// Runs `work` like [`Self::transaction`], or returns `nothing` if the file does
-    /// not exist, because a query must not create it.
-    fn look<T>(
+    fn is_absent(&self) -> bool {
+        matches!(self.path.try_exists(), Ok(false))
+    }
+
+    fn is_replaced(&self) -> bool {
+        matches!(&self.open, Some(Ok(open)) if open.is_replaced(&self.path))
+    }
+
+    /// Runs `work` in a transaction, and creates the file if necessary.
+    fn transact<T>(
+        &mut self,
+        behavior: TransactionBehavior,
+        work: impl FnOnce(&mut Transaction<'_>) -> Result<T>,
+    ) -> Result<T> {
+        if self.is_replaced() {
+            // The rows in it exclude nobody, because others now use another file.
+            (self.open, self.watch) = (None, None);
+        }
+        // After any error, the next call starts with a new connection.
+        let file = match self.open.take() {
+            Some(file) => file?,
+            None => open(&self.path, self.limits.call)?.0,
+        };
+        let answer = Transaction::run(&file, &self.path, behavior, work)?;
+        self.open = Some(Ok(file));
+        Ok(answer)
+    }
+
+    /// Runs `work` under the write lock, or returns `nothing` if there is no file.
+    fn locked<T>(
         &mut self,
         nothing: T,
-        work: impl FnOnce(&Locked<'_>) -> rusqlite::Result<T>,
-    ) -> Result<T, StoreError> {
-        if matches!(self.path.try_exists(), Ok(false)) {
-            return Ok(nothing);
+        work: impl FnOnce(&mut Transaction<'_>) -> Result<T>,
+    ) -> Result<T> {
+        match self.is_absent() {
+            true => Ok(nothing),
+            false => self.transact(Immediate, work),
         }
-        self.transaction(work)
     }
 
-    /// Runs `work` in a transaction that holds the write lock, and commits it.
-    fn transaction<T>(
-        &mut self,
-        work: impl FnOnce(&Locked<'_>) -> rusqlite::Result<T>,
-    ) -> Result<T, StoreError> {
-        self.within(|open| Locked::begin(open), work)
-    }
-
-    /// Reads what may take long, without delaying a renewal.
+    /// Reads from a snapshot, which delays no renewal. A query must not create the file.
     fn read<T: Default>(
         &mut self,
-        work: impl FnOnce(&Locked<'_>) -> rusqlite::Result<T>,
-    ) -> Result<T, StoreError> {
-        if matches!(self.path.try_exists(), Ok(false)) {
-            return Ok(T::default());
+        work: impl FnOnce(&mut Transaction<'_>) -> Result<T>,
+    ) -> Result<T> {
+        match self.is_absent() {
+            true => Ok(T::default()),
+            false => self.transact(Deferred, work),
         }
-        self.within(|open| Locked::snapshot(open), work)
-    }
-
-    fn within<T>(
-        &mut self,
-        begin: fn(&mut OpenFile) -> rusqlite::Result<Locked<'_>>,
-        work: impl FnOnce(&Locked<'_>) -> rusqlite::Result<T>,
-    ) -> Result<T, StoreError> {
-        if self.is_forsaken() {
-            // The rows in it exclude nobody, because others now use another file.
-            self.open = None;
-            self.bell = None;
-        }
-        if self.open.is_none() {
-            self.open = Some(open(&self.path, self.limits.call)?.0);
-        }
-        let Some(open) = &mut self.open else {
-            return Err(unavailable(&self.path, "it did not open"));
-        };
-        let done = begin(open).and_then(|locked| {
-            let answer = work(&locked)?;
-            locked.transaction.commit()?;
-            let log = locked.must_last.get().then_some(locked.log);
-            Ok((answer, log.map_or(Ok(()), Log::sync)))
-        });
-        let done = match done {
-            Ok((answer, Ok(()))) => return Ok(answer),
-            Ok((_, Err(error))) => unavailable(&self.path, &error.to_string()),
-            Err(error) => fault(&self.path, &error),
-        };
-        // After any error, the next call starts with a new connection.
-        self.open = None;
-        Err(done)
-    }
-
-    fn is_forsaken(&self) -> bool {
-        let open = self.open.as_ref();
-        open.is_some_and(|open| open.is_forsaken(&self.path))
     }
 
     /// Returns the row of a grant if its file was removed or replaced, so that the
@@ -128,260 +112,246 @@ impl SqliteStore {
     fn rescue(&self, grant: &Grant) -> Option<Row> {
         let own = self.own.as_ref().filter(|row| row.grant == *grant)?;
         let named = Path::new(".").join(&self.path);
-        (self.is_forsaken() && named.parent()?.is_dir()).then(|| own.clone())
+        (self.is_replaced() && named.parent()?.is_dir()).then(|| own.clone())
     }
 
     /// Updates the waiter's row, unless it did so recently, because each write wakes
     /// all waiters.
-    fn show(&mut self, waiter: &Waiter) -> Result<Option<Place>, StoreError> {
-        let lately = |at| clock::now() - at < WAITER_FORGOTTEN / 9;
-        if self.shown_at.is_some_and(lately) {
+    fn show(&mut self, waiter: &Waiter) -> Result<Option<Place>> {
+        let is_recent = |at| clock::now() - at < WAITER_FORGOTTEN / 9;
+        if self.shown_at.is_some_and(is_recent) {
             return Ok(None);
         }
-        let place = self.transaction(|file| file.show(waiter))?;
+        let all = self.transact(Immediate, |tx| {
+            let boot_id = ("boot_id", SQL.text(&tx.file.boot_id));
+            tx.write(&SQL.show_waiter(waiter, Some(boot_id)))?;
+            tx.waiters(Some(&waiter.key))
+        })?;
         self.shown_at = Some(clock::now());
-        Ok(Some(place))
+        Ok(Some(Place {
+            ahead: all.iter().take_while(|one| one.id != waiter.id).count() as u64,
+            waiting: all.len() as u64,
+        }))
     }
 }
 
 impl Store for SqliteStore {
-    fn acquire(&mut self, request: &Request) -> Result<Acquired, StoreError> {
+    fn prepare(&mut self) {
+        if self.open.is_none() && !self.is_absent() {
+            self.open = Some(open(&self.path, self.limits.call).map(|(file, _)| file));
+        }
+    }
+
+    fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         let history = self.limits.history;
-        let (answer, own) = self.transaction(|file| {
-            file.forget_waiters(&request.former)?;
-            let token = file.next_token()?;
-            let (answer, before) = file.change(&request.key, |rows| {
-                rules::acquire(rows, request, token, file.now())
+        let (answer, own) = self.transact(Immediate, |tx| {
+            if !request.former.is_empty() {
+                tx.write(&SQL.forget_waiters(&request.former))?;
+            }
+            let next = tx.next_token()?;
+            let (answer, before) = tx.apply(&request.key, |rows, now| {
+                rules::acquire(rows, request, next.token, now)
             })?;
             if !matches!(answer, Acquired::Granted(_) | Acquired::Contested(..)) {
                 return Ok((answer, None));
             }
-            file.take_token(token)?;
+            let token = tx.take_token(next)?;
             if let Some(row) = before.filter(|_| history) {
-                file.record(&Entry::reported_by_others(&row, Ending::Expired, None))?;
+                tx.record(&Entry::reported_by_others(&row, Ending::Expired, None))?;
             }
             // Do not start a job that could not renew its lease on a full disk.
-            file.log.reserve().map_err(|_| disk_full())?;
-            file.log.mark(token.0);
-            Ok((answer, Some(Row::granted(request, token, file.now()))))
+            let reserved = tx.file.log.reserve();
+            reserved.map_err(|_| fault(tx.path, &disk_full()))?;
+            tx.file.log.mark(token.0);
+            Ok((answer, Some(Row::granted(request, token, tx.now()))))
         })?;
         self.own = own.or(self.own.take());
         Ok(answer)
     }
 
-    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed, StoreError> {
+    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
         if let Some(row) = self.rescue(grant) {
             // Unless somebody has been granted the slot in the new file.
-            self.transaction(|file| {
-                file.change(&grant.key, |rows| {
+            self.transact(Immediate, |tx| {
+                tx.change(&grant.key, |rows| {
                     rows.entry(grant.slot).or_insert(row);
                 })
             })?;
         }
-        self.look(Renewed::Lost(Vec::new()), |file| {
-            file.log.mark(grant.token.0);
-            let (clock, day) = (file.clock, 0);
+        self.locked(Renewed::Lost(Vec::new()), |tx| {
+            tx.file.log.mark(grant.token.0);
+            let (clock, day) = (tx.clock, 0);
             let now = Now { clock, day };
             let rule = |rows: &mut _| rules::renew(rows, grant, ttl, revive, now);
-            Ok(match file.change(&grant.key, rule)? {
+            Ok(match tx.change(&grant.key, rule)? {
                 // The rows that people see also depend on the time of day.
-                Renewed::Lost(_) => Renewed::Lost(file.rows(Some(&grant.key), Row::holder)?),
+                Renewed::Lost(_) => Renewed::Lost(tx.rows(Some(&grant.key), Row::holder)?),
                 answer => answer,
             })
         })
     }
 
-    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool, StoreError> {
-        self.look(false, |file| {
-            file.change(&grant.key, |rows| {
-                rules::revoke(rows, grant, revocation, file.now())
+    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
+        self.locked(false, |tx| {
+            tx.apply(&grant.key, |rows, now| {
+                rules::revoke(rows, grant, revocation, now)
             })
         })
     }
 
-    fn release(
-        &mut self,
-        grant: &Grant,
-        end: End,
-        entry: Option<&Entry>,
-    ) -> Result<Released, StoreError> {
+    fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
         let (history, retention) = (self.limits.history, self.retention);
-        self.look(Released::NotHeld, |file| {
-            // The entry is for people. A lack of space for it must not keep a key
-            // closed.
-            if let Some(entry) = entry
-                && history
-                && (file.log.has_room(SPARE) || empty_pages(&file.transaction)? > 1)
-            {
-                file.record(entry)?;
-                retention.map_or(Ok(()), |keep| file.trim(entry, keep))?;
+        self.locked(Released::NotHeld, |tx| {
+            if let Some(entry) = entry.filter(|_| history) {
+                tx.record_release(entry, retention)?;
             }
-            file.change(&grant.key, |rows| {
-                let released = rules::release(rows, grant, end, file.now());
+            tx.apply(&grant.key, |rows, now| {
+                let released = rules::release(rows, grant, end, now);
                 if let Some(entry) = entry.filter(|_| released == Released::Released) {
-                    schedule::note_end(rows, entry, file.now());
+                    schedule::note_end(rows, entry, now);
                 }
                 released
             })
         })
     }
 
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>, StoreError> {
-        self.read(|file| file.rows(key, Logbook::of))
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
+        self.read(|tx| tx.rows(key, Logbook::of))
     }
 
-    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<(), StoreError> {
-        self.look((), |file| {
-            file.change(&entry.grant.key, |rows| {
-                logbook::note_run(rows, entry, due, file.now())
+    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
+        self.locked((), |tx| {
+            tx.apply(&entry.grant.key, |rows, now| {
+                logbook::note_run(rows, entry, due, now)
             })
         })
     }
 
-    fn retire(&mut self, key: &Key) -> Result<bool, StoreError> {
-        self.look(false, |file| file.change(key, schedule::retire))
+    fn retire(&mut self, key: &Key) -> Result<bool> {
+        self.locked(false, |tx| tx.change(key, schedule::retire))
     }
 
-    fn record(&mut self, entry: &Entry) -> Result<(), StoreError> {
+    fn record(&mut self, entry: &Entry) -> Result<()> {
         if !self.limits.history {
             return Ok(());
         }
-        self.look((), |file| file.record(entry))
+        self.locked((), |tx| tx.record(entry))
     }
 
-    fn history(&mut self, query: &Query) -> Result<Vec<Entry>, StoreError> {
-        self.read(|file| file.history(query, Span::ALL))
+    fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {
+        self.read(|tx| tx.history(query, Span::ALL))
     }
 
-    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage, StoreError> {
-        self.read(|file| file.history_page(query, span))
+    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
+        self.read(|tx| tx.history_page(query, span))
     }
 
-    fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>, StoreError> {
-        store::history::recent(keys, per_key, |keys, ends| {
-            self.read(|file| file.last(keys, ends, per_key))
+    fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>> {
+        self.read(|tx| tx.recent(keys, per_key))
+    }
+
+    fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
+        self.read(|tx| tx.known_keys(after, limit as usize))
+    }
+
+    fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<()> {
+        self.locked((), |tx| {
+            // The last empty pages of a full disk are for leases.
+            if tx.file.log.has_room(SPARE) {
+                tx.write(&SQL.keep_output(grant, text))?;
+            }
+            Ok(())
         })
     }
 
-    fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>, StoreError> {
-        self.read(|file| file.known_keys(after, limit))
-    }
-
-    fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<(), StoreError> {
-        self.look((), |file| file.keep_output(grant, text))
-    }
-
-    fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>, StoreError> {
-        self.read(|file| file.outputs(grants))
+    fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>> {
+        self.read(|tx| tx.outputs(grants))
     }
 
     fn set_retention(&mut self, keep: Duration) {
         self.retention = Some(keep);
     }
 
-    fn skip(&mut self, skip: &Skip) -> Result<(), StoreError> {
+    fn skip(&mut self, skip: &Skip) -> Result<()> {
         if !self.limits.history {
             return Ok(());
         }
         let retention = self.retention;
-        self.look((), |file| file.skip(skip, retention))
-    }
-
-    fn skips(
-        &mut self,
-        keys: &[Key],
-        since: Option<Duration>,
-        limit: u32,
-    ) -> Result<Vec<Skips>, StoreError> {
-        self.read(|file| file.skips(keys, since, limit))
-    }
-
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited, StoreError> {
-        let place = self.show(waiter)?;
-        let answer = |turn| Ok(Waited { turn, place });
-        if let Some(bell) = &self.bell {
-            bell.listen(limit.min(WAITER_FORGOTTEN / 3));
-            return answer(Turn::Look);
-        }
-        // Earlier writes did not ring the new bell.
-        let open = self.open.as_ref();
-        let log = open.map(|open| file::beside(&open.path, "-wal"));
-        let parts = log.zip(self.hush.clone());
-        self.bell = parts.and_then(|(log, hush)| Bell::hang(&log, hush));
-        answer(if self.bell.is_some() {
-            Turn::Look
-        } else {
-            Turn::NoQueue
+        self.locked((), |tx| {
+            if let Some(keep) = retention {
+                tx.write(&SQL.trim_skips(Some(&skip.key), keep))?;
+            }
+            tx.write(&SQL.count_skip(skip)).map(drop)
         })
     }
 
-    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>, StoreError> {
-        self.look(Vec::new(), |file| file.waiters(key))
+    fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {
+        self.read(|tx| tx.skips(keys, since, limit))
     }
 
-    fn block(
-        &mut self,
-        key: &Key,
-        length: Option<Duration>,
-        claimant: &Claimant,
-    ) -> Result<(), StoreError> {
-        self.transaction(|file| {
-            let token = file.next_token()?;
-            file.take_token(token)?;
-            file.change(key, |rows| {
-                rules::block(rows, key, length, claimant, token, file.now());
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
+        let place = self.show(waiter)?;
+        if let Some(watch) = &self.watch {
+            watch.wait(limit.min(WAITER_FORGOTTEN / 3));
+        } else if let (Some(Ok(open)), Some(cancelled)) = (&self.open, &self.cancelled) {
+            // A new watch has missed earlier writes, so the caller checks the key first.
+            self.watch = LogWatch::new(&file::beside(&open.path, "-wal"), cancelled.clone());
+        }
+        let turn = self.watch.as_ref().map_or(Turn::NoQueue, |_| Turn::Look);
+        Ok(Waited { turn, place })
+    }
+
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
+        self.locked(Vec::new(), |tx| tx.waiters(key))
+    }
+
+    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
+        self.transact(Immediate, |tx| {
+            let token = tx.take_token(tx.next_token()?)?;
+            tx.apply(key, |rows, now| {
+                rules::block(rows, key, length, claimant, token, now);
             })
         })
     }
 
-    fn unblock(&mut self, key: &Key) -> Result<bool, StoreError> {
-        self.look(false, |file| {
-            file.change(key, |rows| rules::unblock(rows, file.now()))
-        })
+    fn unblock(&mut self, key: &Key) -> Result<bool> {
+        self.locked(false, |tx| tx.apply(key, rules::unblock))
     }
 
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
-        let hush = self.hush.clone()?;
-        Some(Box::new(Hush(hush)))
+        Some(Box::new(WaitCanceller(self.cancelled.clone()?)))
     }
 
-    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<(), StoreError> {
-        self.look((), |file| {
-            file.forget_waiters(owners)?;
-            file.change(key, |rows| rules::forget(rows, owners))
+    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
+        self.locked((), |tx| {
+            tx.write(&SQL.forget_waiters(owners))?;
+            tx.change(key, |rows| rules::forget(rows, owners))
         })
     }
 
-    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>, StoreError> {
-        self.look(Vec::new(), |file| file.rows(key, Row::holder))
+    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
+        self.locked(Vec::new(), |tx| tx.rows(key, Row::holder))
     }
 
-    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page, StoreError> {
-        self.read(|file| file.page(after, limit))
+    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
+        self.read(|tx| tx.page(after, limit))
     }
 
-    fn sweep(&mut self, keep: Duration) -> Result<Swept, StoreError> {
+    fn sweep(&mut self, keep: Duration) -> Result<Swept> {
         let history = self.limits.history;
-        self.look(Swept::default(), |file| {
-            let (expired, closed) = file.sweep_locks()?;
-            for row in expired.iter().filter(|_| history) {
-                file.record(&Entry::reported_by_others(row, Ending::Expired, None))?;
+        self.locked(Swept::default(), |tx| {
+            let swept = tx.sweep(keep)?;
+            for row in swept.expired.iter().filter(|_| history) {
+                tx.record(&Entry::reported_by_others(row, Ending::Expired, None))?;
             }
-            let (entries, more) = file.sweep_history(keep)?;
-            Ok(Swept {
-                more: more || expired.len() as u64 + closed == u64::from(SWEEP),
-                expired,
-                closed,
-                waiters: file.sweep_waiters()?,
-                entries,
-            })
+            Ok(swept)
         })
     }
 
-    fn examine(&mut self) -> Result<Vec<Finding>, StoreError> {
+    fn examine(&mut self) -> Result<Vec<Finding>> {
         // Changes nothing, but fails for a user who may only read.
         let write = "DELETE FROM dblock_lock WHERE 0";
-        match self.transaction(|file| file.execute(write, []).map(|_| file.is_indexed)) {
+        match self.transact(Immediate, |tx| tx.write(write).map(|_| tx.file.is_indexed)) {
             Err(error) if !error.may_pass() => Ok(vec![Finding::failure(
                 WRITABLE,
                 error.to_string(),
@@ -398,16 +368,21 @@ impl Store for SqliteStore {
         }
     }
 
-    fn init(&mut self) -> Result<Initialized, StoreError> {
+    fn init(&mut self) -> Result<Initialized> {
         let (mut open, mut state) = open(&self.path, self.limits.call)?;
-        // Indexing a large file takes longer than a lease may have left.
-        if !open.is_indexed
-            && !self.holders(None)?.iter().any(Holder::is_running)
-            && schema::index(&mut open.connection).is_ok()
-        {
+        if !open.is_indexed {
+            // Indexing a large file takes longer than a lease may have left.
+            if self.holders(None)?.iter().any(Holder::is_running) {
+                return Err(StoreError::Transient(format!(
+                    "the history in {} was not indexed, because a lock is held: run 'dblock init' \
+                     again when no job runs; locks work meanwhile",
+                    self.path.display()
+                )));
+            }
+            schema::index(&mut open.connection).map_err(|error| fault(&self.path, &error))?;
             (open.is_indexed, state) = (true, Initialized::Upgraded);
         }
-        self.open = Some(open);
+        self.open = Some(Ok(open));
         Ok(state)
     }
 }

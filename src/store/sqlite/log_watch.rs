@@ -11,28 +11,27 @@ use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 
 use crate::store::Canceller;
 
-/// Rings when anybody writes to the file: a watch on the write-ahead log
-/// (inotify(7)).
+/// A watch on the write-ahead log (inotify(7)).
 #[derive(Debug)]
-pub(super) struct Bell {
+pub(super) struct LogWatch {
     watch: Inotify,
-    hush: Arc<EventFd>,
+    cancelled: Arc<EventFd>,
 }
 
-impl Bell {
-    /// Returns a bell, or `None` if the system has no more watches.
-    pub(super) fn hang(log: &Path, hush: Arc<EventFd>) -> Option<Self> {
+impl LogWatch {
+    /// Returns `None` if the system has no more watches.
+    pub(super) fn new(log: &Path, cancelled: Arc<EventFd>) -> Option<Self> {
         let watch = Inotify::init(InitFlags::IN_NONBLOCK | InitFlags::IN_CLOEXEC).ok()?;
         watch.add_watch(log, AddWatchFlags::IN_MODIFY).ok()?;
-        Some(Self { watch, hush })
+        Some(Self { watch, cancelled })
     }
 
-    /// Waits until it rings, `limit` has passed, or the wait is cancelled. Returns at
-    /// once if it has rung since the last call.
-    pub(super) fn listen(&self, limit: Duration) {
+    /// Waits until a write occurs, `limit` has passed, or the wait is cancelled. Returns at
+    /// once if there was a write since the last call.
+    pub(super) fn wait(&self, limit: Duration) {
         let mut fds = [
             PollFd::new(self.watch.as_fd(), PollFlags::POLLIN),
-            PollFd::new(self.hush.as_fd(), PollFlags::POLLIN),
+            PollFd::new(self.cancelled.as_fd(), PollFlags::POLLIN),
         ];
         let limit = PollTimeout::try_from(limit).unwrap_or(PollTimeout::MAX);
         // Whatever ended the wait, the caller checks the key.
@@ -41,11 +40,11 @@ impl Bell {
     }
 }
 
-/// Ends the wait for a bell.
+/// Ends [`LogWatch::wait`].
 #[derive(Debug)]
-pub(super) struct Hush(pub(super) Arc<EventFd>);
+pub(super) struct WaitCanceller(pub(super) Arc<EventFd>);
 
-impl Canceller for Hush {
+impl Canceller for WaitCanceller {
     fn cancel(&self) {
         self.0.write(1).ok();
     }

@@ -1,0 +1,265 @@
+//! The mapping between columns and the types of [`crate::lock`].
+//!
+//! Columns are read by name, because tables of an earlier version may lack some.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use super::dialect::{Assignment, Dialect};
+use crate::lock::{
+    Cause, Claimant, Ending, Entry, Grant, Key, Kind, Owner, Phase, Request, Revocation, Row,
+    Skips, Token, Waiter,
+};
+use crate::store::StoreError;
+
+pub(crate) type Result<T> = std::result::Result<T, StoreError>;
+
+/// The value of a column. A text protocol sends numbers as text, too.
+pub(crate) enum Datum<'a> {
+    Null,
+    Integer(i64),
+    Text(Cow<'a, str>),
+    Invalid,
+}
+
+/// A row of a result. An unexpected value in it is an error, never a panic.
+pub(crate) trait Columns {
+    /// Returns `None` if there is no such column.
+    fn datum(&self, name: &str) -> Option<Datum<'_>>;
+
+    /// Returns the error for a column that is missing or cannot be read.
+    fn invalid(&self, name: &str) -> StoreError {
+        StoreError::Schema(match self.datum(name) {
+            Some(_) => format!("a row has an invalid value in the column {name}"),
+            None => format!("a row has no column {name}: run 'dblock init'"),
+        })
+    }
+}
+
+impl dyn Columns + '_ {
+    /// Reads a number. A column that the table does not have yet counts as NULL.
+    pub(crate) fn optional<T: TryFrom<i128>>(&self, name: &str) -> Result<Option<T>> {
+        let wide: Option<i128> = match self.datum(name) {
+            None | Some(Datum::Null) => return Ok(None),
+            Some(Datum::Integer(number)) => Some(number.into()),
+            Some(Datum::Text(digits)) => digits.parse().ok(),
+            Some(Datum::Invalid) => None,
+        };
+        let number = wide.and_then(|number| number.try_into().ok());
+        number.map(Some).ok_or_else(|| self.invalid(name))
+    }
+
+    pub(super) fn optional_text(&self, name: &str) -> Result<Option<String>> {
+        match self.datum(name) {
+            None | Some(Datum::Null) => Ok(None),
+            Some(Datum::Text(text)) => Ok(Some(text.into_owned())),
+            Some(_) => Err(self.invalid(name)),
+        }
+    }
+
+    pub(crate) fn number<T: TryFrom<i128>>(&self, name: &str) -> Result<T> {
+        self.optional(name)?.ok_or_else(|| self.invalid(name))
+    }
+
+    pub(crate) fn text(&self, name: &str) -> Result<String> {
+        self.optional_text(name)?.ok_or_else(|| self.invalid(name))
+    }
+
+    /// Reads a number that should not be negative. A negative one counts as zero.
+    pub(crate) fn count(&self, name: &str) -> Result<u64> {
+        self.number(name).map(unsigned)
+    }
+
+    pub(crate) fn key(&self) -> Result<Key> {
+        self.text("lock_key").map(Key::from_store)
+    }
+
+    pub(super) fn grant(&self) -> Result<Grant> {
+        Ok(Grant {
+            key: self.key()?,
+            slot: self.number("slot")?,
+            owner: Owner::from_store(self.text("owner_id")?),
+            token: Token(self.count("token")?),
+        })
+    }
+
+    fn claimant(&self) -> Result<Claimant> {
+        Ok(Claimant {
+            host: self.text("host")?,
+            pid: self.number("pid")?,
+            user: self.text("user_name")?,
+            command: self.text("command")?,
+            note: self.optional_text("note")?,
+        })
+    }
+
+    /// Reads a row of the lock table. Each store keeps the time of the grant in its own way.
+    pub(crate) fn lock(&self, granted_at: i64, acquired_at: Option<i64>) -> Result<Row> {
+        let phase = Phase::from_store(&self.text("state")?);
+        let by = self.optional_text("revoked_by")?;
+        Ok(Row {
+            grant: self.grant()?,
+            phase,
+            kind: Kind::from_store(&self.text("kind")?),
+            slots: self.number("slots")?,
+            claimant: self.claimant()?,
+            ttl: Duration::from_millis(self.count("ttl_ms")?),
+            renewals: self.count("renewals")?,
+            revocation: Revocation::from_store(phase, by, self.optional_text("revoke_reason")?),
+            granted_at,
+            acquired_at,
+            expires_at: self.number("expire_at")?,
+            delay: self.number("delay_ms")?,
+            keep_until: self.number("keep_until")?,
+            done_until: self.number("done_until")?,
+        })
+    }
+
+    pub(crate) fn entry(&self) -> Result<Entry> {
+        let waited = self.optional("waited_ms")?.map(unsigned);
+        Ok(Entry {
+            grant: self.grant()?,
+            kind: Kind::from_store(&self.text("kind")?),
+            claimant: self.claimant()?,
+            ending: Ending::from_store(&self.text("outcome")?),
+            status: self.optional("status")?,
+            signal: self.optional("signal_no")?,
+            reason: self.optional_text("reason")?,
+            waited: waited.map(Duration::from_millis),
+            held: Duration::from_millis(self.count("held_ms")?),
+            renewals: self.count("renewals")?,
+            every: None,
+            acquired_at: self.optional("acquired_at")?,
+            ended_at: Some(self.number("ended_at")?),
+            reported_by_others: self.count("hearsay")? != 0,
+        })
+    }
+
+    pub(super) fn skips(&self) -> Result<Skips> {
+        Ok(Skips {
+            key: self.key()?,
+            hour: self.number("hour_at")?,
+            cause: Cause::from_store(&self.text("cause")?),
+            token: Token(self.count("token")?),
+            count: self.count("skips")?,
+            in_a_row: self.count("in_a_row")?,
+            last_at: self.number("last_at")?,
+        })
+    }
+
+    pub(super) fn waiter(&self) -> Result<Waiter> {
+        Ok(Waiter {
+            id: Owner::from_store(self.text("waiter_id")?),
+            key: self.key()?,
+            host: self.text("host")?,
+            pid: self.number("pid")?,
+            user: self.text("user_name")?,
+            waiting: Duration::from_millis(self.count("waiting_ms")?),
+        })
+    }
+}
+
+fn unsigned(number: i128) -> u64 {
+    number.try_into().unwrap_or(0)
+}
+
+fn nullable(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "NULL".to_owned(), |value| value.to_string())
+}
+
+impl Dialect {
+    pub(crate) fn claimant_columns(&self, claimant: &Claimant) -> Vec<Assignment> {
+        vec![
+            ("host", self.text(&claimant.host)),
+            ("pid", claimant.pid.to_string()),
+            ("user_name", self.text(&claimant.user)),
+            ("command", self.text(&claimant.command)),
+            ("note", self.optional(claimant.note.as_deref())),
+        ]
+    }
+
+    /// Returns the columns that say who has which slot, beginning with key and slot.
+    pub(crate) fn holder_columns(
+        &self,
+        (key, slot): (&Key, u16),
+        owner: &Owner,
+        kind: Kind,
+        claimant: &Claimant,
+    ) -> Vec<Assignment> {
+        let mut columns = vec![
+            ("lock_key", self.text(key.as_str())),
+            ("slot", slot.to_string()),
+            ("owner_id", self.text(owner.as_str())),
+            ("kind", self.text(kind.as_str())),
+        ];
+        columns.extend(self.claimant_columns(claimant));
+        columns
+    }
+
+    fn grant_columns(&self, grant: &Grant, kind: Kind, claimant: &Claimant) -> Vec<Assignment> {
+        let slot = (&grant.key, grant.slot);
+        let mut columns = self.holder_columns(slot, &grant.owner, kind, claimant);
+        columns.push(("token", self.number(grant.token.0)));
+        columns
+    }
+
+    /// Returns the columns of a lease that begins now, except its token and that time.
+    pub(crate) fn lease_columns(&self, request: &Request) -> Vec<Assignment> {
+        let (slot, terms) = ((&request.key, request.slot), &request.terms);
+        let until = |start: &str, length| match length {
+            Duration::ZERO => "0".to_owned(),
+            length => format!("{start}+{}", self.millis(length)),
+        };
+        let once_per = terms.once_per.unwrap_or_default();
+        let mut row = self.holder_columns(slot, &request.owner, request.kind, &request.claimant);
+        row.extend([
+            ("expire_at", until(self.clock, request.ttl.get())),
+            ("ttl_ms", self.millis(request.ttl.get())),
+            ("slots", terms.slots.to_string()),
+            ("delay_ms", self.millis(terms.lock_delay)),
+            ("keep_until", until(self.clock, terms.at_least)),
+            ("done_until", until(self.now, once_per)),
+        ]);
+        row
+    }
+
+    /// Returns the columns of a row that the client has computed.
+    pub(crate) fn lock_columns(&self, row: &Row) -> Vec<Assignment> {
+        let by = row.revocation.as_ref().map(|it| it.by.as_str());
+        let reason = row.revocation.as_ref().and_then(|it| it.reason.as_deref());
+        let mut columns = self.grant_columns(&row.grant, row.kind, &row.claimant);
+        columns.extend([
+            ("state", self.text(row.phase.as_str())),
+            ("slots", row.slots.to_string()),
+            ("ttl_ms", self.millis(row.ttl)),
+            ("renewals", self.number(row.renewals)),
+            ("revoked_by", self.optional(by)),
+            ("revoke_reason", self.optional(reason)),
+            ("acquired_at", nullable(row.acquired_at)),
+            ("expire_at", row.expires_at.to_string()),
+            ("delay_ms", row.delay.to_string()),
+            ("keep_until", row.keep_until.to_string()),
+            ("done_until", row.done_until.to_string()),
+        ]);
+        columns
+    }
+
+    pub(crate) fn entry_columns(&self, entry: &Entry) -> Vec<Assignment> {
+        let or_ago = |at: Option<i64>, ago| at.map_or_else(|| self.ago(ago), |at| at.to_string());
+        let waited = entry.waited.map(|waited| self.millis(waited));
+        let mut columns = self.grant_columns(&entry.grant, entry.kind, &entry.claimant);
+        columns.extend([
+            ("outcome", self.text(entry.ending.as_str())),
+            ("status", nullable(entry.status)),
+            ("signal_no", nullable(entry.signal.filter(|no| *no >= 0))),
+            ("reason", self.optional(entry.reason.as_deref())),
+            ("waited_ms", nullable(waited)),
+            ("held_ms", self.millis(entry.held)),
+            ("renewals", self.number(entry.renewals)),
+            ("acquired_at", or_ago(entry.acquired_at, entry.held)),
+            ("ended_at", or_ago(entry.ended_at, Duration::ZERO)),
+            ("hearsay", entry.reported_by_others.to_string()),
+        ]);
+        columns
+    }
+}

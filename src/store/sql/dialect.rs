@@ -1,0 +1,118 @@
+//! The differences between the databases, and the building blocks of statements.
+//!
+//! Values are literals, because a prepared statement costs a server a second round trip.
+
+use std::time::Duration;
+
+use crate::lock::{Grant, Key, Owner, to_millis};
+
+/// How a database spells what is not portable.
+#[derive(Debug)]
+pub(crate) struct Dialect {
+    /// The time of day in milliseconds since 1970 UTC.
+    pub now: &'static str,
+    /// The clock of leases and waiters, in milliseconds.
+    pub clock: &'static str,
+    /// Whether that clock restarts at boot, so that old rows may seem to be from the future.
+    pub clock_restarts: bool,
+    /// The function that returns the larger of two numbers.
+    pub greatest: &'static str,
+    /// The largest number that a column holds.
+    pub max_integer: u64,
+    /// Whether DELETE accepts ORDER BY and LIMIT.
+    pub limits_deletes: bool,
+    /// Turns hexadecimal digits into a text.
+    pub unhex: fn(&str) -> String,
+    /// Introduces the changes to an existing row, given the columns of its unique key.
+    pub on_conflict: fn(&str) -> String,
+}
+
+/// A column and the SQL of its new value.
+pub(crate) type Assignment = (&'static str, String);
+
+pub(crate) fn join(parts: impl Iterator<Item = String>, separator: &str) -> String {
+    parts.collect::<Vec<_>>().join(separator)
+}
+
+/// Returns the part of an INSERT after its verb.
+pub(crate) fn into(table: &str, row: &[Assignment]) -> String {
+    let (names, values): (Vec<_>, Vec<_>) = row.iter().cloned().unzip();
+    let (names, values) = (names.join(","), values.join(","));
+    format!("INTO {table} ({names}) VALUES ({values})")
+}
+
+/// Returns the list after SET.
+pub(crate) fn assign(row: &[Assignment]) -> String {
+    join(row.iter().map(|(name, to)| format!("{name}={to}")), ",")
+}
+
+impl Dialect {
+    /// Returns a text as a literal: verbatim if it means the same in every mode and
+    /// character set of a server, and in hexadecimal digits otherwise.
+    pub(crate) fn text(&self, value: &str) -> String {
+        let is_plain = |byte: u8| matches!(byte, b' '..=b'~') && byte != b'\'' && byte != b'\\';
+        match value.bytes().all(is_plain) {
+            true => format!("'{value}'"),
+            false => (self.unhex)(&join(value.bytes().map(|byte| format!("{byte:02x}")), "")),
+        }
+    }
+
+    pub(crate) fn optional(&self, value: Option<&str>) -> String {
+        value.map_or_else(|| "NULL".to_owned(), |value| self.text(value))
+    }
+
+    pub(crate) fn number(&self, value: u64) -> String {
+        value.min(self.max_integer).to_string()
+    }
+
+    pub(crate) fn millis(&self, length: Duration) -> String {
+        self.number(to_millis(length))
+    }
+
+    /// Returns the time of day `length` ago.
+    pub(super) fn ago(&self, length: Duration) -> String {
+        format!("{}-{}", self.now, self.millis(length))
+    }
+
+    pub(crate) fn owners(&self, ids: &[Owner]) -> String {
+        join(ids.iter().map(|id| self.text(id.as_str())), ",")
+    }
+
+    /// Matches the rows of these keys, or of all keys if there are none.
+    pub(crate) fn of_keys<'a>(&self, keys: impl IntoIterator<Item = &'a Key>) -> String {
+        let literal = |key: &Key| self.text(key.as_str());
+        match &keys.into_iter().map(literal).collect::<Vec<_>>()[..] {
+            [] => "TRUE".to_owned(),
+            [key] => format!("lock_key={key}"),
+            keys => format!("lock_key IN ({})", keys.join(",")),
+        }
+    }
+
+    pub(crate) fn of_slot(&self, key: &Key, slot: u16) -> String {
+        format!("{} AND slot={slot}", self.of_keys([key]))
+    }
+
+    /// Matches the history entry of a grant by its primary key.
+    pub(super) fn of_entry(&self, grant: &Grant) -> String {
+        let owner = self.text(grant.owner.as_str());
+        format!("owner_id={owner} AND token={}", grant.token)
+    }
+
+    /// Matches the row of a grant in the lock table.
+    pub(crate) fn of_grant(&self, grant: &Grant) -> String {
+        let slot = self.of_slot(&grant.key, grant.slot);
+        format!("{slot} AND {}", self.of_entry(grant))
+    }
+
+    /// Inserts a row, or applies `changes` to the one with the same `unique` columns.
+    pub(crate) fn upsert(
+        &self,
+        table: &str,
+        unique: &str,
+        row: &[Assignment],
+        changes: &str,
+    ) -> String {
+        let on_conflict = (self.on_conflict)(unique);
+        format!("INSERT {} {on_conflict} {changes}", into(table, row))
+    }
+}

@@ -1,0 +1,20 @@
+//! What the SQL stores share: the meaning of their columns, and all portable statements.
+//!
+//! A store supplies a [`Dialect`], [`Columns`] for the rows of its results, and [`Tables`]
+//! to execute statements. Its schema, its grant and its way to wake waiters are its own.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `dialect.rs` | how the databases differ; literals, conditions and inserts |
+//! | `columns.rs` | the mapping between columns and the types of [`crate::lock`] |
+//! | `statements.rs` | statements about locks, waiters, skips and old history |
+//! | `tables.rs` | operations that are the same in every store, such as a page of history |
+
+mod columns;
+mod dialect;
+mod statements;
+mod tables;
+
+pub(super) use columns::{Columns, Datum, Result};
+pub(super) use dialect::{Assignment, Dialect, assign, into, join};
+pub(super) use tables::{LATEST_FIRST, Tables, ended, page};

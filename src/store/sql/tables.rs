@@ -1,0 +1,238 @@
+//! The operations that are the same in every SQL store.
+
+use std::collections::HashMap;
+use std::slice;
+use std::time::Duration;
+
+use super::columns::{Columns, Result};
+use super::dialect::{Dialect, join};
+use crate::lock::{Ending, Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, State, Waiter};
+use crate::store::{HistoryPage, Page, Recent, SWEEP, Span, Swept};
+
+/// How many entries a store examines for one page.
+const PAGE: usize = 4000;
+
+/// How many keys or grants one statement names.
+const BATCH: usize = 100;
+
+pub(crate) const LATEST_FIRST: &str = "ORDER BY ended_at DESC, token DESC";
+
+/// Access to dblock's tables: a connection, or a transaction.
+pub(crate) trait Tables {
+    const SQL: Dialect;
+
+    /// Whether the history of several keys is faster to read key by key.
+    const READS_KEY_BY_KEY: bool = false;
+
+    /// Executes a statement, and returns the number of rows that it changed.
+    fn execute(&mut self, statement: &str) -> Result<u64>;
+
+    /// Reads the rows of one or more queries with the same columns, in one round trip.
+    /// Only the rows of a single query keep their order.
+    fn select<T>(
+        &mut self,
+        queries: &[String],
+        read: impl Fn(&dyn Columns) -> Result<T>,
+    ) -> Result<Vec<T>>;
+
+    /// Returns the FROM and WHERE of a search in the history. A store may steer it to an index.
+    fn search(&self, _keys: &[Key], _ends: Ends, which: &str) -> String {
+        format!("FROM dblock_history WHERE {which}")
+    }
+
+    /// Reads the latest matching entries of a span, in the order of their ends.
+    fn history(&mut self, query: &Query, span: Span) -> Result<Vec<Entry>> {
+        let select = |keys| latest(self, keys, query, span);
+        let queries = match Self::READS_KEY_BY_KEY {
+            true => lanes(query).map(select).collect(),
+            false => vec![select(&query.keys)],
+        };
+        let mut entries = in_order(self.select(&queries, |row| row.entry())?);
+        // A key may have been named twice.
+        entries.dedup();
+        entries.drain(..entries.len().saturating_sub(query.limit as usize));
+        Ok(entries)
+    }
+
+    /// Reads a page. Its size counts the rows that are examined, not those that match:
+    /// a search for something rare would otherwise outlast the time limit of a call.
+    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
+        let order = if span.backwards { "DESC" } else { "ASC" };
+        let share = PAGE.div_ceil(query.keys.len().max(1));
+        let edge = |keys| {
+            let from = within(self, keys, query, span);
+            format!("SELECT ended_at {from} ORDER BY ended_at {order} LIMIT 1 OFFSET {share}")
+        };
+        let edges: Vec<_> = lanes(query).map(edge).collect();
+        let (page, rest) = span.split(self.select(&edges, |row| row.number("ended_at"))?);
+        let entries = self.history(query, page)?;
+        Ok(HistoryPage { entries, rest })
+    }
+
+    /// Reads the last `limit` entries of each key, in any order.
+    fn last(&mut self, keys: &[Key], ends: Ends, limit: u32) -> Result<Vec<Entry>> {
+        let query = Query {
+            ends,
+            limit,
+            ..Query::default()
+        };
+        let mut entries = Vec::new();
+        for keys in keys.chunks(BATCH) {
+            let select = |key| latest(self, key, &query, Span::ALL);
+            let queries: Vec<_> = keys.chunks(1).map(select).collect();
+            entries.extend(self.select(&queries, |row| row.entry())?);
+        }
+        Ok(entries)
+    }
+
+    fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>> {
+        let mut found: HashMap<Key, Recent> = HashMap::new();
+        for entry in in_order(self.last(keys, Ends::All, per_key)?) {
+            let past = found.entry(entry.grant.key.clone()).or_default();
+            past.entries.reserve_exact(1);
+            past.entries.push(entry);
+        }
+        let mut incomplete = Vec::new();
+        for (key, past) in &mut found {
+            let entries = || past.entries.iter();
+            // A search would read the whole past of a key that is only ever held by hand.
+            let is_job = entries().any(|entry| entry.ending != Ending::Released);
+            if is_job && entries().len() == per_key as usize && !entries().all(Entry::succeeded) {
+                incomplete.push(key.clone());
+            } else {
+                past.successes = past.entries.clone();
+                past.successes.retain(Entry::succeeded);
+            }
+        }
+        for entry in in_order(self.last(&incomplete, Ends::Succeeded, per_key)?) {
+            let past = found.entry(entry.grant.key.clone()).or_default();
+            past.successes.push(entry);
+        }
+        Ok(found)
+    }
+
+    fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>> {
+        let mut found = HashMap::new();
+        for grants in grants.chunks(BATCH) {
+            let which = join(grants.iter().map(|grant| Self::SQL.of_entry(grant)), " OR ");
+            // The table of an earlier version has no column for the output.
+            let query = format!("SELECT * FROM dblock_history WHERE {which}");
+            let read = |row: &dyn Columns| Ok(Some(row.grant()?).zip(row.optional_text("output")?));
+            found.extend(self.select(&[query], read)?.into_iter().flatten());
+        }
+        Ok(found)
+    }
+
+    /// Deletes what [`Dialect::oldest`] found after `latest` was recorded, except the entry
+    /// that may be the key's last success. It uses the primary key, so that no gap is locked
+    /// in which others record.
+    fn trim(&mut self, mut old: Vec<Entry>, latest: &Entry) -> Result<()> {
+        old.retain(|entry| entry.grant != latest.grant);
+        if !latest.succeeded()
+            && let Some(last_success) = old.iter().rposition(Entry::succeeded)
+        {
+            old.remove(last_success);
+        }
+        if !old.is_empty() {
+            let which = join(old.iter().map(|old| Self::SQL.of_entry(&old.grant)), " OR ");
+            self.execute(&format!("DELETE FROM dblock_history WHERE {which}"))?;
+        }
+        Ok(())
+    }
+
+    fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {
+        let mut which = Self::SQL.of_keys(keys);
+        if let Some(since) = since.map(|since| Self::SQL.ago(since)) {
+            // The hour has an index.
+            which += &format!(" AND last_at>={since} AND hour_at>={since}-{HOUR}");
+        }
+        let query = format!(
+            "SELECT * FROM dblock_skip WHERE {which} \
+             ORDER BY hour_at DESC, lock_key DESC, cause DESC LIMIT {limit}"
+        );
+        let mut counters = self.select(&[query], |row| row.skips())?;
+        counters.reverse();
+        Ok(counters)
+    }
+
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
+        self.select(&[Self::SQL.waiters(key)], |row| row.waiter())
+    }
+}
+
+/// Returns the parts of a query that an index has in the order of time: each key, or all.
+fn lanes(query: &Query) -> impl Iterator<Item = &[Key]> {
+    let all = query.keys.is_empty().then_some(&query.keys[..]);
+    query.keys.iter().map(slice::from_ref).chain(all)
+}
+
+/// Returns the part of a search that an index answers.
+fn within<T: Tables + ?Sized>(tables: &T, keys: &[Key], query: &Query, span: Span) -> String {
+    let (sql, Span { from, to, .. }) = (T::SQL, span);
+    // Of two lower bounds, SQLite would seek to only one.
+    let from = match query.since {
+        Some(since) => format!("{}({from},{})", sql.greatest, sql.ago(since)),
+        None => from.to_string(),
+    };
+    let which = format!("{} AND ended_at BETWEEN {from} AND {to}", sql.of_keys(keys));
+    tables.search(keys, query.ends, &which)
+}
+
+/// Selects the latest entries of `keys` that match the rest of a query.
+fn latest<T: Tables + ?Sized>(tables: &T, keys: &[Key], query: &Query, span: Span) -> String {
+    let mut from = within(tables, keys, query, span);
+    if let Some(host) = &query.host {
+        from += &format!(" AND host={}", T::SQL.text(host));
+    }
+    let (ended, limit) = (ended(query.ends), query.limit);
+    format!("SELECT * {from} AND {ended} {LATEST_FIRST} LIMIT {limit}")
+}
+
+/// Matches entries by their ending, like [`Query::asks_for`].
+pub(crate) fn ended(ends: Ends) -> String {
+    let accepted = Entry::ACCEPTED;
+    let succeeded = format!("outcome='exited' AND (status=0 OR COALESCE(reason,'')='{accepted}')");
+    match ends {
+        Ends::All => "TRUE".to_owned(),
+        Ends::Succeeded => succeeded,
+        Ends::Failed => format!("outcome<>'released' AND NOT ({succeeded})"),
+    }
+}
+
+fn in_order(mut entries: Vec<Entry>) -> Vec<Entry> {
+    entries.sort_by_key(|entry| (entry.ended_at, entry.grant.token));
+    entries
+}
+
+/// Makes a page of the rows that a query with this limit has found.
+pub(crate) fn page(rows: Vec<(Row, Now)>, limit: u32) -> Page {
+    let last = rows.last().filter(|_| rows.len() >= limit as usize);
+    let next = last.map(|(row, _)| (row.grant.key.clone(), row.grant.slot));
+    let holder = |(row, now): (Row, Now)| row.holder(now);
+    let rows = rows.into_iter().filter_map(holder).collect();
+    Page { rows, next }
+}
+
+impl Swept {
+    /// Sums up the counts of [`Dialect::sweep`], and the `deleted` ones among the `found`
+    /// rows of the lock table.
+    pub(crate) fn of(
+        counts: &[u64],
+        found: usize,
+        deleted: impl Iterator<Item = (Row, Now)>,
+    ) -> Self {
+        let mut swept = Self {
+            waiters: counts[0],
+            entries: counts[1] + counts[2],
+            more: found == SWEEP as usize || counts.contains(&SWEEP.into()),
+            ..Self::default()
+        };
+        for (row, now) in deleted {
+            match row.holder(now) {
+                Some(lease) if lease.state == State::Expired => swept.expired.push(lease),
+                _ => swept.closed += 1,
+            }
+        }
+        swept
+    }
+}
