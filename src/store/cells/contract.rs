@@ -5,52 +5,46 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use crate::lock::{Key, Owner};
-use crate::store::{Canceller, Connected, Finding, StoreError};
+use crate::store::net::Dialer;
+use crate::store::{Finding, StoreError};
+
+pub(in crate::store) type Result<T, E = StoreError> = std::result::Result<T, E>;
 
 /// A server that keeps named texts, in groups by key.
 ///
 /// Errors mean the same as those of a [`Store`](crate::store::Store): after
 /// [`StoreError::Unavailable`] a change may have been made, after any other it was not.
 pub(in crate::store) trait Cells: Debug + Send {
-    /// Begins an operation. Its exchanges together end within the limit of one call.
-    /// While a lease is `held`, that limit also applies to a new connection.
-    fn begin(&mut self, held: bool);
+    /// Returns the dialer, which keeps the time limit of the current operation.
+    fn dialer(&self) -> Option<&Dialer>;
 
-    /// Returns the cells of a key.
-    fn read(&mut self, key: &Key) -> Result<Seen, StoreError> {
-        self.change(key, &[]).map(|changed| changed.seen)
-    }
+    fn dialer_mut(&mut self) -> Option<&mut Dialer>;
 
-    /// Makes all changes, or none if a cell is not as expected, or if a lease is to be
-    /// granted while the server grants none ([`Seen::closed`]).
-    fn change(&mut self, key: &Key, changes: &[Change]) -> Result<Changed, StoreError>;
+    /// Makes all changes to the key that was `seen`, or none: if a cell is not as expected, if
+    /// `seen` is too old to rely on, or if a lease is to be granted while the server is
+    /// [closed](Seen::closed). Without changes, it reads the key.
+    fn change(&mut self, seen: &Seen, changes: &[Change]) -> Result<Changed>;
 
     /// Returns up to `limit` keys after this one, in the order of their bytes. Fewer
     /// mean that there are no more.
-    fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Seen>, StoreError>;
+    fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Seen>>;
 
     /// Sleeps until the key may be free and it is this waiter's turn, or for `limit`.
-    fn sleep(&mut self, key: &Key, waiter: &Owner, limit: Duration) -> Result<(), StoreError>;
+    fn sleep(&mut self, seen: &Seen, waiter: &Owner, limit: Duration) -> Result<()>;
 
     /// See [`Store::time`](crate::store::Store::time).
-    fn time(&mut self) -> Result<Option<i64>, StoreError>;
+    fn time(&mut self) -> Result<Option<i64>>;
 
     /// See [`Store::examine`](crate::store::Store::examine).
-    fn examine(&mut self) -> Result<Vec<Finding>, StoreError>;
+    fn examine(&mut self) -> Result<Vec<Finding>>;
 
     /// See [`Store::cluster_id`](crate::store::Store::cluster_id).
-    fn cluster_id(&mut self) -> Result<Option<String>, StoreError>;
+    fn cluster_id(&mut self) -> Result<Option<String>>;
 
-    /// Returns what tells the server that has answered last from all others, if it is known.
+    /// Identifies the server process that answered last.
     fn process(&self) -> Option<&str> {
         None
     }
-
-    /// See [`Store::take_connected`](crate::store::Store::take_connected).
-    fn take_connected(&mut self) -> Option<Connected>;
-
-    /// See [`Store::canceller`](crate::store::Store::canceller).
-    fn canceller(&self) -> Option<Box<dyn Canceller>>;
 }
 
 /// The name of a cell under its key. As text: `slot:0`, `waiter:UUID`.
@@ -88,14 +82,24 @@ pub(in crate::store) struct Cell {
     pub(in crate::store) text: String,
     /// Larger than the marks of all cells that were made before.
     pub(in crate::store) mark: u64,
-    /// Another one after each change.
+    /// Differs after each change.
     pub(in crate::store) version: u64,
     pub(in crate::store) made_at: i64,
     /// When the cell was made or last renewed.
     pub(in crate::store) renewed_at: i64,
-    /// Whether the server itself has counted the time of the lease, and it is not over. No
-    /// clock that is stepped can end such a lease.
-    pub(in crate::store) live: bool,
+    /// The server's own countdown of the lease, while it runs. No step of a clock can end such
+    /// a lease.
+    pub(in crate::store) timer: Option<Countdown>,
+    /// The cell as it is stored, for a server whose versions may repeat. Otherwise empty.
+    pub(in crate::store) stored: Vec<u8>,
+}
+
+/// A countdown on the server. Its fields are 0 where the client does not need them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::store) struct Countdown {
+    pub(in crate::store) id: i64,
+    /// The requested time after each renewal.
+    pub(in crate::store) seconds: u64,
 }
 
 /// The cells of a key at one moment.
@@ -108,16 +112,63 @@ pub(in crate::store) struct Seen {
     /// not expired.
     pub(in crate::store) closed: Duration,
     pub(in crate::store) cells: Vec<Cell>,
+    /// The version of all cells together, if the server has one.
+    pub(in crate::store) revision: Option<i64>,
+    pub(in crate::store) basis: Basis,
 }
 
-/// The answer to [`Cells::change`].
-#[derive(Debug)]
-pub(in crate::store) struct Changed {
-    /// Whether the changes were made.
-    pub(in crate::store) done: bool,
-    /// The key's cells afterwards.
-    pub(in crate::store) seen: Seen,
+/// How reliable a [`Seen`] is, from least to most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::store) enum Basis {
+    /// An assumption, an entry of a list, or an answer from before a sleep or an error.
+    Guess,
+    /// The answer to an earlier operation.
+    Remembered,
+    /// An answer within this operation.
+    Current,
 }
+
+impl Seen {
+    /// Returns the answer of an open server.
+    pub(in crate::store) fn new(key: Key, now: i64, cells: Vec<Cell>) -> Self {
+        Self {
+            key,
+            now,
+            closed: Duration::ZERO,
+            cells,
+            revision: None,
+            basis: Basis::Current,
+        }
+    }
+
+    /// Returns the guess that a key is unused.
+    pub(super) fn unused(key: &Key) -> Self {
+        Self {
+            basis: Basis::Guess,
+            ..Self::new(key.clone(), 0, Vec::new())
+        }
+    }
+
+    pub(in crate::store) fn cell(&self, name: &Name) -> Option<&Cell> {
+        self.cells.iter().find(|cell| cell.name == *name)
+    }
+
+    /// Returns whether all cells are as the changes expect.
+    pub(in crate::store) fn fits(&self, changes: &[Change]) -> bool {
+        let version = |name| self.cell(name).map(|cell| cell.version);
+        changes.iter().all(|one| version(&one.name) == one.expected)
+    }
+
+    /// Returns the cell of the waiter directly ahead of this one.
+    pub(in crate::store) fn ahead_of(&self, waiter: &Owner) -> Option<&Cell> {
+        let own = self.cell(&Name::Waiter(waiter.clone()))?;
+        let ahead = |cell: &&Cell| matches!(cell.name, Name::Waiter(_)) && cell.mark < own.mark;
+        self.cells.iter().filter(ahead).max_by_key(|cell| cell.mark)
+    }
+}
+
+/// The answer to [`Cells::change`]: whether any changes were made, and the key afterwards.
+pub(in crate::store) type Changed = (bool, Seen);
 
 /// A change of one cell.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -126,11 +177,44 @@ pub(in crate::store) struct Change {
     /// The version that the cell must have. `None` if there must be no such cell.
     pub(in crate::store) expected: Option<u64>,
     pub(in crate::store) to: To,
-    /// How long the server has to keep the cell. `None` means for ever.
+    /// How long the server has to keep the cell. `None` means forever.
     pub(in crate::store) keep: Option<Duration>,
-    /// The rest of the lease, for servers that count it ([`Cell::live`]). `None` if the cell
-    /// is no lease.
+    /// The rest of the lease, for servers that count it ([`Cell::timer`]). `None` if the cell
+    /// is not a lease.
     pub(in crate::store) lease: Option<Duration>,
+}
+
+impl Change {
+    pub(in crate::store) fn grants(&self) -> bool {
+        matches!(self.to, To::Granted(_))
+    }
+
+    /// Returns the cell that this change makes of `old`, as `version` at the time `now`.
+    pub(in crate::store) fn apply(
+        &self,
+        old: Option<&Cell>,
+        version: u64,
+        now: i64,
+    ) -> Option<Cell> {
+        let timer = Some(Countdown::default());
+        let (text, mark, made_at, renewed_at, timer) = match &self.to {
+            To::Granted(text) | To::New(text) => (text, version, now, now, timer),
+            To::Renewed(text) => (text, old?.mark, old?.made_at, now, timer),
+            To::Rewritten(text) => (text, old?.mark, old?.made_at, old?.renewed_at, old?.timer),
+            To::Restored(text, mark, made_at) => (text, *mark, *made_at, now, timer),
+            To::Removed => return None,
+        };
+        Some(Cell {
+            name: self.name.clone(),
+            text: text.clone(),
+            mark,
+            version,
+            made_at,
+            renewed_at,
+            timer: self.lease.and(timer),
+            stored: Vec::new(),
+        })
+    }
 }
 
 /// What becomes of a cell.
@@ -138,7 +222,7 @@ pub(in crate::store) struct Change {
 pub(in crate::store) enum To {
     /// A new lease, in place of an old cell if there is one.
     Granted(String),
-    /// The same, but for what is no lease.
+    /// The same, but for a cell that is not a lease.
     New(String),
     /// The same cell with this text, renewed now.
     Renewed(String),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Cell, Name, Seen, To};
+use super::{Cell, Countdown, Name, Seen, To};
 use crate::fuzz;
 use crate::lock::{Key, Logbook, Revive, Ttl, rules};
 
@@ -41,14 +41,10 @@ fn seen(text: &str) -> Option<Seen> {
         text: parts.next()?.to_owned(),
         mark: 1,
         version: 1,
-        live: text.len().is_multiple_of(2),
+        timer: text.len().is_multiple_of(2).then(Countdown::default),
+        stored: Vec::new(),
     };
-    Some(Seen {
-        key: Key::new("k").ok()?,
-        now: 5,
-        closed: Duration::ZERO,
-        cells: vec![cell],
-    })
+    Some(Seen::new(Key::new("k").ok()?, 5, vec![cell]))
 }
 
 fn check(mut seen: Seen) -> bool {

@@ -2,9 +2,9 @@
 //!
 //! A key has a cell for each slot, and one for each waiter. A store's own module
 //! implements [`Cells`]: it reads a key's cells, and changes some of them if nobody else
-//! has. [`CellStore`] makes a [`Store`](super::Store) of that. [`crate::lock::rules`]
+//! has. [`CellStore`] builds a [`Store`](super::Store) on that. [`crate::lock::rules`]
 //! decides what becomes of the cells, by the server's clock, so that the server itself
-//! needs no rules. It may delete a cell that has no meaning any more.
+//! needs no rules. It may delete obsolete cells.
 //!
 //! Most operations are one exchange: the store assumes that the key is as it last saw
 //! it, or unused. The server answers each change with the key's cells, so that a wrong
@@ -12,7 +12,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `contract.rs` | what a server does |
+//! | `contract.rs` | the interface to a server |
 //! | `record.rs` | the texts in the cells |
 //! | `store.rs` | the operations |
 //! | `quorum.rs` | several servers, most of which have to agree |
@@ -26,6 +26,6 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-pub(super) use contract::{Cell, Cells, Change, Changed, Name, Seen, To};
+pub(super) use contract::{Basis, Cell, Cells, Change, Changed, Countdown, Name, Result, Seen, To};
 pub(super) use quorum::Quorum;
 pub(super) use store::CellStore;

@@ -5,10 +5,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::contract::{Cell, Change, Name, Seen, To};
-use crate::lock::rules::Rows;
+use crate::lock::rules::{self, Rows};
 use crate::lock::{
-    Claimant, Grant, Kind, Now, Owner, Phase, Revocation, Row, SCHEDULE_SLOT, Token, Waiter,
-    millis, to_millis,
+    Claimant, Grant, Holder, Kind, Now, Owner, Phase, Revocation, Row, SCHEDULE_SLOT, Token,
+    Waiter, millis, to_millis,
 };
 use crate::store::WAITER_FORGOTTEN;
 
@@ -16,8 +16,8 @@ use crate::store::WAITER_FORGOTTEN;
 /// that were late can renew them.
 const LEFTOVER: Duration = Duration::from_secs(24 * 3600);
 
-/// What seems to be left of a lease whose time is over by the clock, but not by the server's
-/// own count, in milliseconds.
+/// The milliseconds that a lease appears to have left when it is over by the clock, but the
+/// server's own timer still runs.
 const OVERDUE: i64 = 500;
 
 /// Stands for a token until the server has made the cell, whose mark is the token.
@@ -29,17 +29,13 @@ pub(super) const UNKNOWN: Token = Token(0);
 /// operator can see and remove.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-struct Record {
+struct SlotRecord {
     owner: String,
     phase: String,
     kind: String,
     slots: u16,
-    host: String,
-    pid: u32,
-    user: String,
-    command: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    note: Option<String>,
+    #[serde(flatten, with = "ClaimantFields")]
+    claimant: Claimant,
     ttl: u64,
     renewals: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -55,6 +51,17 @@ struct Record {
     done: i64,
 }
 
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Claimant", default = "Claimant::default")]
+struct ClaimantFields {
+    host: String,
+    pid: u32,
+    user: String,
+    command: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<String>,
+}
+
 /// The text of a waiter's cell.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -66,61 +73,43 @@ struct WaiterRecord {
     waited: u64,
 }
 
-/// Returns the moment `length` after `start`, or 0 if there is no length.
-fn until(start: i64, length: i64) -> i64 {
-    match length {
-        0 => 0,
-        length => start.saturating_add(length),
-    }
-}
-
-/// Reverses [`until`].
-fn since(start: i64, end: i64) -> i64 {
-    match end {
-        0 => 0,
-        end => end.saturating_sub(start),
-    }
-}
-
-impl Record {
+impl SlotRecord {
     fn of(row: &Row) -> Self {
-        let (who, revocation) = (&row.claimant, row.revocation.as_ref());
+        let revocation = row.revocation.as_ref();
+        let since_grant = |end: i64| end.saturating_sub(row.granted_at);
+        let term = |end| if end == 0 { 0 } else { since_grant(end) };
         let lasts = match row.phase {
             Phase::Held | Phase::Revoked => Some(to_millis(row.ttl)),
             Phase::Released | Phase::Done => Some(0),
             Phase::Blocked if row.expires_at == i64::MAX => None,
-            Phase::Blocked => Some(to_millis(millis(
-                row.expires_at.saturating_sub(row.granted_at),
-            ))),
+            Phase::Blocked => Some(to_millis(millis(since_grant(row.expires_at)))),
         };
         Self {
             owner: row.grant.owner.to_string(),
             phase: row.phase.as_str().to_owned(),
             kind: row.kind.as_str().to_owned(),
             slots: row.slots,
-            host: who.host.clone(),
-            pid: who.pid,
-            user: who.user.clone(),
-            command: who.command.clone(),
-            note: who.note.clone(),
+            claimant: row.claimant.clone(),
             ttl: to_millis(row.ttl),
             renewals: row.renewals,
             revoked_by: revocation.map(|revocation| revocation.by.clone()),
             reason: revocation.and_then(|revocation| revocation.reason.clone()),
             lasts,
             delay: row.delay,
-            keep: since(row.granted_at, row.keep_until),
-            done: since(row.granted_at, row.done_until),
+            keep: term(row.keep_until),
+            done: term(row.done_until),
         }
     }
 
     fn row(self, seen: &Seen, slot: u16, cell: &Cell) -> Row {
         let phase = Phase::from_store(&self.phase);
+        let after_grant = |length| cell.made_at.saturating_add(length);
+        let until = |term| if term == 0 { 0 } else { after_grant(term) };
         let lasts = |length| cell.renewed_at.saturating_add_unsigned(length);
         let expires_at = match self.lasts.map_or(i64::MAX, lasts) {
             // What is released must not come back for a reader whose clock is behind.
             end if matches!(phase, Phase::Released | Phase::Done) => end.min(seen.now),
-            end if cell.live && end <= seen.now => seen.now.saturating_add(OVERDUE),
+            end if cell.timer.is_some() && end <= seen.now => seen.now.saturating_add(OVERDUE),
             end => end,
         };
         Row {
@@ -133,13 +122,7 @@ impl Record {
             phase,
             kind: Kind::from_store(&self.kind),
             slots: self.slots,
-            claimant: Claimant {
-                host: self.host,
-                pid: self.pid,
-                user: self.user,
-                command: self.command,
-                note: self.note,
-            },
+            claimant: self.claimant,
             ttl: Duration::from_millis(self.ttl),
             renewals: self.renewals,
             revocation: Revocation::from_store(phase, self.revoked_by, self.reason),
@@ -147,8 +130,8 @@ impl Record {
             acquired_at: Some(cell.made_at),
             expires_at,
             delay: self.delay,
-            keep_until: until(cell.made_at, self.keep),
-            done_until: until(cell.made_at, self.done),
+            keep_until: until(self.keep),
+            done_until: until(self.done),
         }
     }
 }
@@ -166,7 +149,7 @@ impl Seen {
     pub(super) fn rows(&self) -> Rows {
         let row = |cell: &Cell| match cell.name {
             Name::Slot(slot) => {
-                let record: Record = serde_json::from_str(&cell.text).unwrap_or_default();
+                let record: SlotRecord = serde_json::from_str(&cell.text).unwrap_or_default();
                 Some((slot, record.row(self, slot, cell)))
             }
             Name::Waiter(_) => None,
@@ -174,61 +157,49 @@ impl Seen {
         self.cells.iter().filter_map(row).collect()
     }
 
-    /// Returns those who still wait, in the order of their arrival.
+    pub(super) fn holders(&self) -> Vec<Holder> {
+        rules::holders(&self.rows(), self.moment())
+    }
+
+    /// Returns the waiters that still show up, or those that have stopped.
+    pub(super) fn waiter_cells(&self, active: bool) -> impl Iterator<Item = (&Owner, &Cell)> {
+        let is_active = |cell: &Cell| self.since(cell.renewed_at) < WAITER_FORGOTTEN;
+        self.cells.iter().filter_map(move |cell| match &cell.name {
+            Name::Waiter(id) if is_active(cell) == active => Some((id, cell)),
+            _ => None,
+        })
+    }
+
+    fn since(&self, time: i64) -> Duration {
+        millis(self.now.saturating_sub(time))
+    }
+
+    /// Returns the active waiters in the order of their arrival.
     pub(super) fn waiters(&self) -> Vec<Waiter> {
-        let mut found: Vec<(u64, Waiter)> = Vec::new();
-        for cell in &self.cells {
-            let Name::Waiter(id) = &cell.name else {
-                continue;
-            };
-            if self.is_forgotten(cell) {
-                continue;
-            }
+        let mut cells: Vec<_> = self.waiter_cells(true).collect();
+        cells.sort_by_key(|(_, cell)| cell.mark);
+        let waiters = cells.into_iter().map(|(id, cell)| {
             let record: WaiterRecord = serde_json::from_str(&cell.text).unwrap_or_default();
-            let waiter = Waiter {
+            Waiter {
                 id: id.clone(),
                 key: self.key.clone(),
                 host: record.host,
                 pid: record.pid,
                 user: record.user,
-                waiting: Duration::from_millis(record.waited)
-                    + millis(self.now.saturating_sub(cell.made_at)),
-            };
-            found.push((cell.mark, waiter));
-        }
-        found.sort_by_key(|(mark, _)| *mark);
-        found.into_iter().map(|(_, waiter)| waiter).collect()
-    }
-
-    fn is_forgotten(&self, cell: &Cell) -> bool {
-        millis(self.now.saturating_sub(cell.renewed_at)) >= WAITER_FORGOTTEN
-    }
-
-    /// Returns those who waited, and have not come again.
-    pub(super) fn gone(&self) -> Vec<Owner> {
-        let cells = self.cells.iter().filter(|cell| self.is_forgotten(cell));
-        let gone = cells.filter_map(|cell| match &cell.name {
-            Name::Waiter(id) => Some(id.clone()),
-            Name::Slot(_) => None,
+                waiting: Duration::from_millis(record.waited) + self.since(cell.made_at),
+            }
         });
-        gone.collect()
+        waiters.collect()
     }
 
-    /// Returns the cell with this name.
-    pub(super) fn cell(&self, name: &Name) -> Option<&Cell> {
-        self.cells.iter().find(|cell| cell.name == *name)
-    }
-
-    /// Returns the changes that make these rows of those that were seen.
+    /// Returns the changes that turn the slots into these rows.
     pub(super) fn changes(&self, rows: &Rows) -> Vec<Change> {
         let before = self.rows();
         let gone = before.keys().filter(|slot| !rows.contains_key(slot));
         let gone = gone.map(|slot| self.to(Name::Slot(*slot), To::Removed, None));
-        let changed = rows
-            .iter()
-            .filter(|(slot, row)| before.get(slot) != Some(row));
-        let changed = changed.map(|(slot, row)| {
-            let text = text(&Record::of(row));
+        let differs = |(slot, row): &(&u16, &Row)| before.get(slot) != Some(row);
+        let changed = rows.iter().filter(differs).map(|(slot, row)| {
+            let text = text(&SlotRecord::of(row));
             let same = before.get(slot).is_some_and(|old| old.grant == row.grant);
             let to = match (same, row.phase) {
                 (true, Phase::Held) => To::Renewed(text),
@@ -241,22 +212,22 @@ impl Seen {
             let left = millis(row.expires_at.saturating_sub(self.now));
             Change {
                 lease: is_lease.then_some(left),
-                ..self.to(Name::Slot(*slot), to, self.rest(row))
+                ..self.to(Name::Slot(*slot), to, self.retention(row))
             }
         });
         gone.chain(changed).collect()
     }
 
     /// Returns how long the server has to keep a row.
-    fn rest(&self, row: &Row) -> Option<Duration> {
+    fn retention(&self, row: &Row) -> Option<Duration> {
         let end = row.expires_at.saturating_add(row.delay);
         let end = end.max(row.keep_until).max(row.done_until);
         let lasts = row.expires_at == i64::MAX || row.grant.slot == SCHEDULE_SLOT;
         (!lasts).then(|| millis(end.saturating_sub(self.now)) + LEFTOVER)
     }
 
-    /// Returns the change that shows a waiter, now or again.
-    pub(super) fn show(&self, waiter: &Waiter) -> Change {
+    /// Returns the change that adds a waiter to the queue, or keeps it there.
+    pub(super) fn enqueue(&self, waiter: &Waiter) -> Change {
         let text = text(&WaiterRecord {
             host: waiter.host.clone(),
             pid: waiter.pid,
@@ -264,13 +235,9 @@ impl Seen {
             waited: to_millis(waiter.waiting),
         });
         let name = Name::Waiter(waiter.id.clone());
-        match self.cell(&name) {
-            Some(cell) => {
-                let to = To::Renewed(cell.text.clone());
-                self.to(name, to, Some(WAITER_FORGOTTEN))
-            }
-            None => self.to(name, To::New(text), Some(WAITER_FORGOTTEN)),
-        }
+        let renewed = self.cell(&name).map(|cell| To::Renewed(cell.text.clone()));
+        let to = renewed.unwrap_or(To::New(text));
+        self.to(name, to, Some(WAITER_FORGOTTEN))
     }
 
     /// Returns the changes that remove these waiters.
@@ -291,7 +258,7 @@ impl Seen {
     }
 }
 
-/// Returns a record as JSON. Its texts and numbers always have such a form.
+/// Returns a record as JSON. Strings and integers cannot fail to serialize.
 fn text(record: &impl Serialize) -> String {
     serde_json::to_string(record).unwrap_or_default()
 }

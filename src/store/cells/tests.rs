@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use super::contract::{Cell, Cells, Change, Changed, Seen, To};
+use super::contract::{Cell, Cells, Change, Changed, Countdown, Seen, To};
 use super::quorum::Quorum;
 use super::store::CellStore;
 use crate::lock::{
     Claimant, Entry, Grant, Key, Kind, Owner, Request, Revocation, State, Terms, Ttl, Waiter,
 };
+use crate::store::net::Dialer;
 use crate::store::{
-    Acquired, Canceller, Connected, End, Finding, Released, Renewed, Revive, Store, StoreError,
-    WAITER_FORGOTTEN,
+    Acquired, End, Finding, Released, Renewed, Revive, Store, StoreError, WAITER_FORGOTTEN,
 };
 
 /// What goes wrong with the next exchange.
@@ -26,7 +26,7 @@ enum Fault {
 
 /// A server in memory.
 #[derive(Debug, Default)]
-struct Server {
+struct FakeServer {
     now: i64,
     counter: u64,
     closed_until: i64,
@@ -38,10 +38,10 @@ struct Server {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Memory(Arc<Mutex<Server>>);
+struct Memory(Arc<Mutex<FakeServer>>);
 
 impl Memory {
-    fn server(&self) -> MutexGuard<'_, Server> {
+    fn server(&self) -> MutexGuard<'_, FakeServer> {
         self.0.lock().expect("no panic")
     }
 
@@ -64,18 +64,20 @@ impl Memory {
     }
 }
 
-impl Server {
+impl FakeServer {
     fn seen(&self, key: &str) -> Seen {
         let cells = self.keys.get(key).into_iter().flatten().cloned();
         let live = |cell| Cell {
-            live: self.live,
+            timer: self.live.then(Countdown::default),
             ..cell
         };
         Seen {
-            key: Key::from_store(key.to_owned()),
-            now: self.now,
             closed: crate::lock::millis(self.closed_until - self.now),
-            cells: cells.map(live).collect(),
+            ..Seen::new(
+                Key::from_store(key.to_owned()),
+                self.now,
+                cells.map(live).collect(),
+            )
         }
     }
 
@@ -110,7 +112,8 @@ impl Server {
             version: next,
             made_at,
             renewed_at,
-            live: false,
+            timer: None,
+            stored: Vec::new(),
         };
         let old = old.map_or((next, now, now), |old| {
             (old.mark, old.made_at, old.renewed_at)
@@ -126,9 +129,19 @@ impl Server {
 }
 
 impl Cells for Memory {
-    fn begin(&mut self, _: bool) {}
+    fn dialer(&self) -> Option<&Dialer> {
+        None
+    }
 
-    fn change(&mut self, key: &Key, changes: &[Change]) -> Result<Changed, StoreError> {
+    fn dialer_mut(&mut self) -> Option<&mut Dialer> {
+        None
+    }
+
+    fn change(
+        &mut self,
+        Seen { key, .. }: &Seen,
+        changes: &[Change],
+    ) -> Result<Changed, StoreError> {
         let mut server = self.server();
         server.exchanges += 1;
         let fault = server.faults.pop().flatten();
@@ -143,7 +156,7 @@ impl Cells for Memory {
             return Err(StoreError::Unavailable("it went away".into()));
         }
         let seen = server.seen(key.as_str());
-        Ok(Changed { done, seen })
+        Ok((done, seen))
     }
 
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Seen>, StoreError> {
@@ -156,7 +169,7 @@ impl Cells for Memory {
             .collect())
     }
 
-    fn sleep(&mut self, _: &Key, _: &Owner, _: Duration) -> Result<(), StoreError> {
+    fn sleep(&mut self, _: &Seen, _: &Owner, _: Duration) -> Result<(), StoreError> {
         Ok(())
     }
 
@@ -170,14 +183,6 @@ impl Cells for Memory {
 
     fn cluster_id(&mut self) -> Result<Option<String>, StoreError> {
         Ok(None)
-    }
-
-    fn take_connected(&mut self) -> Option<Connected> {
-        None
-    }
-
-    fn canceller(&self) -> Option<Box<dyn Canceller>> {
-        None
     }
 }
 
@@ -544,4 +549,28 @@ fn too_few_grants_are_given_back() {
     let rows = store.holders(None).expect("rows");
     assert_eq!(rows.len(), 1);
     assert_eq!(rows[0].grant, grant);
+}
+
+/// Hosts of other versions read and write the same text.
+#[test]
+fn the_stored_text_stays_the_same() {
+    let memory = Memory::default();
+    let mut request = request(Terms::default());
+    request.owner = Owner::from_store("o".into());
+    request.claimant = Claimant {
+        host: "h".into(),
+        pid: 7,
+        user: "u".into(),
+        command: "c".into(),
+        note: Some("n".into()),
+    };
+    memory.open().acquire(&request).expect("an answer");
+    let expected = concat!(
+        r#"{"owner":"o","phase":"held","kind":"run","slots":1,"host":"h","pid":7,"user":"u","#,
+        r#""command":"c","note":"n","ttl":10000,"renewals":0,"lasts":10000,"delay":0,"keep":0,"#,
+        r#""done":0}"#
+    );
+    assert_eq!(memory.server().keys["k"][0].text, expected);
+    let rows = memory.open().holders(None).expect("rows");
+    assert_eq!(rows[0].claimant, request.claimant);
 }
