@@ -1,49 +1,20 @@
-//! The judgement of the server.
+//! The checks of `dblock doctor`.
 
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::link::Link;
+use super::json::Body;
+use super::link::Gateway;
 use crate::store::{Finding, StoreError};
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Status {
-    version: String,
-    /// Alarms, among others.
-    errors: Vec<String>,
+/// Skips the checks that the account has no rights for.
+pub(super) fn examine(gateway: &mut Gateway) -> Result<Vec<Finding>, StoreError> {
+    let status = gateway.try_ask("maintenance/status", &json!({}))?;
+    let list = gateway.try_ask("cluster/member/list", &json!({}))?;
+    let members = list.map(|list| count(&list.members));
+    Ok(status.iter().flat_map(judge).chain(members).collect())
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Members {
-    members: Vec<Member>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Member {
-    is_learner: bool,
-}
-
-/// Returns an answer, or nothing if the account may not have it.
-fn ask<T: DeserializeOwned>(link: &mut Link, path: &str) -> Result<Option<T>, StoreError> {
-    match link.try_to(path, &json!({}))? {
-        Ok(answer) => link.read(&answer).map(Some),
-        Err(_) => Ok(None),
-    }
-}
-
-/// Returns what is good to know about a server.
-pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>, StoreError> {
-    let status = ask(link, "maintenance/status")?.map(|status: Status| judge(&status));
-    let members = ask(link, "cluster/member/list")?;
-    let members = members.map(|members: Members| count(&members.members));
-    Ok(status.into_iter().flatten().chain(members).collect())
-}
-
-fn judge(status: &Status) -> Vec<Finding> {
+fn judge(status: &Body) -> Vec<Finding> {
     let has = |alarm| status.errors.iter().any(|error| error.contains(alarm));
     let space = match has("NOSPACE") {
         false => Finding::fine("space", "no alarm"),
@@ -57,8 +28,8 @@ fn judge(status: &Status) -> Vec<Finding> {
     vec![Finding::fine("version", status.version.as_str()), space]
 }
 
-fn count(members: &[Member]) -> Finding {
-    let voters = members.iter().filter(|member| !member.is_learner);
+fn count(members: &[Value]) -> Finding {
+    let voters = members.iter().filter(|member| member["isLearner"] != true);
     Finding::of_voters("members", voters.count())
 }
 
@@ -69,11 +40,12 @@ mod tests {
 
     #[test]
     fn a_full_server_is_no_store() {
-        let mut status = Status {
+        let mut status = Body {
             version: "3.5.9".into(),
             errors: vec!["memberID:7 alarm:NOSPACE ".into()],
+            ..Body::default()
         };
-        let worst = |status: &Status| judge(status).iter().map(|found| found.severity).max();
+        let worst = |status: &Body| judge(status).iter().map(|found| found.severity).max();
         assert_eq!(worst(&status), Some(Severity::Failure));
         status.errors.clear();
         assert_eq!(worst(&status), Some(Severity::Ok));
@@ -84,7 +56,7 @@ mod tests {
         let is_fine = |voters: &usize| {
             let mut all = vec![json!({"name": "m"}); *voters];
             all.push(json!({"isLearner": true}));
-            let all: Vec<Member> = serde_json::from_value(all.into()).expect("members");
+            let all: Vec<Value> = serde_json::from_value(all.into()).expect("members");
             count(&all).severity == Severity::Ok
         };
         assert_eq!((1..7).filter(is_fine).collect::<Vec<_>>(), [3, 5]);

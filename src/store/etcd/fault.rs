@@ -1,42 +1,41 @@
 //! The meaning of errors.
 
 use std::io;
+use std::io::ErrorKind::{ConnectionReset, InvalidData, UnexpectedEof};
 
 use serde_json::Value;
 
-use super::endpoint::Server;
-use crate::store::{StoreError, net};
+use crate::store::StoreError::{self, Denied, Transient, Unavailable, Unreachable};
+use crate::store::net::{self, Failure, FailureKind, Server};
 
-/// What to do about a cluster that is unwell.
+/// Advice for an unhealthy cluster.
 const HEALTH: &str = "check 'etcdctl endpoint health --cluster'";
 
-/// What to do about a port without the gateway.
+/// Advice for a port without the gateway.
 const PORT: &str = "name the client port (2379), or that of --listen-client-http-urls if it is set";
 
-/// Number of characters that are shown of a reason that dblock does not know.
+/// How many characters of an unknown reason are quoted.
 const QUOTED: usize = 120;
 
-/// Codes of gRPC, which etcd uses behind its gateway.
-mod code {
-    pub(super) const INVALID: i32 = 3;
-    pub(super) const NOT_FOUND: i32 = 5;
-    pub(super) const FORBIDDEN: i32 = 7;
-    pub(super) const EXHAUSTED: i32 = 8;
-    pub(super) const NOT_READY: i32 = 9;
-    pub(super) const UNAUTHENTICATED: i32 = 16;
-}
+// Codes of gRPC, which etcd uses behind its gateway.
+const INVALID: i32 = 3;
+const NOT_FOUND: i32 = 5;
+const FORBIDDEN: i32 = 7;
+const EXHAUSTED: i32 = 8;
+const NOT_READY: i32 = 9;
+const UNAUTHENTICATED: i32 = 16;
 
-/// An answer that is a refusal.
+/// A response that refuses a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Refusal {
-    /// That of HTTP.
+pub(super) struct GatewayError {
+    /// The HTTP status.
     status: u16,
     /// 0 if the answer is not from the gateway.
     code: i32,
     message: String,
 }
 
-impl Refusal {
+impl GatewayError {
     /// Returns the refusal in an answer, if it is one. A stream has its error in an object
     /// on its last line, possibly after it has begun with status 200.
     pub(super) fn of(status: u16, body: &[u8]) -> Option<Self> {
@@ -45,10 +44,8 @@ impl Refusal {
             return None;
         }
         let all: Value = serde_json::from_slice(last).unwrap_or_default();
-        let error = all
-            .get("error")
-            .filter(|inner| inner.is_object())
-            .unwrap_or(&all);
+        let inner = &all["error"];
+        let error = if inner.is_object() { inner } else { &all };
         let code = error["code"].as_i64().or(error["grpc_code"].as_i64());
         let text = String::from_utf8_lossy(body);
         Some(Self {
@@ -62,81 +59,79 @@ impl Refusal {
         self.message.contains(part)
     }
 
-    /// Returns whether the lease on which something should hang has ended.
+    /// Returns whether the request names a lease that has ended.
     pub(super) fn is_lost_lease(&self) -> bool {
-        self.code == code::NOT_FOUND && self.says("lease not found")
+        self.code == NOT_FOUND && self.says("lease not found")
     }
 
     /// Returns whether the login is too old: its token has expired, the server has
-    /// started anew, or somebody has changed the rights of accounts.
+    /// restarted, or somebody has changed the rights of accounts.
     pub(super) fn is_old_login(&self) -> bool {
-        self.code == code::UNAUTHENTICATED || self.says("revision of auth store is old")
+        self.code == UNAUTHENTICATED || self.says("revision of auth store is old")
     }
 
     /// Returns whether another member of the cluster may do better. One that lags or is cut
     /// off uses many codes, so this names those that all members would agree on.
     pub(super) fn is_of_member(&self) -> bool {
-        !matches!(
-            self.code,
-            code::INVALID | code::NOT_FOUND | code::FORBIDDEN | code::UNAUTHENTICATED
-        )
+        !matches!(self.code, INVALID | NOT_FOUND | FORBIDDEN | UNAUTHENTICATED)
     }
 
     /// Returns whether the server has no accounts at all.
     pub(super) fn is_without_accounts(&self) -> bool {
-        self.code == code::NOT_READY && self.says("authentication is not enabled")
+        self.code == NOT_READY && self.says("authentication is not enabled")
     }
 }
 
 /// Returns the error for a connection that broke during the login.
-pub(super) fn at_login(server: &Server, error: &io::Error) -> StoreError {
-    use io::ErrorKind::{ConnectionReset, InvalidData, UnexpectedEof};
-    StoreError::Unreachable(match error.kind() {
-        UnexpectedEof | ConnectionReset if server.tls.is_required() => format!(
-            "{server} closes connections without an answer: if it has no TLS, write etcd:// in \
-             place of etcds://; otherwise {PORT}"
-        ),
-        UnexpectedEof | ConnectionReset => format!(
-            "{server} closes connections without an answer: if it requires TLS, write etcds:// in \
-             place of etcd://; otherwise {PORT}"
-        ),
-        InvalidData if net::explain(error).is_none() => stranger(server),
-        _ => return net::at_login(server, error),
-    })
+pub(super) fn at_login(server: &Server, error: &io::Error) -> Failure {
+    let scheme = match server.tls.is_required() {
+        true => "if it has no TLS, write etcd:// in place of etcds://",
+        false => "if it requires TLS, write etcds:// in place of etcd://",
+    };
+    let cause = FailureKind::of(error);
+    let error = match error.kind() {
+        UnexpectedEof | ConnectionReset => Unreachable(format!(
+            "{server} closes connections without an answer: {scheme}; otherwise {PORT}"
+        )),
+        InvalidData if net::explain(error).is_none() => Unreachable(not_etcd(server)),
+        _ => net::at_login(server, error),
+    };
+    Failure { error, cause }
 }
 
 /// Returns the text for an answer that no etcd gives.
-pub(super) fn stranger(server: &Server) -> String {
+pub(super) fn not_etcd(server: &Server) -> String {
     format!("{server} does not answer like etcd's JSON gateway: {PORT}")
 }
 
 /// Returns the error for a watch that the server has ended.
 pub(super) fn unwatched(server: &Server) -> StoreError {
-    StoreError::Unavailable(format!(
+    Unavailable(format!(
         "{server} has stopped reporting changes of the key: {HEALTH}"
     ))
 }
 
 /// Returns the error for a refusal.
-pub(super) fn refused(server: &Server, refusal: &Refusal) -> StoreError {
+pub(super) fn refused(server: &Server, refusal: &GatewayError) -> StoreError {
     let says = |part| refusal.says(part);
-    let denied = |what: &str| StoreError::Denied(format!("{server} {what}"));
-    let no_login = |why| StoreError::Denied(format!("cannot log in to {server}: {why}"));
+    let denied = |what: &str| Denied(format!("{server} {what}"));
+    let transient = |what: &str| Transient(format!("{server} {what}"));
+    let no_login = |why| Denied(format!("cannot log in to {server}: {why}"));
     match refusal.code {
-        code::UNAUTHENTICATED => no_login(
+        UNAUTHENTICATED => no_login(
             "it rejects the token that it has just issued; give all members the same --auth-token",
         ),
-        code::INVALID if says("authentication failed") => {
+        INVALID if says("authentication failed") => {
             no_login("the user or the password is wrong; check 'dblock config show'")
         }
-        code::INVALID if says("user name") => {
+        INVALID if says("user name") => {
             no_login("it requires an account; put a user into the URL, and set DBLOCK_PASSWORD")
         }
-        code::FORBIDDEN => denied(
+        FORBIDDEN => denied(
             "denies access: grant the account a role that may read and write keys with the prefix \
              dblock/",
         ),
-        code::INVALID if says("too many operations") => {
+        INVALID if says("too many operations") => {
             denied("allows too few operations in a transaction: raise --max-txn-ops to 128")
         }
         _ if refusal.status == 404 && !says("etcdserver") => denied(
@@ -147,49 +142,37 @@ pub(super) fn refused(server: &Server, refusal: &Refusal) -> StoreError {
             "has accounts, so its gateway refuses a client certificate with a common name: use \
              one without (ssl-cert)",
         ),
-        0 if says("HTTPS") => StoreError::Unreachable(format!(
+        0 if says("HTTPS") => Unreachable(format!(
             "{server} requires TLS: write etcds:// in place of etcd://"
         )),
-        0 => StoreError::Unavailable(format!(
+        0 => Unavailable(format!(
             "{server} answers with HTTP status {}, and not like etcd: check the proxy if there is \
              one, or {PORT}",
             refusal.status
         )),
-        code::EXHAUSTED if says("space exceeded") => StoreError::Transient(format!(
-            "{server} is full: compact and defragment it, then run 'etcdctl alarm disarm'"
-        )),
-        _ if says("no leader") => StoreError::Transient(format!(
-            "{server} has no leader: more than half of the cluster's members must run"
-        )),
-        code::EXHAUSTED | code::NOT_FOUND | code::NOT_READY => {
-            StoreError::Transient(trouble(server, refusal))
+        EXHAUSTED if says("space exceeded") => {
+            transient("is full: compact and defragment it, then run 'etcdctl alarm disarm'")
         }
-        code::INVALID => StoreError::Denied(trouble(server, refusal)),
-        _ => StoreError::Unavailable(trouble(server, refusal)),
+        _ if says("no leader") => {
+            transient("has no leader: more than half of the cluster's members must run")
+        }
+        EXHAUSTED | NOT_FOUND | NOT_READY => Transient(trouble(server, refusal)),
+        INVALID => Denied(trouble(server, refusal)),
+        _ => Unavailable(trouble(server, refusal)),
     }
 }
 
-/// Returns the text for a refusal that only the server's administrator can cure.
-fn trouble(server: &Server, refusal: &Refusal) -> String {
+/// Returns the text for a refusal that only the server's administrator can fix.
+fn trouble(server: &Server, refusal: &GatewayError) -> String {
+    let slow = "got no answer from its cluster in time";
+    let replace = "replace the member that 'etcdctl alarm list' names";
     let known = [
-        (
-            "timed out",
-            "got no answer from its cluster in time",
-            HEALTH,
-        ),
-        (
-            "deadline exceeded",
-            "got no answer from its cluster in time",
-            HEALTH,
-        ),
+        ("timed out", slow, HEALTH),
+        ("deadline exceeded", slow, HEALTH),
         ("leader changed", "has a new leader", "try again"),
         ("too many requests", "lags behind its cluster", HEALTH),
         ("learner", "is a learner", "name voting members in the URL"),
-        (
-            "corrupt",
-            "has corrupt data",
-            "replace the member that 'etcdctl alarm list' names",
-        ),
+        ("corrupt", "has corrupt data", replace),
     ];
     if let Some((_, what, advice)) = known.iter().find(|(part, ..)| refusal.says(part)) {
         return format!("{server} {what}: {advice}");
@@ -220,11 +203,11 @@ mod tests {
                 "{\"result\":{}}\n{\"error\":{\"code\":14,\"message\":\"no leader\"}}\n",
             ),
         ] {
-            let refusal = Refusal::of(status, body.as_bytes()).expect(body);
+            let refusal = GatewayError::of(status, body.as_bytes()).expect(body);
             assert_eq!((refusal.code, refusal.message.as_str()), (14, "no leader"));
             assert!(refusal.is_of_member());
         }
-        assert_eq!(Refusal::of(200, br#"{"result":{"TTL":"4"}}"#), None);
-        assert!(Refusal::of(502, b"").is_some_and(|proxy| proxy.is_of_member()));
+        assert_eq!(GatewayError::of(200, br#"{"result":{"TTL":"4"}}"#), None);
+        assert!(GatewayError::of(502, b"").is_some_and(|proxy| proxy.is_of_member()));
     }
 }

@@ -5,9 +5,11 @@ use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
 
 use super::http;
-use super::keys::{Known, Pair, encoded};
-use super::moment::Moment;
+use super::json::{KeyValue, encoded};
+use super::keys;
+use super::moment::ServerClock;
 use crate::fuzz;
+use crate::store::cells::Seen;
 use crate::system::clock;
 
 #[test]
@@ -28,12 +30,12 @@ fn answers() {
     fuzz::bytes(2000, &samples, words, |input| read(input).is_some());
 }
 
-fn read(input: &[u8]) -> Option<Known> {
+fn read(input: &[u8]) -> Option<Seen> {
     let (mut client, mut server) = UnixStream::pair().expect("sockets");
     server.write_all(input).expect("room for the answer");
     server.shutdown(Shutdown::Write).expect("a socket");
     let answer = http::post(&mut client, "http://a/", &[], "{}").ok()?;
-    Moment::of(answer.date.as_deref().unwrap_or_default(), clock::now());
-    let pair: Pair = serde_json::from_slice(&answer.read(&mut client).ok()?.0).ok()?;
-    Known::read(&[pair], 0, 0).pop()
+    ServerClock::of(answer.date.as_deref().unwrap_or_default(), clock::now());
+    let pair: KeyValue = serde_json::from_slice(&answer.read(&mut client).ok()?.0).ok()?;
+    keys::read(&[pair], 0).pop()
 }

@@ -8,17 +8,18 @@ use ureq_proto::client::{Call, RecvBodyResult, RecvResponseResult, SendRequestRe
 use ureq_proto::http::{Request, header};
 use ureq_proto::{BodyMode, Error};
 
+use crate::store::Secret;
+
 /// Room for the fixed part of a request's head.
 const HEAD: usize = 1024;
 
 /// An answer whose body is read piece by piece.
-pub(super) struct Answer {
+pub(super) struct HttpResponse {
     pub(super) status: u16,
     /// When the server began to answer, by its own clock, as in `Date`.
     pub(super) date: Option<String>,
-    /// `None` if there is none.
     body: Option<Call<RecvBody>>,
-    /// What has arrived and was not read.
+    /// Received bytes that are not parsed yet.
     input: Vec<u8>,
 }
 
@@ -26,33 +27,32 @@ pub(super) struct Answer {
 pub(super) fn post(
     stream: &mut (impl Read + Write),
     url: &str,
-    headers: &[(&str, String)],
+    headers: &[(&str, Secret)],
     text: &str,
-) -> io::Result<Answer> {
+) -> io::Result<HttpResponse> {
     let mut request = Request::post(url)
         .header(header::CONTENT_TYPE, "application/json")
         .header(header::CONTENT_LENGTH, text.len());
     let mut room = HEAD + url.len() + text.len();
     for (name, value) in headers {
-        request = request.header(*name, value);
-        room += value.len();
+        request = request.header(*name, value.reveal());
+        room += value.reveal().len();
     }
     let request = request.body(()).map_err(|_| io::ErrorKind::InvalidData)?;
-    let mut call = Call::new(request).map_err(odd)?.proceed();
+    let mut call = Call::new(request).map_err(invalid)?.proceed();
     let mut output = vec![0; room];
-    let head = call.write(&mut output).map_err(odd)?;
-    let Some(SendRequestResult::SendBody(mut call)) = call.proceed().map_err(odd)? else {
+    let head = call.write(&mut output).map_err(invalid)?;
+    let Some(SendRequestResult::SendBody(mut call)) = call.proceed().map_err(invalid)? else {
         return Err(io::ErrorKind::InvalidInput.into());
     };
-    let (_, body) = call
-        .write(text.as_bytes(), &mut output[head..])
-        .map_err(odd)?;
+    let rest = &mut output[head..];
+    let (_, body) = call.write(text.as_bytes(), rest).map_err(invalid)?;
     stream.write_all(&output[..head + body])?;
     stream.flush()?;
     let mut call = call.proceed().ok_or(io::ErrorKind::InvalidInput)?;
     let mut input = Vec::new();
     let answer = loop {
-        let (used, answer) = call.try_response(&input, false).map_err(odd)?;
+        let (used, answer) = call.try_response(&input, false).map_err(invalid)?;
         input.drain(..used);
         match answer {
             Some(answer) => break answer,
@@ -62,11 +62,9 @@ pub(super) fn post(
         }
     };
     let date = answer.headers().get(header::DATE);
-    Ok(Answer {
+    Ok(HttpResponse {
         status: answer.status().as_u16(),
-        date: date
-            .and_then(|date| date.to_str().ok())
-            .map(ToOwned::to_owned),
+        date: date.and_then(|date| Some(date.to_str().ok()?.to_owned())),
         body: match call.proceed() {
             Some(RecvResponseResult::RecvBody(body)) => Some(body),
             _ => None,
@@ -75,7 +73,7 @@ pub(super) fn post(
     })
 }
 
-fn odd(_: Error) -> io::Error {
+fn invalid(_: Error) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "its answer is not HTTP")
 }
 
@@ -87,40 +85,32 @@ fn receive(stream: &mut impl Read, input: &mut Vec<u8>) -> io::Result<bool> {
     Ok(length > 0)
 }
 
-impl Answer {
-    /// Returns the next piece of the body, which is empty at its end.
-    pub(super) fn piece(&mut self, stream: &mut impl Read) -> io::Result<Vec<u8>> {
-        let Some(body) = &mut self.body else {
-            return Ok(Vec::new());
-        };
-        let ends_with_connection = body.body_mode() == BodyMode::CloseDelimited;
-        loop {
+impl HttpResponse {
+    /// Appends the next piece of the body. Returns whether there was one.
+    pub(super) fn piece(&mut self, stream: &mut impl Read, to: &mut Vec<u8>) -> io::Result<bool> {
+        while let Some(body) = &mut self.body {
+            let ends_with_connection = body.body_mode() == BodyMode::CloseDelimited;
             let mut piece = vec![0; self.input.len()];
-            let (used, length) = body.read(&self.input, &mut piece).map_err(odd)?;
+            let (used, length) = body.read(&self.input, &mut piece).map_err(invalid)?;
             self.input.drain(..used);
+            to.extend(&piece[..length]);
             if length > 0 || body.can_proceed() && !ends_with_connection {
-                piece.truncate(length);
-                return Ok(piece);
+                return Ok(length > 0);
             }
             if used == 0 && !receive(stream, &mut self.input)? {
                 return match ends_with_connection {
-                    true => Ok(Vec::new()),
+                    true => Ok(false),
                     false => Err(io::ErrorKind::UnexpectedEof.into()),
                 };
             }
         }
+        Ok(false)
     }
 
     /// Returns the whole body, and whether the connection can be used again.
     pub(super) fn read(mut self, stream: &mut impl Read) -> io::Result<(Vec<u8>, bool)> {
         let mut all = Vec::new();
-        loop {
-            let piece = self.piece(stream)?;
-            if piece.is_empty() {
-                break;
-            }
-            all.extend(piece);
-        }
+        while self.piece(stream, &mut all)? {}
         let stays = match self.body.and_then(Call::<RecvBody>::proceed) {
             Some(RecvBodyResult::Cleanup(call)) => !call.must_close_connection(),
             _ => false,
@@ -164,7 +154,7 @@ mod tests {
         let answer = post(
             &mut wire,
             "http://h:1/v3/kv/txn",
-            &[("authorization", "t.1".into())],
+            &[("authorization", Secret::new("t.1".into()))],
             "{\"a\":1}",
         )?;
         let sent = String::from_utf8_lossy(&wire.sent).to_lowercase();

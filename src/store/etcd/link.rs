@@ -1,285 +1,181 @@
 //! A connection that reconnects and logs in by itself. All requests go through it.
 
-use std::fmt;
 use std::io;
 use std::time::Duration;
 
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::endpoint::Server;
-use super::fault::{self, Refusal};
-use super::http::{self, Answer};
-use super::keys::encoded;
-use super::moment::Moment;
-use crate::store::net::{self, Cause, Failure, Opener, Operation, Peer, Stream, is_timeout};
-use crate::store::{Limits, StoreError};
+use super::fault::{self, GatewayError};
+use super::http::{self, HttpResponse};
+use super::json::{Body, encoded};
+use super::moment::ServerClock;
+use super::{keys, watch};
+use crate::store::cells::Result;
+use crate::store::net::{Dial, Dialer, Failure, Peer, Server, Stream, is_timeout};
+use crate::store::{Limits, Secret, StoreError};
 use crate::system::clock::{self, Tick};
 
-/// A server, and the connection to it if there is one.
-pub(super) struct Link {
-    server: Server,
-    pub(super) operation: Operation,
-    open: Option<Connection>,
-    /// The number of the host to connect to first.
-    first: usize,
-    moment: Option<Moment>,
+/// A client of etcd's JSON gateway.
+#[derive(Debug)]
+pub(super) struct Gateway {
+    pub(super) dialer: Dialer,
+    open: Option<HttpConnection>,
+    clock: Option<ServerClock>,
 }
 
-impl fmt::Debug for Link {
-    /// Omits the connection, which contains secrets.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.server.fmt(f)
-    }
-}
-
-impl Link {
+impl Gateway {
     pub(super) fn new(server: Server, limits: Limits) -> Self {
         Self {
-            server,
-            operation: Operation::new(limits),
+            dialer: Dialer::new(server, limits),
             open: None,
-            first: 0,
-            moment: None,
+            clock: None,
         }
     }
 
     /// Returns the time by the server's clock, which every answer shows.
     pub(super) fn now(&self) -> i64 {
-        self.moment.map_or_else(clock::time_of_day, Moment::now)
+        self.clock.map_or_else(clock::time_of_day, ServerClock::now)
     }
 
     /// Sends a request, and returns the answer.
-    pub(super) fn ask<T: DeserializeOwned>(
-        &mut self,
-        path: &str,
-        request: &Value,
-    ) -> Result<T, StoreError> {
-        let answer = self.try_to(path, request)?;
-        let answer = answer.map_err(|refusal| self.refused(&refusal))?;
-        self.read(&answer)
+    pub(super) fn ask(&mut self, path: &str, request: &Value) -> Result<Body> {
+        let answer = self.try_ask(path, request)?;
+        answer.map_err(|refusal| fault::refused(&self.dialer.server, &refusal))
     }
 
-    /// Sends a request, and returns the answer or why the server refuses it.
-    pub(super) fn try_to(
+    /// Sends a request, and returns the answer or the server's refusal.
+    pub(super) fn try_ask(
         &mut self,
         path: &str,
         request: &Value,
-    ) -> Result<Result<Vec<u8>, Refusal>, StoreError> {
-        loop {
-            let is_new = !self.is_open();
-            let mut connection = self.connection()?;
-            let reply = connection.ask(path, request);
-            let reply = reply.map_err(|error| self.lost(&connection, &error))?;
-            self.moment = reply.moment.or(self.moment);
-            match &reply.answer {
-                // The next connection has a new login.
-                Err(refusal) if refusal.is_old_login() && !is_new => continue,
-                Err(refusal) if refusal.is_of_member() => self.first = connection.host + 1,
-                _ if reply.stays => self.open = Some(connection),
-                _ => {}
+    ) -> Result<Result<Body, GatewayError>> {
+        let kept = self.open.take().filter(|open| !open.stream.is_closed());
+        let is_new = kept.is_none();
+        let mut open = self.dialer.resume(kept, log_in)?;
+        let answer = open.ask(path, request);
+        let answer = answer.map_err(|error| self.dialer.lost(&error))?;
+        self.clock = open.clock.or(self.clock);
+        match &answer {
+            // The next connection has a new login.
+            Err(refusal) if refusal.is_old_login() && !is_new => {
+                return self.try_ask(path, request);
             }
-            return Ok(reply.answer);
+            Err(refusal) if refusal.is_of_member() => self.dialer.leave(),
+            _ => self.open = open.stays.then_some(open),
         }
+        let invalid = || StoreError::Unavailable(fault::not_etcd(&self.dialer.server));
+        answer.transpose().ok_or_else(invalid)
     }
 
-    /// Watches keys until `wakes` says so of a message, or for `limit`. Only the end of the
+    /// Watches keys until an event wakes the waiter, or for `limit`. Only the end of the
     /// connection ends a watch.
-    pub(super) fn watch(
-        &mut self,
-        request: &Value,
-        limit: Duration,
-        wakes: impl Fn(&[u8]) -> Option<bool>,
-    ) -> Result<(), StoreError> {
-        let mut connection = self.connection()?;
+    pub(super) fn watch(&mut self, request: &Value, limit: Duration) -> Result<()> {
+        let mut open = self.dialer.resume(self.open.take(), log_in)?;
         let end = clock::now() + limit;
-        if !self.operation.sleeper().begin(&connection.stream) {
-            return Ok(());
-        }
-        let watched = connection.watch(request, end, wakes);
-        let was_cancelled = self.operation.sleeper().end();
-        match watched {
-            Ok(true) => Ok(()),
-            Ok(false) => {
-                self.first = connection.host + 1;
-                Err(fault::unwatched(&self.server))
-            }
-            Err(_) if was_cancelled => Ok(()),
-            Err(error) if is_timeout(&error) && clock::now() >= end => Ok(()),
-            Err(error) => Err(self.lost(&connection, &error)),
-        }
-    }
-
-    /// Reads an answer.
-    pub(super) fn read<T: DeserializeOwned>(&self, answer: &[u8]) -> Result<T, StoreError> {
-        serde_json::from_slice(answer)
-            .map_err(|_| StoreError::Unavailable(fault::stranger(&self.server)))
-    }
-
-    pub(super) fn refused(&self, refusal: &Refusal) -> StoreError {
-        fault::refused(&self.server, refusal)
-    }
-
-    /// Returns the error for a broken connection. Another host may do better.
-    fn lost(&mut self, connection: &Connection, error: &io::Error) -> StoreError {
-        self.first = connection.host + 1;
-        net::lost(&self.server, error)
-    }
-
-    /// A server closes connections that are idle for long.
-    fn is_open(&self) -> bool {
-        let open = self.open.as_ref();
-        open.is_some_and(|open| !open.stream.is_closed())
-    }
-
-    fn connection(&mut self) -> Result<Connection, StoreError> {
-        let open = self.open.take().filter(|open| !open.stream.is_closed());
-        let mut connection = match open {
-            Some(open) => open,
-            None => {
-                let Server { site, tls, .. } = &self.server;
-                let log_in = |open: &Opener<'_>, peer: &Peer, host| {
-                    log_in(&self.server, open()?, peer, host)
-                };
-                self.operation.connect(site, tls, self.first, log_in)?
-            }
+        let watch = |open: &mut HttpConnection| match open.watch(request, end) {
+            Err(error) if is_timeout(&error) && clock::now() >= end => Ok(true),
+            watched => watched,
         };
-        self.first = connection.host;
-        connection.stream.set_deadline(self.operation.deadline());
-        Ok(connection)
+        if self.dialer.sleep(&mut open, watch)? == Some(false) {
+            self.dialer.leave();
+            return Err(fault::unwatched(&self.dialer.server));
+        }
+        Ok(())
     }
 }
 
-struct Connection {
+#[derive(Debug)]
+struct HttpConnection {
     stream: Stream,
-    /// The number of its host.
-    host: usize,
-    /// What all addresses begin with.
-    url: String,
-    /// What each request says, such as the proof of the login.
-    headers: Vec<(&'static str, String)>,
-}
-
-struct Reply {
-    answer: Result<Vec<u8>, Refusal>,
-    moment: Option<Moment>,
-    /// Whether the server keeps the connection.
+    /// The scheme and host of all URLs.
+    origin: String,
+    /// Sent with each request. One of them is the token of the login.
+    headers: Vec<(&'static str, Secret)>,
+    /// From the last response: the server's time, and whether it keeps the connection.
+    clock: Option<ServerClock>,
     stays: bool,
 }
 
-impl Connection {
-    fn post(&mut self, path: &str, request: &Value) -> io::Result<Answer> {
-        let url = format!("{}/v3/{path}", self.url);
+impl AsMut<Stream> for HttpConnection {
+    fn as_mut(&mut self) -> &mut Stream {
+        &mut self.stream
+    }
+}
+
+impl HttpConnection {
+    fn post(&mut self, path: &str, request: &Value) -> io::Result<HttpResponse> {
+        let url = format!("{}/v3/{path}", self.origin);
         http::post(&mut self.stream, &url, &self.headers, &request.to_string())
     }
 
-    fn ask(&mut self, path: &str, request: &Value) -> io::Result<Reply> {
+    /// Sends a request. The body is `None` if it is not etcd's JSON.
+    fn ask(&mut self, path: &str, json: &Value) -> io::Result<Result<Option<Body>, GatewayError>> {
         let sent = clock::now();
-        let answer = self.post(path, request)?;
-        let date = answer.date.as_deref();
-        let moment = date.and_then(|date| Moment::of(date, sent));
-        let status = answer.status;
-        let (body, stays) = answer.read(&mut self.stream)?;
-        Ok(Reply {
-            answer: Refusal::of(status, &body).map_or(Ok(body), Err),
-            moment,
-            stays,
-        })
+        let response = self.post(path, json)?;
+        let (status, date) = (response.status, response.date.as_deref());
+        self.clock = date.and_then(|date| ServerClock::of(date, sent));
+        let (body, stays) = response.read(&mut self.stream)?;
+        self.stays = stays;
+        let parse = || Ok(serde_json::from_slice(&body).ok());
+        Ok(GatewayError::of(status, &body).map_or_else(parse, Err))
     }
 
-    /// Reads messages, a line each, until one of them wakes. Returns `false` if the server
-    /// ends the watch instead.
-    fn watch(
-        &mut self,
-        request: &Value,
-        end: Tick,
-        wakes: impl Fn(&[u8]) -> Option<bool>,
-    ) -> io::Result<bool> {
-        let mut answer = self.post("watch", request)?;
+    /// Reads messages, a line each, until one of them wakes the waiter. Returns `false` if the
+    /// server ends the watch instead.
+    fn watch(&mut self, request: &Value, end: Tick) -> io::Result<bool> {
+        let mut response = self.post("watch", request)?;
         self.stream.set_deadline(end);
         let mut unread = Vec::new();
-        loop {
-            let piece = answer.piece(&mut self.stream)?;
-            if piece.is_empty() {
-                return Ok(false);
-            }
-            unread.extend(piece);
+        while response.piece(&mut self.stream, &mut unread)? {
             while let Some(length) = unread.iter().position(|byte| *byte == b'\n') {
-                let line: Vec<u8> = unread.drain(..=length).collect();
-                match wakes(&line) {
+                match watch::wakes(unread.drain(..=length).as_slice()) {
                     Some(false) => {}
                     woken => return Ok(woken.is_some()),
                 }
             }
         }
+        Ok(false)
     }
 }
 
 /// Logs in to a peer, and makes sure that it can answer: a member that has lost its
 /// cluster accepts connections, too.
-fn log_in(
-    server: &Server,
-    stream: Stream,
-    peer: &Peer,
-    host: usize,
-) -> Result<Connection, Failure> {
-    #[derive(Deserialize)]
-    struct Login {
-        token: String,
-    }
-
-    let failed = |error| Failure {
-        cause: Cause::Other,
-        error,
-    };
-    let url = match peer {
-        Peer::Address(name, address) if name.contains(':') => format!("http://{address}"),
-        Peer::Address(name, address) => format!("http://{name}:{}", address.port()),
-        _ => "http://localhost".to_owned(),
-    };
-    let mut connection = Connection {
-        stream,
-        host,
-        url,
+fn log_in(dial: &Dial<'_>) -> Result<HttpConnection, Failure> {
+    let mut open = HttpConnection {
+        stream: dial.open()?,
+        origin: match &dial.peer {
+            Peer::Address(name, address) if name.contains(':') => format!("http://{address}"),
+            Peer::Address(name, address) => format!("http://{name}:{}", address.port()),
+            Peer::Socket(_) => "http://localhost".to_owned(),
+        },
         headers: Vec::new(),
+        clock: None,
+        stays: true,
     };
-    let ask = |connection: &mut Connection, path, request| {
-        let reply = connection.ask(path, &request).map_err(|error| Failure {
-            cause: Cause::of(&error),
-            error: fault::at_login(server, &error),
-        })?;
-        Ok::<_, Failure>(reply.answer)
+    let broken = |error| fault::at_login(dial.server, &error);
+    // Nothing was requested yet, so no outcome is unknown.
+    let refused = |refusal| match fault::refused(dial.server, &refusal) {
+        StoreError::Unavailable(text) => StoreError::Unreachable(text),
+        error => error,
     };
-    // Nothing was asked for yet.
-    let refused = |refusal| {
-        failed(match fault::refused(server, &refusal) {
-            StoreError::Unavailable(text) => StoreError::Unreachable(text),
-            error => error,
-        })
-    };
-    if let Some((name, password)) = &server.login {
-        let login = json!({"name": name, "password": password.reveal()});
-        match ask(&mut connection, "auth/authenticate", login)? {
-            Ok(answer) => {
-                let login: Option<Login> = serde_json::from_slice(&answer).ok();
-                let proof = login.map(|login| ("authorization", login.token));
-                connection.headers.extend(proof);
-            }
-            Err(refusal) if refusal.is_without_accounts() => {}
-            Err(refusal) => return Err(refused(refusal)),
-        }
+    if let Some((name, password)) = dial.server.login() {
+        let login = json!({"name": name, "password": password});
+        let token = match open.ask("auth/authenticate", &login).map_err(broken)? {
+            Err(refusal) if refusal.is_without_accounts() => None,
+            answer => answer.map_err(refused)?.and_then(|body| body.token),
+        };
+        let header = token.map(|token| ("authorization", Secret::new(token)));
+        open.headers.extend(header);
     }
-    let look = json!({"key": encoded("dblock/")});
-    let seen = ask(&mut connection, "kv/range", look)?.map_err(refused)?;
-    if !serde_json::from_slice(&seen).is_ok_and(|seen: Value| seen["header"].is_object()) {
-        return Err(failed(StoreError::Unreachable(fault::stranger(server))));
+    let probe = open.ask("kv/range", &json!({"key": encoded(keys::PREFIX)}));
+    let probe = probe.map_err(broken)?.map_err(refused)?;
+    if probe.is_none_or(|body| body.header.is_none()) {
+        return Err(StoreError::Unreachable(fault::not_etcd(dial.server)).into());
     }
     // From now on a member without a leader refuses at once and ends its watches, which
     // leaves time for the others. The login does without, so that it waits out an election.
-    connection
-        .headers
-        .push(("grpc-metadata-hasleader", "true".to_owned()));
-    connection.stream.set_logged_in();
-    Ok(connection)
+    let header = ("grpc-metadata-hasleader", Secret::new("true".to_owned()));
+    open.headers.push(header);
+    open.stream.set_logged_in();
+    Ok(open)
 }

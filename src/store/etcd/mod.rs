@@ -1,10 +1,10 @@
 //! Locks in etcd.
 //!
 //! etcd makes several changes at once, or none if a cell is not as expected, and answers
-//! with all cells of the key. [`crate::store::cells`] makes the locks of that.
+//! with all cells of the key. [`crate::store::cells`] builds the locks on that.
 //!
 //! A lock has two records. The cell of its slot holds everything about it, and for how
-//! long. Beside it, a key hangs on a lease of etcd. While that key exists, the lock is
+//! long. Beside it, a key is attached to an etcd lease. While that key exists, the lock is
 //! held, whatever any clock says. When it is gone, the cell and the clock decide. So a
 //! lease that etcd ends too early, as some versions do after a change of leader, frees
 //! nothing.
@@ -12,14 +12,14 @@
 //! | file | contents |
 //! |---|---|
 //! | `endpoint.rs` | the server's address and settings |
-//! | `http.rs` | requests and answers |
+//! | `http.rs`, `json.rs` | requests and responses |
 //! | `link.rs` | the connection and the login |
 //! | `moment.rs` | the server's clock |
 //! | `keys.rs` | cells as etcd's keys and values |
 //! | `txn.rs` | changes as etcd's transactions |
 //! | `server.rs` | the operations on cells |
 //! | `watch.rs` | what a waiter waits for |
-//! | `examine.rs` | the judgement of the server |
+//! | `examine.rs` | the checks of `dblock doctor` |
 //! | `fault.rs` | the meaning of errors |
 
 mod endpoint;
@@ -28,6 +28,7 @@ mod fault;
 #[cfg(test)]
 mod fuzz;
 mod http;
+mod json;
 mod keys;
 mod link;
 mod moment;
@@ -35,4 +36,4 @@ mod server;
 mod txn;
 mod watch;
 
-pub(super) use endpoint::{OFFERS, endpoint, read_url};
+pub(super) use endpoint::DRIVER;

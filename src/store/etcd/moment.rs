@@ -8,23 +8,21 @@ use jiff::fmt::rfc2822;
 use crate::lock::to_millis;
 use crate::system::clock::{self, Tick};
 
-/// A moment by the server's clock, in milliseconds since 1970 UTC.
+/// A reading of the server's clock, in milliseconds since 1970 UTC.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Moment {
+pub(super) struct ServerClock {
     time: i64,
     /// The same moment on this host.
     here: Tick,
 }
 
-impl Moment {
-    /// Returns the moment when an answer with this `Date` has arrived.
+impl ServerClock {
+    /// Reads the `Date` of an answer that has just arrived.
     pub(super) fn of(date: &str, sent: Tick) -> Option<Self> {
         let date = rfc2822::parse(date).ok()?.timestamp().as_millisecond();
         let here = clock::now();
-        Some(Self {
-            time: estimate(clock::time_of_day(), date, here - sent),
-            here,
-        })
+        let time = estimate(clock::time_of_day(), date, here - sent);
+        Some(Self { time, here })
     }
 
     /// Returns the current time, however this host's time of day has been set since.
@@ -38,10 +36,7 @@ impl Moment {
 /// answer that took this long. So hosts whose clocks agree have milliseconds, and the
 /// others have the right second.
 fn estimate(host: i64, date: i64, took: Duration) -> i64 {
-    let latest = date
-        .saturating_add(999)
-        .saturating_add_unsigned(to_millis(took));
-    host.clamp(date, latest)
+    host.clamp(date, date.saturating_add_unsigned(999 + to_millis(took)))
 }
 
 #[cfg(test)]
@@ -67,9 +62,9 @@ mod tests {
 
     #[test]
     fn a_date_is_read() {
-        let moment = Moment::of("Fri, 18 Dec 2026 18:22:56 GMT", clock::now());
+        let moment = ServerClock::of("Fri, 18 Dec 2026 18:22:56 GMT", clock::now());
         let now = moment.expect("a date").now();
         assert_eq!(now / 60_000, 1_797_618_120_000 / 60_000);
-        assert!(Moment::of("now", clock::now()).is_none());
+        assert!(ServerClock::of("now", clock::now()).is_none());
     }
 }

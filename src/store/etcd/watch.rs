@@ -3,81 +3,40 @@
 //! The first waiter watches the slots, and each other one only the waiter ahead of it, so
 //! that a release wakes one of them.
 
-use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::keys::{self, Known, Pair, encoded, number};
+use super::json::{Body, KeyEvent, encoded};
+use super::keys;
 use crate::lock::Owner;
-use crate::store::cells::Name;
+use crate::store::cells::Seen;
 
-/// Returns the request for everything that concerns a waiter and happened after a
-/// revision.
-pub(super) fn request(known: &Known, waiter: &Owner, after: u64) -> Value {
-    let key = &known.seen.key;
-    let own = known.cell(&Name::Waiter(waiter.clone()));
-    let own = own.map_or(u64::MAX, |cell| cell.mark);
-    let cells = known.seen.cells.iter();
-    let ahead = cells.filter(|cell| matches!(cell.name, Name::Waiter(_)) && cell.mark < own);
-    let mut create = match ahead.max_by_key(|cell| cell.mark) {
-        Some(ahead) => json!({"key": encoded(keys::of_cell(key, &ahead.name))}),
-        None => keys::slots_of(key),
+/// Returns the request for all events that concern a waiter, after the revision of `seen`.
+pub(super) fn request(seen: &Seen, waiter: &Owner) -> Value {
+    let mut create = match seen.ahead_of(waiter) {
+        Some(ahead) => json!({"key": encoded(keys::of_cell(&seen.key, &ahead.name))}),
+        None => keys::slots_of(&seen.key),
     };
-    create["start_revision"] = Value::String((after + 1).to_string());
+    let start = seen.revision.unwrap_or(0).saturating_add(1);
+    create["start_revision"] = start.to_string().into();
     json!({"create_request": create})
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Message {
-    result: Watched,
-    error: Option<Value>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Watched {
-    events: Vec<Event>,
-    canceled: bool,
-    /// Not 0 if the server does not know any more what has happened.
-    #[serde(deserialize_with = "number")]
-    compact_revision: u64,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Event {
-    #[serde(rename = "type")]
-    kind: String,
-    kv: Pair,
-}
-
-impl Event {
-    fn deletes(&self) -> bool {
-        self.kind == "DELETE"
-    }
-
-    fn is_of(&self, part: &str) -> bool {
-        String::from_utf8_lossy(&self.kv.key).contains(part)
-    }
-}
-
-/// Returns whether a waiter should look again. A holder that renews its lease, which
-/// writes both of its keys at once, wakes nobody. `None` if the watch has failed.
+/// Returns whether a waiter should check the key again, or `None` if the watch has failed.
+/// A renewal, which writes both keys of a slot at once, wakes nobody.
 pub(super) fn wakes(line: &[u8]) -> Option<bool> {
-    let message: Message = serde_json::from_slice(line).ok()?;
-    let watched = message.result;
+    let message: Body = serde_json::from_slice(line).ok()?;
+    let watched = message.result.unwrap_or_default();
     if message.error.is_some() || watched.canceled && watched.compact_revision == 0 {
         return None;
     }
-    let events = &watched.events;
-    let renews = |event: &Event| {
-        let renewed = |other: &Event| {
-            other.is_of("\0live:") && other.kv.mod_revision == event.kv.mod_revision
-        };
-        events.iter().any(renewed)
+    let revisions = |part: &'static str| {
+        let pairs = watched.events.iter().map(|event| &event.kv);
+        let pairs = pairs.filter(move |pair| String::from_utf8_lossy(&pair.key).contains(part));
+        pairs.map(|pair| pair.mod_revision)
     };
-    let wakes = |event: &Event| event.deletes() || event.is_of("\0slot:") && !renews(event);
-    Some(watched.canceled || events.iter().any(wakes))
+    let only_renews = revisions("\0slot:").all(|slot| revisions("\0live:").any(|at| at == slot));
+    let deletes = |event: &KeyEvent| event.r#type == "DELETE";
+    Some(watched.canceled || !only_renews || watched.events.iter().any(deletes))
 }
 
 #[cfg(test)]
@@ -123,10 +82,11 @@ mod tests {
             {"key": encoded("dblock/k\0waiter:b"), "mod_revision": "4"},
             {"key": encoded("dblock/k\0waiter:c"), "mod_revision": "6"},
         ]);
-        let pairs: Vec<Pair> = serde_json::from_value(pairs).expect("pairs");
-        let known = Known::read(&pairs, 0, 9).remove(0);
+        let pairs: Vec<_> = serde_json::from_value(pairs).expect("pairs");
+        let mut seen = keys::read(&pairs, 0).remove(0);
+        seen.revision = Some(7);
         let watched = |id: &str| {
-            let request = request(&known, &Owner::from_store(id.into()), 7);
+            let request = request(&seen, &Owner::from_store(id.into()));
             assert_eq!(request["create_request"]["start_revision"], "8");
             request["create_request"]["key"].clone()
         };
