@@ -1,26 +1,16 @@
-//! The judgement of the server.
+//! The checks of `dblock doctor`.
 
 use std::time::Duration;
 
-use super::known::LONGEST;
-use super::link::{Link, Session};
-use super::wire::{Reply, Request};
-use crate::store::{Finding, StoreError};
+use crate::store::Finding;
 
-/// The usual `--ttl`.
+/// The default `--ttl`.
 const USUAL: Duration = Duration::from_secs(30);
 
-/// Returns what is good to know about a server.
-pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>, StoreError> {
-    let mut session = Session::new(LONGEST);
-    let config = Request::Get("/zookeeper/config".to_owned());
-    let replies = link.exchange(&mut session, &[config])?;
-    let config = replies.first().and_then(Reply::node);
-    let ensemble = config.map(|(text, _)| Finding::of_voters("ensemble", voters(&text)));
-    Ok(ensemble
-        .into_iter()
-        .chain([sessions(session.length())])
-        .collect())
+/// Judges the text of `/zookeeper/config`, and the longest session that the server allows.
+pub(super) fn findings(config: Option<String>, longest: Duration) -> Vec<Finding> {
+    let ensemble = config.map(|text| Finding::of_voters("ensemble", voters(&text)));
+    ensemble.into_iter().chain([sessions(longest)]).collect()
 }
 
 /// Counts the servers that vote. One without an ensemble lists none.

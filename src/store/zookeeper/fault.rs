@@ -3,48 +3,57 @@
 use std::io;
 use std::time::Duration;
 
-use humantime::format_duration;
+use crate::store::StoreError::{self, Denied, Transient, Unavailable, Unreachable};
+use crate::store::net::{self, Failure, FailureKind, Server, TlsFault};
 
-use super::endpoint::Server;
-use super::wire::code;
-use crate::store::StoreError;
-use crate::store::net::{self, Cause, Failure, TlsFault};
+// Error codes (`KeeperException.Code`).
+const CONNECTION_LOSS: i32 = -4;
+const TIMEOUT: i32 = -7;
+const BAD_ARGUMENTS: i32 = -8;
+pub(super) const NO_NODE: i32 = -101;
+const NO_AUTH: i32 = -102;
+const BAD_VERSION: i32 = -103;
+const EPHEMERAL_PARENT: i32 = -108;
+const NODE_EXISTS: i32 = -110;
+const NOT_EMPTY: i32 = -111;
+pub(super) const SESSION_EXPIRED: i32 = -112;
+const AUTH_FAILED: i32 = -115;
+pub(super) const SESSION_MOVED: i32 = -118;
+const LOCAL_SESSION: i32 = -120;
+const LOGIN_REQUIRED: i32 = -124;
+const QUOTA: i32 = -125;
+const THROTTLED: i32 = -127;
 
-/// Returns the error that a code stands for, unless it only says that a node is not as
-/// expected.
-pub(super) fn refused(server: &Server, number: i32) -> Option<StoreError> {
-    Some(match number {
-        0 | code::NO_NODE | code::BAD_VERSION | code::NODE_EXISTS | code::NOT_EMPTY => return None,
-        code::NO_AUTH => StoreError::Denied(format!(
-            "{server} allows no access to {}/dblock: the user in the URL needs the rights to \
-             read, write, create and delete there",
-            server.root
+/// Returns the error for a code, unless it only means that a node is not as expected.
+pub(super) fn check(server: &Server, root: &str, code: i32) -> Result<(), StoreError> {
+    let it = |what: &str| format!("{server} {what}");
+    Err(match code {
+        0 | NO_NODE | BAD_VERSION | NODE_EXISTS | NOT_EMPTY => return Ok(()),
+        NO_AUTH => Denied(format!(
+            "{server} allows no access to {root}/dblock: the user in the URL needs the rights to \
+             read, write, create and delete there"
         )),
-        code::AUTH_FAILED | code::LOGIN_REQUIRED => StoreError::Denied(format!(
+        AUTH_FAILED | LOGIN_REQUIRED => Denied(format!(
             "cannot log in to {server}: put a user into the URL, and let the server accept the \
              scheme digest (enforce.auth.schemes); dblock has no SASL"
         )),
-        code::BAD_ARGUMENTS | code::EPHEMERAL_PARENT => StoreError::Denied(format!(
-            "{server} allows no nodes below the path in the URL: choose another path"
+        BAD_ARGUMENTS | EPHEMERAL_PARENT => Denied(it(
+            "allows no nodes below the path in the URL: choose another path",
         )),
-        code::LOCAL_SESSION => StoreError::Denied(format!(
-            "{server} allows its sessions no ephemeral nodes: set localSessionsUpgradingEnabled=true"
+        LOCAL_SESSION => Denied(it(
+            "allows its sessions no ephemeral nodes: set localSessionsUpgradingEnabled=true",
         )),
-        code::QUOTA => StoreError::Transient(format!(
-            "{server} has reached the quota for {}/dblock: run 'dblock gc', or raise it with setquota",
-            server.root
+        QUOTA => Transient(format!(
+            "{server} has reached the quota for {root}/dblock: run 'dblock gc', or raise it with \
+             setquota"
         )),
-        code::SESSION_EXPIRED | code::SESSION_MOVED => {
-            StoreError::Transient(format!("{server} has ended the session: try again"))
-        }
-        code::THROTTLED => StoreError::Transient(format!(
-            "{server} has too many requests: try again, or lower its load"
+        SESSION_EXPIRED | SESSION_MOVED => Transient(it("has ended the session: try again")),
+        THROTTLED => Transient(it("has too many requests: try again, or lower its load")),
+        CONNECTION_LOSS | TIMEOUT => Unavailable(it(
+            "got no answer from its ensemble: more than half of the servers must run",
         )),
-        code::CONNECTION_LOSS | code::TIMEOUT => StoreError::Unavailable(format!(
-            "{server} got no answer from its ensemble: more than half of the servers must run"
-        )),
-        _ => StoreError::Unavailable(format!(
-            "{server} refuses a request: look for the error {number} in its log"
+        _ => Unavailable(format!(
+            "{server} refuses a request: look for the error {code} in its log"
         )),
     })
 }
@@ -53,30 +62,28 @@ pub(super) fn refused(server: &Server, number: i32) -> Option<StoreError> {
 /// packet went out, which TLS allows only after its handshake.
 pub(super) fn at_login(server: &Server, error: &io::Error, was_sent: bool) -> Failure {
     let cause = match error.kind() {
-        io::ErrorKind::UnexpectedEof => Cause::Full,
-        _ => Cause::of(error),
+        io::ErrorKind::UnexpectedEof => FailureKind::Full,
+        _ => FailureKind::of(error),
     };
-    let is_closed = cause != Cause::Other;
+    let is_closed = cause != FailureKind::Other;
     let error = match net::explain(error) {
         Some(TlsFault::Lasting(why)) if why.contains("ssl-cert") && !server.tls.has_identity() => {
-            StoreError::Denied(format!(
+            Denied(format!(
                 "{server} requires a client certificate: set ssl-cert and ssl-key, or \
                  ssl.clientAuth=none on the server"
             ))
         }
-        None if is_closed && server.tls.is_required() && !was_sent => {
-            StoreError::Transient(format!(
-                "{server} does not answer with TLS: name its secureClientPort, or raise \
+        None if is_closed && server.tls.is_required() && !was_sent => Transient(format!(
+            "{server} does not answer with TLS: name its secureClientPort, or raise \
              maxClientCnxns if this host has that many connections"
-            ))
-        }
+        )),
         // The server gives no reason, and has several.
-        None if is_closed => StoreError::Transient(format!(
+        None if is_closed => Transient(format!(
             "{server} closes connections without an answer: check the port (a secureClientPort \
              needs ssl-mode=verify-identity), that more than half of the servers run, and \
              maxClientCnxns"
         )),
-        None if error.kind() == io::ErrorKind::InvalidData => StoreError::Unreachable(format!(
+        None if error.kind() == io::ErrorKind::InvalidData => Unreachable(format!(
             "{server} does not answer like ZooKeeper: name its clientPort (2181), or its \
              secureClientPort with ssl-mode=verify-identity"
         )),
@@ -87,8 +94,8 @@ pub(super) fn at_login(server: &Server, error: &io::Error, was_sent: bool) -> Fa
 
 /// Returns the error for sessions that are shorter than a lease.
 pub(super) fn too_short(server: &Server, longest: Duration) -> StoreError {
-    let longest = format_duration(longest);
-    StoreError::Denied(format!(
+    let longest = humantime::format_duration(longest);
+    Denied(format!(
         "{server} ends the session of a silent client after {longest}: use a --ttl of at most \
          {longest}, or raise maxSessionTimeout"
     ))

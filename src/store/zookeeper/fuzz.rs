@@ -1,7 +1,7 @@
 //! Fuzzing of ZooKeeper's packets.
 
 use super::nodes;
-use super::wire::{Reply, Welcome, take_packet};
+use super::wire::{OpResult, Welcome, take_packet};
 use crate::fuzz;
 use crate::store::cells::Name;
 
@@ -31,7 +31,7 @@ fn packets() {
         assert_eq!(take_packet(&mut read), Ok(Some(packet.to_vec())));
         while let Ok(Some(_)) = take_packet(&mut read) {}
         Welcome::read(packet);
-        let Some(reply) = Reply::read(packet) else {
+        let Some(reply) = OpResult::read(packet) else {
             return false;
         };
         let names = reply.names().unwrap_or_default();

@@ -2,7 +2,7 @@
 //!
 //! A cell is a node. The lease in it is an ephemeral child of that node, which ZooKeeper
 //! deletes when the session of its holder ends. The leader counts the time of a session
-//! without any time of day, so that no clock that is stepped ends a lease. When the child is
+//! without any time of day, so that no step of a clock ends a lease. When the child is
 //! gone, the times in the cell decide.
 //!
 //! ```text
@@ -22,9 +22,9 @@
 //! | `wire.rs` | the packets |
 //! | `link.rs` | sessions, and connections to them |
 //! | `nodes.rs` | cells as nodes |
-//! | `known.rs` | what is known of a key and of the leader's clock |
+//! | `leader.rs` | the leader's clock |
 //! | `server.rs` | the operations on cells |
-//! | `examine.rs` | the judgement of the server |
+//! | `examine.rs` | the checks of `dblock doctor` |
 //! | `fault.rs` | the meaning of errors |
 
 mod endpoint;
@@ -32,10 +32,10 @@ mod examine;
 mod fault;
 #[cfg(test)]
 mod fuzz;
-mod known;
+mod leader;
 mod link;
 mod nodes;
 mod server;
 mod wire;
 
-pub(super) use endpoint::{OFFERS, endpoint, read_url};
+pub(super) use endpoint::DRIVER;

@@ -2,17 +2,18 @@
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-use super::wire::{Request, Stat};
-use crate::lock::Key;
-use crate::store::cells::{Cell, Change, Name, To};
+use super::wire::CreateMode::{Ephemeral, Persistent};
+use super::wire::{NodeStat, Op};
+use crate::lock::{Key, Owner, SCHEDULE_SLOT};
+use crate::store::cells::{Cell, Change, Countdown, Name, Seen, To};
 
-/// The node below which everything is.
+/// The parent of all of dblock's nodes.
 pub(super) const BASE: &str = "/dblock";
 
-/// Number of nodes that have the cells below them.
+/// Number of nodes over which the cells are spread.
 const GROUPS: u32 = 64;
 
-/// What is written in another way in the name of a node: above all `/`, which ends it, and
+/// The characters that are escaped in the name of a node: above all `/`, which ends it, and
 /// `@`, which ends the key.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
@@ -48,20 +49,9 @@ pub(super) fn parse(node: &str) -> Option<(Key, Name)> {
     Some((Key::from_store(key.into_owned()), name.parse().ok()?))
 }
 
-/// Returns the ephemeral node of the lease in a cell.
-fn held(cell: &str) -> String {
-    format!("{cell}/held")
-}
-
-/// Returns the text of a node: when the cell was made, when it was renewed, and its own
-/// text. `-` is the time of the change that writes it, which the server tells afterwards.
-fn text(made_at: Option<i64>, renewed_at: Option<i64>, text: &str) -> String {
-    let time = |time: Option<i64>| time.map_or("-".to_owned(), |time| time.to_string());
-    format!("{} {} {text}", time(made_at), time(renewed_at))
-}
-
-/// Reads the cell in a node. What another program wrote is all text.
-pub(super) fn cell(name: Name, node: &str, stat: &Stat) -> Cell {
+/// Reads the cell in a node: when it was made, when it was renewed, and its text. `-` stands for
+/// the time of the write, which only the server knows. What another program wrote is all text.
+pub(super) fn cell(name: Name, node: &str, stat: &NodeStat) -> Cell {
     let time = |time: &str, own| match time {
         "-" => Some(own),
         time => time.parse().ok(),
@@ -80,91 +70,68 @@ pub(super) fn cell(name: Name, node: &str, stat: &Stat) -> Cell {
         version: stat.changed.cast_unsigned(),
         made_at,
         renewed_at,
-        live: stat.children > 0,
+        timer: (stat.children > 0).then(Countdown::default),
+        stored: Vec::new(),
     }
 }
 
 /// Returns the requests that make a change to the cell at this path. `keeps` says whether
 /// the session that sends them has the lease's node already.
-pub(super) fn requests(
-    path: &str,
-    old: Option<&Cell>,
-    change: &Change,
-    keeps: bool,
-) -> Vec<Request> {
-    let is_lease = change.lease.is_some();
-    let (old_made, old_renewed) = (
-        old.map(|cell| cell.made_at),
-        old.map(|cell| cell.renewed_at),
-    );
-    let set = |text| Request::Set {
-        path: path.to_owned(),
-        text,
-        version: None,
-    };
-    let was_held = old.is_some_and(|cell| cell.live);
-    // What becomes of the cell's node, and whether the lease's node goes and comes.
-    let (node, goes, comes) = match &change.to {
-        To::Granted(new) | To::New(new) | To::Restored(new, ..) => {
-            let create = Request::Create {
-                path: path.to_owned(),
-                text: text(None, None, new),
-                ephemeral: matches!(change.name, Name::Waiter(_)),
+pub(super) fn requests(path: &str, old: Option<&Cell>, change: &Change, keeps: bool) -> Vec<Op> {
+    let (is_lease, held) = (change.lease.is_some(), format!("{path}/held"));
+    let set = |text| Some(Op::Set(path.to_owned(), text, None));
+    // The write to the cell's node, and whether the lease's node is deleted and created.
+    let (write, deletes, creates) = match (&change.to, old) {
+        (To::Granted(text) | To::New(text), _) => {
+            let mode = match change.name {
+                Name::Waiter(_) => Ephemeral,
+                Name::Slot(_) => Persistent,
             };
+            let create = Op::Create(path.to_owned(), format!("- - {text}"), mode);
             (Some(create), true, is_lease)
         }
-        To::Renewed(new) => {
-            let node = set(text(old_made, None, new));
-            (Some(node), !keeps || !is_lease, is_lease && !keeps)
+        (To::Renewed(text), Some(old)) => {
+            let write = set(format!("{} - {text}", old.made_at));
+            (write, !keeps || !is_lease, is_lease && !keeps)
         }
-        To::Rewritten(new) => (
-            Some(set(text(old_made, old_renewed, new))),
-            !is_lease,
-            false,
-        ),
-        To::Removed => (None, true, false),
+        (To::Rewritten(text), Some(old)) => {
+            let write = set(format!("{} {} {text}", old.made_at, old.renewed_at));
+            (write, !is_lease, false)
+        }
+        (To::Removed, _) => (None, true, false),
+        // Such changes are refused before they get here.
+        (To::Restored(..), _) | (_, None) => return Vec::new(),
     };
-    let is_replaced = old.is_some() && !matches!(node, Some(Request::Set { .. }));
-    let mut requests = Vec::new();
-    requests.extend((goes && was_held).then(|| Request::Delete(held(path))));
-    requests.extend(is_replaced.then(|| Request::Delete(path.to_owned())));
-    requests.extend(node);
-    requests.extend(comes.then(|| Request::Create {
-        path: held(path),
-        text: String::new(),
-        ephemeral: true,
-    }));
-    requests
+    let was_held = old.is_some_and(|cell| cell.timer.is_some());
+    let is_replaced = old.is_some() && !matches!(write, Some(Op::Set(..)));
+    let requests = [
+        (deletes && was_held).then(|| Op::Delete(held.clone())),
+        is_replaced.then(|| Op::Delete(path.to_owned())),
+        write,
+        creates.then(|| Op::Create(held, String::new(), Ephemeral)),
+    ];
+    requests.into_iter().flatten().collect()
 }
 
-/// Returns a cell after a change by this transaction.
-pub(super) fn changed(old: Option<&Cell>, change: &Change, by: &Stat) -> Option<Cell> {
-    let (version, now) = (by.changed.cast_unsigned(), by.changed_at);
-    let is_lease = change.lease.is_some();
-    let new = |text: &str| Cell {
-        name: change.name.clone(),
-        text: text.to_owned(),
-        mark: version,
-        version,
-        made_at: now,
-        renewed_at: now,
-        live: is_lease,
-    };
-    match &change.to {
-        To::Granted(text) | To::New(text) | To::Restored(text, ..) => Some(new(text)),
-        To::Renewed(text) => old.map(|old| Cell {
-            mark: old.mark,
-            made_at: old.made_at,
-            ..new(text)
-        }),
-        To::Rewritten(text) => old.map(|old| Cell {
-            text: text.clone(),
-            version,
-            live: old.live && is_lease,
-            ..old.clone()
-        }),
-        To::Removed => None,
+/// Returns the key after a transaction with these changes. `group` is the node above the cells.
+pub(super) fn after(mut seen: Seen, changes: &[Change], group: &NodeStat) -> Seen {
+    let (version, now) = (group.changed.cast_unsigned(), group.changed_at);
+    for change in changes {
+        let new = change.apply(seen.cell(&change.name), version, now);
+        seen.cells.retain(|cell| cell.name != change.name);
+        seen.cells.extend(new);
     }
+    Seen {
+        revision: Some(group.version.into()),
+        ..Seen::new(seen.key, now, seen.cells)
+    }
+}
+
+/// Returns the cells that a waiter watches: the waiter ahead of it, or else the slots.
+pub(super) fn in_the_way<'a>(seen: &'a Seen, waiter: &Owner) -> Vec<&'a Cell> {
+    let is_slot = |cell: &&Cell| matches!(cell.name, Name::Slot(slot) if slot != SCHEDULE_SLOT);
+    let slots = || seen.cells.iter().filter(is_slot).collect();
+    seen.ahead_of(waiter).map_or_else(slots, |next| vec![next])
 }
 
 #[cfg(test)]
@@ -172,18 +139,17 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::lock::Owner;
 
     const SLOT: Name = Name::Slot(0);
 
-    fn stat(transaction: i64, at: i64, children: i32) -> Stat {
-        Stat {
+    fn stat(transaction: i64, at: i64, children: i32) -> NodeStat {
+        NodeStat {
             created: transaction,
             changed: transaction,
             created_at: at,
             changed_at: at,
             children,
-            ..Stat::default()
+            ..NodeStat::default()
         }
     }
 
@@ -198,11 +164,11 @@ mod tests {
     }
 
     /// Returns what requests do, in short.
-    fn told(requests: &[Request]) -> String {
+    fn told(requests: &[Op]) -> String {
         let told = requests.iter().map(|request| match request {
-            Request::Create { path, text, .. } => format!("+{path} {text}"),
-            Request::Delete(path) => format!("-{path}"),
-            Request::Set { path, text, .. } => format!("={path} {text}"),
+            Op::Create(path, text, _) => format!("+{path} {text}"),
+            Op::Delete(path) => format!("-{path}"),
+            Op::Set(path, text, _) => format!("={path} {text}"),
             other => panic!("{other:?}"),
         });
         told.collect::<Vec<_>>().join("; ")
@@ -251,7 +217,7 @@ mod tests {
         assert_eq!(closed, "-/c/held; =/c 5 6 y");
         assert_eq!(one(Some(&old), To::Removed, false, true), "-/c/held; -/c");
         let over = Cell {
-            live: false,
+            timer: None,
             ..old.clone()
         };
         assert_eq!(one(Some(&over), To::Removed, false, true), "-/c");
@@ -272,23 +238,36 @@ mod tests {
             let change = change(to, is_lease);
             let requests = requests("/c", Some(&old), &change, true);
             let written = requests.iter().find_map(|request| match request {
-                Request::Create { path, text, .. } if path == "/c" => Some((text, 7, 70)),
-                Request::Set { text, .. } => Some((text, 3, 9)),
+                Op::Create(path, text, _) if path == "/c" => Some((text, 7, 70)),
+                Op::Set(_, text, _) => Some((text, 3, 9)),
                 _ => None,
             });
             let (written, created, created_at) = written.expect("a text");
-            let stat = Stat {
+            let stat = NodeStat {
                 created,
                 created_at,
                 ..stat(7, 70, is_lease.into())
             };
             let read = cell(SLOT, written, &stat);
-            assert_eq!(
-                changed(Some(&old), &change, &stat),
-                Some(read),
-                "{change:?}"
-            );
+            assert_eq!(change.apply(Some(&old), 7, 70), Some(read), "{change:?}");
         }
+    }
+
+    #[test]
+    fn a_waiter_waits_for_the_one_ahead() {
+        let cell = |name, mark| cell(name, "", &stat(mark, 0, 0));
+        let ids = [(); 3].map(|()| Owner::generate());
+        let waiter = |place: usize, mark| cell(Name::Waiter(ids[place].clone()), mark);
+        let slots = [0, 1, SCHEDULE_SLOT].map(|slot| cell(Name::Slot(slot), 1));
+        let waiters = [waiter(2, 9), waiter(0, 5), waiter(1, 7)];
+        let seen = Seen::new(Key::from_store("k".into()), 0, [slots, waiters].concat());
+        let names = |waiter: &Owner| -> Vec<Name> {
+            let cells = in_the_way(&seen, waiter).into_iter();
+            cells.map(|cell| cell.name.clone()).collect()
+        };
+        assert_eq!(names(&ids[0]), [Name::Slot(0), Name::Slot(1)]);
+        assert_eq!(names(&ids[1]), [Name::Waiter(ids[0].clone())]);
+        assert_eq!(names(&ids[2]), [Name::Waiter(ids[1].clone())]);
     }
 
     #[test]
