@@ -5,18 +5,17 @@ use std::io::{self, ErrorKind};
 
 use redis::ServerError;
 
-use super::endpoint::Server;
 use crate::store::StoreError::{
     self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
 };
-use crate::store::net;
+use crate::store::net::{self, Server};
 
-/// Words of a server (`|` between alternatives), the kind of error, and what people are told.
-type Meaning = (&'static str, fn(String) -> StoreError, &'static str);
+/// The server's words (`|` between alternatives), the kind of error, and dblock's message.
+type KnownRefusal = (&'static str, fn(String) -> StoreError, &'static str);
 
 /// The words may be anywhere, because Redis 6 wraps what has stopped a script.
 #[rustfmt::skip]
-const MEANINGS: &[Meaning] = &[
+const MEANINGS: &[KnownRefusal] = &[
     // First, because it repeats the arguments.
     ("unknown command|Unknown Redis command|Unknown command", Denied,
         "lacks a command that dblock needs: use Redis 6 or newer, without rename-command"),
@@ -42,19 +41,16 @@ const MEANINGS: &[Meaning] = &[
 
 fn meaning(subject: &impl Display, error: &ServerError) -> Option<StoreError> {
     let text = format!("{} {}", error.code(), error.details().unwrap_or_default());
-    let fits = |(words, ..): &&Meaning| words.split('|').any(|words| text.contains(words));
+    let fits = |(words, ..): &&KnownRefusal| words.split('|').any(|words| text.contains(words));
     let (_, kind, meaning) = MEANINGS.iter().find(fits)?;
     Some(kind(format!("{subject} {meaning}")))
 }
 
 /// Returns the error for a message from the server.
 pub(super) fn refused(server: &impl Display, error: &ServerError) -> StoreError {
-    meaning(server, error).unwrap_or_else(|| {
-        let text = error.details().unwrap_or(error.code());
-        Unavailable(format!(
-            "{server} reports an unknown error, {text:?}: see its log"
-        ))
-    })
+    let text = error.details().unwrap_or(error.code());
+    let unknown = format!("{server} reports an unknown error, {text:?}: see its log");
+    meaning(server, error).unwrap_or(Unavailable(unknown))
 }
 
 /// Returns the error for a message during the login, which may repeat the password.

@@ -1,11 +1,22 @@
-//! The judgement of a server by what `INFO` says.
+//! Checks of a server's `INFO` against the options in the URL.
 
-use super::endpoint::Server;
-use crate::store::net::Peer;
+use std::time::Duration;
+
+use crate::store::net::Dial;
 use crate::store::{Finding, StoreError, WRITABLE};
 
 const NO_EVICTION: &str =
     "set maxmemory-policy to noeviction, or give the locks a Redis of their own";
+
+/// The settings that only Redis has.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RedisOptions {
+    pub(super) database: u32,
+    /// How long the server grants nothing when it may have lost leases.
+    pub(super) settle: Duration,
+    /// Number of replicas that must confirm a lease.
+    pub(super) replicas: u32,
+}
 
 /// Returns an entry of `INFO`.
 pub(super) fn entry<'a>(info: &'a str, name: &str) -> Option<&'a str> {
@@ -20,12 +31,12 @@ fn evicts(info: &str) -> Option<(&str, bool)> {
 }
 
 /// Refuses a server that does not keep what is written to it.
-pub(super) fn admit(server: &Server, peer: &Peer, info: &str) -> Result<(), StoreError> {
+pub(super) fn admit(Dial { server, peer, .. }: &Dial<'_>, info: &str) -> Result<(), StoreError> {
     match (entry(info, "role"), evicts(info)) {
         _ if entry(info, "sentinel_masters").is_some() => Err(StoreError::Denied(format!(
             "{peer} is a Sentinel: name the primary and its replicas in the URL instead"
         ))),
-        _ if server.examined => Ok(()),
+        _ if server.is_examined => Ok(()),
         (Some("slave"), _) => Err(StoreError::Unreachable(format!(
             "{peer} is a replica, and no primary answers: check that the URL names all servers"
         ))),
@@ -37,39 +48,33 @@ pub(super) fn admit(server: &Server, peer: &Peer, info: &str) -> Result<(), Stor
 }
 
 /// Returns the doctor's findings. `stops` says whether a failed snapshot stops all writes.
-pub(super) fn findings(server: &Server, info: &str, stops: bool) -> Vec<Finding> {
+pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Finding> {
     let eviction = match evicts(info) {
         None => Finding::fine("eviction", "noeviction"),
         Some((policy, is_limited)) => {
             let seen = format!("maxmemory-policy is {policy}");
             let why = "with a memory limit, the server may delete locks";
-            match is_limited {
-                true => Finding::failure("eviction", seen, why, NO_EVICTION),
-                false => Finding::warning("eviction", seen, why, NO_EVICTION),
-            }
+            Finding::warning("eviction", seen, why, NO_EVICTION).fail_if(
+                is_limited,
+                why,
+                NO_EVICTION,
+            )
         }
     };
-    let settle = humantime::format_duration(server.settle);
+    let settle = humantime::format_duration(options.settle);
     let seen = format!("no new lease for {settle} after a restart or failover");
-    let restarts = match server.settle.is_zero() {
+    let why = "after a restart or failover, two jobs may hold the same lock";
+    let restarts = match options.settle.is_zero() {
         false => Finding::fine("restarts", seen),
-        true => Finding::warning(
-            "restarts",
-            "settle=0s",
-            "after a restart or failover, two jobs may hold the same lock",
-            "remove 'settle' from the URL",
-        ),
+        true => Finding::warning("restarts", "settle=0s", why, "remove 'settle' from the URL"),
     };
-    let snapshots = stops.then(|| {
-        Finding::warning(
-            "snapshots",
-            "a snapshot that fails stops all writes",
-            "if the disk is full, no lease is renewed and all jobs are stopped",
-            "set stop-writes-on-bgsave-error to no",
-        )
-    });
-    let mut findings = vec![eviction, restarts, replication(server.replicas, info)];
-    findings.extend(snapshots);
+    let mut findings = vec![eviction, restarts, replication(options.replicas, info)];
+    if stops {
+        let seen = "a snapshot that fails stops all writes";
+        let why = "if the disk is full, no lease is renewed and all jobs are stopped";
+        let remedy = "set stop-writes-on-bgsave-error to no";
+        findings.push(Finding::warning("snapshots", seen, why, remedy));
+    }
     findings
 }
 

@@ -1,7 +1,7 @@
 //! Locks in Redis.
 //!
 //! Redis runs a script without any other command in between, so that one exchange checks
-//! the cells of a key and changes them. [`crate::store::cells`] makes the locks of that.
+//! the cells of a key and changes them. [`crate::store::cells`] builds the locks on that.
 //!
 //! Redis may lose what it has confirmed. The script keeps the server's identity beside the
 //! data, and after any difference grants nothing until every lease that may be lost has
@@ -10,9 +10,9 @@
 //! | file | contents |
 //! |---|---|
 //! | `endpoint.rs` | the server's address and settings |
-//! | `link.rs` | the connection |
+//! | `link.rs` | commands on a connection, and the login |
 //! | `server.rs` | the operations on cells |
-//! | `health.rs` | the judgement of the server |
+//! | `health.rs` | the checks of `dblock doctor` |
 //! | `change.lua`, `list.lua` | the scripts |
 //! | `fault.rs` | the meaning of errors |
 
@@ -24,4 +24,4 @@ mod health;
 mod link;
 mod server;
 
-pub(super) use endpoint::{OFFERS, endpoint, read_url};
+pub(super) use endpoint::DRIVER;

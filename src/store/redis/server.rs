@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use redis::{Cmd, FromRedisValue, Value, cmd};
 
-use super::endpoint::Server;
-use super::health;
-use super::link::Link;
+use super::health::{self, RedisOptions};
+use super::{fault, link};
 use crate::lock::{Key, Owner, millis, to_millis};
-use crate::store::cells::{Cell, Cells, Change, Changed, Seen, To};
-use crate::store::{Canceller, Connected, Finding, Limits, StoreError};
+use crate::store::cells::{Cell, Cells, Change, Changed, Result, Seen, To};
+use crate::store::net::{Dialer, Server, Stream};
+use crate::store::{Finding, Limits, StoreError};
 use crate::system::clock;
 
 const CHANGE: &str = include_str!("change.lua");
@@ -19,10 +19,10 @@ const LIST: &str = include_str!("list.lua");
 
 /// The names of all keys.
 const KEYS: &str = "dblock:keys";
-/// What dblock knows of the server.
+/// dblock's record of the server's identity.
 const SERVER: &str = "dblock:server";
 
-/// Longest time for replicas to confirm a lease. Those that follow take milliseconds.
+/// Longest time for replicas to confirm a lease. Healthy ones take milliseconds.
 const CONFIRMED: Duration = Duration::from_millis(500);
 
 /// The cells of a key as the scripts return them, by name.
@@ -30,36 +30,79 @@ type Hash = BTreeMap<String, Vec<u8>>;
 
 /// The cells of a Redis.
 #[derive(Debug)]
-pub(super) struct RedisCells(Link);
+pub(super) struct RedisCells {
+    dialer: Dialer,
+    options: RedisOptions,
+    open: Option<Stream>,
+    /// The `run_id` of the server at the last login.
+    process: Option<String>,
+}
 
 impl RedisCells {
-    pub(super) fn new(server: Server, limits: Limits) -> Self {
-        Self(Link::new(server, limits))
+    pub(super) fn new(server: Server, options: RedisOptions, limits: Limits) -> Self {
+        Self {
+            dialer: Dialer::new(server, limits),
+            options,
+            open: None,
+            process: None,
+        }
     }
 
-    fn ask<T: FromRedisValue>(&mut self, command: &Cmd) -> Result<T, StoreError> {
-        let answer = self.0.exchange(slice::from_ref(command))?.pop();
+    fn stream(&mut self) -> Result<Stream> {
+        let mut stream = match self.open.take().filter(|open| !open.is_closed()) {
+            Some(open) => open,
+            None => {
+                let (new, process) = self.dialer.connect(|to| link::log_in(to, self.options))?;
+                self.process = process;
+                new
+            }
+        };
+        stream.set_deadline(self.dialer.deadline());
+        Ok(stream)
+    }
+
+    /// Sends commands, and returns an answer to each.
+    fn exchange(&mut self, commands: &[Cmd]) -> Result<Vec<Value>> {
+        let stream = self.stream()?;
+        let answers = link::exchange(self.open.insert(stream), commands).map_err(|error| {
+            self.open = None;
+            self.dialer.lost(&error)
+        })?;
+        for (place, answer) in answers.iter().enumerate() {
+            if let Value::ServerError(error) = answer {
+                let error = fault::refused(&self.dialer.server, error);
+                // A server that became a replica stays one for a while.
+                if let StoreError::ReadOnly(_) = error {
+                    self.open = None;
+                }
+                return Err(match place {
+                    0 => error,
+                    // The first command has done its work.
+                    _ => StoreError::Unavailable(error.to_string()),
+                });
+            }
+        }
+        Ok(answers)
+    }
+
+    fn ask<T: FromRedisValue>(&mut self, command: &Cmd) -> Result<T> {
+        let answer = self.exchange(slice::from_ref(command))?.pop();
         self.parse(answer)
     }
 
-    fn parse<T: FromRedisValue>(&self, answer: Option<Value>) -> Result<T, StoreError> {
-        T::from_redis_value(answer.unwrap_or_default()).map_err(|_| self.odd())
+    fn parse<T: FromRedisValue>(&self, answer: Option<Value>) -> Result<T> {
+        T::from_redis_value(answer.unwrap_or_default()).map_err(|_| self.invalid())
     }
 
-    fn odd(&self) -> StoreError {
-        let server = &self.0.server;
+    fn invalid(&self) -> StoreError {
+        let server = &self.dialer.server;
         let advice = "check that nothing else writes under 'dblock:'";
-        StoreError::Unavailable(format!("{server} sent an unreadable answer: {advice}"))
+        StoreError::Unavailable(format!("{server} sent an invalid response: {advice}"))
     }
 
-    fn seen(&self, key: Key, now: i64, closed: i64, hash: &Hash) -> Result<Seen, StoreError> {
+    fn seen(&self, key: Key, now: i64, hash: &Hash) -> Result<Seen> {
         let cells: Option<_> = hash.iter().map(|(name, value)| cell(name, value)).collect();
-        Ok(Seen {
-            key,
-            now,
-            closed: millis(closed),
-            cells: cells.ok_or_else(|| self.odd())?,
-        })
+        Ok(Seen::new(key, now, cells.ok_or_else(|| self.invalid())?))
     }
 
     /// Returns a setting, which is empty if the account may not read it.
@@ -68,39 +111,27 @@ impl RedisCells {
         pair.unwrap_or_default().1
     }
 
-    /// Returns the command that waits until the replicas have all changes so far.
-    fn confirm(&self) -> Cmd {
-        let mut wait = cmd("WAIT");
-        // The answer has to arrive in time, too.
-        let limit = CONFIRMED.min((self.0.operation.deadline() - clock::now()) / 2);
-        wait.arg(self.0.server.replicas)
-            .arg(to_millis(limit).max(1));
-        wait
+    /// Returns the call of `change.lua`, which describes its arguments.
+    fn script(&self, key: &Key, changes: &[Change]) -> Cmd {
+        let (mut script, options) = (cmd("EVAL"), self.options);
+        script.arg((CHANGE, 3, format!("dblock:cells:{key}"), KEYS, SERVER));
+        let settle = to_millis(options.settle);
+        script.arg((key.as_str(), settle, options.database, options.replicas));
+        let or_empty = |number: Option<u64>| number.map_or(String::new(), |n| n.to_string());
+        for change in changes {
+            let keep = or_empty(change.keep.map(to_millis));
+            script.arg((change.name.to_string(), or_empty(change.expected)));
+            match &change.to {
+                To::Granted(text) => script.arg(("granted", text, keep, "", "")),
+                To::New(text) => script.arg(("new", text, keep, "", "")),
+                To::Renewed(text) => script.arg(("renewed", text, keep, "", "")),
+                To::Rewritten(text) => script.arg(("rewritten", text, keep, "", "")),
+                To::Restored(text, mark, made) => script.arg(("restored", text, keep, mark, made)),
+                To::Removed => script.arg(("removed", "", keep, "", "")),
+            };
+        }
+        script
     }
-}
-
-/// Appends what `change.lua` expects for a change.
-fn describe(script: &mut Cmd, change: &Change) {
-    let version = change.expected.map(|version| version.to_string());
-    let lost = |mark: &u64, made_at: &i64| (mark.to_string(), made_at.to_string());
-    let none = || (String::new(), String::new());
-    let (becomes, text, (mark, made_at)) = match &change.to {
-        To::Granted(text) => ("granted", text.as_str(), none()),
-        To::New(text) => ("new", text.as_str(), none()),
-        To::Renewed(text) => ("renewed", text.as_str(), none()),
-        To::Rewritten(text) => ("rewritten", text.as_str(), none()),
-        To::Restored(text, mark, made_at) => ("restored", text.as_str(), lost(mark, made_at)),
-        To::Removed => ("removed", "", none()),
-    };
-    let keep = change.keep.map(|keep| to_millis(keep).to_string());
-    script
-        .arg(change.name.to_string())
-        .arg(version.unwrap_or_default())
-        .arg(becomes)
-        .arg(text)
-        .arg(keep.unwrap_or_default())
-        .arg(mark)
-        .arg(made_at);
 }
 
 /// Reads a cell as `change.lua` writes it.
@@ -114,109 +145,91 @@ pub(super) fn cell(name: &str, value: &[u8]) -> Option<Cell> {
         made_at: parts.next()?.parse().ok()?,
         renewed_at: parts.next()?.parse().ok()?,
         text: parts.next()?.to_owned(),
-        live: false,
+        timer: None,
+        stored: Vec::new(),
     })
 }
 
 impl Cells for RedisCells {
-    fn begin(&mut self, held: bool) {
-        self.0.operation.begin(held);
+    fn dialer(&self) -> Option<&Dialer> {
+        Some(&self.dialer)
     }
 
-    fn change(&mut self, key: &Key, changes: &[Change]) -> Result<Changed, StoreError> {
-        let mut script = cmd("EVAL");
-        script
-            .arg(CHANGE)
-            .arg(3)
-            .arg(format!("dblock:cells:{key}"))
-            .arg(KEYS)
-            .arg(SERVER)
-            .arg(key.as_str())
-            .arg(to_millis(self.0.server.settle))
-            .arg(self.0.server.database)
-            .arg(self.0.server.replicas);
-        for change in changes {
-            describe(&mut script, change);
+    fn dialer_mut(&mut self) -> Option<&mut Dialer> {
+        Some(&mut self.dialer)
+    }
+
+    fn change(&mut self, seen: &Seen, changes: &[Change]) -> Result<Changed> {
+        let needed = self.options.replicas;
+        let leases = |to: &To| matches!(to, To::Granted(_) | To::Renewed(_) | To::Restored(..));
+        let waits = needed > 0 && changes.iter().any(|change| leases(&change.to));
+        let mut commands = vec![self.script(&seen.key, changes)];
+        if waits {
+            // The answer has to arrive in time, too.
+            let limit = CONFIRMED.min((self.dialer.deadline() - clock::now()) / 2);
+            commands.push(cmd("WAIT").arg(needed).arg(to_millis(limit).max(1)).clone());
         }
-        let leases = |change: &Change| {
-            matches!(
-                change.to,
-                To::Granted(_) | To::Renewed(_) | To::Restored(..)
-            )
-        };
-        let needed = self.0.server.replicas;
-        let is_confirmed = needed > 0 && changes.iter().any(leases);
-        let mut commands = vec![script];
-        commands.extend(is_confirmed.then(|| self.confirm()));
-        let mut answers = self.0.exchange(&commands)?.into_iter();
+        let mut answers = self.exchange(&commands)?.into_iter();
         let (done, now, closed, hash) = self.parse(answers.next())?;
-        if done && is_confirmed {
+        if done && waits {
             let count: u32 = self.parse(answers.next())?;
+            let server = self.dialer.server.to_string();
             if count < needed {
                 // They may follow another primary by now.
-                return Err(self.0.leave(StoreError::Unavailable(format!(
-                    "{count} of {needed} replicas of {} have confirmed the lease: see 'dblock doctor'",
-                    self.0.server
-                ))));
+                self.open = None;
+                self.dialer.leave();
+                return Err(StoreError::Unavailable(format!(
+                    "{count} of {needed} replicas of {server} have confirmed the lease: see \
+                     'dblock doctor'"
+                )));
             }
             // The script has not seen a replica that joined during the wait.
-            let grants = |change: &Change| matches!(change.to, To::Granted(_));
-            let is_open = |seen: Seen| seen.closed.is_zero();
-            if changes.iter().any(grants) && !self.read(key).is_ok_and(is_open) {
-                let text = format!("{} has changed during the grant: try again", self.0.server);
+            let is_open = |(_, seen): Changed| seen.closed.is_zero();
+            if changes.iter().any(Change::grants) && !self.change(seen, &[]).is_ok_and(is_open) {
+                let text = format!("{server} has changed during the grant: try again");
                 return Err(StoreError::Unavailable(text));
             }
         }
-        let seen = self.seen(key.clone(), now, closed, &hash)?;
-        Ok(Changed { done, seen })
+        let (seen, closed) = (self.seen(seen.key.clone(), now, &hash)?, millis(closed));
+        Ok((done, Seen { closed, ..seen }))
     }
 
-    fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Seen>, StoreError> {
+    fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Seen>> {
         let from = after.map_or_else(|| "-".to_owned(), |key| format!("({key}"));
         let (now, keys): (i64, BTreeMap<String, Hash>) =
             self.ask(cmd("EVAL").arg(LIST).arg(1).arg(KEYS).arg(from).arg(limit))?;
-        let seen = |(key, hash)| self.seen(Key::from_store(key), now, 0, &hash);
+        let seen = |(key, hash)| self.seen(Key::from_store(key), now, &hash);
         keys.into_iter().map(seen).collect()
     }
 
-    fn sleep(&mut self, _: &Key, waiter: &Owner, limit: Duration) -> Result<(), StoreError> {
-        // Zero would mean for ever.
-        if limit < Duration::from_millis(1) {
-            return Ok(());
-        }
-        let mut sleep = cmd("BLPOP");
-        sleep
-            .arg(format!("dblock:bell:{waiter}"))
-            .arg(format!("{:.3}", limit.as_secs_f64()));
-        self.0.sleep(&sleep, limit)
+    fn sleep(&mut self, _: &Seen, waiter: &Owner, limit: Duration) -> Result<()> {
+        let (mut stream, mut pop) = (self.stream()?, cmd("BLPOP"));
+        let seconds = format!("{:.3}", limit.as_secs_f64());
+        pop.arg(format!("dblock:bell:{waiter}")).arg(seconds);
+        stream.set_deadline(self.dialer.deadline() + limit);
+        let sleep = |stream: &mut Stream| link::exchange(stream, &[pop]);
+        self.open = self.dialer.sleep(&mut stream, sleep)?.map(|_| stream);
+        Ok(())
     }
 
-    fn time(&mut self) -> Result<Option<i64>, StoreError> {
+    fn time(&mut self) -> Result<Option<i64>> {
         let (seconds, micros): (i64, i64) = self.ask(&cmd("TIME"))?;
         Ok(Some(seconds * 1000 + micros / 1000))
     }
 
-    fn examine(&mut self) -> Result<Vec<Finding>, StoreError> {
+    fn examine(&mut self) -> Result<Vec<Finding>> {
         let info: String = self.ask(&cmd("INFO"))?;
         let saves = !self.setting("save").is_empty();
         let stops = saves && self.setting("stop-writes-on-bgsave-error") == "yes";
-        Ok(health::findings(&self.0.server, &info, stops))
+        Ok(health::findings(self.options, &info, stops))
     }
 
-    fn cluster_id(&mut self) -> Result<Option<String>, StoreError> {
+    fn cluster_id(&mut self) -> Result<Option<String>> {
         let info: String = self.ask(&cmd("INFO"))?;
         Ok(health::entry(&info, "master_replid").map(str::to_owned))
     }
 
     fn process(&self) -> Option<&str> {
-        self.0.process.as_deref()
-    }
-
-    fn take_connected(&mut self) -> Option<Connected> {
-        self.0.operation.take_connected()
-    }
-
-    fn canceller(&self) -> Option<Box<dyn Canceller>> {
-        Some(Box::new(self.0.operation.sleeper().clone()))
+        self.process.as_deref()
     }
 }
