@@ -4,8 +4,7 @@ use std::path::Path;
 
 use super::backends::{BACKENDS, Backend, Login, own_scheme};
 use super::endpoint::Endpoint;
-use super::fields::{Field, Fields};
-use super::url::{Secret, UrlError};
+use super::fields::{Field, Fields, Secret, UrlError};
 
 /// A parsed URL: the kind of store, and its fields.
 #[derive(Clone, Debug)]
@@ -29,34 +28,38 @@ impl Address {
         let url = url.trim_start_matches(Self::is_padding);
         let url = url.strip_prefix("jdbc:").unwrap_or(url);
         if url.starts_with(['"', '\'']) {
-            return Err(UrlError::quoted());
+            return Err(UrlError::new(
+                "it begins with a quote: remove the quotes, which 'docker --env-file' and similar \
+                 tools do not strip",
+            ));
         }
-        let expected = || forms().join(" or ");
-        let (scheme, rest) = url
-            .split_once(':')
-            .ok_or_else(|| UrlError::new(format!("not a store URL: expected {}", expected())))?;
+        let unknown = |what| {
+            let forms: Vec<_> = BACKENDS.iter().map(|backend| backend.form).collect();
+            UrlError::new(format!("{what}: expected {}", forms.join(" or ")))
+        };
+        let parts = url.split_once(':');
+        let (scheme, rest) = parts.ok_or_else(|| unknown("not a store URL"))?;
         let scheme = &*own_scheme(scheme);
         let named =
             |backend: &Backend| backend.scheme == scheme || backend.tls_scheme == Some(scheme);
-        let mut address = Self::of(named)
-            .ok_or_else(|| UrlError::new(format!("unknown scheme: expected {}", expected())))?;
+        let mut address = Self::of(named).ok_or_else(|| unknown("unknown scheme"))?;
         if address.backend.tls_scheme == Some(scheme) {
-            // Unless the URL has another one.
+            // The URL's own ssl-mode overrides this.
             let mode = "verify-identity";
             address.fields.set(Field::SslMode, mode, origin);
         }
         let rest = match address.login() {
-            // A file may have such a name, and locks in it.
+            // The name of an existing lock file may end with a blank.
             Login::None => rest,
             _ => rest.trim_end(),
         };
-        for (field, text) in (address.backend.code()?.read)(rest)? {
+        for (field, text) in (address.backend.driver()?.read_url)(rest)? {
             address.fields.set(field, text, origin);
         }
         Ok(address)
     }
 
-    /// Returns whether a character in front of a URL is no part of it.
+    /// Returns whether a character is ignored in front of a URL.
     pub(crate) fn is_padding(c: char) -> bool {
         c.is_whitespace() || c == '\u{feff}'
     }
@@ -115,12 +118,8 @@ impl Address {
     /// Returns an error, without any secret in it, if a field is missing or invalid,
     /// or if a file cannot be read.
     pub fn endpoint(&self) -> Result<Box<dyn Endpoint>, UrlError> {
-        (self.backend.code()?.build)(&self.fields)
+        (self.backend.driver()?.endpoint)(&self.fields)
     }
-}
-
-fn forms() -> Vec<&'static str> {
-    BACKENDS.iter().map(|backend| backend.form).collect()
 }
 
 /// Returns the endpoint of `url`. `password` is used if the URL has none.

@@ -5,14 +5,85 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use super::url::{Secret, UrlError};
+use thiserror::Error;
 
-/// The fields of a URL.
-pub(super) type Said = Vec<(Field, String)>;
+pub(super) type UrlFields = Vec<(Field, String)>;
+
+/// A password: never shown, not even by `{:?}`.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Secret(String);
+
+impl Secret {
+    /// Wraps a password.
+    #[must_use]
+    pub fn new(text: String) -> Self {
+        Self(text)
+    }
+
+    /// Returns the password, for the login only.
+    #[must_use]
+    pub fn reveal(&self) -> &str {
+        &self.0
+    }
+
+    /// Returns a property of the password that its owner may have missed.
+    pub(crate) fn oddity(&self) -> Option<&'static str> {
+        let text = self.reveal();
+        let is_quoted = |quote| text.len() > 1 && text.starts_with(quote) && text.ends_with(quote);
+        if text.ends_with(['\r', '\n']) {
+            Some("ends with a line end, which is part of it")
+        } else if text.trim() != text {
+            Some("begins or ends with a blank, which is part of it")
+        } else if is_quoted('"') || is_quoted('\'') {
+            Some("has quotes around it, which are part of it")
+        } else {
+            None
+        }
+    }
+
+    /// Returns the offset of a password that follows its name, as in `?password=`.
+    pub(crate) fn in_parameter(text: &[u8]) -> Option<usize> {
+        let text = text.to_ascii_lowercase();
+        let names = ["password=", "passwd=", "pass=", "pwd=", "auth="];
+        let names = names.map(str::as_bytes);
+        (0..=text.len()).find(|&at| names.iter().any(|name| text[..at].ends_with(name)))
+    }
+}
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("***")
+    }
+}
+
+/// An invalid URL, or one that names no store. The text never quotes what could be
+/// part of a password.
+#[derive(Debug, Error, PartialEq, Eq)]
+#[error("{text}")]
+pub struct UrlError {
+    text: String,
+    is_located: bool,
+}
+
+impl UrlError {
+    pub(super) fn new(text: impl Into<String>) -> Self {
+        Self {
+            text: text.into(),
+            is_located: false,
+        }
+    }
+
+    /// Returns whether the text names the source of the wrong value. Otherwise it is
+    /// the URL.
+    #[must_use]
+    pub fn is_located(&self) -> bool {
+        self.is_located
+    }
+}
 
 /// A part of a store's address or login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[expect(missing_docs, reason = "the names say it; the man page tells more")]
+#[expect(missing_docs, reason = "the man page describes them")]
 pub enum Field {
     Path,
     Host,
@@ -94,44 +165,31 @@ impl Field {
     pub(super) fn is_switch(self) -> bool {
         matches!(self, Self::GetServerPublicKey | Self::Quorum)
     }
-
-    /// Returns whether the field identifies the server. These fields belong together.
-    fn is_place(self) -> bool {
-        matches!(
-            self,
-            Self::Host | Self::Port | Self::Socket | Self::Protocol
-        )
-    }
 }
 
-/// The value of a field, and its source.
 #[derive(Clone)]
-struct Value {
-    text: Secret,
+struct FieldValue {
+    text: String,
     origin: Arc<str>,
 }
 
 /// Values from one or several sources.
 #[derive(Clone, Default)]
-pub struct Fields(BTreeMap<Field, Value>);
+pub struct Fields(BTreeMap<Field, FieldValue>);
 
 /// Shows the names, but no values, because some are secrets.
 impl fmt::Debug for Fields {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set()
-            .entries(self.0.keys().map(|field| field.name()))
-            .finish()
+        let names = self.0.keys().map(|field| field.name());
+        f.debug_set().entries(names).finish()
     }
 }
 
 impl Fields {
-    /// Sets a field. `origin` names the source of the value for people.
+    /// Sets a field. `origin` names the value's source in messages.
     pub fn set(&mut self, field: Field, text: impl Into<String>, origin: &str) {
-        let value = Value {
-            text: Secret::new(text.into()),
-            origin: origin.into(),
-        };
-        self.0.insert(field, value);
+        let (text, origin) = (text.into(), origin.into());
+        self.0.insert(field, FieldValue { text, origin });
     }
 
     /// Removes the value of a field.
@@ -142,7 +200,12 @@ impl Fields {
     /// Returns the value of a field.
     #[must_use]
     pub fn get(&self, field: Field) -> Option<&str> {
-        self.0.get(&field).map(|value| value.text.reveal())
+        self.0.get(&field).map(|value| &*value.text)
+    }
+
+    /// Returns the value of a field, unless it is empty.
+    pub(super) fn filled(&self, field: Field) -> Option<&str> {
+        self.get(field).filter(|text| !text.is_empty())
     }
 
     /// Returns the source of a field's value.
@@ -163,21 +226,24 @@ impl Fields {
     /// Returns the error for an invalid value.
     pub(super) fn wrong(&self, field: Field, why: &dyn fmt::Display) -> UrlError {
         let name = field.name();
-        match self.origin(field) {
-            Some(origin) => UrlError::located(format!("{name} ({origin}): {why}")),
-            None => UrlError::new(format!("{name}: {why}")),
-        }
+        let (text, is_located) = match self.origin(field) {
+            Some(origin) => (format!("{name} ({origin}): {why}"), true),
+            None => (format!("{name}: {why}"), false),
+        };
+        UrlError { text, is_located }
     }
 
     /// Fills the gaps from a weaker source. Only one source identifies the server,
     /// because the port of one does not belong to the host of another. `localhost` is
     /// the exception, because its socket's path often comes from another source.
     pub fn fill(&mut self, weaker: &Self) {
-        let placed = self.0.contains_key(&Field::Host) || self.0.contains_key(&Field::Socket);
-        let open =
-            self.get(Field::Host) == Some("localhost") && !self.0.contains_key(&Field::Socket);
+        use Field::{Host, Port, Protocol, Socket};
+        let settled: &[Field] = match (self.get(Host), self.get(Socket)) {
+            (None, None) | (Some("localhost"), None) => &[],
+            _ => &[Host, Port, Socket, Protocol],
+        };
         for (&field, value) in &weaker.0 {
-            if !field.is_place() || !placed || (open && field != Field::Host) {
+            if !settled.contains(&field) {
                 self.0.entry(field).or_insert_with(|| value.clone());
             }
         }
@@ -185,18 +251,45 @@ impl Fields {
 
     /// Takes over the values of a stronger source.
     pub fn overrule(&mut self, stronger: &Self) {
-        self.0.extend(
-            stronger
-                .0
-                .iter()
-                .map(|(field, value)| (*field, value.clone())),
-        );
+        self.0.extend(stronger.0.clone());
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl Fields {
+        pub(in crate::store) fn of_url(found: UrlFields) -> Self {
+            let mut fields = Self::default();
+            for (field, text) in found {
+                fields.set(field, text, "test");
+            }
+            fields
+        }
+    }
+
+    #[test]
+    fn what_cannot_be_seen_of_a_password_is_named() {
+        let oddity = |text: &str| Secret::oddity(&Secret::new(text.to_owned())).unwrap_or_default();
+        for plain in ["", "p", "p w", "'", "\"p'", "'p"] {
+            assert_eq!(oddity(plain), "", "{plain}");
+        }
+        for (text, word) in [
+            ("p\n", "line end"),
+            ("p\r\n", "line end"),
+            (" p", "blank"),
+            ("\"p\"", "quotes"),
+            ("'p'", "quotes"),
+        ] {
+            assert!(oddity(text).contains(word), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_secret_has_no_debug_text() {
+        assert_eq!(format!("{:?}", Secret::new("s3cret".into())), "***");
+    }
 
     fn fields(texts: &[(Field, &str)]) -> Fields {
         let mut fields = Fields::default();

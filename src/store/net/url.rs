@@ -1,114 +1,315 @@
-//! The fields in a server's URL.
+//! A server's URL: `//[user[:password]@]host[:port][,host…]/database[?name=value…]`. Pure.
+//!
+//! The drivers' own parsers support neither several hosts nor the options that MySQL users
+//! expect, and their errors quote the URL.
 
-use std::net::IpAddr;
+use std::fmt;
+use std::net::{IpAddr, Ipv6Addr};
 
-use super::place::Defaults;
-use super::tls;
-use crate::store::url::{Host, parse};
-use crate::store::{Field, Said, Secret, UrlError};
+use percent_encoding::percent_decode_str;
 
-/// Parses the part of a URL after the colon, which may have these parameters. The URL is
-/// taken literally: without a port it means the default port, whatever port other sources
-/// have.
-pub(in crate::store) fn read_url(
-    rest: &str,
-    parameters: &[Field],
-    defaults: Defaults,
-) -> Result<Said, UrlError> {
-    let mut parts = parse(rest)?;
-    let mut said = Vec::new();
-    let is_local = matches!(&parts.hosts[..], [only] if only.name == "localhost");
-    if !is_local {
-        for host in &mut parts.hosts {
-            host.port.get_or_insert(defaults.port);
-        }
+use super::trust::TlsMode;
+use crate::store::{Field, Secret, UrlError, UrlFields};
+
+pub(crate) const TLS_PARAMETERS: &[Field] =
+    &[Field::SslMode, Field::SslCa, Field::SslCert, Field::SslKey];
+
+/// The URLs of one kind of server.
+pub(crate) struct UrlSyntax {
+    pub(crate) form: &'static str,
+    /// The default.
+    pub(crate) port: u16,
+    /// What may follow the `?`.
+    pub(crate) parameters: &'static [Field],
+}
+
+impl UrlSyntax {
+    /// Parses the part of a URL after the scheme's colon.
+    pub(crate) fn read(&self, rest: &str) -> Result<UrlFields, UrlError> {
+        self.parse(rest).map_err(UrlError::new)
     }
-    if !parts.hosts.is_empty() {
-        let hosts: Vec<_> = parts.hosts.iter().map(ToString::to_string).collect();
-        said.push((Field::Host, hosts.join(",")));
+
+    pub(crate) fn missing(&self, field: Field) -> UrlError {
+        let (name, form) = (field.name(), self.form);
+        UrlError::new(format!("the {name} is missing: expected {form}"))
     }
-    said.extend(parts.user.map(|user| (Field::User, user)));
-    let password = parts.password.as_ref().map(Secret::reveal);
-    said.extend(password.map(|password| (Field::Password, password.to_owned())));
-    if !parts.database.is_empty() {
-        said.push((Field::Database, parts.database));
-    }
-    for (name, value) in parts.parameters {
-        let Some(field) = parameter(&name, parameters)? else {
-            continue;
+
+    fn parse(&self, rest: &str) -> Result<UrlFields, String> {
+        let [login, list, path, query] = split(rest)?;
+        let hosts = parse_hosts(list, self.port)?;
+        // A URL is taken literally: without a port it means the default port, whatever other
+        // sources say. Only `localhost` may still turn out to be a socket.
+        let list = match decode(list)? {
+            local if local == "localhost" => local,
+            _ => Host::join(&hosts, ","),
         };
-        if said
-            .iter()
-            .any(|(earlier, text)| *earlier == field && *text != value)
-        {
-            let name = field.name();
-            return Err(UrlError::new(format!("{name} has two values: remove one")));
+        if path.contains('/') {
+            return Err(hint("the database name must not contain an unencoded '/'"));
         }
-        match field {
-            Field::Socket if !parts.hosts.iter().all(is_this_host) => {
-                return Err(UrlError::new(
-                    "it names both a host and a socket: remove one",
-                ));
+        let (user, password) = split_off(login, ':');
+        let mut found = vec![
+            (Field::Host, list),
+            (Field::User, decode(user)?),
+            (Field::Database, decode(path)?),
+        ];
+        found.retain(|(_, text)| !text.is_empty());
+        if let Some(password) = password {
+            found.push((Field::Password, decode(password)?));
+        }
+        let pairs = query.split('&').filter(|pair| !pair.is_empty());
+        for (name, value) in pairs.map(parse_pair).collect::<Result<Vec<_>, _>>()? {
+            let Some(field) = self.parameter(&name)? else {
+                continue;
+            };
+            if found.iter().any(|old| old.0 == field && old.1 != value) {
+                return Err(format!("{} has two values: remove one", field.name()));
             }
-            Field::Socket => said.push((Field::Protocol, "socket".to_owned())),
-            Field::SslMode => drop(tls::mode(&value).map_err(UrlError::new)?),
-            _ => {}
+            match field {
+                Field::Socket if !hosts.iter().all(Host::is_loopback) => {
+                    return Err("it names both a host and a socket: remove one".into());
+                }
+                Field::Socket => found.push((Field::Protocol, "socket".to_owned())),
+                Field::SslMode => drop(TlsMode::named(&value)?),
+                _ => {}
+            }
+            found.push((field, value));
         }
-        said.push((field, value));
+        // All other fields appear in messages.
+        let mut shown = found.iter().filter(|(field, _)| *field != Field::Password);
+        if shown.any(|(_, text)| Secret::in_parameter(text.as_bytes()).is_some()) {
+            return Err("write '?' before the first parameter, and '&' before the others".into());
+        }
+        Ok(found)
     }
-    // All other fields appear in messages.
-    let mut shown = said.iter().filter(|(field, _)| *field != Field::Password);
-    if shown.any(|(_, text)| Secret::in_parameter(text.as_bytes()).is_some()) {
-        return Err(UrlError::new(
-            "write '?' before the first parameter, and '&' before the others",
-        ));
+
+    /// Returns the field of a parameter, also under other clients' names for it, or `None` if it
+    /// only concerns an application's data. An unknown name may be part of a password.
+    fn parameter(&self, name: &str) -> Result<Option<Field>, String> {
+        let plain = |name: &str| name.to_ascii_lowercase().replace(['-', '_'], "");
+        let name = plain(name);
+        let name = match name.as_str() {
+            "user" | "username" => return Ok(Some(Field::User)),
+            "password" => return Ok(Some(Field::Password)),
+            "db" | "database" => return Ok(Some(Field::Database)),
+            "charset" | "encoding" | "characterencoding" | "useunicode" | "collation"
+            | "parsetime" | "servertimezone" => return Ok(None),
+            // Clients disagree on whether these check the server's identity.
+            "ssl" | "usessl" | "tls" => {
+                let modes = "ssl-mode=verify-identity, ssl-mode=required or ssl-mode=disabled";
+                return Err(format!("for TLS write {modes}"));
+            }
+            "unixsocket" | "socketpath" => "socket",
+            "sslrootcert" | "sslcacerts" | "cacert" => "sslca",
+            "allowpublickeyretrieval" => "getserverpublickey",
+            other => other,
+        };
+        let names = || self.parameters.iter().map(|field| field.name());
+        let known = names().find(|known| plain(known) == name);
+        known.map(Field::named).ok_or_else(|| {
+            let names = Vec::from_iter(names()).join(", ");
+            format!("unknown parameter after '?'; supported are {names}")
+        })
     }
-    Ok(said)
 }
 
-/// Returns the field of a parameter, also by the names that other clients have for it, or
-/// `None` if it only concerns an application's data. An unknown name may be part of a password.
-fn parameter(name: &str, known: &[Field]) -> Result<Option<Field>, UrlError> {
-    let plain = |name: &str| name.to_ascii_lowercase().replace(['-', '_'], "");
-    let name = plain(name);
-    let name = match name.as_str() {
-        "user" | "username" => return Ok(Some(Field::User)),
-        "password" => return Ok(Some(Field::Password)),
-        "db" | "database" => return Ok(Some(Field::Database)),
-        "charset" | "encoding" | "characterencoding" | "useunicode" | "collation" | "parsetime"
-        | "servertimezone" => return Ok(None),
-        // Clients disagree on whether these check the server's identity.
-        "ssl" | "usessl" | "tls" => {
-            return Err(UrlError::new(
-                "for TLS write ssl-mode=verify-identity, ssl-mode=required or ssl-mode=disabled",
-            ));
-        }
-        "unixsocket" | "socketpath" => "socket",
-        "sslrootcert" | "sslcacerts" | "cacert" => "sslca",
-        "allowpublickeyretrieval" => "getserverpublickey",
-        other => other,
+/// Splits a URL into login, hosts, path and query. An ambiguous one is refused: hosts that are
+/// meant to share a lock would silently each get their own.
+fn split(rest: &str) -> Result<[&str; 4], String> {
+    let rest = rest
+        .strip_prefix("//")
+        .ok_or("'//' is missing after the scheme: expected //USER@HOST[:PORT]/DATABASE")?;
+    let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
+    let (authority, path) = place.split_once('/').unwrap_or((place, ""));
+    let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
+    let (user, _) = split_off(login, ':');
+    let (_, after_first) = login.split_once('@').unwrap_or_default();
+    let is_parameter = |part| Field::named(split_off(part, '=').0).is_some();
+    let why = if rest.contains(char::is_control) || rest.trim_end() != rest {
+        &hint("it contains a control character such as a tab or line end, or ends with a blank")
+    } else if rest.contains('#') {
+        &hint("a URL must not contain '#'")
+    } else if authority.contains(':') && path.contains('@') {
+        &hint("an '@' after the first '/' may end a password or belong to the path")
+    } else if user.contains(',') || after_first.contains(&format!(",{user}:")) {
+        "write the login once, before the first host, as in //USER@a,b; a ',' that belongs to \
+         the login is %2C"
+    } else if authority.ends_with(')') {
+        "write HOST:PORT without tcp(…) around it"
+    } else if path.contains([',', ';']) {
+        "write the path once, after the last host, as in //a,b/PATH; a ',' that belongs to the \
+         path is %2C, and a ';' is %3B"
+    } else if path.split('&').skip(1).any(is_parameter) {
+        "write '?' before the first parameter; an '&' that belongs to the path is %26"
+    } else {
+        return Ok([login, hosts, path, query]);
     };
-    let field = known.iter().find(|field| plain(field.name()) == name);
-    field.map(|field| Some(*field)).ok_or_else(|| {
-        let known: Vec<_> = known.iter().map(|field| field.name()).collect();
-        UrlError::new(format!(
-            "unknown parameter after '?'; supported are {}",
-            known.join(", ")
-        ))
-    })
+    Err(why.to_owned())
 }
 
-fn is_this_host(host: &Host) -> bool {
-    host.name == "localhost" || host.name.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+fn parse_pair(pair: &str) -> Result<(String, String), String> {
+    let (name, value) = match pair.split_once('=') {
+        Some(parts) => parts,
+        None if Field::named(pair).is_some_and(Field::is_switch) => (pair, "1"),
+        None => return Err(hint("each parameter after '?' must be NAME=VALUE")),
+    };
+    Ok((decode(name)?, decode(value)?))
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Host {
+    pub(super) name: String,
+    pub(super) port: u16,
+}
+
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.name.contains(':') {
+            true => write!(f, "[{}]:{}", self.name, self.port),
+            false => write!(f, "{}:{}", self.name, self.port),
+        }
+    }
+}
+
+impl Host {
+    fn parse(text: &str, default_port: u16) -> Result<Self, String> {
+        let (name, after) = if let Some(inside) = text.strip_prefix('[') {
+            let parts = inside.split_once(']');
+            let (address, after) = parts.ok_or("']' is missing after an IPv6 address")?;
+            if address.parse::<Ipv6Addr>().is_err() {
+                return Err("the text in '[…]' is not an IPv6 address".into());
+            }
+            (address, after)
+        } else if text.matches(':').count() > 1 {
+            let why = "more than one ':' after the host; write an IPv6 address in '[…]'";
+            return Err(hint(why));
+        } else {
+            text.split_at(text.find(':').unwrap_or(text.len()))
+        };
+        let port = match after {
+            "" => Some(default_port),
+            _ => after.strip_prefix(':').and_then(parse_port),
+        };
+        let port = port.ok_or_else(|| hint("the port is not a number from 1 to 65535"))?;
+        match decode(name)? {
+            name if name.is_empty() => Err("a host name is missing".into()),
+            name if name.contains(|c: char| c.is_whitespace() || c.is_control()) => {
+                Err("a host name must not contain blanks".into())
+            }
+            name => Ok(Self { name, port }),
+        }
+    }
+
+    pub(super) fn join(hosts: &[Self], separator: &str) -> String {
+        Vec::from_iter(hosts.iter().map(Self::to_string)).join(separator)
+    }
+
+    fn is_loopback(&self) -> bool {
+        self.name == "localhost" || self.name.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+    }
+}
+
+/// Parses `host[:port][,host…]`, or an empty list.
+pub(super) fn parse_hosts(list: &str, default_port: u16) -> Result<Vec<Host>, String> {
+    let hosts = list.split(',').filter(|_| !list.is_empty());
+    hosts.map(|host| Host::parse(host, default_port)).collect()
+}
+
+pub(super) fn parse_port(digits: &str) -> Option<u16> {
+    let port = digits.parse().ok()?;
+    (port != 0 && !digits.starts_with('+')).then_some(port)
+}
+
+fn split_off(text: &str, separator: char) -> (&str, Option<&str>) {
+    let parts = text.split_once(separator);
+    parts.map_or((text, None), |(head, tail)| (head, Some(tail)))
+}
+
+/// Decodes `%XX`. Any other `%` stands for itself, as in the URLs of other MySQL programs.
+fn decode(text: &str) -> Result<String, &'static str> {
+    String::from_utf8(percent_decode_str(text).collect())
+        .map_err(|_| "the percent-encoded bytes are not UTF-8")
+}
+
+/// Adds advice to a syntax error that a password may have caused.
+fn hint(problem: &str) -> String {
+    format!(
+        "{problem}; percent-encode special characters in the password (@ as %40, / as %2F, # as \
+         %23, ? as %3F), or set DBLOCK_PASSWORD"
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::store::Fields;
 
-    fn read(rest: &str) -> Result<Said, UrlError> {
-        let defaults = Defaults { port: 1, form: "" };
-        read_url(rest, &[Field::Socket, Field::SslMode], defaults)
+    fn read(rest: &str) -> Result<Fields, UrlError> {
+        let syntax = UrlSyntax {
+            form: "",
+            port: 1,
+            parameters: &[Field::Socket, Field::SslMode, Field::SslCa],
+        };
+        syntax.read(rest).map(Fields::of_url)
+    }
+
+    fn password(rest: &str) -> Result<String, UrlError> {
+        Ok(read(rest)?
+            .get(Field::Password)
+            .expect("a password")
+            .to_owned())
+    }
+
+    #[test]
+    fn all_parts() {
+        let fields = read("//u:p@h1,[::1]:33,h3:44/db%20x?ssl-ca=%2Fa%2Fb").expect("a URL");
+        assert_eq!(fields.get(Field::User), Some("u"));
+        assert_eq!(fields.get(Field::Host), Some("h1:1,[::1]:33,h3:44"));
+        assert_eq!(fields.get(Field::Database), Some("db x"));
+        assert_eq!(fields.get(Field::SslCa), Some("/a/b"));
+    }
+
+    #[test]
+    fn passwords_encoded_and_raw() {
+        assert_eq!(
+            password("//u:p%40ss%3Aw%2Fr%3Fd%23%25@h/d").as_deref(),
+            Ok("p@ss:w/r?d#%")
+        );
+        assert_eq!(password("//u:p%w@h/d").as_deref(), Ok("p%w"));
+        assert_eq!(password("//u:p%41w@h/d").as_deref(), Ok("pAw"));
+        assert_eq!(password("//u:p@w@h/d").as_deref(), Ok("p@w"));
+        assert_eq!(password("//u:p:w@h/d").as_deref(), Ok("p:w"));
+        assert_eq!(password("//u:ä+@h/d").as_deref(), Ok("ä+"));
+        assert_eq!(password("//u:@h/d").as_deref(), Ok(""));
+    }
+
+    #[test]
+    fn refusals_hint_and_hide() {
+        for rest in [
+            "//u:s3cr#et@h/d",
+            "//u:s3cr?et@h/d",
+            "//u:s3cr/et@h/d",
+            "//u:s3cr/e/t@h/d",
+            "//u:s3cret@h:0/d",
+            "//u:s3cret@h:65536/d",
+            "//u:s3cret@h:+1/d",
+            "//u:s3cret@[::1/d",
+            "//u:s3cret@[::g]/d",
+            "//u:s3cret@::1/d",
+            "//u:s3cret@a b/d",
+            "//u:s3cret@h,/d",
+            "//u:s3cret%ff@h/d",
+            "//u:s3cret@h/d?x",
+            "//u:s3cret@h/d\n",
+            "//u:s3cret@h/d ",
+            "//u:s3cr\tet@h/d",
+            "/u:s3cret@h/d",
+        ] {
+            let error = read(rest).expect_err(rest).to_string();
+            assert!(
+                !error.contains("s3cr") && !error.contains("et@"),
+                "{rest}: {error}"
+            );
+        }
     }
 
     #[test]
