@@ -1,5 +1,5 @@
-//! The fields of an X.509 certificate (RFC 5280, 4.1) that rustls does not show, also of
-//! version 1, which it does not read. Pure.
+//! The fields of an X.509 certificate (RFC 5280, 4.1) that rustls does not expose. Unlike
+//! rustls, this also reads version 1. Pure.
 
 use std::iter;
 
@@ -17,10 +17,10 @@ const BITS: u8 = 0x03;
 const IDENTIFIER: u8 = 0x06;
 
 /// A certificate. Reading one verifies nothing.
-pub(in crate::store) struct Certificate<'a> {
+pub(crate) struct Certificate<'a> {
     signed: &'a [u8],
     /// The content of the signature's `AlgorithmIdentifier`.
-    pub(in crate::store) algorithm: &'a [u8],
+    pub(crate) algorithm: &'a [u8],
     signature: &'a [u8],
     pub(super) is_version_1: bool,
     pub(super) issuer: &'a [u8],
@@ -32,7 +32,7 @@ pub(in crate::store) struct Certificate<'a> {
 }
 
 impl<'a> Certificate<'a> {
-    pub(in crate::store) fn new(der: &'a [u8]) -> Option<Self> {
+    pub(crate) fn new(der: &'a [u8]) -> Option<Self> {
         let (whole, _) = element(der, SEQUENCE)?;
         let (body, after) = element(whole, SEQUENCE)?;
         let (algorithm, signature) = element(after, SEQUENCE)?;
@@ -65,7 +65,7 @@ impl<'a> Certificate<'a> {
         str::from_utf8(pairs.filter_map(|pair| value(pair, [0x55, 4, 3])).last()?).ok()
     }
 
-    pub(in crate::store) fn is_self_issued(&self) -> bool {
+    pub(crate) fn is_self_issued(&self) -> bool {
         self.issuer == self.subject
     }
 
@@ -137,7 +137,7 @@ fn elements(mut der: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 /// Returns the content of the DER element with this tag, and what follows it.
-pub(in crate::store) fn element(der: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
+pub(crate) fn element(der: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
     let (length, rest) = match der.strip_prefix(&[tag])? {
         [length @ 0..=0x7f, rest @ ..] | [0x81, length, rest @ ..] => ([0, *length], rest),
         [0x82, high, low, rest @ ..] => ([*high, *low], rest),

@@ -1,71 +1,105 @@
-//! The errors of broken connections.
+//! Messages for network and TLS errors, and whether a retry may help.
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind};
 
-use super::place::Site;
-use super::stream::is_timeout;
-use super::tls::{TlsFault, explain, is_mismatch};
-use crate::store::StoreError;
+use rustls::{AlertDescription as Alert, CertificateError, Error, InvalidMessage};
+
+use super::site::Site;
+use crate::store::StoreError::{self, Denied, Unavailable, Unreachable};
 use crate::system::errors;
 
+/// Why there is no connection.
+pub(crate) struct Failure {
+    pub(crate) error: StoreError,
+    pub(crate) cause: FailureKind,
+}
+
+/// Whether another attempt may soon succeed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FailureKind {
+    /// A server has forgotten the connection. It may keep the next one.
+    Forgotten,
+    /// The server accepts nobody now, usually because of a connection limit.
+    Full,
+    /// The server and dblock cannot agree on TLS. Another host may do.
+    Mismatch,
+    Other,
+}
+
+impl FailureKind {
+    pub(crate) fn of(error: &io::Error) -> Self {
+        match error.kind() {
+            ErrorKind::ConnectionReset => Self::Forgotten,
+            _ if is_mismatch(error) => Self::Mismatch,
+            _ => Self::Other,
+        }
+    }
+}
+
+impl From<StoreError> for Failure {
+    fn from(error: StoreError) -> Self {
+        let cause = FailureKind::Other;
+        Self { error, cause }
+    }
+}
+
+/// A read from a socket that times out returns EAGAIN (socket(7), SO_RCVTIMEO).
+pub(crate) fn is_timeout(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut)
+}
+
 /// Returns the error for a connection that broke during an exchange.
-pub(in crate::store) fn lost(server: &impl Display, error: &io::Error) -> StoreError {
-    StoreError::Unavailable(match is_timeout(error) {
+pub(crate) fn lost(server: &impl Display, error: &io::Error) -> StoreError {
+    Unavailable(match is_timeout(error) {
         true => format!("no answer from {server} in time"),
         false => format!("lost the connection to {server}: {}", describe(error)),
     })
 }
 
 /// Returns the error for a connection that broke during the login.
-pub(in crate::store) fn at_login(server: &impl Display, error: &io::Error) -> StoreError {
+pub(crate) fn at_login(server: &impl Display, error: &io::Error) -> StoreError {
+    let why = describe(error);
+    let tls = format!("cannot use TLS with {server}: {why}");
     match explain(error) {
-        Some(TlsFault::Lasting(why)) => {
-            StoreError::Denied(format!("cannot use TLS with {server}: {why}"))
-        }
-        Some(TlsFault::Passing(why)) if is_mismatch(error) => {
-            StoreError::Denied(format!("cannot use TLS with {server}: {why}"))
-        }
-        Some(TlsFault::Passing(why)) => {
-            StoreError::Unreachable(format!("cannot use TLS with {server}: {why}"))
-        }
-        None if is_timeout(error) || is_hang_up(error) => StoreError::Unreachable(format!(
-            "cannot reach {server}: {}; if it is running, check the port, and whether that port \
-             uses TLS",
-            describe(error)
+        Some(TlsFault::Passing(_)) if !is_mismatch(error) => Unreachable(tls),
+        Some(_) => Denied(tls),
+        None if is_timeout(error) || is_hang_up(error) => Unreachable(format!(
+            "cannot reach {server}: {why}; if it is running, check the port, and whether that port \
+             uses TLS"
         )),
-        None => StoreError::Unreachable(format!("cannot reach {server}: {}", describe(error))),
+        None => Unreachable(format!("cannot reach {server}: {why}")),
     }
 }
 
 /// Returns the error for a connection that could not be made.
 pub(super) fn at_connect(site: &Site, error: &io::Error) -> StoreError {
     use ErrorKind::{InvalidFilename, NotADirectory, NotFound, PermissionDenied};
-    let text = |why: &str| format!("cannot reach {site}: {why}");
-    match (site, error.kind()) {
+    let why = match (site, error.kind()) {
         (Site::Socket(_), PermissionDenied | NotADirectory | InvalidFilename) => {
-            StoreError::Denied(text(&describe(error)))
+            return Denied(format!("cannot reach {site}: {}", describe(error)));
         }
         // A server removes its socket while it restarts.
-        (Site::Socket(_), NotFound) => StoreError::Unreachable(text(
-            "there is no such socket; check the path, and that the server is running",
-        )),
-        (_, PermissionDenied) => StoreError::Unreachable(text(
-            "this host forbids the connection; check its firewall and security policy",
-        )),
-        _ => StoreError::Unreachable(text(&describe(error))),
-    }
+        (Site::Socket(_), NotFound) => {
+            "there is no such socket; check the path, and that the server is running"
+        }
+        (_, PermissionDenied) => {
+            "this host forbids the connection; check its firewall and security policy"
+        }
+        _ => &describe(error),
+    };
+    Unreachable(format!("cannot reach {site}: {why}"))
 }
 
-/// Returns the error for a name without an address. It may pass: the name of a container
-/// is gone while that restarts.
+/// Returns the error for a name that does not resolve. That may be temporary: a container's
+/// name disappears while it restarts.
 pub(super) fn at_look_up(name: &str, error: &io::Error) -> StoreError {
     let why = match error.raw_os_error() {
         Some(_) => errors::describe(error),
         None if is_timeout(error) => "no answer in time; check the name servers".to_owned(),
         None => "no address was found; check the name and the name servers".to_owned(),
     };
-    StoreError::Unreachable(format!("cannot look up the host {name}: {why}"))
+    Unreachable(format!("cannot look up the host {name}: {why}"))
 }
 
 fn is_hang_up(error: &io::Error) -> bool {
@@ -76,7 +110,6 @@ fn is_hang_up(error: &io::Error) -> bool {
     )
 }
 
-/// Returns the error of a stream in words for people.
 fn describe(error: &io::Error) -> String {
     if let Some(TlsFault::Lasting(why) | TlsFault::Passing(why)) = explain(error) {
         return why;
@@ -95,10 +128,134 @@ fn describe(error: &io::Error) -> String {
     .to_owned()
 }
 
+/// Why TLS failed.
+#[derive(Debug)]
+pub(crate) enum TlsFault {
+    /// A retry will fail too, until somebody changes something.
+    Lasting(String),
+    /// A retry may succeed.
+    Passing(String),
+}
+
+fn tls_error(error: &io::Error) -> Option<&Error> {
+    error.get_ref()?.downcast_ref()
+}
+
+/// Returns whether the peer speaks no TLS, or none that suits dblock. At the start of a
+/// connection, a retry does not help.
+fn is_mismatch(error: &io::Error) -> bool {
+    match tls_error(error) {
+        Some(Error::AlertReceived(Alert::HandshakeFailure | Alert::InsufficientSecurity)) => true,
+        other => other == Some(&InvalidMessage::InvalidContentType.into()),
+    }
+}
+
+/// Returns why TLS failed and what to do, if it caused a stream's error.
+pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
+    let lasting = |why: &str| TlsFault::Lasting(why.to_owned());
+    let passing = |why: &str| TlsFault::Passing(why.to_owned());
+    let rejects =
+        |why| TlsFault::Lasting(format!("it rejects the client certificate (ssl-cert){why}"));
+    Some(match tls_error(error)? {
+        Error::InvalidCertificate(why) => lasting(&format!("its certificate {}", flaw(why))),
+        Error::AlertReceived(Alert::ProtocolVersion) | Error::PeerIncompatible(_) => {
+            lasting("it offers no TLS version that dblock supports (1.2 or newer)")
+        }
+        Error::AlertReceived(alert) => match alert {
+            Alert::CertificateRequired => {
+                lasting("it requires a client certificate; set ssl-cert and ssl-key")
+            }
+            Alert::UnknownCA => rejects("; use one from an authority that the server trusts"),
+            Alert::CertificateExpired | Alert::CertificateRevoked => {
+                rejects(", which is no longer valid; get a new one")
+            }
+            Alert::BadCertificate | Alert::CertificateUnknown | Alert::UnsupportedCertificate => {
+                rejects(", or the lack of one; set ssl-cert and ssl-key to one that it trusts")
+            }
+            Alert::HandshakeFailure | Alert::InsufficientSecurity => passing(
+                "it refuses the handshake; set ssl-cert and ssl-key if it requires a client \
+                 certificate, or let it offer ECDHE with AES-GCM",
+            ),
+            other => passing(&format!(
+                "it broke off with TLS alert {}; see the server's log",
+                u8::from(*other)
+            )),
+        },
+        Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
+            passing("its answer is not TLS; check the port, and that the server has TLS on it")
+        }
+        Error::FailedToGetRandomBytes => {
+            lasting("this host provides no random numbers; allow the system call getrandom")
+        }
+        _ => passing("its TLS messages are invalid; check the server and any proxy in between"),
+    })
+}
+
+/// Returns what is wrong with the server's certificate, and what to do.
+fn flaw(why: &CertificateError) -> String {
+    use CertificateError as Wrong;
+    // The library does not export the type of some reasons.
+    let is = |name| format!("{why:?}").contains(name);
+    let replace = |what| format!("{what}; give the server a new certificate");
+    match why {
+        // The latter if another authority has the same name, such as that of another MySQL.
+        Wrong::UnknownIssuer | Wrong::BadSignature => {
+            "comes from an unknown authority; set ssl-ca to the certificate of that authority, or \
+             to the server's own if it is self-signed"
+        }
+        Wrong::ApplicationVerificationFailure => {
+            "is self-signed, and it did not prove that it knows the password; use an account with \
+             mysql_native_password or ed25519, or set ssl-ca"
+        }
+        Wrong::Expired | Wrong::ExpiredContext { .. } => {
+            "has expired (or this host's clock is wrong)"
+        }
+        Wrong::NotValidYet | Wrong::NotValidYetContext { .. } => {
+            "is not valid yet (or this host's clock is wrong)"
+        }
+        Wrong::NotValidForNameContext {
+            expected,
+            presented,
+        } => return wrong_name(&expected.to_str(), presented),
+        Wrong::NotValidForName => "is for another host",
+        Wrong::InvalidPurpose | Wrong::InvalidPurposeContext { .. } => {
+            "is not a server certificate"
+        }
+        _ if is("UnsupportedCertVersion") => {
+            "is older than X.509 version 3, and no authority in ssl-ca has signed it with SHA-2; \
+             add its direct issuer, or get a new one"
+        }
+        _ if is("CaUsedAsEndEntity") => return replace("is that of an authority (CA:TRUE)"),
+        _ if is("EndEntityUsedAsCa") => return replace("has an issuer that is no authority"),
+        _ if is("SignatureAlgorithm") => return replace("has an unsupported kind of signature"),
+        _ if is("CriticalExtension") => return replace("has an unknown critical extension"),
+        _ if is("Constraint") => return replace("is not one that its authority may issue"),
+        _ => return replace("cannot be verified"),
+    }
+    .to_owned()
+}
+
+fn wrong_name(host: &str, presented: &[String]) -> String {
+    // The library shows each name with its type, as in `DnsName("db.example")`.
+    let bare = |name: &String| {
+        let inside = name.strip_suffix(')').and_then(|name| name.split_once('('));
+        let name = inside.map_or(name.as_str(), |(_, inside)| inside);
+        name.trim_matches('"').replace(char::is_control, "?")
+    };
+    let names = Vec::from_iter(presented.iter().map(bare)).join(", ");
+    let problem = match presented {
+        [] => format!(
+            "has no subjectAltName to compare with {host}; give the server a new certificate"
+        ),
+        _ => format!("is for {names}, not for {host}; connect by a name in it"),
+    };
+    format!("{problem}, or set ssl-mode=verify-ca")
+}
+
 #[cfg(test)]
 mod tests {
     use nix::errno::Errno;
-    use rustls::{AlertDescription, Error, InvalidMessage};
+    use rustls::AlertDescription;
 
     use super::*;
 

@@ -1,7 +1,9 @@
 //! Whom a TLS connection trusts: the authorities in `ssl-ca` alone, or those of
 //! browsers if there is no such file.
 
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::{fs, io};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
@@ -16,17 +18,107 @@ use rustls::{
 };
 
 use super::certificate::{ALT_NAMES, Certificate, NAME_CONSTRAINTS, verifies};
-use super::tls::{Files, KeyFile, Mode};
-use crate::store::Field;
+use crate::store::{Field, Fields, UrlError};
+use crate::system::errors::describe;
+use crate::system::files::{as_text, expand_home};
 
 const INVALID: &str = "a certificate in the file is damaged or cut off; copy the whole file again";
 
-/// Returns the settings for TLS.
-///
-/// # Errors
-///
-/// Returns the field whose file is invalid, and the reason.
-pub(in crate::store) fn config(mode: Mode, files: &Files) -> Result<ClientConfig, (Field, String)> {
+/// How much TLS is required: `--ssl-mode` of MySQL's clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TlsMode {
+    /// No TLS.
+    Disabled,
+    /// TLS if the server offers it, without checking its identity.
+    Preferred,
+    /// TLS, without checking the server's identity.
+    Required,
+    /// The authority must have issued the server's certificate.
+    VerifyCa,
+    /// The certificate must also be for the host's name.
+    VerifyIdentity,
+    /// The same, but a self-signed certificate passes: the login has to verify it.
+    VerifyPassword,
+}
+
+impl TlsMode {
+    /// Case does not matter, and `-` and `_` are the same, as in option files.
+    pub(super) fn named(name: &str) -> Result<Self, &'static str> {
+        match name.to_ascii_lowercase().replace('_', "-").as_str() {
+            "disabled" => Ok(Self::Disabled),
+            "preferred" => Ok(Self::Preferred),
+            "required" => Ok(Self::Required),
+            "verify-ca" => Ok(Self::VerifyCa),
+            "verify-identity" => Ok(Self::VerifyIdentity),
+            "verify-password" => Ok(Self::VerifyPassword),
+            _ => Err(
+                "ssl-mode must be disabled, preferred, required, verify-password, verify-ca or \
+                 verify-identity",
+            ),
+        }
+    }
+
+    /// Returns whether an authority must have issued the server's certificate.
+    fn verifies(self) -> bool {
+        !matches!(self, Self::Disabled | Self::Preferred | Self::Required)
+    }
+}
+
+/// A file with certificates or a key, and what it contains.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct KeyFile {
+    pub(crate) path: PathBuf,
+    pub(crate) text: Vec<u8>,
+}
+
+impl KeyFile {
+    /// Reads the file in a field, if there is one.
+    pub(crate) fn new(fields: &Fields, field: Field) -> Result<Option<Self>, UrlError> {
+        let read = |path: &str| {
+            Self::read(expand_home(path.as_ref())).map_err(|error| {
+                fields.wrong(field, &format!("cannot read {path}: {}", describe(&error)))
+            })
+        };
+        fields.filled(field).map(read).transpose()
+    }
+
+    fn read(path: PathBuf) -> io::Result<Self> {
+        let mut text = fs::read(&path)?;
+        // `cat` joins files with their byte order marks, and adds no missing line end.
+        let pem = String::from_utf8_lossy(&as_text(&text))
+            .replace('\u{feff}', "")
+            .replace("----------BEGIN", "-----\n-----BEGIN");
+        if pem.contains("-----BEGIN") {
+            text = Vec::from_iter(pem.lines().map(str::trim)).join("\n").into();
+        }
+        Ok(Self { path, text })
+    }
+}
+
+/// The files in `ssl-ca`, and in `ssl-cert` and `ssl-key`.
+#[derive(PartialEq, Eq)]
+pub(crate) struct TlsFiles {
+    pub(crate) authority: Option<KeyFile>,
+    pub(crate) identity: Option<(KeyFile, KeyFile)>,
+}
+
+impl TlsFiles {
+    pub(super) fn read_again(&self) -> io::Result<Self> {
+        let again = |file: &KeyFile| KeyFile::read(file.path.clone());
+        Ok(Self {
+            authority: self.authority.as_ref().map(again).transpose()?,
+            identity: match &self.identity {
+                Some((chain, key)) => Some((again(chain)?, again(key)?)),
+                None => None,
+            },
+        })
+    }
+}
+
+/// The field whose file is invalid, and the reason.
+type BadFile = (Field, &'static str);
+
+pub(super) fn config(mode: TlsMode, files: &TlsFiles) -> Result<ClientConfig, BadFile> {
     let mut provider = ring::default_provider();
     // MySQL asks for this one, and MariaDB takes three times as long for P-384.
     provider.kx_groups = vec![kx_group::SECP256R1, kx_group::X25519, kx_group::SECP384R1];
@@ -36,16 +128,11 @@ pub(in crate::store) fn config(mode: Mode, files: &Files) -> Result<ClientConfig
     let verifier = verifier.map_err(|why| (Field::SslCa, why))?;
     let config = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
-        .map_err(|_| {
-            (
-                Field::SslMode,
-                "this build supports no TLS version".to_owned(),
-            )
-        })?
+        .map_err(|_| (Field::SslMode, "this build supports no TLS version"))?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
     match &files.identity {
-        Some((chain, key)) if mode != Mode::Disabled => {
+        Some((chain, key)) if mode != TlsMode::Disabled => {
             let identity = SingleCertAndKey::from(identity(chain, key, &provider)?);
             Ok(config.with_client_cert_resolver(Arc::new(identity)))
         }
@@ -58,27 +145,23 @@ fn identity(
     chain: &KeyFile,
     key: &KeyFile,
     provider: &CryptoProvider,
-) -> Result<CertifiedKey, (Field, String)> {
+) -> Result<CertifiedKey, BadFile> {
     let chain = certificates(&chain.text).map_err(|why| (Field::SslCert, why))?;
-    let own = Certificate::new(&chain[0]).ok_or((Field::SslCert, INVALID.to_owned()))?;
-    let in_key = |why: &str| (Field::SslKey, why.to_owned());
-    let key = private_key(&key.text).map_err(|why| in_key(&why))?;
-    let key = provider.key_provider.load_private_key(key).map_err(|_| {
-        in_key("unsupported key; use RSA (2048 to 4096 bits), P-256, P-384 or Ed25519")
-    })?;
-    if key
-        .public_key()
-        .is_some_and(|public| !public.ends_with(own.key))
-    {
-        return Err(in_key(
-            "it is not the key of ssl-cert; name the matching one",
-        ));
+    let own = Certificate::new(&chain[0]).ok_or((Field::SslCert, INVALID))?;
+    let key = private_key(&key.text).map_err(|why| (Field::SslKey, why))?;
+    let Ok(key) = provider.key_provider.load_private_key(key) else {
+        let why = "unsupported key; use RSA (2048 to 4096 bits), P-256, P-384 or Ed25519";
+        return Err((Field::SslKey, why));
+    };
+    if key.public_key().is_some_and(|key| !key.ends_with(own.key)) {
+        let why = "it is not the key of ssl-cert; name the matching one";
+        return Err((Field::SslKey, why));
     }
     Ok(CertifiedKey::new(chain, key))
 }
 
 /// Reads certificates in PEM format, or a single one in DER.
-fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
+fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(file).collect();
     match (all.map_err(|error| reason(&error))?, file) {
         (all, _) if !all.is_empty() => Ok(all),
@@ -89,27 +172,27 @@ fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
 }
 
 /// Reads a key in PEM or DER format.
-fn private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
+fn private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str> {
     PrivateKeyDer::from_pem_slice(file)
         .or_else(|error| PrivateKeyDer::try_from(file.to_vec()).map_err(|_| reason(&error)))
 }
 
-fn reason(error: &pem::Error) -> String {
+fn reason(error: &pem::Error) -> &'static str {
     match error {
         pem::Error::NoItemsFound => {
-            "the file does not contain it in DER or PEM format, unencrypted".to_owned()
+            "the file does not contain it in DER or PEM format, unencrypted"
         }
         pem::Error::MissingSectionEnd { .. } => {
-            "the PEM file lacks an END line; copy the whole file again".to_owned()
+            "the PEM file lacks an END line; copy the whole file again"
         }
-        _ => "the PEM file is damaged or encrypted; use an intact, unencrypted copy".to_owned(),
+        _ => "the PEM file is damaged or encrypted; use an intact, unencrypted copy",
     }
 }
 
 /// Verifies as much of a certificate as the mode asks for.
 #[derive(Debug)]
 struct Verifier {
-    mode: Mode,
+    mode: TlsMode,
     /// The certificates in `ssl-ca`.
     named: Vec<CertificateDer<'static>>,
     roots: RootCertStore,
@@ -118,10 +201,10 @@ struct Verifier {
 
 impl Verifier {
     fn new(
-        mode: Mode,
+        mode: TlsMode,
         file: Option<&KeyFile>,
         algorithms: WebPkiSupportedAlgorithms,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, &'static str> {
         let (mut named, mut roots) = (Vec::new(), RootCertStore::empty());
         match file.filter(|_| mode.verifies()) {
             Some(file) => named = certificates(&file.text)?,
@@ -140,7 +223,7 @@ impl Verifier {
         })
     }
 
-    /// Returns whether an authority in `ssl-ca` that may issue any name has itself signed it.
+    /// Returns whether it is directly signed by an authority in `ssl-ca` without name constraints.
     fn has_issued(&self, certificate: &Certificate<'_>) -> bool {
         !self.named.is_empty()
             && self.roots.roots.iter().any(|root| {
@@ -168,15 +251,10 @@ impl Verifier {
     ) -> Option<Result<HandshakeSignatureValid, Error>> {
         if self.mode.verifies() {
             let key = Certificate::new(der).filter(|read| read.is_version_1)?.key;
-            let (_, all) = self
-                .algorithms
-                .mapping
-                .iter()
-                .find(|pair| pair.0 == signed.scheme)?;
-            if !all
-                .iter()
-                .any(|with| verifies(key, *with, message, signed.signature()))
-            {
+            let mut schemes = self.algorithms.mapping.iter();
+            let (_, all) = schemes.find(|(scheme, _)| *scheme == signed.scheme)?;
+            let fits = |with| verifies(key, with, message, signed.signature());
+            if !all.iter().copied().any(fits) {
                 return Some(Err(CertificateError::BadSignature.into()));
             }
         }
@@ -209,7 +287,7 @@ impl ServerCertVerifier for Verifier {
         }
         let read = Certificate::new(certificate).ok_or(CertificateError::BadEncoding)?;
         read.check_dates(now)?;
-        if self.mode == Mode::VerifyPassword && read.is_self_issued() {
+        if self.mode == TlsMode::VerifyPassword && read.is_self_issued() {
             return Ok(ServerCertVerified::assertion());
         }
         let parsed = || ParsedCertificate::try_from(certificate);
@@ -230,7 +308,7 @@ impl ServerCertVerifier for Verifier {
             .common_name()
             .filter(|_| self.reads_common_name(others));
         match (read.extension(ALT_NAMES), common) {
-            _ if self.mode == Mode::VerifyCa => {}
+            _ if self.mode == TlsMode::VerifyCa => {}
             (Some(_), _) => verify_server_name(&parsed()?, name)?,
             (None, Some(common)) if is_for(common, name) => {}
             (None, _) => Err(CertificateError::NotValidForNameContext {
@@ -244,25 +322,23 @@ impl ServerCertVerifier for Verifier {
     fn verify_tls12_signature(
         &self,
         message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
+        der: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.check_key(message, certificate, signature)
-            .unwrap_or_else(|| {
-                crypto::verify_tls12_signature(message, certificate, signature, &self.algorithms)
-            })
+        self.check_key(message, der, signed).unwrap_or_else(|| {
+            crypto::verify_tls12_signature(message, der, signed, &self.algorithms)
+        })
     }
 
     fn verify_tls13_signature(
         &self,
         message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
+        der: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.check_key(message, certificate, signature)
-            .unwrap_or_else(|| {
-                crypto::verify_tls13_signature(message, certificate, signature, &self.algorithms)
-            })
+        self.check_key(message, der, signed).unwrap_or_else(|| {
+            crypto::verify_tls13_signature(message, der, signed, &self.algorithms)
+        })
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -283,10 +359,10 @@ mod tests {
         };
         let algorithms = ring::default_provider().signature_verification_algorithms;
         let roots = |mode, file| Verifier::new(mode, file, algorithms).map(|made| made.roots);
-        for mode in [Mode::VerifyCa, Mode::VerifyIdentity] {
+        for mode in [TlsMode::VerifyCa, TlsMode::VerifyIdentity] {
             assert_eq!(roots(mode, Some(&file)).expect("a file").len(), 1);
         }
-        let browsers = roots(Mode::VerifyIdentity, None).expect("they are built in");
+        let browsers = roots(TlsMode::VerifyIdentity, None).expect("they are built in");
         assert!(browsers.len() > 50);
     }
 
