@@ -1,19 +1,8 @@
 //! The table of stores. Its rows are all that the rest of dblock knows of a store.
 
-use super::endpoint::Endpoint;
-#[cfg(feature = "etcd")]
-use super::etcd;
-use super::fields::{Fields, Said};
-#[cfg(feature = "mysql")]
-use super::mysql;
+use super::endpoint::{Driver, Endpoint};
+use super::fields::UrlError;
 use super::offers::{Need, Offers};
-#[cfg(feature = "redis")]
-use super::redis;
-#[cfg(feature = "sqlite")]
-use super::sqlite;
-use super::url::UrlError;
-#[cfg(feature = "zookeeper")]
-use super::zookeeper;
 use crate::lock::Grant;
 
 /// How to log in to a store, and so which sources besides its URL may contain the
@@ -40,89 +29,48 @@ pub(super) struct Backend {
     pub(super) form: &'static str,
     pub(super) login: Login,
     /// `None` if it is not in this build.
-    code: Option<Code>,
-}
-
-/// The functions of a store's own module.
-#[derive(Debug)]
-pub(super) struct Code {
-    offers: Offers,
-    /// Parses the part of a URL after the scheme's colon.
-    pub(super) read: fn(rest: &str) -> Result<Said, UrlError>,
-    /// Returns the endpoint that the merged fields describe.
-    pub(super) build: fn(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError>,
+    driver: Option<Driver>,
 }
 
 pub(super) const BACKENDS: &[Backend] = &[
     Backend {
         scheme: "mysql",
-        tls_scheme: None,
         form: "mysql://USER@HOST[:PORT]/DATABASE",
         login: Login::OptionFiles,
-        #[cfg(not(feature = "mysql"))]
-        code: None,
         #[cfg(feature = "mysql")]
-        code: Some(Code {
-            offers: mysql::OFFERS,
-            read: mysql::read_url,
-            build: mysql::endpoint,
-        }),
+        driver: Some(super::mysql::DRIVER),
+        ..Backend::DEFAULT
     },
     Backend {
         scheme: "sqlite",
-        tls_scheme: None,
         form: "sqlite:PATH",
         login: Login::None,
-        #[cfg(not(feature = "sqlite"))]
-        code: None,
         #[cfg(feature = "sqlite")]
-        code: Some(Code {
-            offers: sqlite::OFFERS,
-            read: sqlite::read_url,
-            build: sqlite::endpoint,
-        }),
+        driver: Some(super::sqlite::DRIVER),
+        ..Backend::DEFAULT
     },
     Backend {
         scheme: "redis",
         tls_scheme: Some("rediss"),
         form: "redis://HOST[:PORT]",
-        login: Login::Password,
-        #[cfg(not(feature = "redis"))]
-        code: None,
         #[cfg(feature = "redis")]
-        code: Some(Code {
-            offers: redis::OFFERS,
-            read: redis::read_url,
-            build: redis::endpoint,
-        }),
+        driver: Some(super::redis::DRIVER),
+        ..Backend::DEFAULT
     },
     Backend {
         scheme: "etcd",
         tls_scheme: Some("etcds"),
         form: "etcd://HOST[:PORT]",
-        login: Login::Password,
-        #[cfg(not(feature = "etcd"))]
-        code: None,
         #[cfg(feature = "etcd")]
-        code: Some(Code {
-            offers: etcd::OFFERS,
-            read: etcd::read_url,
-            build: etcd::endpoint,
-        }),
+        driver: Some(super::etcd::DRIVER),
+        ..Backend::DEFAULT
     },
     Backend {
         scheme: "zookeeper",
-        tls_scheme: None,
         form: "zookeeper://HOST[:PORT]",
-        login: Login::Password,
-        #[cfg(not(feature = "zookeeper"))]
-        code: None,
         #[cfg(feature = "zookeeper")]
-        code: Some(Code {
-            offers: zookeeper::OFFERS,
-            read: zookeeper::read_url,
-            build: zookeeper::endpoint,
-        }),
+        driver: Some(super::zookeeper::DRIVER),
+        ..Backend::DEFAULT
     },
 ];
 
@@ -145,22 +93,26 @@ pub(super) fn own_scheme(scheme: &str) -> String {
 }
 
 impl Backend {
-    pub(super) fn code(&self) -> Result<&Code, UrlError> {
-        let left_out = || {
-            let feature = self.scheme;
-            UrlError::new(format!(
-                "this dblock was built without the Cargo feature '{feature}'"
-            ))
-        };
-        self.code.as_ref().ok_or_else(left_out)
+    const DEFAULT: Self = Self {
+        scheme: "",
+        tls_scheme: None,
+        form: "",
+        login: Login::Password,
+        driver: None,
+    };
+
+    pub(super) fn driver(&self) -> Result<&Driver, UrlError> {
+        let feature = self.scheme;
+        let why = || format!("this dblock was built without the Cargo feature '{feature}'");
+        self.driver.as_ref().ok_or_else(|| UrlError::new(why()))
     }
 }
 
 /// Returns the offers of all stores in this build.
 #[must_use]
 pub fn offers() -> Vec<Offers> {
-    let codes = BACKENDS.iter().filter_map(|backend| backend.code.as_ref());
-    codes.map(|code| code.offers).collect()
+    let drivers = BACKENDS.iter().flat_map(|backend| &backend.driver);
+    drivers.map(|driver| driver.offers).collect()
 }
 
 /// Returns why the store of an endpoint cannot do what is needed, if so.
@@ -179,7 +131,7 @@ pub fn refusal(endpoint: &dyn Endpoint, needs: &[(&'static str, Need)]) -> Optio
 )]
 pub fn fence(table: &str, grant: &Grant) -> Option<String> {
     #[cfg(feature = "mysql")]
-    return Some(mysql::fence(table, grant));
+    return Some(super::mysql::fence(table, grant));
     #[cfg(not(feature = "mysql"))]
     None
 }

@@ -4,9 +4,20 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use super::contract::Store;
+use super::fields::{Fields, UrlError, UrlFields};
 use super::offers::Offers;
 use crate::lock::Grant;
 use crate::system::clock::Tick;
+
+/// What a store's module exports.
+#[derive(Debug)]
+pub(super) struct Driver {
+    pub(super) offers: Offers,
+    /// Parses the part of a URL after the scheme's colon.
+    pub(super) read_url: fn(rest: &str) -> Result<UrlFields, UrlError>,
+    /// Builds the endpoint from the fields of all sources.
+    pub(super) endpoint: fn(&Fields) -> Result<Box<dyn Endpoint>, UrlError>,
+}
 
 /// The time limits of a store, and its optional parts.
 #[derive(Clone, Copy, Debug)]
@@ -49,9 +60,8 @@ pub trait Endpoint: Debug + Send + Sync {
         Vec::new()
     }
 
-    /// Returns from when on the distance to the server no longer explains that a call
-    /// has no answer, which is at least `patience` after it was `asked`. Returns `None`
-    /// while a store of this endpoint is still logging in.
+    /// Returns when network latency stops explaining an unanswered call: at least `patience`
+    /// after it was `asked`. Returns `None` while a store of this endpoint is logging in.
     #[doc(hidden)]
     fn overdue_at(&self, asked: Tick, patience: Duration) -> Option<Tick> {
         Some(asked + patience)

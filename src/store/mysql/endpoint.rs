@@ -1,66 +1,38 @@
-//! The endpoint of a server, before there is a connection.
+//! What is known about MySQL before there is a connection.
 
-use std::time::Duration;
-
-use super::locks;
-use super::schema::{self, SCHEMA};
-use super::server::Server;
+use super::database::{Database, URL};
 use super::store::MysqlStore;
-use crate::lock::Grant;
-use crate::store::net::Site;
-use crate::store::{Endpoint, Fields, Limits, Offers, Store, UrlError};
-use crate::system::clock::Tick;
+use super::{locks, schema};
+use crate::store::endpoint::Driver;
+use crate::store::net::{ServerEndpoint, Site, SqlAccess};
+use crate::store::{Endpoint, Fields, Offers, UrlError};
 
-pub(in crate::store) const OFFERS: Offers = Offers {
-    schema: Some(SCHEMA),
-    ..Offers::everything(&["MySQL", "MariaDB"])
+pub(in crate::store) const DRIVER: Driver = Driver {
+    offers: Offers {
+        schema: Some(schema::SCHEMA),
+        ..Offers::everything(&["MySQL", "MariaDB"])
+    },
+    read_url: |rest| URL.read(rest),
+    endpoint,
 };
 
-/// Returns the endpoint that these fields describe.
-pub(in crate::store) fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
-    Ok(Box::new(Server::new(fields)?))
-}
-
-impl Endpoint for Server {
-    fn open(&self, limits: Limits) -> Box<dyn Store> {
-        Box::new(MysqlStore::new(self.clone(), limits))
-    }
-
-    fn overdue_at(&self, asked: Tick, patience: Duration) -> Option<Tick> {
-        // A login takes about three round trips, and a call one or two.
-        let login = self.last_login().clone()?;
-        Some(asked.max(login.end) + patience.max(login.end - login.start))
-    }
-
-    fn offers(&self) -> Offers {
-        OFFERS
-    }
-
-    fn hosts(&self) -> Vec<(String, Box<dyn Endpoint>)> {
-        let only = |site| Self {
-            site,
-            ..self.clone()
-        };
-        self.site.endpoints(only)
-    }
-
-    fn schema(&self) -> Option<String> {
-        let host = match self.site {
-            Site::Socket(_) => "localhost",
-            Site::Hosts(_) => "%",
-        };
-        Some(schema::script(&self.database, self.user.as_deref(), host))
-    }
-
-    fn table(&self) -> Option<String> {
+fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
+    let database = Database::new(fields)?;
+    let sql = SqlAccess {
+        database: database.name.clone(),
         // Valid in any database and `sql_mode`.
-        Some(format!(
-            "`{}`.dblock_lock",
-            self.database.replace('`', "``")
-        ))
-    }
-
-    fn fence(&self, grant: &Grant) -> Option<String> {
-        Some(locks::fence(&self.table()?, grant))
-    }
+        table: format!("`{}`.dblock_lock", database.name.replace('`', "``")),
+        schema: |server, database| match server.site {
+            Site::Socket(_) => schema::script(database, server.user.as_deref(), "localhost"),
+            Site::Hosts(_) => schema::script(database, server.user.as_deref(), "%"),
+        },
+        fence: locks::fence,
+    };
+    let (all, offers) = (database.server.clone(), DRIVER.offers);
+    let mut endpoint = ServerEndpoint::new("mysql", all, offers, move |server, limits| {
+        let database = database.clone();
+        Box::new(MysqlStore::new(Database { server, ..database }, limits))
+    });
+    endpoint.sql = Some(sql);
+    Ok(endpoint)
 }

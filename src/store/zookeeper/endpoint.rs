@@ -1,75 +1,56 @@
-//! The server's address and settings, from its URL and other sources.
-
-use std::fmt;
+//! The settings of ZooKeeper.
 
 use super::server::ZooKeeperCells;
 use crate::store::cells::CellStore;
-use crate::store::net::{self, Defaults, Site, Tls};
-use crate::store::url::UrlError;
-use crate::store::{Endpoint, Feature, Field, Fields, Limits, Offers, Said, Secret, Store};
+use crate::store::endpoint::Driver;
+use crate::store::net::{Server, ServerEndpoint, TLS_PARAMETERS, UrlSyntax};
+use crate::store::{Endpoint, Feature, Field, Fields, Offers, UrlError, UrlFields};
 
-const DEFAULTS: Defaults = Defaults {
-    port: 2181,
+pub(in crate::store) const DRIVER: Driver = Driver {
+    // Only the server knows its longest lease.
+    offers: Offers {
+        lacks: &[Feature::History, Feature::Sql],
+        ..Offers::everything(&["ZooKeeper"])
+    },
+    read_url,
+    endpoint,
+};
+
+const URL: UrlSyntax = UrlSyntax {
     form: "zookeeper://HOST[:PORT]",
+    port: 2181,
+    parameters: TLS_PARAMETERS,
 };
 
-/// What it offers. Only the server knows its longest lease.
-pub(in crate::store) const OFFERS: Offers = Offers {
-    lacks: &[Feature::History, Feature::Sql],
-    ..Offers::everything(&["ZooKeeper"])
-};
-
-/// Parameters of a URL, after its `?`.
-const PARAMETERS: &[Field] = &[Field::SslMode, Field::SslCa, Field::SslCert, Field::SslKey];
-
-/// How to reach a server and log in.
-#[derive(Clone)]
-pub(super) struct Server {
-    pub(super) site: Site,
-    pub(super) tls: Tls,
-    pub(super) login: Option<(String, Secret)>,
-    /// The node below which everything is: empty, or `/` and a path.
-    pub(super) root: String,
-}
-
-impl fmt::Display for Server {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.site.fmt(f)
-    }
-}
-
-/// Shows the server without its secret.
-impl fmt::Debug for Server {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "ZooKeeper at {self}")
-    }
-}
-
-/// Parses the part of a `zookeeper:` URL after the colon.
-pub(in crate::store) fn read_url(rest: &str) -> Result<Said, UrlError> {
+fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
     // Unlike a database, the path has several parts.
     let (place, query) = rest.split_at(rest.find('?').unwrap_or(rest.len()));
-    let parts: Vec<&str> = place.splitn(4, '/').collect();
-    let rest = match parts[..] {
-        ["", "", hosts, path] => format!("//{hosts}/{}{query}", path.replace('/', "%2F")),
-        _ => rest.to_owned(),
-    };
-    net::read_url(&rest, PARAMETERS, DEFAULTS)
+    match place.splitn(4, '/').collect::<Vec<_>>()[..] {
+        ["", "", hosts, path] => {
+            URL.read(&format!("//{hosts}/{}{query}", path.replace('/', "%2F")))
+        }
+        _ => URL.read(rest),
+    }
 }
 
-/// Returns the endpoint that these fields describe.
-pub(in crate::store) fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
-    Ok(Box::new(Server::new(fields)?))
+fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
+    let (server, root) = (Server::new(fields, &URL, false)?, root(fields)?);
+    let endpoint =
+        ServerEndpoint::new("ZooKeeper", server, DRIVER.offers, move |server, limits| {
+            let cells = ZooKeeperCells::new(server, root.clone(), limits);
+            Box::new(CellStore::new(cells))
+        });
+    Ok(endpoint)
 }
 
-/// Returns the node with this path.
+/// Returns the parent of all of dblock's nodes: empty, or `/` and a path.
 fn root(fields: &Fields) -> Result<String, UrlError> {
     let path = fields.get(Field::Database).unwrap_or_default();
     let path = path.trim_matches('/');
     let is_name = |name: &str| !matches!(name, "" | "." | "..");
     match path {
         "" => Ok(String::new()),
-        // What was meant as a password is not shown.
+        // The path is not quoted, because it may be part of a password.
         _ if path.contains('@') || !path.split('/').all(is_name) => {
             let why = "the path after the host is not the path of a node";
             Err(fields.wrong(Field::Database, &why))
@@ -78,63 +59,25 @@ fn root(fields: &Fields) -> Result<String, UrlError> {
     }
 }
 
-impl Server {
-    fn new(fields: &Fields) -> Result<Self, UrlError> {
-        let tls = Tls::new(fields)?;
-        let password = fields.get(Field::Password).unwrap_or_default();
-        let login = |user: &str| (user.to_owned(), Secret::new(password.to_owned()));
-        Ok(Self {
-            site: Site::new(fields, tls.is_required(), DEFAULTS)?,
-            tls,
-            login: fields.get(Field::User).map(login),
-            root: root(fields)?,
-        })
-    }
-}
-
-impl Endpoint for Server {
-    fn open(&self, limits: Limits) -> Box<dyn Store> {
-        Box::new(CellStore::new(ZooKeeperCells::new(self.clone(), limits)))
-    }
-
-    fn offers(&self) -> Offers {
-        OFFERS
-    }
-
-    fn hosts(&self) -> Vec<(String, Box<dyn Endpoint>)> {
-        let only = |site| Self {
-            site,
-            ..self.clone()
-        };
-        self.site.endpoints(only)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn server(rest: &str) -> Result<Server, UrlError> {
-        let mut fields = Fields::default();
-        for (field, text) in read_url(rest)? {
-            fields.set(field, text, "test");
-        }
-        Server::new(&fields)
+    fn server(rest: &str) -> Result<(Server, String), UrlError> {
+        let fields = Fields::of_url(read_url(rest)?);
+        Ok((Server::new(&fields, &URL, false)?, root(&fields)?))
     }
 
     #[test]
     fn urls() {
-        let all = server("//me:pw@a,b:7/apps/locks?ssl-mode=disabled").expect("a URL");
+        let (all, root) = server("//me:pw@a,b:7/apps/locks?ssl-mode=disabled").expect("a URL");
         assert_eq!(all.to_string(), "a:2181, b:7");
-        assert_eq!(all.root, "/apps/locks");
-        assert_eq!(
-            all.login.as_ref().map(|(user, _)| user.as_str()),
-            Some("me")
-        );
+        assert_eq!(root, "/apps/locks");
+        assert_eq!(all.login(), Some(("me", "pw")));
         assert!(!format!("{all:?}").contains("pw"));
         for plain in ["//localhost", "//localhost/"] {
-            let plain = server(plain).expect("a URL");
-            assert_eq!((plain.root.as_str(), plain.login), ("", None));
+            let (plain, root) = server(plain).expect("a URL");
+            assert_eq!((root.as_str(), plain.login()), ("", None));
         }
         for wrong in [
             "//a/x,b/x",

@@ -1,0 +1,68 @@
+//! The settings of a database in MySQL.
+
+use super::public_key::ServerKey;
+use crate::store::net::{Server, UrlSyntax};
+use crate::store::{Field, Fields, UrlError};
+
+pub(super) const URL: UrlSyntax = UrlSyntax {
+    form: "mysql://USER@HOST[:PORT]/DATABASE",
+    port: 3306,
+    parameters: &[
+        Field::Socket,
+        Field::SslMode,
+        Field::SslCa,
+        Field::SslCert,
+        Field::SslKey,
+        Field::ServerPublicKeyPath,
+        Field::GetServerPublicKey,
+        Field::Lock,
+    ],
+};
+
+/// The sockets of Debian's packages, Red Hat's, and the vendors' archives.
+const USUAL_SOCKETS: [&str; 3] = [
+    "/run/mysqld/mysqld.sock",
+    "/var/lib/mysql/mysql.sock",
+    "/tmp/mysql.sock",
+];
+
+#[derive(Clone, Debug)]
+pub(super) struct Database {
+    pub(super) server: Server,
+    pub(super) name: String,
+    /// The sockets that `localhost` may mean to MySQL's clients.
+    pub(super) sockets: Vec<String>,
+    pub(super) public_key: ServerKey,
+    /// Whether a user-level lock protects each lease.
+    pub(super) locks_row: bool,
+}
+
+impl Database {
+    pub(super) fn new(fields: &Fields) -> Result<Self, UrlError> {
+        let name = fields.get(Field::Database);
+        let name = name.ok_or_else(|| URL.missing(Field::Database))?;
+        let locks_row = match fields.get(Field::Lock) {
+            None => false,
+            Some("row") => true,
+            Some(_) => return Err(fields.wrong(Field::Lock, &"must be 'row', if it is given")),
+        };
+        let is_localhost =
+            fields.get(Field::Host) == Some("localhost") && fields.get(Field::Protocol).is_none();
+        // Debian's files name a socket even on hosts without a server, and released versions
+        // keep the locks of `localhost` with TLS behind its port.
+        let source = |field| fields.origin(field)?.split(", line ").next();
+        let tls_on_socket = !is_localhost || source(Field::Host) == source(Field::Socket);
+        let sockets = match fields.get(Field::Socket) {
+            _ if !is_localhost => Vec::new(),
+            Some(named) => vec![named.to_owned()],
+            None => USUAL_SOCKETS.map(str::to_owned).into(),
+        };
+        Ok(Self {
+            server: Server::new(fields, &URL, tls_on_socket)?,
+            name: name.to_owned(),
+            sockets,
+            public_key: ServerKey::new(fields)?,
+            locks_row,
+        })
+    }
+}

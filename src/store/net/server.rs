@@ -1,0 +1,171 @@
+//! A server's hosts, TLS and login, and the endpoint of every store that has them.
+
+use std::fmt;
+use std::ops::Range;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use super::site::Site;
+use super::tls::Tls;
+use super::url::UrlSyntax;
+use crate::lock::Grant;
+use crate::store::{Endpoint, Field, Fields, Limits, Offers, Secret, Store, UrlError};
+use crate::system::clock::Tick;
+
+/// How to reach a server and log in.
+#[derive(Clone)]
+pub(crate) struct Server {
+    pub(crate) site: Site,
+    pub(crate) tls: Tls,
+    pub(crate) user: Option<String>,
+    pub(crate) password: Option<Secret>,
+    /// Whether `doctor` has picked this host. It also examines those that cannot keep locks.
+    pub(crate) is_examined: bool,
+    last_login: Arc<Mutex<Option<Range<Tick>>>>,
+}
+
+impl Server {
+    /// With `tls_on_socket`, requiring TLS does not rule out a Unix socket.
+    pub(crate) fn new(
+        fields: &Fields,
+        url: &UrlSyntax,
+        tls_on_socket: bool,
+    ) -> Result<Self, UrlError> {
+        let tls = Tls::new(fields)?;
+        let text = |field| fields.get(field).map(str::to_owned);
+        Ok(Self {
+            site: Site::new(fields, tls.is_required() && !tls_on_socket, url)?,
+            tls,
+            user: text(Field::User),
+            password: text(Field::Password).map(Secret::new),
+            is_examined: false,
+            last_login: Arc::default(),
+        })
+    }
+
+    pub(crate) fn password(&self) -> Option<&str> {
+        self.password.as_ref().map(Secret::reveal)
+    }
+
+    /// Returns user and password, if there is a user.
+    pub(crate) fn login(&self) -> Option<(&str, &str)> {
+        Some((self.user.as_deref()?, self.password().unwrap_or_default()))
+    }
+
+    /// Returns the same server with only one of its hosts.
+    pub(crate) fn only(&self, host: usize) -> Self {
+        let mut server = self.clone();
+        if let Site::Hosts(hosts) = &mut server.site {
+            *hosts = vec![hosts.swap_remove(host)];
+        }
+        server
+    }
+
+    /// Returns when the latest login of any clone began and ended, once it has succeeded.
+    pub(super) fn last_login(&self) -> MutexGuard<'_, Option<Range<Tick>>> {
+        let login = self.last_login.lock();
+        login.unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Display for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.site.fmt(f)
+    }
+}
+
+/// Omits the login: for Redis, even the user may be a password.
+impl fmt::Debug for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct ServerEndpoint {
+    name: &'static str,
+    server: Server,
+    offers: Offers,
+    open: Arc<dyn Fn(Server, Limits) -> Box<dyn Store> + Send + Sync>,
+    /// Whether the store uses all hosts at once instead of choosing one.
+    pub(crate) is_quorum: bool,
+    pub(crate) sql: Option<SqlAccess>,
+}
+
+/// The statements that an SQL store prints for administrators and jobs.
+#[derive(Clone)]
+pub(crate) struct SqlAccess {
+    pub(crate) database: String,
+    pub(crate) table: String,
+    pub(crate) schema: fn(&Server, database: &str) -> String,
+    pub(crate) fence: fn(table: &str, &Grant) -> String,
+}
+
+impl ServerEndpoint {
+    pub(crate) fn new(
+        name: &'static str,
+        server: Server,
+        offers: Offers,
+        open: impl Fn(Server, Limits) -> Box<dyn Store> + Send + Sync + 'static,
+    ) -> Box<Self> {
+        Box::new(Self {
+            name,
+            server,
+            offers,
+            open: Arc::new(open),
+            is_quorum: false,
+            sql: None,
+        })
+    }
+}
+
+impl fmt::Debug for ServerEndpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} at {}", self.name, self.server)
+    }
+}
+
+impl Endpoint for ServerEndpoint {
+    fn open(&self, limits: Limits) -> Box<dyn Store> {
+        (self.open)(self.server.clone(), limits)
+    }
+
+    fn hosts(&self) -> Vec<(String, Box<dyn Endpoint>)> {
+        let only = |host| -> (_, Box<dyn Endpoint>) {
+            let mut only = self.clone();
+            only.server = self.server.only(host);
+            only.server.is_examined = true;
+            (only.server.to_string(), Box::new(only))
+        };
+        match &self.server.site {
+            Site::Hosts(hosts) if !self.is_quorum => (0..hosts.len()).map(only).collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    fn overdue_at(&self, asked: Tick, patience: Duration) -> Option<Tick> {
+        if self.sql.is_none() {
+            return Some(asked + patience);
+        }
+        // A login takes about three round trips, and a call one or two.
+        let login = self.server.last_login().clone()?;
+        Some(asked.max(login.end) + patience.max(login.end - login.start))
+    }
+
+    fn offers(&self) -> Offers {
+        self.offers
+    }
+
+    fn schema(&self) -> Option<String> {
+        let sql = self.sql.as_ref()?;
+        Some((sql.schema)(&self.server, &sql.database))
+    }
+
+    fn table(&self) -> Option<String> {
+        self.sql.as_ref().map(|sql| sql.table.clone())
+    }
+
+    fn fence(&self, grant: &Grant) -> Option<String> {
+        self.sql.as_ref().map(|sql| (sql.fence)(&sql.table, grant))
+    }
+}
