@@ -48,12 +48,10 @@ pub fn give_back(
     limit: Duration,
 ) -> Result<Released, StoreError> {
     retry_until(limit, |doubtful| {
-        let released = store.release(grant, end, entry)?;
-        Ok(if doubtful {
-            Released::Released
-        } else {
-            released
-        })
+        match store.release(grant, end, entry)? {
+            _ if doubtful => Ok(Released::Released),
+            released => Ok(released),
+        }
     })
 }
 
@@ -72,13 +70,10 @@ pub fn release(
     let Some(row) = rows.iter().find(|row| row.grant.owner == grant.owner) else {
         return Ok(Released::NotHeld);
     };
-    let was_held = row.state.is_live();
     let entry = Entry::given_back(row);
     let end = End::Finished { succeeded: true };
-    let released = give_back(store, grant, end, entry.as_ref(), limit)?;
-    Ok(if was_held {
-        released
-    } else {
-        Released::NotHeld
-    })
+    match give_back(store, grant, end, entry.as_ref(), limit)? {
+        released if row.state.is_live() => Ok(released),
+        _ => Ok(Released::NotHeld),
+    }
 }

@@ -5,12 +5,12 @@ use std::net::Shutdown;
 use std::os::unix::net::UnixListener;
 use std::time::Duration;
 
-use super::protocol::{Conn, Packets};
-use super::server::Server;
+use super::database::Database;
+use super::protocol::{Connection, Packets};
 use super::{fault, public_key};
 use crate::fuzz;
 use crate::store::Address;
-use crate::store::net::{Peer, Stream};
+use crate::store::net::{Dial, Peer, Stream};
 use crate::system::clock;
 
 // In a script, each packet is its sequence number and its payload, and `|` ends it. The lengths
@@ -27,7 +27,7 @@ fn player(mode: &str) -> impl Fn(&[u8]) -> bool + use<> {
     let listener = UnixListener::bind(folder.path().join("s")).expect("a socket");
     let url = format!("mysql://me:pass@a.example/d?ssl-mode={mode}");
     let address = Address::read(&url, "").expect("a URL");
-    let server = Server::new(&address.fields).expect("a server");
+    let database = Database::new(&address.fields).expect("a server");
     move |script| {
         let peer = Peer::Socket(folder.path().join("s").display().to_string());
         let limit = Duration::from_secs(3600);
@@ -46,8 +46,16 @@ fn player(mode: &str) -> impl Fn(&[u8]) -> bool + use<> {
             .collect();
         other.write_all(&sent).expect("room for the script");
         other.shutdown(Shutdown::Write).expect("a socket");
-        let read = Packets::greet(stream, &peer, &server).and_then(|(packets, greeting)| {
-            let mut conn = Conn::log_in(packets, &greeting, &server, &peer)?;
+        let server = &database.server;
+        let dial = Dial {
+            server,
+            peer,
+            host: 0,
+            deadline,
+            call: limit,
+        };
+        let read = Packets::greet(stream, &dial).and_then(|(packets, greeting)| {
+            let mut conn = Connection::log_in(packets, &greeting, &database, &dial)?;
             conn.send("SELECT 1", deadline)?;
             let mut rows = 0;
             while let Some(result) = conn.result()? {
@@ -56,7 +64,7 @@ fn player(mode: &str) -> impl Fn(&[u8]) -> bool + use<> {
             Ok(rows)
         });
         matches!(
-            read.map_err(|error| fault::at_login(&error, &server, false)),
+            read.map_err(|error| fault::at_login(&error, server, false)),
             Ok(1..)
         )
     }

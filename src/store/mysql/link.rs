@@ -1,20 +1,291 @@
 //! A connection that reconnects by itself. All statements go through it.
 
-use std::collections::HashSet;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::connect::{self, Connection};
-use super::fault::{self, Fault};
+use super::database::Database;
+use super::fault::{self, Recovery};
 use super::packet::{Exchange, Packet, StatementResult};
-use super::protocol::Conn;
-use super::room;
-use super::server::Server;
-use super::session::{self, Lacks, Node, SESSION};
-use crate::store::net::Peer;
-use crate::store::{self, Canceller, Limits, StoreError};
+use super::protocol::Connection;
+use super::session::{self, HAS_GALERA, Lacks, Node, PRESET_CLOCK, SESSION, Wsrep};
+use super::{connect, room};
+use crate::store::StoreError::{self, Denied, Schema, Transient, Unavailable};
+use crate::store::net::{self, Dial, Dialer, Peer};
+use crate::store::{Canceller, Connected, Limits};
 use crate::system::clock::{self, Tick};
+
+type Result<T = StatementResult> = std::result::Result<T, StoreError>;
+
+#[derive(Debug)]
+pub(super) struct Link {
+    database: Database,
+    dialer: Dialer,
+    open: Option<Connection>,
+    /// Why [`Self::prepare`] failed, until a call has returned it.
+    early_error: Option<StoreError>,
+    /// Whether the connection holds a key's user-level lock, which the next waiter sleeps on.
+    has_baton: bool,
+    lacks: Lacks,
+    live: SharedSession,
+}
+
+impl fmt::Display for Link {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.database.server.fmt(f)
+    }
+}
+
+impl Link {
+    pub(super) fn new(database: Database, limits: Limits) -> Self {
+        Self {
+            dialer: Dialer::new(database.server.clone(), limits),
+            database,
+            open: None,
+            early_error: None,
+            has_baton: false,
+            lacks: Lacks::default(),
+            live: Arc::default(),
+        }
+    }
+
+    pub(super) fn canceller(&self) -> LinkCanceller {
+        LinkCanceller {
+            database: self.database.clone(),
+            limit: self.dialer.limits.connect,
+            live: Arc::clone(&self.live),
+        }
+    }
+
+    pub(super) fn take_connected(&mut self) -> Option<Connected> {
+        self.dialer.take_connected()
+    }
+
+    pub(super) fn set_holding(&mut self, is_holding: bool) {
+        self.dialer.is_holding = is_holding;
+    }
+
+    /// Adds advice for an administrator to the report of the connection.
+    pub(super) fn advise(&mut self, advice: Option<String>) {
+        if let Some(report) = &mut self.dialer.report {
+            report.advice = advice;
+        }
+    }
+
+    /// Returns the settings that the server has refused so far.
+    pub(super) fn lacks(&self) -> Lacks {
+        self.lacks
+    }
+
+    /// Returns whether the login would fail after a restart of the server.
+    pub(super) fn relies_on_cache(&self) -> bool {
+        self.open.as_ref().is_some_and(|open| open.relies_on_cache)
+    }
+
+    pub(super) fn has_baton(&self) -> bool {
+        self.has_baton
+    }
+
+    pub(super) fn set_baton(&mut self, has_baton: bool) {
+        self.has_baton = has_baton && self.open.is_some();
+    }
+
+    /// Connects ahead of the first call. That call returns any error, so that a wrong password
+    /// is not tried twice and a silent server is not waited for twice.
+    pub(super) fn prepare(&mut self) {
+        match self.take_connection() {
+            Ok(open) => self.open = Some(open),
+            Err(error) => self.early_error = Some(error),
+        }
+    }
+
+    /// Closes a lease's connection until its next renewal if the server has little room. This is
+    /// decided once: a server that fills up is the worst moment to give up a connection, and a
+    /// lease without one gains little by asking again.
+    pub(super) fn rest(&mut self) {
+        if self.open.is_none() || !self.dialer.may_part() {
+            return;
+        }
+        if self.dialer.stays_connected.is_none()
+            && let Ok(answers) = self.exchange_all(&[room::LIMIT.into(), room::CONNECTED.into()])
+            && let [Some(limit), Some(connected)] = [&answers[0], &answers[1]].map(room::number)
+        {
+            self.dialer.stays_connected = Some(net::has_room(connected, limit));
+        }
+        if self.dialer.stays_connected == Some(false) {
+            self.part();
+        }
+    }
+
+    /// Closes the connection until the next statement.
+    pub(super) fn part(&mut self) {
+        (self.open, self.has_baton) = (None, false);
+        *lock(&self.live) = None;
+    }
+
+    pub(super) fn exchange(&mut self, packet: &Packet) -> Exchange {
+        self.run(packet.statements(), Duration::ZERO)
+    }
+
+    /// Sends statements, and fails unless all are answered.
+    pub(super) fn exchange_all(&mut self, statements: &[String]) -> Result<Vec<StatementResult>> {
+        let exchange = self.run(statements, Duration::ZERO);
+        exchange.error.map_or(Ok(exchange.answers), Err)
+    }
+
+    /// Sends a statement that may take up to `longer` more than usual.
+    pub(super) fn exchange_later(&mut self, statement: String, longer: Duration) -> Result {
+        let mut exchange = self.run(&[statement], longer);
+        let answer = exchange.answers.pop().unwrap_or_default();
+        exchange.error.map_or(Ok(answer), Err)
+    }
+
+    pub(super) fn ask(&mut self, statement: impl Into<String>) -> Result {
+        self.exchange_later(statement.into(), Duration::ZERO)
+    }
+
+    /// Sends a query that the account may lack the privilege for, or the server may not support.
+    pub(super) fn ask_if_possible(
+        &mut self,
+        query: impl Into<String>,
+    ) -> Result<Option<StatementResult>> {
+        match self.ask(query) {
+            Err(Denied(_) | Schema(_) | Transient(_) | Unavailable(_)) => Ok(None),
+            other => other.map(Some),
+        }
+    }
+
+    /// Sends a query without the session's settings, so its answer is only a hint.
+    pub(super) fn peek(&mut self, query: &str) -> Result {
+        let mut open = self.take_connection()?;
+        let (deadline, mut answers) = (clock::now() + open.call, Vec::new());
+        let sent = self.send(&mut open, query, deadline, &mut answers);
+        self.open = Some(open);
+        sent.map_err(|error| self.recover(&error, false))?;
+        Ok(answers.pop().unwrap_or_default())
+    }
+
+    fn take_connection(&mut self) -> Result<Connection> {
+        match (self.open.take(), self.early_error.take()) {
+            (Some(open), _) => Ok(open),
+            (None, Some(error)) => Err(error),
+            (None, None) => connect::connect(&self.database, &mut self.dialer),
+        }
+    }
+
+    fn run(&mut self, statements: &[String], longer: Duration) -> Exchange {
+        let mut open = match self.take_connection() {
+            Ok(open) => open,
+            Err(error) => return Exchange::failed(error),
+        };
+        let (deadline, mut answers) = (clock::now() + open.call + longer, Vec::new());
+        let sent = self.send_with_settings(&mut open, statements, deadline, &mut answers);
+        self.open = Some(open);
+        let (answered, expected) = (answers.len(), SESSION + statements.len());
+        let error = match &sent {
+            Ok(()) if answered == expected => {
+                self.dialer.succeeded();
+                None
+            }
+            Ok(()) => {
+                self.part();
+                let text = format!("{self} answered {answered} of {expected} statements");
+                Some(Unavailable(text))
+            }
+            Err(error) => Some(self.recover(error, answered >= SESSION)),
+        };
+        Exchange {
+            answers: answers.split_off(SESSION.min(answered)),
+            error,
+            code: sent.err().and_then(|error| Some(fault::sent(&error)?.code)),
+        }
+    }
+
+    /// Gives up the connection or its host if the error calls for it. `is_set_up` says whether
+    /// the session has accepted its settings.
+    fn recover(&mut self, error: &mysql::Error, is_set_up: bool) -> StoreError {
+        let (server, recovery) = (&self.database.server, fault::recovery(error));
+        let error = fault::classify(error, &server.only(self.dialer.host()));
+        let (stays, error) = match recovery {
+            Recovery::SameConnection => (true, error),
+            Recovery::NewConnection => (false, error),
+            Recovery::NextHostIfAny if server.site.count() == 1 => (true, error),
+            Recovery::NextHostIfAny | Recovery::NextHost => (false, self.dialer.fail_over(error)),
+        };
+        if !(stays && is_set_up) {
+            self.part();
+        }
+        error
+    }
+
+    /// Sends the statements after the session's settings, and again if the server refuses a
+    /// setting that can be avoided. Each packet has the settings, because a pool may route each
+    /// to a different connection.
+    fn send_with_settings(
+        &mut self,
+        open: &mut Connection,
+        statements: &[String],
+        deadline: Tick,
+        answers: &mut Vec<StatementResult>,
+    ) -> mysql::Result<()> {
+        // The server must give up a blocked statement before the client does, or it may execute
+        // it when nobody waits any more. Its two limits add up, and are whole seconds.
+        let wait = open.call.saturating_sub(Duration::from_millis(500)) / 2;
+        let idle = self.dialer.limits.idle.as_secs().saturating_add(60);
+        let (wait, idle) = (wait.as_secs().max(1), idle.clamp(120, 31_536_000));
+        let (mut node, mut has_own_clock) = (Node::Ready, false);
+        loop {
+            let tried = (self.lacks, node, has_own_clock);
+            let packet = [&session::session(wait, idle, self.lacks, node), statements].concat();
+            answers.clear();
+            let sent = self.send(open, &packet.join(";\n"), deadline, answers);
+            let refusal = sent.as_ref().err().and_then(fault::sent);
+            let Some(refusal) = refusal.filter(|_| answers.len() < SESSION) else {
+                return sent;
+            };
+            let says = |part| refusal.message.contains(part);
+            match refusal.code {
+                1290 if says("secure-timestamp") => self.lacks.clock = true,
+                1193 if says("wsrep") => self.lacks.wsrep = Wsrep::Absent,
+                1231 if says(HAS_GALERA) => self.lacks.wsrep = Wsrep::Present,
+                // A Galera node that is not ready executes nothing but SET and SHOW.
+                1047 if answers.is_empty() => node = Node::Unready,
+                _ if says(PRESET_CLOCK) && !has_own_clock => {
+                    has_own_clock = true;
+                    self.send(open, session::OWN_CLOCK, deadline, &mut Vec::new())?;
+                }
+                _ => {}
+            }
+            if tried == (self.lacks, node, has_own_clock) {
+                return sent;
+            }
+        }
+    }
+
+    /// Sends a packet, reads its results into `answers`, and keeps the cancellers informed.
+    fn send(
+        &self,
+        open: &mut Connection,
+        packet: &str,
+        deadline: Tick,
+        answers: &mut Vec<StatementResult>,
+    ) -> mysql::Result<()> {
+        *lock(&self.live) = Some(ServerSession {
+            peer: open.peer.clone(),
+            number: open.number,
+            packet: packet.to_owned(),
+            is_heard: false,
+        });
+        open.send(packet, deadline)?;
+        while let Some(result) = open.result()? {
+            if let Some(live) = &mut *lock(&self.live) {
+                live.is_heard = true;
+            }
+            answers.push(result);
+        }
+        Ok(())
+    }
+}
 
 /// The open session, shared with the cancellers.
 type SharedSession = Arc<Mutex<Option<ServerSession>>>;
@@ -23,7 +294,6 @@ type SharedSession = Arc<Mutex<Option<ServerSession>>>;
 #[derive(Clone, Debug)]
 struct ServerSession {
     peer: Peer,
-    /// The server's number of the connection.
     number: u32,
     /// The last packet.
     packet: String,
@@ -44,371 +314,11 @@ impl ServerSession {
     }
 }
 
-/// The shortest lease that gives its connection up: a shorter one is renewed so often that
-/// it would gain nothing, and has less time for a login.
-const WORTH_PARTING: Duration = Duration::from_secs(10);
-
-/// A server, and the connection to it if there is one.
-pub(super) struct Link {
-    server: Server,
-    limits: Limits,
-    open: Option<Connection>,
-    holding: bool,
-    /// Whether a lease keeps its connection, once that is decided.
-    keeps: Option<bool>,
-    /// The host to try first.
-    first: usize,
-    /// The hosts that were read-only since the last one that was not.
-    read_only: HashSet<usize>,
-    /// Why a writable host failed since then.
-    hindrance: Option<String>,
-    /// The settings that the server refuses.
-    lacks: Lacks,
-    live: SharedSession,
-    /// The last new connection, until it is reported.
-    untold: Option<store::Connected>,
-}
-
-impl fmt::Debug for Link {
-    /// Omits the connection, which contains secrets.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.server.fmt(f)
-    }
-}
-
-impl fmt::Display for Link {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&self.server, f)
-    }
-}
-
-impl Link {
-    pub(super) fn new(server: Server, limits: Limits) -> Self {
-        Self {
-            server,
-            limits,
-            open: None,
-            holding: false,
-            keeps: None,
-            first: 0,
-            read_only: HashSet::new(),
-            hindrance: None,
-            lacks: Lacks::default(),
-            live: Arc::default(),
-            untold: None,
-        }
-    }
-
-    pub(super) fn canceller(&self) -> LinkCanceller {
-        LinkCanceller {
-            server: self.server.clone(),
-            limit: self.limits.connect,
-            live: Arc::clone(&self.live),
-        }
-    }
-
-    /// Returns the last new connection, once.
-    pub(super) fn take_connected(&mut self) -> Option<store::Connected> {
-        self.untold.take()
-    }
-
-    /// Sets whether a lease is held through this link. If so, new connections have
-    /// the time limit of a call.
-    pub(super) fn set_holding(&mut self, holding: bool) {
-        self.holding = holding;
-    }
-
-    /// Adds advice for an administrator to the report of the connection.
-    pub(super) fn advise(&mut self, advice: Option<String>) {
-        if let Some(connected) = &mut self.untold {
-            connected.advice = advice;
-        }
-    }
-
-    /// Sends a packet, and connects first if necessary.
-    pub(super) fn exchange(&mut self, packet: &Packet) -> Exchange {
-        self.exchange_statements(packet.statements(), Duration::ZERO)
-    }
-
-    /// Sends statements, and fails unless all are answered.
-    pub(super) fn exchange_all(
-        &mut self,
-        statements: &[String],
-    ) -> Result<Vec<StatementResult>, StoreError> {
-        let exchange = self.exchange_statements(statements, Duration::ZERO);
-        exchange.error.map_or(Ok(exchange.answers), Err)
-    }
-
-    /// Sends one statement.
-    pub(super) fn ask(
-        &mut self,
-        statement: impl Into<String>,
-    ) -> Result<StatementResult, StoreError> {
-        let mut answers = self.exchange_all(&[statement.into()])?;
-        Ok(answers.remove(0))
-    }
-
-    /// Sends a query that the account may not be allowed to make, or that the server
-    /// may not support.
-    pub(super) fn ask_if_possible(
-        &mut self,
-        statement: impl Into<String>,
-    ) -> Result<Option<StatementResult>, StoreError> {
-        match self.ask(statement) {
-            Ok(answer) => Ok(Some(answer)),
-            Err(
-                StoreError::Denied(_)
-                | StoreError::Schema(_)
-                | StoreError::Transient(_)
-                | StoreError::Unavailable(_),
-            ) => Ok(None),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// The session's settings are part of each packet, because a pool may give each
-    /// one another connection to the server. The answers may take up to `longer` more than
-    /// usual.
-    fn exchange_statements(&mut self, statements: &[String], longer: Duration) -> Exchange {
-        let mut open = match self.open.take() {
-            Some(open) => open,
-            None => match self.connect() {
-                Ok(open) => open,
-                Err(error) => return Exchange::failed(error),
-            },
-        };
-        let mut answers = Vec::new();
-        let deadline = clock::now() + open.call + longer;
-        let sent = self.send_with_settings(&mut open, statements, deadline, &mut answers);
-        let code = match &sent {
-            Err(mysql::Error::MySqlError(error)) => Some(error.code),
-            _ => None,
-        };
-        let expected = SESSION + statements.len();
-        let error = match sent {
-            Ok(()) if answers.len() == expected => {
-                self.read_only.clear();
-                self.hindrance = None;
-                self.open = Some(open);
-                None
-            }
-            Ok(()) => Some(StoreError::Unavailable(format!(
-                "{} answered {} of {expected} statements",
-                self.server,
-                answers.len(),
-            ))),
-            Err(error) => {
-                let host = open.host;
-                let fault = fault::classify(&error, &self.server.only(host));
-                if fault.other_host {
-                    self.first = host + 1;
-                }
-                let leaves = fault.other_host && self.server.site.count() > 1;
-                if fault.in_step && !leaves && answers.len() >= SESSION {
-                    self.open = Some(open);
-                }
-                Some(self.of_all_hosts(fault, host))
-            }
-        };
-        if self.open.is_none() {
-            self.set_live(None);
-        }
-        let answers = answers.split_off(SESSION.min(answers.len()));
-        Exchange {
-            answers,
-            error,
-            code,
-        }
-    }
-
-    /// Sends the statements after the session's settings, and again if the server
-    /// refuses a setting that can be avoided.
-    fn send_with_settings(
-        &mut self,
-        open: &mut Connection,
-        statements: &[String],
-        deadline: Tick,
-        answers: &mut Vec<StatementResult>,
-    ) -> mysql::Result<()> {
-        let mut has_own_clock = false;
-        let mut node = Node::Ready;
-        loop {
-            answers.clear();
-            let mut packet = self.session(open.call, node).to_vec();
-            packet.extend_from_slice(statements);
-            let packet = packet.join(";\n");
-            self.with_live(|live| {
-                live.packet.clone_from(&packet);
-                live.is_heard = false;
-            });
-            let heard = || self.with_live(|live| live.is_heard = true);
-            let sent = send(&mut open.conn, &packet, deadline, heard, answers);
-            let Err(error) = &sent else { return sent };
-            if answers.len() >= SESSION {
-                return sent;
-            }
-            if let Some(lacks) = fault::lacks(error, self.lacks) {
-                self.lacks = lacks;
-            } else if fault::is_preset_clock(error) && !has_own_clock {
-                has_own_clock = true;
-                let own_clock = session::OWN_CLOCK;
-                send(&mut open.conn, own_clock, deadline, || (), &mut Vec::new())?;
-            } else if answers.is_empty() && fault::is_unready(error) && node == Node::Ready {
-                node = Node::Unready;
-            } else {
-                return sent;
-            }
-        }
-    }
-
-    /// Sends a statement whose answer may take up to `longer` more than usual.
-    pub(super) fn exchange_later(
-        &mut self,
-        statement: String,
-        longer: Duration,
-    ) -> Result<StatementResult, StoreError> {
-        let mut exchange = self.exchange_statements(&[statement], longer);
-        match exchange.error {
-            Some(error) => Err(error),
-            None => Ok(exchange.answers.remove(0)),
-        }
-    }
-
-    /// Returns the settings that the server has refused so far.
-    pub(super) fn lacks(&self) -> Lacks {
-        self.lacks
-    }
-
-    /// Returns whether the login would fail after a restart of the server.
-    pub(super) fn relies_on_cache(&self) -> bool {
-        self.open
-            .as_ref()
-            .is_some_and(|open| open.conn.relies_on_cache)
-    }
-
-    /// Returns whether the open connection has the baton.
-    pub(super) fn has_baton(&self) -> bool {
-        self.open.as_ref().is_some_and(|open| open.baton)
-    }
-
-    /// Notes whether the open connection has the baton.
-    pub(super) fn set_baton(&mut self, baton: bool) {
-        if let Some(open) = &mut self.open {
-            open.baton = baton;
-        }
-    }
-
-    /// Closes the connection of a lease until its next renewal if the server has little
-    /// room. This is decided once: a server that fills up is the worst moment to give a
-    /// connection up, and whoever has none gains little by asking again.
-    pub(super) fn rest(&mut self) {
-        if !self.holding || self.open.is_none() || self.limits.idle < WORTH_PARTING {
-            return;
-        }
-        if self.keeps.is_none() {
-            let asked = [room::LIMIT, room::CONNECTED].map(str::to_owned);
-            self.keeps = self.exchange_all(&asked).ok().and_then(|answers| {
-                let [limit, connected] = [&answers[0], &answers[1]].map(room::number);
-                Some(room::is_left(connected?, limit?))
-            });
-        }
-        if self.keeps == Some(false) {
-            self.part();
-        }
-    }
-
-    /// Closes the connection until the next statement.
-    pub(super) fn part(&mut self) {
-        self.open = None;
-        self.set_live(None);
-    }
-
-    fn connect(&mut self) -> Result<Connection, StoreError> {
-        let limit = if self.holding {
-            self.limits.call
-        } else {
-            self.limits.connect
-        };
-        let begun = clock::now();
-        let call = self.limits.call;
-        let open = connect::connect(&self.server, self.first, call, limit, self.holding)?;
-        if self.keeps != Some(false) {
-            self.untold = Some(store::Connected {
-                to: open.peer.to_string(),
-                encrypted: open.conn.is_encrypted(),
-                took: clock::now() - begun,
-                advice: None,
-            });
-        }
-        self.first = open.host;
-        self.set_live(Some(ServerSession {
-            peer: open.peer.clone(),
-            number: open.conn.number,
-            packet: String::new(),
-            is_heard: false,
-        }));
-        Ok(open)
-    }
-
-    /// Returns what the error of one host means for the server as a whole. After a
-    /// read-only host, the next one is tried. Only when every host is read-only, the
-    /// server is: a host that does not answer may be the writable one, and another
-    /// may be about to take its place. The error of a writable host is more useful
-    /// than the fact that the others are replicas.
-    fn of_all_hosts(&mut self, fault: Fault, host: usize) -> StoreError {
-        let said = match fault.error {
-            StoreError::ReadOnly(said) => said,
-            error => {
-                if let StoreError::Transient(said) = &error
-                    && fault.other_host
-                {
-                    self.hindrance = Some(said.clone());
-                }
-                return error;
-            }
-        };
-        self.read_only.insert(host);
-        let count = self.server.site.count();
-        if self.read_only.len() < count {
-            return StoreError::Transient(self.hindrance.clone().unwrap_or(said));
-        }
-        self.read_only.clear();
-        if count == 1 {
-            return StoreError::ReadOnly(said);
-        }
-        StoreError::ReadOnly(format!("none of {} accepts writes: {said}", self.server))
-    }
-
-    fn set_live(&self, live: Option<ServerSession>) {
-        *lock(&self.live) = live;
-    }
-
-    fn with_live(&self, change: impl FnOnce(&mut ServerSession)) {
-        if let Some(live) = lock(&self.live).as_mut() {
-            change(live);
-        }
-    }
-
-    /// The server must give up a blocked statement before this side does, or it may
-    /// execute it when nobody waits any more. Its two limits add up, and are whole
-    /// seconds of at least one.
-    fn session(&self, call: Duration, node: Node) -> [String; SESSION] {
-        let half = call.saturating_sub(Duration::from_millis(500)) / 2;
-        let idle = self.limits.idle.as_secs().saturating_add(60);
-        session::session(
-            half.as_secs().max(1),
-            idle.clamp(120, 31_536_000),
-            self.lacks,
-            node,
-        )
-    }
-}
-
 /// Ends a link's connection through a second one to the same peer, because on another
 /// server the number belongs to somebody else.
 #[derive(Debug)]
 pub(super) struct LinkCanceller {
-    server: Server,
+    database: Database,
     limit: Duration,
     live: SharedSession,
 }
@@ -423,71 +333,65 @@ fn lock(live: &SharedSession) -> MutexGuard<'_, Option<ServerSession>> {
 
 impl Canceller for LinkCanceller {
     fn cancel(&self) {
-        let Some(ServerSession { peer, number, .. }) = lock(&self.live).clone() else {
-            return;
+        self.kill();
+    }
+}
+
+impl LinkCanceller {
+    /// Returns `None` as soon as the session is gone or out of reach.
+    fn kill(&self) -> Option<()> {
+        let ServerSession { peer, number, .. } = lock(&self.live).clone()?;
+        let dial = Dial {
+            server: &self.database.server,
+            peer,
+            host: 0,
+            deadline: clock::now() + self.limit,
+            call: self.limit,
         };
-        let deadline = clock::now() + self.limit;
-        let Ok(mut second) = connect::to_peer(&self.server, &peer, deadline, self.limit) else {
-            return;
-        };
+        let mut second = connect::log_in(&self.database, &dial).ok()?;
         // A server closes a connection as soon as it receives the KILL, but may still
         // execute the statement. The link's next step, such as removing what the
         // statement left, must come after that: the link cannot give up the
         // connection until this lock is released.
         let live = lock(&self.live);
-        let Some(live) = live.as_ref().filter(|live| live.number == number) else {
-            return;
-        };
-        if live.peer != peer {
-            return;
-        }
+        let is_same = |live: &&ServerSession| live.number == number && live.peer == dial.peer;
+        let live = live.as_ref().filter(is_same)?;
         let until = clock::now() + GOES_ON;
         let mut packet = session::SHOW_SESSIONS.to_owned();
         while clock::now() < until {
-            let mut answers = Vec::new();
-            // This fails if the connection no longer exists.
-            if send(&mut second, &packet, until, || (), &mut answers).is_err() {
-                return;
-            }
-            let Some(statement) = statement_of(number, &answers) else {
-                return;
-            };
-            packet = if live.is_at(statement.as_deref()) {
-                session::kill(number)
-            } else {
-                session::show_sessions_again()
+            second.call = until - clock::now();
+            let mut sessions = second.query(&packet).ok()?.pop()?.rows.into_iter();
+            let row = sessions.find(|row| row.get_opt(0) == Some(Ok(number)))?;
+            let statement: Option<String> = row.get_opt(7).and_then(|text| text.ok());
+            packet = match live.is_at(statement.as_deref()) {
+                true => session::kill(number),
+                false => session::show_sessions_again(),
             };
         }
+        Some(())
     }
-}
-
-/// Returns the statement of a session, if the last answer lists the session.
-fn statement_of(number: u32, answers: &[StatementResult]) -> Option<Option<String>> {
-    let mut rows = answers.last()?.rows.iter();
-    let row = rows.find(|row| row.get_opt(0).and_then(Result::ok) == Some(number))?;
-    Some(row.get_opt(7).and_then(Result::ok))
-}
-
-/// Sends a packet of statements, and reads all results into `answers` before the
-/// deadline. Calls `heard` at each.
-fn send(
-    conn: &mut Conn,
-    packet: &str,
-    deadline: Tick,
-    heard: impl Fn(),
-    answers: &mut Vec<StatementResult>,
-) -> mysql::Result<()> {
-    conn.send(packet, deadline)?;
-    while let Some(result) = conn.result()? {
-        heard();
-        answers.push(result);
-    }
-    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::store::Address;
+
+    #[test]
+    fn only_the_first_call_gets_the_error_of_an_early_login() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let socket = folder.path().join("s");
+        let url = format!("mysql:///d?socket={}", socket.display());
+        let fields = Address::read(&url, "test").expect("a URL").fields;
+        let database = Database::new(&fields).expect("a database");
+        let mut link = Link::new(database, Limits::for_command(Duration::from_secs(60)));
+        link.prepare();
+        std::fs::write(socket, "").expect("a file");
+        for expected in ["no such socket", "connection refused"] {
+            let error = link.ask("DO 1").expect_err("no server").to_string();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
 
     #[test]
     fn a_number_alone_is_no_session_of_ours() {

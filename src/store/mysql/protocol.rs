@@ -5,10 +5,9 @@
 //! no time limit for a whole login.
 
 use std::collections::HashMap;
-use std::error::Error;
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io, iter};
 
 use mysql::consts::{CapabilityFlags, Command, StatusFlags};
 use mysql::{Column, DriverError, MySqlError, Result};
@@ -21,14 +20,14 @@ use mysql_common::proto::codec::error::PacketCodecError;
 use mysql_common::proto::sync_framed::MySyncFramed;
 use mysql_common::proto::{MySerialize, Text};
 use mysql_common::row::RowDeserializer;
+use nix::unistd::{User, geteuid};
 use rustls::{CertificateError, ClientConnection};
 
+use super::database::Database;
 use super::packet::StatementResult;
 use super::public_key::{self, ServerKey};
-use super::server::Server;
 use super::server_proof;
-use crate::store::Secret;
-use crate::store::net::{Certificate, Peer, Stream};
+use crate::store::net::{Certificate, Dial, Peer, Stream};
 use crate::system::clock::{self, Tick};
 
 /// Largest packet of an answer, in bytes.
@@ -50,11 +49,7 @@ const CAPABILITIES: CapabilityFlags = CapabilityFlags::CLIENT_PROTOCOL_41
     .union(CapabilityFlags::CLIENT_CONNECT_ATTRS)
     .union(CapabilityFlags::CLIENT_CONNECT_WITH_DB);
 
-/// Code of the error that MySQL's clients report for a login that their side refuses
-/// (`CR_AUTH_PLUGIN_ERR`).
-pub(super) const NEEDS_PROTECTION: u16 = 2061;
-
-/// A connection to a server on which packets are exchanged.
+/// A stream of packets.
 pub(super) struct Packets {
     framed: MySyncFramed<Stream>,
     /// What both sides can do.
@@ -68,8 +63,7 @@ impl Packets {
     /// it.
     pub(super) fn greet(
         stream: Stream,
-        peer: &Peer,
-        server: &Server,
+        dial: &Dial<'_>,
     ) -> Result<(Self, HandshakePacket<'static>)> {
         let mut packets = Self {
             framed: MySyncFramed::new(stream),
@@ -87,32 +81,15 @@ impl Packets {
         if !offered.contains(CapabilityFlags::CLIENT_PROTOCOL_41) {
             return Err(DriverError::Protocol41NotSet.into());
         }
-        let tls = &server.tls;
-        let host = match peer {
-            Peer::Address(host, _) => Some(host.as_str()),
-            // Nobody listens in on a socket, so MySQL's clients do not prefer TLS there.
-            Peer::Socket(_) => tls.is_required().then_some("localhost"),
-        };
+        let (tls, peer) = (&dial.server.tls, &dial.peer);
         packets.is_trial = tls.allows_trial
-            && server
-                .password
-                .as_ref()
-                .is_some_and(|password| !password.reveal().is_empty())
-            && greeting.server_version_str().contains("MariaDB")
-            // The library panics on digits of other scripts.
-            && greeting.server_version_ref().is_ascii()
-            && greeting
-                .maria_db_server_version_parsed()
-                .max(greeting.server_version_parsed())
-                >= Some((11, 4, 0));
-        let client = match host.filter(|_| offered.contains(CapabilityFlags::CLIENT_SSL)) {
-            Some(host) if packets.is_trial => Some(tls.client_on_trial(host)),
-            host => host.and_then(|host| tls.client(host)),
-        };
-        match client {
-            Some(client) => packets = packets.encrypt(client.map_err(stream_error)?)?,
-            None if tls.is_required() => return Err(DriverError::TlsNotSupported.into()),
-            None => {}
+            && dial.server.password().is_some_and(|text| !text.is_empty())
+            && server_proof::is_offered(&greeting);
+        if offered.contains(CapabilityFlags::CLIENT_SSL) && tls.is_wanted(peer) {
+            let client = tls.client(peer, packets.is_trial);
+            packets = packets.encrypt(client.map_err(stream_error)?)?;
+        } else if tls.is_required() {
+            return Err(DriverError::TlsNotSupported.into());
         }
         Ok((packets, greeting.into_owned()))
     }
@@ -146,7 +123,7 @@ impl Packets {
     fn read(&mut self) -> Result<Vec<u8>> {
         let mut packet = Vec::new();
         if !self.framed.next_packet(&mut packet)? {
-            return Err(stream_error("it closed the connection").into());
+            return Err(stream_error(io::ErrorKind::UnexpectedEof.into()));
         }
         match packet[..] {
             [0xff, _, _, mark, ..] => {
@@ -164,16 +141,19 @@ impl Packets {
     }
 
     /// Answers the greeting.
-    fn introduce(&mut self, server: &Server, demand: &Demand) -> Result<()> {
+    fn introduce(&mut self, database: &Database, method: &AuthMethod) -> Result<()> {
+        let server = &database.server;
+        // The default of MySQL's own clients.
+        let login_name = || Some(User::from_uid(geteuid()).ok()??.name);
         let user = server.user.clone().or_else(login_name).unwrap_or_default();
         let knows_plugins = CapabilityFlags::CLIENT_PLUGIN_AUTH;
         let knows_plugins = self.capabilities.contains(knows_plugins);
         self.write_struct(&HandshakeResponse::new(
-            Some(demand.proof(server.password.as_ref().map(Secret::reveal))),
+            Some(method.proof(server.password())),
             (5, 5, 3),
             Some(user.as_bytes()),
-            Some(server.database.as_bytes()),
-            knows_plugins.then(|| demand.plugin.clone()),
+            Some(database.name.as_bytes()),
+            knows_plugins.then(|| method.plugin.clone()),
             self.capabilities,
             Some(HashMap::from([("program_name".into(), "dblock".into())])),
             MAX_PACKET,
@@ -205,14 +185,7 @@ impl Packets {
             }
             _ => None,
         };
-        encrypted.ok_or_else(|| {
-            let refusal = MySqlError {
-                state: "HY000".to_owned(),
-                message: "Authentication requires secure connection.".to_owned(),
-                code: NEEDS_PROTECTION,
-            };
-            refusal.into()
-        })
+        encrypted.ok_or(DriverError::CleartextPluginDisabled.into())
     }
 
     fn write(&mut self, mut packet: &[u8]) -> Result<()> {
@@ -226,29 +199,26 @@ impl Packets {
     }
 }
 
-/// Returns an error as reading and writing cause it.
-fn stream_error(cause: impl Into<Box<dyn Error + Send + Sync>>) -> PacketCodecError {
-    io::Error::other(cause).into()
+/// Wraps an error the way the library does for its own reads and writes.
+fn stream_error(cause: io::Error) -> mysql::Error {
+    PacketCodecError::from(cause).into()
 }
 
-/// The way to log in that the server demands.
-struct Demand {
+/// The authentication method that the server asks for.
+struct AuthMethod {
     plugin: AuthPlugin<'static>,
-    /// What the proof of the password is made for.
     challenge: Vec<u8>,
 }
 
-impl Demand {
+impl AuthMethod {
     fn of_greeting(greeting: &HandshakePacket<'_>) -> Self {
         let plugin = match greeting.auth_plugin() {
             Some(AuthPlugin::CachingSha2Password) => AuthPlugin::CachingSha2Password,
             // The server asks for another one if the account needs it.
             _ => AuthPlugin::MysqlNativePassword,
         };
-        Self {
-            plugin,
-            challenge: greeting.nonce(),
-        }
+        let challenge = greeting.nonce();
+        Self { plugin, challenge }
     }
 
     /// Parses the request for another plugin. The driver's library would take a zero at
@@ -279,9 +249,12 @@ impl Demand {
 }
 
 /// A connection that is logged in.
-pub(super) struct Conn {
-    packets: Packets,
-    /// The server's number of the connection.
+pub(super) struct Connection {
+    pub(super) packets: Packets,
+    pub(super) peer: Peer,
+    /// The time limit of each exchange.
+    pub(super) call: Duration,
+    /// The server's id of the connection.
     pub(super) number: u32,
     /// Whether the login worked only because the server had the password in its cache.
     pub(super) relies_on_cache: bool,
@@ -289,41 +262,41 @@ pub(super) struct Conn {
     has_more: bool,
 }
 
-impl Conn {
+impl Connection {
     pub(super) fn log_in(
         mut packets: Packets,
         greeting: &HandshakePacket<'_>,
-        server: &Server,
-        peer: &Peer,
+        database: &Database,
+        dial: &Dial<'_>,
     ) -> Result<Self> {
-        let key = &server.public_key;
+        let (key, peer) = (&database.public_key, &dial.peer);
         let can_protect =
             packets.is_private(peer) || key.may_request(peer) || matches!(key, ServerKey::Known(_));
         let mut relies_on_cache = false;
-        let password = server.password.as_ref().map(Secret::reveal);
-        let mut demand = Demand::of_greeting(greeting);
-        packets.introduce(server, &demand)?;
+        let password = dial.server.password();
+        let mut method = AuthMethod::of_greeting(greeting);
+        packets.introduce(database, &method)?;
         loop {
             let packet = packets.read()?;
             if let Some(certificate) = packets.unverified() {
                 let (password, challenge) = (password.unwrap_or_default(), greeting.nonce());
                 let proof =
-                    server_proof::expected(&demand.plugin, password, &challenge, certificate);
+                    server_proof::expected(&method.plugin, password, &challenge, certificate);
                 let is_proof = proof.is_some_and(|proof| packet.ends_with(proof.as_bytes()));
                 // Anything else might be a request for the password itself.
                 if !matches!((packet[0], is_proof), (0, true) | (0xfe, _)) {
-                    let unproven = CertificateError::ApplicationVerificationFailure;
-                    return Err(stream_error(rustls::Error::from(unproven)).into());
+                    let why = CertificateError::ApplicationVerificationFailure;
+                    return Err(stream_error(io::Error::other(rustls::Error::from(why))));
                 }
             }
-            let answer = match (&packet[..], &mut demand.plugin) {
+            let answer = match (&packet[..], &mut method.plugin) {
                 ([0, ..], _) => break,
                 ([0xfe, request @ ..], _) => {
-                    demand = Demand::parse(request)?;
-                    match demand.plugin {
+                    method = AuthMethod::parse(request)?;
+                    match method.plugin {
                         // It first sends its parameters.
                         AuthPlugin::MariadbParsec { .. } => Vec::new(),
-                        _ => demand.proof(password),
+                        _ => method.proof(password),
                     }
                 }
                 // The server knows the password, and the login is complete.
@@ -332,7 +305,7 @@ impl Conn {
                     continue;
                 }
                 ([1, 4], AuthPlugin::CachingSha2Password) => {
-                    packets.protect(password.unwrap_or_default(), &demand.challenge, key, peer)?
+                    packets.protect(password.unwrap_or_default(), &method.challenge, key, peer)?
                 }
                 (parameters, plugin @ AuthPlugin::MariadbParsec { .. }) => {
                     let parameters = parameters.strip_prefix(&[1]).unwrap_or(parameters);
@@ -341,7 +314,7 @@ impl Conn {
                         // A million rounds of hashing and more would outlast the deadline.
                         .filter(|_| !matches!(parameters, [b'P', 10..=255, ..]))
                         .ok_or(DriverError::InvalidParsecSalt)?;
-                    demand.proof(password)
+                    method.proof(password)
                 }
                 _ => return Err(DriverError::UnexpectedPacket.into()),
             };
@@ -351,14 +324,18 @@ impl Conn {
         packets.framed.codec_mut().max_allowed_packet = MAX_PACKET as usize;
         Ok(Self {
             packets,
+            peer: peer.clone(),
+            call: dial.call,
             number: greeting.connection_id(),
             relies_on_cache,
             has_more: false,
         })
     }
 
-    pub(super) fn is_encrypted(&self) -> bool {
-        self.packets.is_encrypted()
+    /// Sends statements in one packet, and returns all their results.
+    pub(super) fn query(&mut self, statements: &str) -> Result<Vec<StatementResult>> {
+        self.send(statements, clock::now() + self.call)?;
+        iter::from_fn(|| self.result().transpose()).collect()
     }
 
     /// Sends statements in one packet. They must be answered before the deadline.
@@ -392,7 +369,7 @@ impl Conn {
                 };
                 (result, ok.status_flags())
             }
-            // A file of this host is wanted.
+            // The server asks for a local file.
             0xfb => return Err(DriverError::UnexpectedPacket.into()),
             _ => self.rows((&packet[..]).read_lenenc_int()?)?,
         };
@@ -403,7 +380,7 @@ impl Conn {
     fn rows(&mut self, columns: u64) -> Result<(StatementResult, StatusFlags)> {
         let columns = (0..columns).map(|_| Ok(ParseBuf(&self.packets.read()?).parse(())?));
         let columns: Arc<[Column]> = columns.collect::<Result<_>>()?;
-        // The mark at their end.
+        // The EOF packet after the columns.
         self.packets.read()?;
         let mut result = StatementResult::default();
         loop {
@@ -419,18 +396,17 @@ impl Conn {
     }
 }
 
-impl Drop for Conn {
+/// Omits the buffers, which contain secrets.
+impl fmt::Debug for Connection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.peer.fmt(f)
+    }
+}
+
+impl Drop for Connection {
     /// Says goodbye, or the server would count an aborted connection.
     fn drop(&mut self) {
         self.command(Command::COM_QUIT, "", clock::now() + QUIT)
             .ok();
     }
-}
-
-/// The default user name of MySQL's own clients.
-fn login_name() -> Option<String> {
-    nix::unistd::User::from_uid(nix::unistd::geteuid())
-        .ok()
-        .flatten()
-        .map(|user| user.name)
 }

@@ -24,22 +24,12 @@ pub(super) enum ServerKey {
 }
 
 impl ServerKey {
-    /// Reads the fields `server-public-key-path` and `get-server-public-key`.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if a value is invalid or the file contains no key.
     pub(super) fn new(fields: &Fields) -> Result<Self, UrlError> {
         let field = Field::ServerPublicKeyPath;
         if let Some(file) = KeyFile::new(fields, field)? {
-            let key = parse(&file.text).ok_or_else(|| {
-                let path = file.path.display();
-                let why = format!(
-                    "{path} is not a public key in PEM format, such as the server's \
-                     public_key.pem"
-                );
-                fields.wrong(field, &why)
-            })?;
+            let why = "is not a public key in PEM format, such as the server's public_key.pem";
+            let why = format!("{} {why}", file.path.display());
+            let key = parse(&file.text).ok_or_else(|| fields.wrong(field, &why))?;
             return Ok(Self::Known(Arc::new(key)));
         }
         let field = Field::GetServerPublicKey;
@@ -62,7 +52,7 @@ impl ServerKey {
     }
 }
 
-/// Parses a key in PEM format. The driver's own function panics if it is none.
+/// Parses a key in PEM format. The driver's own function panics on invalid input.
 pub(super) fn parse(pem: &[u8]) -> Option<PublicKey> {
     let der = SubjectPublicKeyInfoDer::from_pem_slice(pem).ok()?;
     let (info, _) = element(&der, 0x30)?;

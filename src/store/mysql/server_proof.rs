@@ -2,8 +2,17 @@
 //! hash of it and of what the server stores of the password. Pure.
 
 use curve25519_dalek::EdwardsPoint;
-use mysql_common::packets::AuthPlugin;
+use mysql_common::packets::{AuthPlugin, HandshakePacket};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY as SHA1, SHA256, SHA512, digest};
+
+pub(super) fn is_offered(greeting: &HandshakePacket<'_>) -> bool {
+    let name = greeting.server_version_str();
+    // The library panics on digits of other scripts.
+    name.contains("MariaDB") && name.is_ascii() && {
+        let version = greeting.maria_db_server_version_parsed();
+        version.max(greeting.server_version_parsed()) >= Some((11, 4, 0))
+    }
+}
 
 /// Returns the text with which the real server ends the login, if the plugin has one.
 pub(super) fn expected(
@@ -21,10 +30,8 @@ pub(super) fn expected(
         }
         _ => return None,
     };
-    let proof = hash(
-        &SHA256,
-        &[&stored, challenge, &hash(&SHA256, certificate)].concat(),
-    );
+    let fingerprint = hash(&SHA256, certificate);
+    let proof = hash(&SHA256, &[&stored, challenge, &fingerprint].concat());
     let digits: String = proof.iter().map(|byte| format!("{byte:02X}")).collect();
     Some(format!("\x01{digits}"))
 }

@@ -1,25 +1,22 @@
-//! Connections to servers, whatever they speak: hosts in order, TLS, and one time limit
-//! for a whole exchange.
+//! Connections to servers, whatever their protocol: failover, TLS, and one time limit for a
+//! whole exchange.
 //!
 //! | file | contents |
 //! |---|---|
-//! | `url.rs` | the fields in a URL |
-//! | `place.rs` | the hosts, or the Unix socket, in these fields |
-//! | `reach.rs` | connecting to the first host that answers |
-//! | `operation.rs` | one time limit for several exchanges, and for a new connection |
-//! | `stream.rs` | a socket with a deadline |
-//! | `sleeper.rs` | ending a wait for an answer that may never come |
-//! | `fault.rs` | the errors of broken connections |
-//! | `tls.rs`, `trust.rs` | TLS modes, certificates, and the reasons for TLS errors |
-//! | `certificate.rs` | the fields of a certificate |
+//! | `url.rs`, `site.rs` | a server's URL, and its hosts or Unix socket |
+//! | `server.rs` | hosts, TLS and login together, and their endpoint |
+//! | `dialer.rs` | choosing a host, connecting, failing over |
+//! | `stream.rs`, `sleeper.rs` | a socket with a deadline, and cancelling a wait on it |
+//! | `tls.rs`, `trust.rs`, `certificate.rs` | TLS settings, and verifying certificates |
+//! | `fault.rs` | messages for network and TLS errors |
 
 mod certificate;
+mod dialer;
 mod fault;
 #[cfg(test)]
 mod fuzz;
-mod operation;
-mod place;
-mod reach;
+mod server;
+mod site;
 mod sleeper;
 mod stream;
 mod tls;
@@ -27,10 +24,10 @@ mod trust;
 mod url;
 
 pub(super) use certificate::{Certificate, element};
-pub(super) use fault::{at_login, lost};
-pub(super) use operation::{Opener, Operation};
-pub(super) use place::{Defaults, Site};
-pub(super) use reach::{Cause, Failure, Peer, Route, open, reach};
-pub(super) use stream::{Stream, is_timeout};
-pub(super) use tls::{KeyFile, Tls, TlsFault, explain};
-pub(super) use url::read_url;
+pub(super) use dialer::{Dial, Dialer, has_room};
+pub(super) use fault::{Failure, FailureKind, TlsFault, at_login, explain, is_timeout, lost};
+pub(super) use server::{Server, ServerEndpoint, SqlAccess};
+pub(super) use site::{Peer, Site};
+pub(super) use stream::Stream;
+pub(super) use trust::KeyFile;
+pub(super) use url::{TLS_PARAMETERS, UrlSyntax};

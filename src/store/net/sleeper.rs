@@ -1,24 +1,19 @@
-//! Ending the sleep of a waiter from another thread.
+//! Cancelling a wait on a connection from another thread.
 
-use std::mem;
 use std::net::{Shutdown, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::stream::Stream;
 use crate::store::Canceller;
 
-/// A waiter that may sleep, for whoever wakes it.
 #[derive(Clone, Debug, Default)]
-pub(in crate::store) struct Sleeper(Arc<Mutex<Sleep>>);
+pub(super) struct Sleeper(Arc<Mutex<Sleep>>);
 
 #[derive(Debug, Default)]
-enum Sleep {
-    #[default]
-    Awake,
-    /// With the socket that wakes it when it is closed.
-    Asleep(TcpStream),
-    /// For good: nobody waits any more.
-    Cancelled,
+struct Sleep {
+    socket: Option<TcpStream>,
+    /// Permanent, because the cancellation may come before the sleep.
+    is_cancelled: bool,
 }
 
 impl Sleeper {
@@ -26,35 +21,25 @@ impl Sleeper {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// From now on the sleep on this connection can be cancelled. Returns whether it may
-    /// begin.
-    pub(in crate::store) fn begin(&self, stream: &Stream) -> bool {
+    /// Makes a sleep on this connection cancellable, and returns whether it may begin.
+    pub(super) fn begin(&self, stream: &Stream) -> bool {
         let mut state = self.state();
-        match (&*state, stream.handle()) {
-            (Sleep::Cancelled, _) | (_, Err(_)) => false,
-            (_, Ok(socket)) => {
-                *state = Sleep::Asleep(socket);
-                true
-            }
-        }
+        state.socket = stream.handle().ok().filter(|_| !state.is_cancelled);
+        state.socket.is_some()
     }
 
-    /// Returns whether the sleep that ends was cancelled.
-    pub(in crate::store) fn end(&self) -> bool {
-        let mut state = self.state();
-        let was_cancelled = matches!(*state, Sleep::Cancelled);
-        if !was_cancelled {
-            *state = Sleep::Awake;
-        }
-        was_cancelled
+    /// Returns whether the sleep was cancelled.
+    pub(super) fn end(&self) -> bool {
+        self.state().socket.take().is_none()
     }
 }
 
 impl Canceller for Sleeper {
-    /// Ends a sleep. Everything else ends by itself, because no server with cells lets a
-    /// change wait.
+    /// Ends only a sleep: no server with cells blocks any other request.
     fn cancel(&self) {
-        if let Sleep::Asleep(socket) = mem::replace(&mut *self.state(), Sleep::Cancelled) {
+        let mut state = self.state();
+        state.is_cancelled = true;
+        if let Some(socket) = state.socket.take() {
             // It fails only if the connection is gone already.
             socket.shutdown(Shutdown::Both).ok();
         }

@@ -6,28 +6,27 @@ use std::os::fd::AsRawFd as _;
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::sys::socket::{
-    AddressFamily, MsgFlags, SockFlag, SockType, UnixAddr, connect, recv, setsockopt, socket,
-    sockopt,
-};
-use nix::sys::time::TimeVal;
+use nix::sys::socket::{self, AddressFamily, MsgFlags, SockFlag, SockType, UnixAddr};
+use nix::sys::socket::{recv, setsockopt, sockopt};
 use rustls::ClientConnection;
 
-use super::reach::Peer;
+use super::site::Peer;
 use crate::system::clock::{self, Tick};
 
 /// Longest answer of a server in bytes, so that a hostile one cannot fill the memory.
 const LONGEST_ANSWER: u64 = 256 << 20;
 
 /// A connection to a server, in plain text until [`Stream::set_tls`].
-pub(in crate::store) struct Stream {
+#[derive(Debug)]
+pub(crate) struct Stream {
     socket: Socket,
     tls: Option<Box<ClientConnection>>,
 }
 
-/// A socket whose reads and writes end at a deadline, however many they are.
+/// A socket whose reads and writes end at a deadline, however many there are.
+#[derive(Debug)]
 struct Socket {
-    /// Also a Unix socket: there is no difference in what is done with it.
+    /// May be a Unix socket, which takes the same calls.
     inner: TcpStream,
     deadline: Tick,
     /// Number of bytes that may be read before the next exchange.
@@ -35,13 +34,9 @@ struct Socket {
 }
 
 impl Stream {
-    /// Connects before the deadline. The kernel gives up packets that the peer has not
-    /// confirmed within `call`, so that no statement arrives much later.
-    pub(in crate::store) fn connect(
-        peer: &Peer,
-        deadline: Tick,
-        call: Duration,
-    ) -> io::Result<Self> {
+    /// Connects before the deadline. The kernel drops packets that the peer has not
+    /// acknowledged within `call`, so that no statement arrives much later.
+    pub(crate) fn connect(peer: &Peer, deadline: Tick, call: Duration) -> io::Result<Self> {
         let inner = match peer {
             Peer::Socket(path) => before(deadline, |left| connect_unix(path, left))?,
             Peer::Address(_, address) => {
@@ -63,59 +58,52 @@ impl Stream {
         Ok(Self { socket, tls: None })
     }
 
-    /// Changes to the probes of a connection that may be idle for long.
-    pub(in crate::store) fn set_logged_in(&self) {
+    /// Slows down the keepalive probes, because the connection may now be idle for long.
+    pub(crate) fn set_logged_in(&self) {
         self.socket.set_keepalive(10, 3);
     }
 
     /// Begins an exchange.
-    pub(in crate::store) fn set_deadline(&mut self, deadline: Tick) {
+    pub(crate) fn set_deadline(&mut self, deadline: Tick) {
         (self.socket.deadline, self.socket.room) = (deadline, LONGEST_ANSWER);
     }
 
     /// Encrypts everything from now on. The handshake is part of the next write.
-    pub(in crate::store) fn set_tls(&mut self, tls: ClientConnection) {
+    pub(crate) fn set_tls(&mut self, tls: ClientConnection) {
         self.tls = Some(Box::new(tls));
     }
 
     /// Returns whether the peer has closed the connection.
-    pub(in crate::store) fn is_closed(&self) -> bool {
+    pub(crate) fn is_closed(&self) -> bool {
         let flags = MsgFlags::MSG_PEEK | MsgFlags::MSG_DONTWAIT;
         let read = recv(self.socket.inner.as_raw_fd(), &mut [0], flags);
         !matches!(read, Ok(1..) | Err(Errno::EAGAIN))
     }
 
     /// Returns another handle of the socket, with which a thread can close it.
-    pub(in crate::store) fn handle(&self) -> io::Result<TcpStream> {
+    pub(crate) fn handle(&self) -> io::Result<TcpStream> {
         self.socket.inner.try_clone()
     }
 
     /// Returns the server's certificate in DER format, after the handshake.
-    pub(in crate::store) fn certificate(&self) -> Option<&[u8]> {
+    pub(crate) fn certificate(&self) -> Option<&[u8]> {
         Some(self.tls.as_ref()?.peer_certificates()?.first()?)
     }
 
-    pub(in crate::store) fn is_encrypted(&self) -> bool {
+    pub(crate) fn is_encrypted(&self) -> bool {
         self.tls.is_some()
     }
 }
 
 /// Connects to a Unix socket. The standard library has no limit for it, and a server
-/// whose queue is full lets clients wait.
+/// whose queue is full keeps clients waiting.
 fn connect_unix(path: &str, limit: Duration) -> io::Result<TcpStream> {
-    let unix = socket(
-        AddressFamily::Unix,
-        SockType::Stream,
-        SockFlag::SOCK_CLOEXEC,
-        None,
-    )?;
-    let limit = TimeVal::new(
-        limit.as_secs().try_into().unwrap_or(i64::MAX),
-        limit.subsec_micros().into(),
-    );
-    setsockopt(&unix, sockopt::SendTimeout, &limit)?;
-    connect(unix.as_raw_fd(), &UnixAddr::new(path)?)?;
-    Ok(TcpStream::from(unix))
+    let flags = SockFlag::SOCK_CLOEXEC;
+    let unix = socket::socket(AddressFamily::Unix, SockType::Stream, flags, None)?;
+    let unix = TcpStream::from(unix);
+    unix.set_write_timeout(Some(limit))?;
+    socket::connect(unix.as_raw_fd(), &UnixAddr::new(path)?)?;
+    Ok(unix)
 }
 
 /// Makes a call with the time that is left, and again if it is interrupted. The kernel
@@ -169,6 +157,12 @@ impl Write for Socket {
     }
 }
 
+impl AsMut<Self> for Stream {
+    fn as_mut(&mut self) -> &mut Self {
+        self
+    }
+}
+
 impl Read for Stream {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         match &mut self.tls {
@@ -194,20 +188,13 @@ impl Write for Stream {
     }
 }
 
-/// A read from a socket that times out returns EAGAIN (socket(7), SO_RCVTIMEO).
-pub(in crate::store) fn is_timeout(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use std::net::TcpListener;
     use std::thread;
 
     use super::*;
+    use crate::store::net::is_timeout;
 
     #[test]
     fn an_interrupted_call_is_repeated_until_its_deadline() {

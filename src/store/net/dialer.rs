@@ -1,0 +1,360 @@
+//! Choosing a host, connecting to it within a time limit, and failing over to the next.
+
+use std::collections::HashSet;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::sync::mpsc;
+use std::time::Duration;
+use std::{io, thread};
+
+use super::fault::{self, Failure, FailureKind};
+use super::server::Server;
+use super::site::{Peer, Site};
+use super::sleeper::Sleeper;
+use super::stream::Stream;
+use super::url::Host;
+use crate::store::{Canceller, Connected, Limits, StoreError};
+use crate::system::clock::{self, Tick};
+
+/// The shortest lease that gives up its connection: a shorter one is renewed so often that
+/// it would gain nothing, and has less time for a login.
+const WORTH_PARTING: Duration = Duration::from_secs(10);
+
+/// Returns whether a server has room for idle connections. All its applications share the
+/// limit, so above half of it, jobs and waiters connect only for their calls.
+pub(crate) fn has_room(connected: u64, limit: u64) -> bool {
+    connected <= limit / 2
+}
+
+/// One attempt to connect and log in.
+pub(crate) struct Dial<'a> {
+    pub(crate) server: &'a Server,
+    pub(crate) peer: Peer,
+    /// The index of the peer's host.
+    pub(crate) host: usize,
+    pub(crate) deadline: Tick,
+    /// The time limit of each later exchange.
+    pub(crate) call: Duration,
+}
+
+impl Dial<'_> {
+    /// Connects in plain text, for a protocol that negotiates TLS.
+    pub(crate) fn open_plain(&self) -> Result<Stream, Failure> {
+        Stream::connect(&self.peer, self.deadline, self.call).map_err(|error| Failure {
+            cause: FailureKind::of(&error),
+            error: fault::at_connect(&self.server.site, &error),
+        })
+    }
+
+    /// Connects, with TLS from the first byte if it is required.
+    pub(crate) fn open(&self) -> Result<Stream, Failure> {
+        let mut stream = self.open_plain()?;
+        if self.server.tls.is_required() {
+            let client = self.server.tls.client(&self.peer, false);
+            stream.set_tls(client.map_err(|error| fault::at_login(self.server, &error))?);
+        }
+        Ok(stream)
+    }
+}
+
+/// Makes the connections of one store, and remembers which host works.
+#[derive(Debug)]
+pub(crate) struct Dialer {
+    pub(crate) server: Server,
+    pub(crate) limits: Limits,
+    /// Whether a lease is held, so that a new connection has no more time than a call.
+    pub(crate) is_holding: bool,
+    /// Whether the lease keeps its connection between renewals, once that is decided.
+    pub(crate) stays_connected: Option<bool>,
+    /// The latest connection, until it has been reported.
+    pub(crate) report: Option<Connected>,
+    host: usize,
+    deadline: Tick,
+    /// The hosts that have been read-only since the last success.
+    read_only: HashSet<usize>,
+    /// Why a writable host has failed since then.
+    writer_error: Option<String>,
+    sleeper: Sleeper,
+}
+
+impl Dialer {
+    pub(crate) fn new(server: Server, limits: Limits) -> Self {
+        Self {
+            server,
+            limits,
+            is_holding: false,
+            stays_connected: None,
+            report: None,
+            host: 0,
+            deadline: clock::now(),
+            read_only: HashSet::new(),
+            writer_error: None,
+            sleeper: Sleeper::default(),
+        }
+    }
+
+    /// Starts the time limit of an operation, which may take several exchanges.
+    pub(crate) fn begin(&mut self, is_holding: bool) {
+        self.is_holding = is_holding;
+        self.deadline = clock::now() + self.limits.call;
+    }
+
+    pub(crate) fn deadline(&self) -> Tick {
+        self.deadline
+    }
+
+    /// Returns the index of the host in use, or of the one to try first.
+    pub(crate) fn host(&self) -> usize {
+        self.host
+    }
+
+    pub(crate) fn take_connected(&mut self) -> Option<Connected> {
+        self.report.take()
+    }
+
+    /// Returns whether a lease is held that could do without a connection between renewals.
+    pub(crate) fn may_part(&self) -> bool {
+        self.is_holding && self.limits.idle >= WORTH_PARTING
+    }
+
+    /// Moves on to the next host. A lease has no time to wait twice for one that hangs.
+    pub(crate) fn leave(&mut self) {
+        self.host = (self.host + 1) % self.server.site.count();
+    }
+
+    /// Leaves a host whose connection broke, and returns the error.
+    pub(crate) fn lost(&mut self, error: &io::Error) -> StoreError {
+        self.leave();
+        fault::lost(&self.server, error)
+    }
+
+    /// Leaves a host, and returns what its error means for the server as a whole. That is
+    /// read-only only if every host is: a silent host may be the writable one, and another may
+    /// be about to take its place. A writable host's error is more useful than a replica's.
+    pub(crate) fn fail_over(&mut self, error: StoreError) -> StoreError {
+        let (host, count) = (self.host, self.server.site.count());
+        self.leave();
+        if let StoreError::Transient(text) = &error {
+            self.writer_error = Some(text.clone());
+        }
+        let StoreError::ReadOnly(text) = error else {
+            return error;
+        };
+        self.read_only.insert(host);
+        if self.read_only.len() < count {
+            return StoreError::Transient(self.writer_error.clone().unwrap_or(text));
+        }
+        self.read_only.clear();
+        StoreError::ReadOnly(match count {
+            1 => text,
+            _ => format!("none of {} accepts writes: {text}", self.server),
+        })
+    }
+
+    /// Ends a failover: the current host works.
+    pub(crate) fn succeeded(&mut self) {
+        self.read_only.clear();
+        self.writer_error = None;
+    }
+
+    /// Runs a wait that [`Self::canceller`] can end by closing the connection. Returns `None`
+    /// in that case.
+    pub(crate) fn sleep<C: AsMut<Stream>, T>(
+        &mut self,
+        connection: &mut C,
+        wait: impl FnOnce(&mut C) -> io::Result<T>,
+    ) -> Result<Option<T>, StoreError> {
+        let may_sleep = self.sleeper.begin(connection.as_mut());
+        let result = may_sleep.then(|| wait(connection));
+        match self.sleeper.end() {
+            true => Ok(None),
+            false => result.transpose().map_err(|error| self.lost(&error)),
+        }
+    }
+
+    pub(crate) fn canceller(&self) -> Box<dyn Canceller> {
+        Box::new(self.sleeper.clone())
+    }
+
+    /// Returns a connection for the current operation: `kept`, unless the server has closed it,
+    /// as it does with idle ones.
+    pub(crate) fn resume<C: AsMut<Stream>>(
+        &mut self,
+        mut kept: Option<C>,
+        log_in: impl Fn(&Dial<'_>) -> Result<C, Failure>,
+    ) -> Result<C, StoreError> {
+        let kept = kept.take_if(|kept| !kept.as_mut().is_closed());
+        let mut connection = kept.map_or_else(|| self.connect(log_in), Ok)?;
+        connection.as_mut().set_deadline(self.deadline);
+        Ok(connection)
+    }
+
+    /// Logs in to the first host that answers.
+    ///
+    /// When many clients arrive at once, a server with a full backlog resets some connections.
+    /// These are retried. The holder of a lease also retries a server that is full.
+    pub(crate) fn connect<T>(
+        &mut self,
+        log_in: impl Fn(&Dial<'_>) -> Result<T, Failure>,
+    ) -> Result<T, StoreError> {
+        let begun = clock::now();
+        let end = match self.is_holding {
+            true => self.deadline,
+            false => begun + self.limits.connect,
+        };
+        *self.server.last_login() = None;
+        let log_in = |peer, host, deadline, call| {
+            let (server, begun) = (&self.server, clock::now());
+            let dial = Dial {
+                server,
+                peer,
+                host,
+                deadline,
+                call,
+            };
+            let connection = log_in(&dial)?;
+            *server.last_login() = Some(begun..clock::now());
+            Ok((connection, dial.peer, host))
+        };
+        let (connection, peer, host) = loop {
+            let Failure { error, cause } = match self.try_hosts(end - begun, end, log_in) {
+                Ok(reached) => break reached,
+                Err(failure) => failure,
+            };
+            let pause = Duration::from_millis(fastrand::u64(50..150));
+            let retries =
+                cause == FailureKind::Forgotten || cause == FailureKind::Full && self.is_holding;
+            if !retries || clock::now() + pause >= end {
+                return Err(error);
+            }
+            clock::pause(pause);
+        };
+        self.host = host;
+        // The operation's time limit was meant for an open connection.
+        self.deadline = self.deadline.max(clock::now() + self.limits.call);
+        if self.stays_connected != Some(false) {
+            self.report = Some(Connected {
+                to: peer.to_string(),
+                encrypted: self.server.tls.is_required(),
+                took: clock::now() - begun,
+                advice: None,
+            });
+        }
+        Ok(connection)
+    }
+
+    /// Tries each address of each host once. `log_in` gets the fields of a [`Dial`].
+    fn try_hosts<T>(
+        &self,
+        limit: Duration,
+        end: Tick,
+        log_in: impl Fn(Peer, usize, Tick, Duration) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let (site, call) = (&self.server.site, self.limits.call);
+        let hosts = match site {
+            Site::Socket(path) => {
+                return log_in(Peer::Socket(path.clone()), 0, end, call.min(limit));
+            }
+            Site::Hosts(hosts) => hosts,
+        };
+        // A host that drops packets must leave time for the others.
+        let share = |others: usize| (end - clock::now()) / u32::try_from(others + 1).unwrap_or(1);
+        let mut last = Failure::from(fault::at_connect(site, &io::ErrorKind::TimedOut.into()));
+        let mut mismatches = Vec::new();
+        for turn in 0..hosts.len() {
+            let (index, later) = ((self.host + turn) % hosts.len(), hosts.len() - turn - 1);
+            let host = &hosts[index];
+            let addresses = look_up(host, share(later)).unwrap_or_else(|error| {
+                last.error = fault::at_look_up(&host.name, &error);
+                Vec::new()
+            });
+            let mut mismatch = None;
+            for (tried, address) in addresses.iter().enumerate() {
+                let share = share(addresses.len() - tried - 1 + later);
+                if share.is_zero() {
+                    return Err(last);
+                }
+                // This limit stays with the connection, so it must not be too small.
+                let call = call.min(share.max(limit / 4));
+                let peer = Peer::Address(host.name.clone(), *address);
+                match log_in(peer, index, clock::now() + share, call) {
+                    Err(failure) if failure.cause == FailureKind::Mismatch => {
+                        mismatch = Some(failure)
+                    }
+                    Err(failure) if failure.error.may_pass() => match failure.cause {
+                        FailureKind::Other => last.error = failure.error,
+                        _ => last = failure,
+                    },
+                    done => return done,
+                }
+            }
+            mismatches.extend(mismatch);
+        }
+        // A host that is only down may come back.
+        let is_hopeless = mismatches.len() == hosts.len();
+        Err(mismatches.pop().filter(|_| is_hopeless).unwrap_or(last))
+    }
+}
+
+/// Resolves a name on a thread that is abandoned after `limit`.
+fn look_up(host: &Host, limit: Duration) -> io::Result<Vec<SocketAddr>> {
+    if let Ok(address) = host.name.parse::<IpAddr>() {
+        return Ok(vec![SocketAddr::new(address, host.port)]);
+    }
+    let host = (host.name.clone(), host.port);
+    let (sender, receiver) = mpsc::sync_channel(1);
+    let resolver = thread::Builder::new().name("resolver".into());
+    resolver.spawn(move || sender.send(host.to_socket_addrs()))?;
+    let found = receiver.recv_timeout(limit);
+    let mut addresses: Vec<_> = found.map_err(|_| io::ErrorKind::TimedOut)??.collect();
+    // IPv4 first: servers listen there more often, and a name like `localhost` has both.
+    addresses.sort_by_key(SocketAddr::is_ipv6);
+    Ok(addresses)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::net::UrlSyntax;
+    use crate::store::{Field, Fields};
+
+    fn two_hosts() -> Dialer {
+        let fields = Fields::of_url(vec![(Field::Host, "127.0.0.1:1,127.0.0.1:2".into())]);
+        let syntax = UrlSyntax {
+            form: "",
+            port: 1,
+            parameters: &[],
+        };
+        let server = Server::new(&fields, &syntax, false).expect("a server");
+        Dialer::new(server, Limits::for_command(Duration::from_secs(60)))
+    }
+
+    #[test]
+    fn a_server_is_read_only_only_if_all_hosts_are() {
+        let mut dialer = two_hosts();
+        let replica = || StoreError::ReadOnly("replica".into());
+        dialer.fail_over(StoreError::Transient("locked".into()));
+        let error = dialer.fail_over(replica());
+        assert!(matches!(error, StoreError::Transient(text) if text == "locked"));
+        dialer.succeeded();
+        assert!(dialer.fail_over(replica()).may_pass());
+        assert!(!dialer.fail_over(replica()).may_pass());
+    }
+
+    #[test]
+    fn a_mismatch_lasts_only_if_all_hosts_have_it() {
+        let may_pass = |hosts: [&str; 2]| {
+            let reached = two_hosts().connect(|dial| match hosts[dial.host] {
+                "plain" => Err(Failure {
+                    error: StoreError::Denied(String::new()),
+                    cause: FailureKind::Mismatch,
+                }),
+                "away" => Err(StoreError::Unreachable(String::new()).into()),
+                _ => Ok(()),
+            });
+            reached.map_err(|error| error.may_pass())
+        };
+        assert_eq!(may_pass(["plain", "good"]), Ok(()));
+        assert_eq!(may_pass(["away", "plain"]), Err(true));
+        assert_eq!(may_pass(["plain", "plain"]), Err(false));
+    }
+}
