@@ -1,0 +1,153 @@
+//! What the server's error codes mean, and what to do about them. Pure.
+
+/// What an error says about the statement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Meaning {
+    /// Not executed, but a retry may succeed soon.
+    Again,
+    /// The same, because something blocks it. That may be permanent on a member that has lost
+    /// its group and cannot commit.
+    Held,
+    /// It may have been executed.
+    Unknown,
+    ReadOnly,
+    /// The account or the server's configuration does not allow it.
+    Denied,
+    /// The tables are missing or wrong.
+    Schema,
+}
+
+impl Meaning {
+    fn with(self, advice: &str) -> (Self, &str) {
+        (self, advice)
+    }
+}
+
+/// Returns an error's meaning, and advice. The codes are those of the MySQL and MariaDB error
+/// references.
+pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
+    use Meaning::{Again, Denied, Held, ReadOnly, Schema, Unknown};
+    let again = Again.with("try again");
+    let read_only = ReadOnly.with("list the primary in the URL");
+    let denied = Denied.with("ask its administrator");
+    let schema = Schema.with("compare with 'dblock init --print-sql'");
+    match code {
+        1020 | 3101 => again, // a conflict under snapshot isolation, or at the commit
+        1213 | 3058 | 3572 => again, // deadlocks, NOWAIT
+        1060 => again,        // ER_DUP_FIELDNAME: another 'dblock init' was faster
+        1193 => again,        // ER_UNKNOWN_SYSTEM_VARIABLE: the server lacks that component
+        1242 => again,        // ER_SUBQUERY_NO_1_ROW: see `sql::assertion`
+        1467 => again,        // ER_AUTOINC_READ_FAILED: no token could be drawn
+        // A server that refuses user-level locks is healthy, and waiters do without them:
+        // ER_UNKNOWN_ERROR (Percona), ER_NOT_SUPPORTED_YET, ER_SP_DOES_NOT_EXIST.
+        1105 | 1235 | 1305 if message.contains("_LOCK") => again,
+        1040 => Again.with("raise max_connections, or find out which clients hold so many"),
+        1203 | 1226 => Again.with("raise the account's limits with ALTER USER"),
+        1205 => Held.with(
+            "something locks dblock's tables, such as a backup, perhaps the job itself: run \
+             'dblock doctor'",
+        ),
+
+        1792 | 1836 => read_only,
+        // ER_OPTION_PREVENTS_STATEMENT names the option in every language.
+        1290 if message.contains("read-only") || message.contains("read_only") => read_only,
+
+        1290 | 1231 => denied, // another option; a check in the session's settings
+        1045 => Denied.with("set DBLOCK_PASSWORD or DBLOCK_PASSWORD_FILE"),
+        1044 | 1142 | 1143 | 1227 | 1370 => {
+            Denied.with("check the URL, or have an administrator apply 'dblock init --print-sql'")
+        }
+        1046 | 1049 | 1059 | 1102 => {
+            Denied.with("check the name of the database in the URL, or create it")
+        }
+        1071 | 1709 => {
+            Denied.with("the keys need ROW_FORMAT=DYNAMIC and an innodb_page_size of 8k or more")
+        }
+        1129 => Denied.with("unblock this host with 'mysqladmin flush-hosts'"),
+        1130 => Denied.with("create an account that may log in from this host"),
+        1251 | 1524 => Denied.with("give the account another authentication plugin"),
+        1665 => Denied.with("set binlog_format to ROW or MIXED"),
+        1698 => Denied
+            .with("use an account with a password, or run dblock as that user through the socket"),
+        1820 | 1862 => Denied.with("set a new password with ALTER USER"),
+        3118 | 3955 | 4151 => Denied.with("unlock the account with ALTER USER ... ACCOUNT UNLOCK"),
+        3159 => Denied.with("set ssl-mode=required"),
+        4150 => Denied.with("correct the password, and unblock the account with FLUSH PRIVILEGES"),
+        4501 => Denied.with("turn off connection_sharing in MySQL Router"),
+
+        1146 => Schema.with("create them with 'dblock init'"),
+        1054 => Schema.with("run 'dblock init'"),
+        1064 => Schema.with("dblock needs MySQL 8.0, MariaDB 10.6 or newer"),
+        1048 | 1264 | 1265 | 1292 | 1364 | 1366 | 1406 => schema, // a value does not fit its column
+        // Somebody has added a unique key, a foreign key or a CHECK.
+        1062 | 1451 | 1452 | 3819 | 4025 => schema,
+        1288 | 1345 | 1471 => schema, // a view in place of the table
+        3098 => schema,               // the table does not suit Group Replication
+
+        1021 | 1114 => Unknown.with("free some space on the server's disk"),
+        1047 => Unknown.with("the node is not in step with its cluster: list all nodes in the URL"),
+        1053 => Unknown.with("try again when it is back"),
+        // Such as a killed statement (1317, 1927, 1969, 3024), a failed commit (1180), and a
+        // proxy's own errors (9001).
+        _ => Unknown.with("see its error log"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn meaning(code: u16, message: &str) -> Meaning {
+        look_up(code, message).0
+    }
+
+    #[test]
+    fn what_nobody_knows_is_unknown() {
+        for code in [
+            1021, 1030, 1047, 1053, 1114, 1180, 1317, 1927, 1969, 3024, 9001,
+        ] {
+            assert_eq!(meaning(code, ""), Meaning::Unknown, "{code}");
+        }
+        for code in [2006, 2013, 4031, 1158, 1159, 1160, 1161, 65535] {
+            assert_eq!(meaning(code, ""), Meaning::Unknown, "{code}");
+        }
+    }
+
+    #[test]
+    fn each_known_code_has_its_class() {
+        for code in [
+            1020, 1040, 1060, 1193, 1203, 1213, 1226, 1467, 3058, 3101, 3572,
+        ] {
+            assert_eq!(meaning(code, ""), Meaning::Again, "{code}");
+        }
+        assert_eq!(meaning(1205, ""), Meaning::Held);
+        for code in [1792, 1836] {
+            assert_eq!(meaning(code, ""), Meaning::ReadOnly, "{code}");
+        }
+        for code in [
+            1044, 1045, 1049, 1059, 1102, 1129, 1130, 1142, 1143, 1227, 1251, 1370, 1524, 1665,
+            1698, 1820, 1862, 3118, 3159, 3955, 4150, 4151, 4501,
+        ] {
+            assert_eq!(meaning(code, ""), Meaning::Denied, "{code}");
+        }
+        for code in [
+            1048, 1054, 1062, 1064, 1146, 1264, 1265, 1288, 1292, 1364, 1366, 1406, 1451, 1452,
+            1471, 3098, 3819, 4025,
+        ] {
+            assert_eq!(meaning(code, ""), Meaning::Schema, "{code}");
+        }
+    }
+
+    #[test]
+    fn an_option_that_forbids_is_not_always_read_only() {
+        let said = |option: &str| {
+            let text = format!("The server is running with the --{option} option so it cannot");
+            meaning(1290, &text)
+        };
+        assert_eq!(said("read-only"), Meaning::ReadOnly);
+        assert_eq!(said("super-read-only"), Meaning::ReadOnly);
+        assert_eq!(said("innodb_read_only"), Meaning::ReadOnly);
+        assert_eq!(said("secure-timestamp"), Meaning::Denied);
+        assert_eq!(said("skip-grant-tables"), Meaning::Denied);
+    }
+}
