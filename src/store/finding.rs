@@ -28,10 +28,10 @@ impl Severity {
     }
 }
 
-/// The check whether a host accepts writes. One writable host is enough.
+/// The name of the check that a host accepts writes. One writable host is enough.
 pub const WRITABLE: &str = "writable";
 
-/// The check whether a host is connected to its cluster, if it has one.
+/// The name of the check that a host is connected to its cluster, if it has one.
 pub const CLUSTER: &str = "cluster";
 
 /// The result of one check.
@@ -55,7 +55,14 @@ pub struct Finding {
 impl Finding {
     /// Returns a finding without a problem.
     pub fn fine(check: &'static str, seen: impl Into<String>) -> Self {
-        Self::new(Severity::Ok, check, seen, "", "")
+        Self {
+            host: String::new(),
+            check,
+            severity: Severity::Ok,
+            seen: seen.into(),
+            why: "",
+            remedy: "".into(),
+        }
     }
 
     /// Returns a finding that may cause problems.
@@ -65,7 +72,7 @@ impl Finding {
         why: &'static str,
         remedy: impl Into<Cow<'static, str>>,
     ) -> Self {
-        Self::new(Severity::Warning, check, seen, why, remedy)
+        Self::fine(check, seen).raise(Severity::Warning, true, why, remedy.into())
     }
 
     /// Returns a finding that breaks locks.
@@ -75,44 +82,40 @@ impl Finding {
         why: &'static str,
         remedy: impl Into<Cow<'static, str>>,
     ) -> Self {
-        Self::new(Severity::Failure, check, seen, why, remedy)
+        Self::fine(check, seen).raise(Severity::Failure, true, why, remedy.into())
     }
 
     /// Judges the size of a cluster that works while more than half of its voters do.
     pub(super) fn of_voters(check: &'static str, voters: usize) -> Self {
-        let why = match voters {
-            ..3 => {
-                "while one server is down, no job starts, and jobs that run are killed when their \
-                 leases end"
-            }
-            _ if voters % 2 == 1 => return Self::fine(check, format!("{voters} voting")),
-            _ => {
-                "an even number survives no more failures than one server less, and a split into \
-                 halves stops all jobs"
-            }
-        };
-        Self::warning(
-            check,
-            format!("{voters} voting"),
-            why,
-            "run three or five voting servers",
-        )
+        let remedy = "run three or five voting servers";
+        let few = "while one server is down, no job starts, and jobs that run are killed when \
+                   their leases end";
+        let even = "an even number survives no more failures than one server less, and a split \
+                    into halves stops all jobs";
+        Self::fine(check, format!("{voters} voting"))
+            .warn_if(voters < 3, few, remedy)
+            .warn_if(voters.is_multiple_of(2), even, remedy)
     }
 
-    fn new(
-        severity: Severity,
-        check: &'static str,
-        seen: impl Into<String>,
+    /// Adds a rule to a check. Of the most severe rules that apply, the first is reported.
+    pub(super) fn warn_if(self, applies: bool, why: &'static str, remedy: &'static str) -> Self {
+        self.raise(Severity::Warning, applies, why, remedy.into())
+    }
+
+    pub(super) fn fail_if(self, applies: bool, why: &'static str, remedy: &'static str) -> Self {
+        self.raise(Severity::Failure, applies, why, remedy.into())
+    }
+
+    fn raise(
+        mut self,
+        to: Severity,
+        applies: bool,
         why: &'static str,
-        remedy: impl Into<Cow<'static, str>>,
+        remedy: Cow<'static, str>,
     ) -> Self {
-        Self {
-            host: String::new(),
-            check,
-            severity,
-            seen: seen.into(),
-            why,
-            remedy: remedy.into(),
+        if applies && to > self.severity {
+            (self.severity, self.why, self.remedy) = (to, why, remedy);
         }
+        self
     }
 }

@@ -10,7 +10,7 @@ pub(super) type Values = HashMap<String, String>;
 
 /// Facts about a server. Variables that it does not have are missing.
 #[derive(Debug, Default)]
-pub(super) struct Facts {
+pub(super) struct ServerFacts {
     pub(super) values: Values,
     /// Number of connected replicas that the account can see.
     pub(super) replicas: u64,
@@ -26,9 +26,11 @@ pub(super) struct Facts {
     pub(super) hindrance: Option<String>,
     /// Whether two queries reached different servers or sessions.
     pub(super) changes_sessions: bool,
+    /// Whether the login would fail after a restart of the server.
+    pub(super) relies_on_cache: bool,
 }
 
-/// The tables without which there are no locks.
+/// The tables that every lock needs.
 pub(super) const NEEDED: [&str; 2] = [LOCKS, "dblock_meta"];
 
 /// A table that the account cannot use.
@@ -46,11 +48,10 @@ pub(super) struct Member {
     pub(super) state: String,
     /// Number of members, including itself.
     pub(super) members: u64,
-    /// Number of members that it cannot reach.
     pub(super) unreachable: u64,
 }
 
-impl Facts {
+impl ServerFacts {
     /// Returns whether this is a Galera node that has lost contact with the majority,
     /// and refuses nearly everything.
     pub(super) fn has_lost_its_cluster(&self) -> bool {
@@ -62,8 +63,7 @@ impl Facts {
         says("version") || says("version_comment")
     }
 
-    /// Returns whether the account can use the tables that every lock needs, as far as
-    /// known.
+    /// Returns whether the account can use the [`NEEDED`] tables, as far as is known.
     pub(super) fn can_lock(&self) -> bool {
         let mut unusable = self.unusable.iter();
         unusable.all(|unusable| !NEEDED.contains(&unusable.table))
@@ -82,44 +82,21 @@ impl Facts {
     }
 }
 
-/// The variables to read.
-pub(super) const VARIABLES: &[&str] = &[
-    "hostname",
-    "port",
-    "server_uuid",
-    "version",
-    "version_comment",
-    "read_only",
-    "super_read_only",
-    "innodb_read_only",
-    "transaction_read_only",
-    "tx_read_only",
-    "innodb_flush_log_at_trx_commit",
-    "log_bin",
-    "sync_binlog",
-    "rpl_semi_sync_master_timeout",
-    "rpl_semi_sync_source_timeout",
-    "max_connections",
-    "wsrep_on",
-    "wsrep_provider",
-    "wsrep_provider_options",
-    "group_replication_group_name",
-    "group_replication_single_primary_mode",
-    "group_replication_consistency",
-];
+/// The variables to read, separated by blanks.
+pub(super) const VARIABLES: &str = "hostname port server_uuid version version_comment \
+    innodb_flush_log_at_trx_commit log_bin sync_binlog max_connections \
+    rpl_semi_sync_master_timeout rpl_semi_sync_source_timeout \
+    wsrep_on wsrep_provider wsrep_provider_options group_replication_group_name \
+    group_replication_single_primary_mode group_replication_consistency";
+
+/// More variables, each of which forbids writes.
+pub(super) const READ_ONLY: &str =
+    "read_only super_read_only innodb_read_only transaction_read_only tx_read_only";
 
 /// The status counters to read.
-pub(super) const COUNTERS: &[&str] = &[
-    "threads_connected",
-    "wsrep_ready",
-    "wsrep_cluster_status",
-    "wsrep_cluster_size",
-    "wsrep_cluster_state_uuid",
-    "innodb_row_lock_waits",
-    "innodb_row_lock_time_avg",
-    "rpl_semi_sync_master_status",
-    "rpl_semi_sync_source_status",
-];
+pub(super) const COUNTERS: &str = "threads_connected innodb_row_lock_waits \
+    innodb_row_lock_time_avg rpl_semi_sync_master_status rpl_semi_sync_source_status \
+    wsrep_ready wsrep_cluster_status wsrep_cluster_size wsrep_cluster_state_uuid";
 
 /// Returns whether this is a Galera node. In Percona XtraDB Cluster, only sessions have
 /// `wsrep_on`.
@@ -145,71 +122,43 @@ pub(super) fn cluster_id(values: &Values) -> String {
     }
 }
 
-pub(super) fn judge(facts: &Facts) -> Vec<Finding> {
-    let all = [
-        Some(version(facts)),
-        Some(writable(facts)),
-        Some(durability(facts)),
-        Some(replication(facts)),
-        galera(facts),
-        group(facts),
-        Some(connections(facts)),
-        contention(facts),
-        Some(tables(facts)),
-        foreign_keys(facts),
-        Some(rights(facts)),
-        facts.changes_sessions.then(|| {
-            Finding::warning(
-                "proxy",
-                "two statements reached different sessions of the server",
-                "a proxy or pool shares connections: it cannot wake waiters, and may send \
-                 statements to a replica",
-                "connect to the server directly, or route dblock's account to the writer without \
-                 connection sharing",
-            )
-        }),
+/// Runs the checks that apply to this server.
+pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
+    type Check = fn(&ServerFacts) -> Finding;
+    let group_name = facts.get("group_replication_group_name").unwrap_or("");
+    let checks: [(Check, bool); _] = [
+        (version, true),
+        (writable, true),
+        (durability, true),
+        (replication, true),
+        (galera, is_galera(&facts.values)),
+        (group, facts.member.is_some() || !group_name.is_empty()),
+        (connections, true),
+        (contention, facts.number("innodb_row_lock_waits").is_some()),
+        (triggers, true),
+        (foreign_keys, facts.foreign_keys > 0),
+        (rights, true),
+        (proxy, facts.changes_sessions),
+        (password, facts.relies_on_cache),
     ];
-    all.into_iter().flatten().collect()
+    let checks = checks.iter().filter(|(_, applies)| *applies);
+    checks.map(|(check, _)| check(facts)).collect()
 }
 
-/// Returns the first two numbers of a version.
-fn numbers(version: &str) -> (u32, u32) {
-    let mut numbers = version.split(|c: char| !c.is_ascii_digit());
-    let mut next = || {
-        numbers
-            .next()
-            .and_then(|text| text.parse().ok())
-            .unwrap_or(0)
-    };
-    (next(), next())
-}
-
-fn version(facts: &Facts) -> Finding {
+fn version(facts: &ServerFacts) -> Finding {
     let text = facts.get("version").unwrap_or_default();
     let comment = facts.get("version_comment").unwrap_or_default();
-    let seen = format!("{text} ({comment})");
-    let oldest = if facts.is_mariadb() { (10, 6) } else { (8, 0) };
-    if numbers(text) < oldest {
-        Finding::warning(
-            "version",
-            seen,
-            "dblock is not tested with such an old server",
-            "upgrade to MySQL 8.0, MariaDB 10.6 or newer",
-        )
-    } else {
-        Finding::fine("version", seen)
-    }
+    let numbers = text.split(|c: char| !c.is_ascii_digit());
+    let oldest = if facts.is_mariadb() { [10, 6] } else { [8, 0] };
+    Finding::fine("version", format!("{text} ({comment})")).warn_if(
+        numbers.map(|number| number.parse().unwrap_or(0)).lt(oldest),
+        "dblock is not tested with such an old server",
+        "upgrade to MySQL 8.0, MariaDB 10.6 or newer",
+    )
 }
 
-fn writable(facts: &Facts) -> Finding {
-    let names = [
-        "read_only",
-        "super_read_only",
-        "innodb_read_only",
-        "transaction_read_only",
-        "tx_read_only",
-    ];
-    let on: Vec<_> = names.into_iter().filter(|name| facts.is_on(name)).collect();
+fn writable(facts: &ServerFacts) -> Finding {
+    let on = Vec::from_iter(READ_ONLY.split(' ').filter(|name| facts.is_on(name)));
     if on.is_empty() {
         return Finding::fine(WRITABLE, "the server accepts writes");
     }
@@ -221,7 +170,7 @@ fn writable(facts: &Facts) -> Finding {
     )
 }
 
-fn durability(facts: &Facts) -> Finding {
+fn durability(facts: &ServerFacts) -> Finding {
     let flush = facts.get("innodb_flush_log_at_trx_commit").unwrap_or("1");
     let sync = facts.get("sync_binlog").unwrap_or("1");
     let has_log = facts.is_on("log_bin");
@@ -229,20 +178,16 @@ fn durability(facts: &Facts) -> Finding {
     if has_log {
         seen = format!("{seen}, sync_binlog={sync}");
     }
-    // In a Galera cluster, the other nodes keep what one node loses.
-    if (flush == "1" && (!has_log || sync == "1")) || is_galera(&facts.values) {
-        return Finding::fine("durability", seen);
-    }
-    Finding::warning(
-        "durability",
-        seen,
+    Finding::fine("durability", seen).warn_if(
+        // In a Galera cluster, the other nodes keep what one node loses.
+        (flush != "1" || has_log && sync != "1") && !is_galera(&facts.values),
         "a server crash loses the last commits: a lock can be granted again while the first job \
          runs",
         "set innodb_flush_log_at_trx_commit=1, and sync_binlog=1 with a binary log",
     )
 }
 
-fn replication(facts: &Facts) -> Finding {
+fn replication(facts: &ServerFacts) -> Finding {
     let is_synced =
         facts.is_on("rpl_semi_sync_master_status") || facts.is_on("rpl_semi_sync_source_status");
     let clustered = is_galera(&facts.values) || facts.member.is_some();
@@ -251,33 +196,23 @@ fn replication(facts: &Facts) -> Finding {
         1 => "1 replica".to_owned(),
         count => format!("{count} replicas"),
     };
-    match (is_synced, clustered) {
-        (true, _) => {
-            let timeout = facts
-                .get("rpl_semi_sync_master_timeout")
-                .or(facts.get("rpl_semi_sync_source_timeout"))
-                .unwrap_or("?");
-            Finding::fine(
-                "replication",
-                format!("{count}, semi-synchronous unless none responds within {timeout} ms"),
-            )
-        }
-        (false, true) => Finding::fine("replication", format!("{count} in a cluster")),
-        (false, false) => Finding::warning(
-            "replication",
-            format!("{count}, asynchronous"),
-            "a failover loses commits that the replica has not received: a lock can be granted \
-             again while the first job runs",
-            "enable semi-synchronous replication, or use a cluster; let the jobs check their \
-             fencing tokens when they write",
-        ),
-    }
+    let timeout = |role| facts.get(&format!("rpl_semi_sync_{role}_timeout"));
+    let timeout = timeout("master").or(timeout("source")).unwrap_or("?");
+    let seen = match (is_synced, clustered) {
+        (true, _) => format!("{count}, semi-synchronous unless none responds within {timeout} ms"),
+        (false, true) => format!("{count} in a cluster"),
+        (false, false) => format!("{count}, asynchronous"),
+    };
+    Finding::fine("replication", seen).warn_if(
+        !is_synced && !clustered,
+        "a failover loses commits that the replica has not received: a lock can be granted again \
+         while the first job runs",
+        "enable semi-synchronous replication, or use a cluster; let the jobs check their fencing \
+         tokens when they write",
+    )
 }
 
-fn galera(facts: &Facts) -> Option<Finding> {
-    if !is_galera(&facts.values) {
-        return None;
-    }
+fn galera(facts: &ServerFacts) -> Finding {
     let ready = facts.get("wsrep_ready").unwrap_or("OFF");
     let status = facts.get("wsrep_cluster_status").unwrap_or("unknown");
     let size = facts.get("wsrep_cluster_size").unwrap_or("?");
@@ -290,170 +225,132 @@ fn galera(facts: &Facts) -> Option<Finding> {
     });
     // An arbitrator counts as a node.
     let voters = facts.number("wsrep_cluster_size");
-    Some(if ready != "ON" || status != "Primary" {
-        Finding::failure(
-            CLUSTER,
-            seen,
+    Finding::fine(CLUSTER, seen)
+        .fail_if(
+            ready != "ON" || status != "Primary",
             "the node has lost its cluster and refuses writes",
             "list all nodes in the URL, and find out why this one is isolated",
         )
-    } else if ignores_majority {
-        Finding::warning(
-            CLUSTER,
-            seen,
+        .warn_if(
+            ignores_majority,
             "the node goes on without a majority: in a partition, both sides grant the same lock",
             "remove pc.ignore_sb and pc.ignore_quorum from wsrep_provider_options",
         )
-    } else if voters.is_some_and(|count| count < 3 || count % 2 == 0) {
-        Finding::warning(
-            CLUSTER,
-            seen,
+        .warn_if(
+            voters.is_some_and(|count| count < 3 || count % 2 == 0),
             match voters {
                 Some(..3) => "if one node fails, no majority is left, and all jobs are stopped",
                 _ => "a partition into halves leaves no majority, and all jobs are stopped",
             },
             "run an odd number of nodes, at least three; one may be an arbitrator (garbd)",
         )
-    } else {
-        Finding::fine(CLUSTER, seen)
-    })
 }
 
-fn group(facts: &Facts) -> Option<Finding> {
-    let name = facts.get("group_replication_group_name").unwrap_or("");
-    if facts.member.is_none() && name.is_empty() {
-        return None;
-    }
+fn group(facts: &ServerFacts) -> Finding {
     let is_single = facts.is_on("group_replication_single_primary_mode");
-    let mode = if is_single {
-        "single primary"
-    } else {
-        "multi-primary"
+    let mode = if is_single { "single " } else { "multi-" };
+    let member = facts.member.as_ref();
+    let mut seen = match member {
+        None => format!("{mode}primary; this account cannot see the members"),
+        Some(member) => format!(
+            "{} members, {mode}primary; this one is {} and cannot reach {} of them",
+            member.members, member.state, member.unreachable
+        ),
     };
-    let (seen, fault) = match &facts.member {
-        None => {
-            let seen = format!("Group Replication, {mode}; this account cannot see the members");
-            (seen, None)
-        }
-        Some(member) => {
-            let Member {
-                state,
-                members,
-                unreachable,
-            } = member;
-            let seen = format!(
-                "Group Replication, {members} members, {mode}; this one is {state} and cannot \
-                 reach {unreachable} of them"
-            );
-            (seen, member.fault())
-        }
-    };
-    let consistency = facts.get("group_replication_consistency");
-    Some(if let Some([why, remedy]) = fault {
-        Finding::failure(CLUSTER, seen, why, remedy)
-    } else if !is_single {
-        Finding::warning(
-            CLUSTER,
-            seen,
+    let is_isolated = member.is_some_and(|it| it.unreachable * 2 >= it.members.max(1));
+    let is_offline = member.is_some_and(|it| it.state != "ONLINE");
+    let is_sound = member.is_some() && is_single && !is_isolated && !is_offline;
+    let is_eventual = is_sound && facts.get("group_replication_consistency") == Some("EVENTUAL");
+    if is_eventual {
+        seen += ", group_replication_consistency=EVENTUAL";
+    }
+    Finding::fine(CLUSTER, format!("Group Replication, {seen}"))
+        .fail_if(
+            is_isolated,
+            "the member has lost its group and blocks all writers",
+            "list all members in the URL, and find out why this one is isolated",
+        )
+        .fail_if(
+            is_offline,
+            "the member has left its group, or has not caught up",
+            "list all members in the URL, and find out why this one is not online",
+        )
+        .warn_if(
+            !is_single,
             "each member judges leases by its own clock, and resolves conflicting grants only at \
              the commit",
             "use a single primary, or let all dblocks write to the same member",
         )
-    } else if facts.member.is_some() && consistency == Some("EVENTUAL") {
-        Finding::warning(
-            CLUSTER,
-            format!("{seen}, group_replication_consistency=EVENTUAL"),
+        .warn_if(
+            is_eventual,
             "a new primary answers before it has applied all commits of the old one: a lease can \
              seem lost there, and its job is stopped",
             "set group_replication_consistency=BEFORE_ON_PRIMARY_FAILOVER on all members",
         )
-    } else {
-        Finding::fine(CLUSTER, seen)
-    })
 }
 
-impl Member {
-    /// Returns why it cannot keep locks, and what to do, if there is a problem.
-    fn fault(&self) -> Option<[&'static str; 2]> {
-        if self.unreachable > 0 && self.unreachable * 2 >= self.members {
-            Some([
-                "the member has lost its group and blocks all writers",
-                "list all members in the URL, and find out why this one is isolated",
-            ])
-        } else if self.state != "ONLINE" {
-            Some([
-                "the member has left its group, or has not caught up",
-                "list all members in the URL, and find out why this one is not online",
-            ])
-        } else {
-            None
-        }
-    }
-}
-
-fn connections(facts: &Facts) -> Finding {
+fn connections(facts: &ServerFacts) -> Finding {
     let used = facts.number("threads_connected").unwrap_or(0);
     let most = facts.number("max_connections").unwrap_or(u64::MAX);
-    let seen = format!("{used} of {most} in use");
-    if used * 10 >= most.saturating_mul(8) {
-        Finding::warning(
-            "connections",
-            seen,
-            "each running job and up to 64 waiters per key hold a connection; if none is free, \
-             leases cannot be renewed after a connection is lost",
-            "raise max_connections, or find out which clients hold so many",
-        )
-    } else {
-        Finding::fine("connections", seen)
-    }
+    Finding::fine("connections", format!("{used} of {most} in use")).warn_if(
+        used * 10 >= most.saturating_mul(8),
+        "each running job and up to 64 waiters per key hold a connection; if none is free, leases \
+         cannot be renewed after a connection is lost",
+        "raise max_connections, or find out which clients hold so many",
+    )
 }
 
-/// Longest average wait for a row, in milliseconds, that the usual passing on of
-/// locks explains.
-const LONG_WAIT: u64 = 1000;
-
-fn contention(facts: &Facts) -> Option<Finding> {
-    let waits = facts.number("innodb_row_lock_waits")?;
+fn contention(facts: &ServerFacts) -> Finding {
+    let waits = facts.number("innodb_row_lock_waits").unwrap_or(0);
     let average = facts.number("innodb_row_lock_time_avg").unwrap_or(0);
     let seen = format!("{waits} row lock waits since the server started, {average} ms on average");
-    Some(if waits > 0 && average > LONG_WAIT {
-        Finding::warning(
-            "contention",
-            seen,
-            "transactions hold row locks for a long time; one that locks rows of dblock_lock \
-             prevents renewals",
-            "find the long transactions; if many dblocks compete for one key, spread them with \
-             --slots and --slot-by",
-        )
-    } else {
-        Finding::fine("contention", seen)
-    })
+    Finding::fine("contention", seen).warn_if(
+        // Ordinary handovers explain up to a second.
+        waits > 0 && average > 1000,
+        "transactions hold row locks for a long time; one that locks rows of dblock_lock prevents \
+         renewals",
+        "find the long transactions; if many dblocks compete for one key, spread them with --slots \
+         and --slot-by",
+    )
 }
 
-fn foreign_keys(facts: &Facts) -> Option<Finding> {
-    (facts.foreign_keys > 0).then(|| {
-        Finding::failure(
-            "references",
-            format!("{} foreign keys from or to dblock_lock", facts.foreign_keys),
-            "they can prevent locks from being acquired or released",
-            "drop them",
-        )
-    })
+fn triggers(facts: &ServerFacts) -> Finding {
+    let seen = match facts.triggers {
+        0 => return Finding::fine("triggers", "none are visible on dblock_lock"),
+        count => format!("{count} triggers on dblock_lock"),
+    };
+    let why = "they run for every lock, and can delay it or make it fail";
+    Finding::warning("triggers", seen, why, "drop them")
 }
 
-fn tables(facts: &Facts) -> Finding {
-    if facts.triggers > 0 {
-        return Finding::warning(
-            "triggers",
-            format!("{} triggers on dblock_lock", facts.triggers),
-            "they run for every lock, and can delay it or make it fail",
-            "drop them",
-        );
-    }
-    Finding::fine("triggers", "none are visible on dblock_lock")
+fn foreign_keys(facts: &ServerFacts) -> Finding {
+    let seen = format!("{} foreign keys from or to dblock_lock", facts.foreign_keys);
+    let why = "they can prevent locks from being acquired or released";
+    Finding::failure("references", seen, why, "drop them")
 }
 
-fn rights(facts: &Facts) -> Finding {
+fn proxy(_: &ServerFacts) -> Finding {
+    Finding::warning(
+        "proxy",
+        "two statements reached different sessions of the server",
+        "a proxy or pool shares connections: it cannot wake waiters, and may send statements to a \
+         replica",
+        "connect to the server directly, or route dblock's account to the writer without \
+         connection sharing",
+    )
+}
+
+fn password(_: &ServerFacts) -> Finding {
+    Finding::warning(
+        "password",
+        "the login works only while the server has the password cached",
+        "after a restart of the server, running jobs are stopped and no new one starts",
+        "use TLS, or set server-public-key-path to a copy of its public_key.pem;\n\
+         on a trusted network, set get-server-public-key = true in config.toml",
+    )
+}
+
+fn rights(facts: &ServerFacts) -> Finding {
     if let Some(hindrance) = &facts.hindrance {
         return Finding::warning(
             "rights",
@@ -465,16 +362,14 @@ fn rights(facts: &Facts) -> Finding {
     if facts.unusable.is_empty() {
         let seen = match facts.is_mariadb() {
             true => "the account can use all tables",
-            // MySQL would wait for whoever locks that one.
+            // On MySQL, checking dblock_lock would block while it is locked.
             false => "the account can use the tables besides dblock_lock, which the trial uses",
         };
         return Finding::fine("rights", seen);
     }
     let unusable = || facts.unusable.iter();
-    let seen: Vec<_> = unusable()
-        .map(|Unusable { table, why, .. }| format!("{table}: {why}"))
-        .collect();
-    let seen = seen.join("; ");
+    let seen = unusable().map(|Unusable { table, why, .. }| format!("{table}: {why}"));
+    let seen = Vec::from_iter(seen).join("; ");
     let mut remedy = Vec::new();
     if unusable().any(|unusable| unusable.grant.is_none()) {
         remedy.push("run 'dblock init'");
@@ -484,23 +379,13 @@ fn rights(facts: &Facts) -> Finding {
         remedy.push("run these statements as an administrator:");
         remedy.extend(grants);
     }
-    let remedy = remedy.join("\n");
-    if facts.can_lock() {
-        Finding::warning(
-            "rights",
-            seen,
-            "locks work, but waiters are not listed or served in order, or the history is not \
-             recorded",
-            remedy,
-        )
-    } else {
-        Finding::failure(
-            "rights",
-            seen,
-            "no lock can be acquired and released",
-            remedy,
-        )
+    if !facts.can_lock() {
+        let why = "no lock can be acquired and released";
+        return Finding::failure("rights", seen, why, remedy.join("\n"));
     }
+    let why =
+        "locks work, but waiters are not listed or served in order, or the history is not recorded";
+    Finding::warning("rights", seen, why, remedy.join("\n"))
 }
 
 #[cfg(test)]
@@ -508,17 +393,17 @@ mod tests {
     use super::*;
     use crate::store::Severity::{self, Failure, Ok, Warning};
 
-    fn facts(values: &[(&str, &str)]) -> Facts {
+    fn facts(values: &[(&str, &str)]) -> ServerFacts {
         let values = values.iter();
-        Facts {
+        ServerFacts {
             values: values
                 .map(|(name, value)| ((*name).into(), (*value).into()))
                 .collect(),
-            ..Facts::default()
+            ..ServerFacts::default()
         }
     }
 
-    fn severity(check: &str, facts: &Facts) -> Severity {
+    fn severity(check: &str, facts: &ServerFacts) -> Severity {
         let findings = judge(facts);
         let found = findings.iter().find(|finding| finding.check == check);
         found.unwrap_or_else(|| panic!("no {check}")).severity
@@ -626,7 +511,7 @@ mod tests {
 
     #[test]
     fn replicas_that_may_lose_something() {
-        let with = |replicas, values: &[(&str, &str)]| Facts {
+        let with = |replicas, values: &[(&str, &str)]| ServerFacts {
             replicas,
             ..facts(values)
         };
@@ -645,7 +530,7 @@ mod tests {
             ("ONLINE", "ON", 1, Ok),
             ("ONLINE", "ON", 2, Failure),
         ] {
-            let member = Facts {
+            let member = ServerFacts {
                 member: Some(Member {
                     state: state.to_owned(),
                     members: 3,
