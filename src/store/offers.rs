@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use crate::lock::{Terms, Ttl};
 
-/// A feature of a store.
+/// A feature that not every store has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Feature {
-    /// Leases that no process renews: `acquire`, `renew`, `release`. Every store has it.
+    /// Leases that no process renews: `acquire`, `renew`, `release`.
     ByHand,
     /// Keys that stay closed for a while without a holder: `--at-least`,
-    /// `--once-per`, `--lock-delay`, `block --for`. Every store has it.
+    /// `--once-per`, `--lock-delay`, `block --for`.
     Closing,
     /// The history and the skip counters.
     History,
@@ -77,10 +77,20 @@ impl Offers {
 }
 
 impl Need {
-    /// Returns the needs of a lock, each with its option. Every store supports all terms.
+    /// Returns the needs of a lock with these terms, each with the name of its
+    /// option.
     #[must_use]
-    pub fn of_lock(ttl: Ttl, _terms: &Terms) -> Vec<(&'static str, Self)> {
-        vec![("--ttl", Self::Ttl(ttl))]
+    pub fn of_lock(ttl: Ttl, terms: &Terms) -> Vec<(&'static str, Self)> {
+        let closing = [
+            ("--at-least", !terms.at_least.is_zero()),
+            ("--once-per", terms.once_per.is_some()),
+            ("--lock-delay", !terms.lock_delay.is_zero()),
+        ];
+        let closing = closing
+            .into_iter()
+            .filter(|(_, is_asked_for)| *is_asked_for);
+        let closing = closing.map(|(option, _)| (option, Self::Feature(Feature::Closing)));
+        closing.chain([("--ttl", Self::Ttl(ttl))]).collect()
     }
 }
 

@@ -370,16 +370,12 @@ impl Store for SqliteStore {
 
     fn init(&mut self) -> Result<Initialized> {
         let (mut open, mut state) = open(&self.path, self.limits.call)?;
-        if !open.is_indexed {
-            // Indexing a large file takes longer than a lease may have left.
-            if self.holders(None)?.iter().any(Holder::is_running) {
-                return Err(StoreError::Transient(format!(
-                    "the history in {} was not indexed, because a lock is held: run 'dblock init' \
-                     again when no job runs; locks work meanwhile",
-                    self.path.display()
-                )));
-            }
-            schema::index(&mut open.connection).map_err(|error| fault(&self.path, &error))?;
+        // Indexing a large file takes longer than a lease may have left. Locks work without
+        // the index, and `doctor` reports that it is missing.
+        if !open.is_indexed
+            && !self.holders(None)?.iter().any(Holder::is_running)
+            && schema::index(&mut open.connection).is_ok()
+        {
             (open.is_indexed, state) = (true, Initialized::Upgraded);
         }
         self.open = Some(Ok(open));

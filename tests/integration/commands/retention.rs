@@ -282,16 +282,6 @@ fn a_large_file_is_indexed_only_by_init() {
             .text()
             .contains("no index")
     };
-    let gate = store.gate();
-    let mut holder = store
-        .run("l")
-        .job(&format!("echo $$; {}", gate.wait()))
-        .start();
-    holder.job();
-    let skipped = open(&store).init().expect_err("a job runs").to_string();
-    assert!(skipped.contains("not indexed"), "{skipped}");
-    gate.open();
-    holder.wait().code(0);
     let before = read();
     assert!(advises());
     store
