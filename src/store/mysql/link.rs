@@ -155,16 +155,6 @@ impl Link {
         }
     }
 
-    /// Sends a query without the session's settings, so its answer is only a hint.
-    pub(super) fn peek(&mut self, query: &str) -> Result {
-        let mut open = self.take_connection()?;
-        let (deadline, mut answers) = (clock::now() + open.call, Vec::new());
-        let sent = self.send(&mut open, query, deadline, &mut answers);
-        self.open = Some(open);
-        sent.map_err(|error| self.recover(&error, false))?;
-        Ok(answers.pop().unwrap_or_default())
-    }
-
     fn take_connection(&mut self) -> Result<Connection> {
         match (self.open.take(), self.early_error.take()) {
             (Some(open), _) => Ok(open),

@@ -155,7 +155,7 @@ impl Queue {
 
     /// Notes that the waiter's row is gone.
     pub(super) fn set_forgotten(&mut self) {
-        (self.shown_as, self.timed_out) = (None, None);
+        (self.shown, self.shown_as, self.timed_out) = (None, None, None);
     }
 
     /// See [`Store::wait`](crate::store::Store::wait).
@@ -248,12 +248,14 @@ impl Queue {
     /// the queue. An account without the privilege waits unseen.
     fn show(&mut self, link: &mut Link, waiter: &Waiter) -> Result<Option<QueueView>> {
         let age = |at| clock::now() - at;
-        if let Some((at, far)) = self.shown.take_if(|(_, view)| view.is_far())
+        if let Some((at, far)) = self
+            .shown
+            .take_if(|(_, view)| view.is_far() && !link.has_baton())
             && far.has_room
             && age(at) < WAITER_FORGOTTEN / 2
         {
-            // Most of a crowd is far back, and one bare query shows that it still is.
-            match link.peek(&position(waiter)).and_then(|it| read_view(&it)) {
+            // Most of a crowd is far back, and one query shows that it still is.
+            match link.ask(position(waiter)).and_then(|it| read_view(&it)) {
                 Ok(Some(view)) if view.is_far() && view.taken >= self.slots.into() => {
                     self.shown = Some((at, view));
                     return Ok(Some(view));

@@ -277,7 +277,10 @@ impl MysqlStore {
 
 impl Store for MysqlStore {
     fn prepare(&mut self) {
-        self.link.prepare();
+        // The second lock connects first, and would repeat a failed login.
+        if self.row_lock.is_none() {
+            self.link.prepare();
+        }
     }
 
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
