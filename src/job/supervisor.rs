@@ -11,147 +11,21 @@
 //! - Nothing is sent to the job after that.
 //! - It finishes once.
 
+mod vocabulary;
+
 use std::time::Duration;
 
-use crate::job::outcome::{Accepted, JobLease, Outcome, StartFault, Unstarted};
+pub(crate) use self::vocabulary::{Action, Event, Leftovers, Naming, Note, RunPlan};
+use crate::job::outcome::{JobLease, Outcome, Unstarted};
 use crate::lease::Loss;
-use crate::lease::hold::{HeldLease, LeasePlan, Renewal, StoreRequest};
-use crate::store::{End, Reply};
+use crate::lease::hold::{HeldLease, Renewal, StoreRequest};
+use crate::store::End;
 use crate::system::clock::Tick;
 use crate::system::processes::{Ended, Scope};
 use crate::system::signals::Sig;
 
-/// What happened.
-#[derive(Clone, Debug, Hash)]
-pub(crate) enum Event {
-    /// A signal reached dblock.
-    Signal(Sig),
-    /// The store thread answered a call that was sent at this moment.
-    Answer(Tick, Reply),
-    /// The job was started.
-    Started,
-    /// The job could not be started.
-    NotStarted(StartFault),
-    /// The job was stopped, by the terminal with this signal or by somebody else.
-    JobStopped(Option<i32>),
-    /// The job was continued.
-    JobContinued,
-    /// The keyboard sent the job the signal that killed it.
-    JobInterrupted(i32),
-    /// The job's first process ended.
-    JobEnded(Ended),
-    /// Other members of its process group still run.
-    JobLeft,
-    /// The guard kills the job, because it received no later deadline in time.
-    GuardExpired,
-    /// The guard died, and the rest of the job is being killed.
-    GuardDied,
-    /// No process of the job is left.
-    JobGone,
-    /// The moment of [`Supervisor::wake_at`] has come.
-    Timer,
-}
-
-/// An action to carry out.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Action {
-    /// Start the job under this deadline, and report [`Event::Started`] or
-    /// [`Event::NotStarted`].
-    Start(Tick),
-    /// Send the guard a later deadline.
-    Extend(Tick),
-    /// Ask the store thread to renew.
-    Renew,
-    /// Ask the store thread to release.
-    Release(End),
-    /// Record the outcome in the history without a release, because there is nothing
-    /// to release, or the row has to stay.
-    Record(Outcome),
-    /// Forward a signal to the job.
-    Forward(Sig),
-    /// Terminate processes of the job.
-    Terminate(Scope),
-    /// Kill the rest of the job.
-    Kill(Scope),
-    /// Report the remaining processes.
-    Name(Naming),
-    /// Stop dblock itself.
-    StopSelf,
-    /// Stop dblock and the others in its process group, as the terminal would have
-    /// done.
-    StopGroup(i32),
-    /// Continue the processes around dblock that were stopped together with it.
-    ContinueGroup,
-    /// Send the processes around dblock the signal that the keyboard sent the job.
-    SignalGroup(i32),
-    /// Continue the stopped job.
-    Resume,
-    /// Print a message.
-    Say(Note),
-    /// The run is over.
-    Finish(Outcome),
-}
-
-/// Why processes are reported.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Naming {
-    /// The job's first process has ended, and these hold the lock.
-    Leftovers,
-    /// These could not be killed.
-    Unkillable,
-}
-
-/// What to do with the processes in the job's own group that are left when its first
-/// process ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Leftovers {
-    /// Hold the lock until they end.
-    Wait,
-    /// Terminate them.
-    Kill,
-    /// Release the lock, and leave them running.
-    Leave,
-}
-
-/// The fixed parameters of a run.
-#[derive(Clone, Copy, Debug, Hash)]
-pub(crate) struct RunPlan {
-    /// The lease's timeline, and what to do with its row after a loss.
-    pub(crate) lease: LeasePlan,
-    /// Time limit of the job.
-    pub(crate) timeout: Option<Duration>,
-    /// What to do with the processes that the job leaves behind.
-    pub(crate) leftovers: Leftovers,
-    /// The other exit statuses of a success.
-    pub(crate) accepted: Accepted,
-    /// Whether another host repeats a success that the store has not heard of.
-    pub(crate) runs_once: bool,
-}
-
-/// A message for people.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Note {
-    /// The lease was renewed; the answer took this long.
-    Renewed(Duration),
-    /// A renewal failed, once.
-    RenewalFailed(String),
-    /// Renewals keep failing; the job will be stopped after this time.
-    RenewalsFailing(String, Duration),
-    /// Renewals work again.
-    Recovered,
-    /// The job is being stopped because the lease is lost.
-    Stopping(Loss),
-    /// The job did not end in time after SIGTERM, and is killed.
-    Killing,
-    /// The lease was already lost when the job had ended.
-    LostBefore,
-    /// The lease could not be released; it expires after this time.
-    NotReleased(String, Duration),
-}
-
-/// Why the job is being stopped.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Why {
+enum StopReason {
     Signal,
     Leftovers,
     Timeout,
@@ -160,27 +34,12 @@ enum Why {
 
 #[derive(Clone, Debug, Hash)]
 struct Stopping {
-    why: Why,
+    why: StopReason,
     kill_at: Tick,
     /// When the first SIGKILL was due.
     since: Option<Tick>,
     /// Whether the survivors were reported.
     named: bool,
-}
-
-impl Stopping {
-    fn new(why: Why, kill_at: Tick) -> Self {
-        Self {
-            why,
-            kill_at,
-            since: None,
-            named: false,
-        }
-    }
-
-    fn is_loss(&self) -> bool {
-        matches!(self.why, Why::Lost(_))
-    }
 }
 
 /// Pause between kills while something is left, at first and later.
@@ -190,8 +49,6 @@ const UNKILLABLE: Duration = Duration::from_secs(1);
 /// How long after the first SIGKILL a lost run ends, even with survivors, because
 /// there is no lease left to keep for them.
 const HOPELESS: Duration = Duration::from_secs(5);
-/// How long the guard may take to answer, after a loss and otherwise.
-const GUARD_PATIENCE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(3));
 /// A deadline for processes that nobody waits for any more.
 const A_DAY: Duration = Duration::from_secs(86_400);
 /// How long a forwarded stop signal may take to stop the job.
@@ -205,10 +62,10 @@ enum RunPhase {
     /// The lease must be confirmed before the job may start.
     Waiting,
     /// The job is starting or running.
-    Running(Option<Stopping>),
+    Running,
+    Stopping(Stopping),
     /// The job is gone or was never there, and the lease is being released.
     Over(Outcome),
-    /// Nothing is left to do.
     Done,
 }
 
@@ -246,8 +103,7 @@ impl Supervisor {
             interrupted: None,
             stop_passed_on: None,
         };
-        let mut first = Vec::new();
-        machine.due(now, &mut first);
+        let first = machine.hear(Vec::new(), now);
         (machine, first)
     }
 
@@ -265,31 +121,28 @@ impl Supervisor {
     /// state.
     #[must_use]
     pub(crate) fn standing(&self) -> JobLease {
-        let lost = match &self.phase {
-            RunPhase::Waiting | RunPhase::Running(None) => false,
-            RunPhase::Running(Some(stopping)) => stopping.is_loss(),
-            RunPhase::Over(Outcome::Lost(..)) => true,
-            RunPhase::Over(_) | RunPhase::Done => return JobLease::Over,
-        };
-        if lost {
-            JobLease::Lost
-        } else {
-            JobLease::Held(self.lease.expires_at())
+        match &self.phase {
+            RunPhase::Over(Outcome::Lost(..)) => JobLease::Lost,
+            RunPhase::Over(_) | RunPhase::Done => JobLease::Over,
+            _ if self.is_stopping_for_loss() => JobLease::Lost,
+            _ => JobLease::Held(self.lease.expires_at()),
         }
+    }
+
+    fn is_stopping_for_loss(&self) -> bool {
+        matches!(&self.phase, RunPhase::Stopping(stop) if matches!(stop.why, StopReason::Lost(_)))
     }
 
     /// Returns when [`Event::Timer`] is due at the latest.
     #[must_use]
     pub(crate) fn wake_at(&self) -> Option<Tick> {
         let own = match &self.phase {
-            RunPhase::Running(Some(stopping)) => [Some(stopping.kill_at), self.name_at],
-            RunPhase::Running(None) => [self.timeout_at, self.name_at],
-            RunPhase::Waiting | RunPhase::Over(_) | RunPhase::Done => [None, None],
+            RunPhase::Stopping(stopping) => Some(stopping.kill_at),
+            RunPhase::Running => self.timeout_at,
+            _ => return self.lease.wake_at(),
         };
-        own.into_iter()
-            .chain([self.lease.wake_at()])
-            .flatten()
-            .min()
+        let moments = [own, self.name_at, self.lease.wake_at()];
+        moments.into_iter().flatten().min()
     }
 
     /// Returns how long the guard may take to answer a kill order before it is killed
@@ -297,9 +150,9 @@ impl Supervisor {
     /// expire.
     #[must_use]
     pub(crate) fn guard_patience(&self) -> Duration {
-        match &self.phase {
-            RunPhase::Running(Some(stopping)) if stopping.is_loss() => GUARD_PATIENCE.0,
-            _ => GUARD_PATIENCE.1,
+        match self.is_stopping_for_loss() {
+            true => Duration::from_millis(100),
+            false => Duration::from_secs(3),
         }
     }
 
@@ -328,16 +181,11 @@ impl Supervisor {
                     self.renewal(attempt, now, actions);
                 }
             }
-            Event::Started => {
-                self.timeout_at = self.plan.timeout.map(|length| now + length);
-            }
-            Event::NotStarted(fault) => {
-                let outcome = match fault.kind {
-                    Unstarted::TooLate => Outcome::Unproven(fault.text),
-                    _ => Outcome::NotStarted(fault),
-                };
-                self.end(outcome, now);
-            }
+            Event::Started => self.timeout_at = self.plan.timeout.map(|length| now + length),
+            Event::NotStarted(fault) => match fault.kind {
+                Unstarted::TooLate => self.end(Outcome::Unproven(fault.text), now),
+                _ => self.end(Outcome::NotStarted(fault), now),
+            },
             Event::JobStopped(by_terminal) => self.stopped(by_terminal, now, actions),
             // Somebody continued the job without dblock, which is stopped only
             // because the job was.
@@ -366,7 +214,7 @@ impl Supervisor {
     /// lease until it is continued.
     fn stopped(&mut self, by_terminal: Option<i32>, now: Tick, actions: &mut Vec<Action>) {
         let passed_on = self.stop_passed_on.take();
-        let RunPhase::Running(None) = self.phase else {
+        let RunPhase::Running = self.phase else {
             return;
         };
         let action = match by_terminal {
@@ -383,25 +231,21 @@ impl Supervisor {
         match &mut self.phase {
             RunPhase::Waiting if sig.ends_by_default() => self.end(Outcome::Interrupted(sig), now),
             // Confirm the lease before the job continues.
-            RunPhase::Running(_) if sig == Sig::Cont && self.suspended => {
+            RunPhase::Running | RunPhase::Stopping(_) if sig == Sig::Cont && self.suspended => {
                 self.lease.prove_again(now)
             }
-            RunPhase::Running(stopping) => {
+            RunPhase::Running if sig.asks_to_stop() => {
+                actions.push(Action::Forward(sig));
+                self.begin_stop(StopReason::Signal, now + self.plan.lease.line.grace());
+            }
+            RunPhase::Stopping(Stopping { kill_at, .. }) if sig.asks_to_stop() => {
+                actions.push(Action::Forward(sig));
+                *kill_at = (now + (*kill_at - now) / 2).min(*kill_at);
+            }
+            RunPhase::Running | RunPhase::Stopping(_) => {
                 actions.push(Action::Forward(sig));
                 if sig == Sig::Tstp {
                     self.stop_passed_on = Some(now);
-                }
-                if sig.asks_to_stop() {
-                    match stopping {
-                        Some(stopping) => {
-                            let half = now + (stopping.kill_at - now) / 2;
-                            stopping.kill_at = stopping.kill_at.min(half);
-                        }
-                        None => {
-                            let kill_at = now + self.plan.lease.line.grace();
-                            *stopping = Some(Stopping::new(Why::Signal, kill_at));
-                        }
-                    }
                 }
             }
             // A lease may last for days.
@@ -410,7 +254,6 @@ impl Supervisor {
         }
     }
 
-    /// Handles the result of a renewal.
     fn renewal(&mut self, attempt: Renewal, now: Tick, actions: &mut Vec<Action>) {
         match attempt {
             Renewal::Renewed { took, failures } => {
@@ -418,10 +261,10 @@ impl Supervisor {
                     actions.push(Action::Say(Note::Recovered));
                 }
                 actions.push(Action::Say(Note::Renewed(took)));
-                if let RunPhase::Running(_) = self.phase {
+                if let RunPhase::Running | RunPhase::Stopping(_) = self.phase {
                     actions.push(Action::Extend(self.lease.kill_at()));
                 }
-                if let RunPhase::Running(None) = self.phase
+                if let RunPhase::Running = self.phase
                     && self.suspended
                     && self.lease.is_proven()
                 {
@@ -431,7 +274,7 @@ impl Supervisor {
             }
             Renewal::Failed { error, failures } => {
                 actions.push(Action::Say(Note::RenewalFailed(error.clone())));
-                if failures == 2 && matches!(self.phase, RunPhase::Running(None)) {
+                if failures == 2 && matches!(self.phase, RunPhase::Running) {
                     let left = self.lease.lost_at() - now;
                     actions.push(Action::Say(Note::RenewalsFailing(error, left)));
                 }
@@ -444,7 +287,7 @@ impl Supervisor {
         // A job that is already being killed keeps the known reason: dblock itself
         // kills a guard that is too slow.
         let killing =
-            matches!(&self.phase, RunPhase::Running(Some(stopping)) if stopping.since.is_some());
+            matches!(&self.phase, RunPhase::Stopping(stopping) if stopping.since.is_some());
         if !killing {
             // Its row is still ours, and is deleted at the end.
             self.lease.lose(Loss::GuardDied);
@@ -465,32 +308,37 @@ impl Supervisor {
     }
 
     fn stop_for(&mut self, loss: Loss, kill_at: Tick, now: Tick, actions: &mut Vec<Action>) {
-        let RunPhase::Running(stopping) = &mut self.phase else {
-            return;
+        let kill_at = match &self.phase {
+            RunPhase::Running => kill_at,
+            RunPhase::Stopping(stop) if !self.is_stopping_for_loss() => kill_at.min(stop.kill_at),
+            _ => return,
         };
-        let before = stopping.as_ref().map(|before| before.kill_at);
-        if stopping.as_ref().is_some_and(Stopping::is_loss) {
-            return;
-        }
-        let kill_at = before.map_or(kill_at, |before| before.min(kill_at));
         actions.push(Action::Say(Note::Stopping(loss.clone())));
         if kill_at > now {
             actions.push(Action::Terminate(Scope::Tree));
         }
-        *stopping = Some(Stopping::new(Why::Lost(loss), kill_at));
+        self.begin_stop(StopReason::Lost(loss), kill_at);
+    }
+
+    fn begin_stop(&mut self, why: StopReason, kill_at: Tick) {
+        self.phase = RunPhase::Stopping(Stopping {
+            why,
+            kill_at,
+            since: None,
+            named: false,
+        });
     }
 
     /// The first process has ended, and other members of its group still run.
     fn left(&mut self, now: Tick, actions: &mut Vec<Action>) {
-        if !matches!(self.phase, RunPhase::Running(None)) {
+        if !matches!(self.phase, RunPhase::Running) {
             return;
         }
         match self.plan.leftovers {
             Leftovers::Wait => self.name_at = Some(now + NAME_LEFTOVERS),
             Leftovers::Kill => {
                 actions.push(Action::Terminate(Scope::Group));
-                let stopping = Stopping::new(Why::Leftovers, now + self.plan.lease.line.grace());
-                self.phase = RunPhase::Running(Some(stopping));
+                self.begin_stop(StopReason::Leftovers, now + self.plan.lease.line.grace());
             }
             Leftovers::Leave => {
                 // They are on their own, however long the release takes.
@@ -502,14 +350,18 @@ impl Supervisor {
 
     /// No process of the job is left.
     fn gone(&mut self, now: Tick) {
-        let RunPhase::Running(stopping) = &mut self.phase else {
-            return;
+        let why = match &self.phase {
+            RunPhase::Running => None,
+            RunPhase::Stopping(stopping) => Some(stopping.why.clone()),
+            _ => return,
         };
-        let outcome = match (stopping.take().map(|stopping| stopping.why), self.ended) {
-            (Some(Why::Lost(loss)), ended) => Outcome::Lost(loss, ended),
+        let outcome = match (why, self.ended) {
+            (Some(StopReason::Lost(loss)), ended) => Outcome::Lost(loss, ended),
             (_, None) => Outcome::Unseen,
-            (None | Some(Why::Signal | Why::Leftovers), Some(ended)) => Outcome::Ended(ended),
-            (Some(Why::Timeout), Some(ended)) => Outcome::Timeout(ended),
+            (None | Some(StopReason::Signal | StopReason::Leftovers), Some(ended)) => {
+                Outcome::Ended(ended)
+            }
+            (Some(StopReason::Timeout), Some(ended)) => Outcome::Timeout(ended),
         };
         self.end(outcome, now);
     }
@@ -524,12 +376,12 @@ impl Supervisor {
             false => outcome.end(),
         };
         self.lease.give_back(end, lost, now);
-        self.lease.insist(self.must_be_told(&outcome));
+        self.lease.insist(self.must_be_recorded(&outcome));
         self.phase = RunPhase::Over(outcome);
     }
 
     /// Returns whether the job would be repeated if the release did not arrive.
-    fn must_be_told(&self, outcome: &Outcome) -> bool {
+    fn must_be_recorded(&self, outcome: &Outcome) -> bool {
         let succeeded = *outcome == Outcome::Ended(Ended::Exited(0));
         self.plan.runs_once && (succeeded || self.plan.accepted.contains(outcome))
     }
@@ -541,25 +393,21 @@ impl Supervisor {
                 if let Some(why) = self.lease.unproven(now) {
                     self.phase = RunPhase::Over(Outcome::Unproven(why.to_owned()));
                 } else if !self.lease.is_being_proven() {
-                    self.phase = RunPhase::Running(None);
+                    self.phase = RunPhase::Running;
                     actions.push(Action::Start(self.lease.kill_at()));
                 }
             }
-            RunPhase::Running(stopping) => {
-                let (stops, is_loss) = match stopping {
-                    Some(stopping) => (true, stopping.is_loss()),
-                    None => (false, false),
-                };
+            RunPhase::Running | RunPhase::Stopping(_) => {
+                let timed_out = self.timeout_at.is_some_and(|moment| now >= moment);
+                let is_loss = self.is_stopping_for_loss();
                 if !is_loss && let Some(loss) = self.lease.loss(now).cloned() {
                     self.lost(loss, now, actions);
-                } else if !stops && self.timeout_at.is_some_and(|moment| now >= moment) {
+                } else if timed_out && matches!(self.phase, RunPhase::Running) {
                     actions.push(Action::Terminate(Scope::Tree));
-                    let kill_at = now + self.plan.lease.line.grace();
-                    self.phase = RunPhase::Running(Some(Stopping::new(Why::Timeout, kill_at)));
+                    self.begin_stop(StopReason::Timeout, now + self.plan.lease.line.grace());
                 }
                 self.kill(now, actions);
-                if self.name_at.is_some_and(|moment| now >= moment) {
-                    self.name_at = None;
+                if self.name_at.take_if(|moment| now >= *moment).is_some() {
                     actions.push(Action::Name(Naming::Leftovers));
                 }
             }
@@ -575,34 +423,30 @@ impl Supervisor {
         self.finish(now, actions);
     }
 
-    /// Kills repeatedly what has not ended after SIGTERM.
+    /// Keeps killing whatever has survived SIGTERM.
     fn kill(&mut self, now: Tick, actions: &mut Vec<Action>) {
-        let RunPhase::Running(Some(stopping)) = &mut self.phase else {
+        let RunPhase::Stopping(stopping) = &mut self.phase else {
             return;
         };
         if now < stopping.kill_at {
             return;
         }
         let since = *stopping.since.get_or_insert(now);
-        let pause = if now - since < HOPELESS {
-            KILL_AGAIN.0
-        } else {
-            KILL_AGAIN.1
-        };
-        stopping.kill_at = now + pause;
-        if since == now && matches!(stopping.why, Why::Signal | Why::Leftovers) {
+        let hopeless = now - since >= HOPELESS;
+        stopping.kill_at = now + if hopeless { KILL_AGAIN.1 } else { KILL_AGAIN.0 };
+        if since == now && matches!(stopping.why, StopReason::Signal | StopReason::Leftovers) {
             actions.push(Action::Say(Note::Killing));
         }
         actions.push(Action::Kill(match stopping.why {
-            Why::Leftovers => Scope::Group,
-            Why::Signal | Why::Timeout | Why::Lost(_) => Scope::Tree,
+            StopReason::Leftovers => Scope::Group,
+            StopReason::Signal | StopReason::Timeout | StopReason::Lost(_) => Scope::Tree,
         }));
         if now - since >= UNKILLABLE && !stopping.named {
             stopping.named = true;
             actions.push(Action::Name(Naming::Unkillable));
         }
         // The lease is kept as long as it is ours, even with survivors.
-        if now - since >= HOPELESS && stopping.is_loss() && self.lease.may_be_anothers(now) {
+        if hopeless && self.is_stopping_for_loss() && self.lease.may_be_anothers(now) {
             self.lease.abandon();
             self.ended = None;
             self.gone(now);
@@ -611,12 +455,10 @@ impl Supervisor {
 
     /// Ends the run when the lease has been released, or cannot be.
     fn finish(&mut self, now: Tick, actions: &mut Vec<Action>) {
-        if !matches!(self.phase, RunPhase::Over(_)) || !self.lease.is_over() {
-            return;
-        }
-        let RunPhase::Over(outcome) = std::mem::replace(&mut self.phase, RunPhase::Done) else {
+        let Some(outcome) = self.outcome().filter(|_| self.lease.is_over()).cloned() else {
             return;
         };
+        self.phase = RunPhase::Done;
         // The loss of a lease has already been reported.
         if !matches!(outcome, Outcome::Lost(..) | Outcome::Unproven(_)) {
             let left = self.lease.expires_at() - now;
@@ -627,7 +469,7 @@ impl Supervisor {
                     actions.push(Action::Say(Note::LostBefore));
                 }
             } else if let Some(why) = self.lease.not_released()
-                && (!left.is_zero() || self.must_be_told(&outcome))
+                && (!left.is_zero() || self.must_be_recorded(&outcome))
             {
                 actions.push(Action::Say(Note::NotReleased(why.to_string(), left)));
             }

@@ -1,9 +1,11 @@
 //! Sequences of events, chosen and random.
 
 use super::*;
+use crate::job::outcome::Accepted;
 use crate::lease::Timeline;
+use crate::lease::hold::LeasePlan;
 use crate::lock::{Revocation, Ttl};
-use crate::store::{Released, Renewed, StoreError};
+use crate::store::{Released, Renewed, Reply, StoreError};
 use proptest::prelude::*;
 
 impl Supervisor {

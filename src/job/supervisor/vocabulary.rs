@@ -1,0 +1,139 @@
+//! The supervisor's inputs and outputs, as plain data.
+
+use std::time::Duration;
+
+use crate::job::outcome::{Accepted, Outcome, StartFault};
+use crate::lease::Loss;
+use crate::lease::hold::LeasePlan;
+use crate::store::{End, Reply};
+use crate::system::clock::Tick;
+use crate::system::processes::{Ended, Scope};
+use crate::system::signals::Sig;
+
+/// What happened.
+#[derive(Clone, Debug, Hash)]
+pub(crate) enum Event {
+    /// A signal reached dblock.
+    Signal(Sig),
+    /// The store thread answered a call that was sent at this moment.
+    Answer(Tick, Reply),
+    /// The job was started.
+    Started,
+    /// The job could not be started.
+    NotStarted(StartFault),
+    /// The job was stopped, by the terminal with this signal or by somebody else.
+    JobStopped(Option<i32>),
+    /// The job was continued.
+    JobContinued,
+    /// The keyboard sent the job the signal that killed it.
+    JobInterrupted(i32),
+    /// The job's first process ended.
+    JobEnded(Ended),
+    /// Other members of its process group still run.
+    JobLeft,
+    /// The guard kills the job, because it received no later deadline in time.
+    GuardExpired,
+    /// The guard died, and the rest of the job is being killed.
+    GuardDied,
+    /// No process of the job is left.
+    JobGone,
+    /// The moment of `Supervisor::wake_at` has come.
+    Timer,
+}
+
+/// An action to carry out.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Action {
+    /// Start the job under this deadline, and report [`Event::Started`] or
+    /// [`Event::NotStarted`].
+    Start(Tick),
+    /// Send the guard a later deadline.
+    Extend(Tick),
+    /// Ask the store thread to renew.
+    Renew,
+    /// Ask the store thread to release.
+    Release(End),
+    /// Record the outcome in the history without a release, because there is nothing
+    /// to release, or the row has to stay.
+    Record(Outcome),
+    /// Forward a signal to the job.
+    Forward(Sig),
+    /// Terminate processes of the job.
+    Terminate(Scope),
+    /// Kill the rest of the job.
+    Kill(Scope),
+    /// Report the remaining processes.
+    Name(Naming),
+    /// Stop dblock itself.
+    StopSelf,
+    /// Stop dblock and the others in its process group, as the terminal would have
+    /// done.
+    StopGroup(i32),
+    /// Continue the processes around dblock that were stopped together with it.
+    ContinueGroup,
+    /// Send the processes around dblock the signal that the keyboard sent the job.
+    SignalGroup(i32),
+    /// Continue the stopped job.
+    Resume,
+    /// Print a message.
+    Say(Note),
+    /// The run is over.
+    Finish(Outcome),
+}
+
+/// Why processes are reported.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Naming {
+    /// The job's first process has ended, and these hold the lock.
+    Leftovers,
+    /// These could not be killed.
+    Unkillable,
+}
+
+/// What to do with the processes in the job's own group that are left when its first
+/// process ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Leftovers {
+    /// Hold the lock until they end.
+    Wait,
+    /// Terminate them.
+    Kill,
+    /// Release the lock, and leave them running.
+    Leave,
+}
+
+/// The fixed parameters of a run.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(crate) struct RunPlan {
+    /// The lease's timeline, and what to do with its row after a loss.
+    pub(crate) lease: LeasePlan,
+    /// Time limit of the job.
+    pub(crate) timeout: Option<Duration>,
+    /// What to do with the processes that the job leaves behind.
+    pub(crate) leftovers: Leftovers,
+    /// The other exit statuses of a success.
+    pub(crate) accepted: Accepted,
+    /// Whether another host repeats a success that the store has not recorded.
+    pub(crate) runs_once: bool,
+}
+
+/// A message for the user.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Note {
+    /// The lease was renewed; the answer took this long.
+    Renewed(Duration),
+    /// A renewal failed, once.
+    RenewalFailed(String),
+    /// Renewals keep failing; the job will be stopped after this time.
+    RenewalsFailing(String, Duration),
+    /// Renewals work again.
+    Recovered,
+    /// The job is being stopped because the lease is lost.
+    Stopping(Loss),
+    /// The job did not end in time after SIGTERM, and is killed.
+    Killing,
+    /// The lease was already lost when the job had ended.
+    LostBefore,
+    /// The lease could not be released; it expires after this time.
+    NotReleased(String, Duration),
+}
