@@ -13,7 +13,6 @@
 //!
 //! This module must not know processes or stores.
 
-use std::fmt::Write as _;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -44,11 +43,9 @@ const SIZE_MAX: u64 = 8 << 10;
 /// The constant data of a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Record {
-    /// The grant.
     pub grant: Grant,
     /// Number of equal slots under the key.
     pub slots: u16,
-    /// The length of the lease.
     pub ttl: Duration,
     /// The statement that proves the lease in a transaction of the job's own, if
     /// there is one.
@@ -80,27 +77,18 @@ impl Record {
         );
         for (name, value) in [("table", &self.table), ("fence", &self.fence)] {
             if let Some(value) = value
-                .as_ref()
-                .filter(|value| !value.contains(char::is_control))
+                && !value.contains(char::is_control)
             {
-                // Writing to a string cannot fail.
-                writeln!(text, "{name} {value}").ok();
+                text += &format!("{name} {value}\n");
             }
         }
         text
     }
 
-    /// Parses the text of a file.
     fn parse(text: &str) -> Option<(Self, JobLease)> {
-        let mut lines = text.lines();
-        if lines.next() != Some(HEAD) {
-            return None;
-        }
-        let lines: Vec<(&str, &str)> = lines.filter_map(|line| line.split_once(' ')).collect();
-        let value = |name| {
-            let mut found = lines.iter().filter(|(other, _)| *other == name);
-            found.next().map(|(_, value)| *value)
-        };
+        text.lines().next().filter(|first| *first == HEAD)?;
+        let pairs = || text.lines().filter_map(|line| line.split_once(' '));
+        let value = |name| Some(pairs().find(|(other, _)| *other == name)?.1);
         let millis = |name| Some(Duration::from_millis(value(name)?.parse().ok()?));
         let record = Self {
             grant: Grant {
@@ -131,7 +119,7 @@ pub(crate) struct LeaseFile {
     /// state then.
     file: Option<OwnedFd>,
     place: LeaseFileLocation,
-    told: Option<JobLease>,
+    published: Option<JobLease>,
 }
 
 impl LeaseFile {
@@ -156,11 +144,10 @@ impl LeaseFile {
         Ok(Self {
             file: Some(file),
             place,
-            told: None,
+            published: None,
         })
     }
 
-    /// Returns the location of the file for the job.
     #[must_use]
     pub(crate) fn place(&self) -> &LeaseFileLocation {
         &self.place
@@ -168,17 +155,12 @@ impl LeaseFile {
 
     /// Publishes the state of the lease for the job.
     pub(crate) fn publish(&mut self, record: &Record, standing: JobLease) {
-        if self.told == Some(standing) {
-            return;
-        }
-        let Some(file) = &mut self.file else {
+        let Some(file) = (self.file.as_mut()).filter(|_| self.published != Some(standing)) else {
             return;
         };
-        let told = sealed(&record.text(standing))
-            .and_then(|new| Ok(dup3(&new, file, OFlag::O_CLOEXEC)?))
-            .is_ok();
-        if told {
-            self.told = Some(standing);
+        let new = sealed(&record.text(standing));
+        if new.is_ok_and(|new| dup3(&new, file, OFlag::O_CLOEXEC).is_ok()) {
+            self.published = Some(standing);
         } else if !matches!(standing, JobLease::Held(_)) {
             // The old file says that the lease is held. Its deadline expires by
             // itself, but nobody may believe it until then.
@@ -200,7 +182,6 @@ fn sealed(text: &str) -> io::Result<OwnedFd> {
     Ok(file.into())
 }
 
-/// The location of a lease's file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LeaseFileLocation {
     /// The dblock that holds the lease.
@@ -215,9 +196,7 @@ pub(crate) struct LeaseFileLocation {
 /// numbers; 0 if the kernel has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Namespaces {
-    /// The pid namespace.
     pub pid: u64,
-    /// The time namespace.
     pub time: u64,
 }
 
@@ -272,7 +251,7 @@ impl LeaseFileLocation {
         }
         let text = match self.text() {
             Ok(text) => text,
-            Err(error) => return self.judge(&error),
+            Err(error) => return self.explain(&error),
         };
         // The pid may now belong to another dblock.
         match Record::parse(&text).filter(|(record, _)| record.grant.owner == *owner) {
@@ -296,14 +275,11 @@ impl LeaseFileLocation {
         }
         let mut options = OpenOptions::new();
         options.read(true).custom_flags(libc::O_NONBLOCK);
-        let mut text = String::new();
-        let file = options.open(&path)?;
-        file.take(SIZE_MAX).read_to_string(&mut text)?;
-        Ok(text)
+        io::read_to_string(options.open(&path)?.take(SIZE_MAX))
     }
 
     /// Distinguishes a dblock that is gone from one that may not be examined.
-    fn judge(&self, error: &io::Error) -> Reading {
+    fn explain(&self, error: &io::Error) -> Reading {
         let asked = kill(self.pid, None);
         let dead = Entry::of(self.pid).is_some_and(|entry| entry.is_dead());
         let missing = error.kind() == io::ErrorKind::NotFound;

@@ -20,9 +20,7 @@ use crate::system::processes;
 /// A lease that an enclosing job holds, or has held.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Outer {
-    /// The key.
     pub key: Key,
-    /// The owner id.
     pub owner: Owner,
     /// The location of its file; `None` if the environment does not contain it.
     pub place: Option<LeaseFileLocation>,
@@ -55,32 +53,28 @@ pub(crate) fn decode(text: &str) -> Option<Vec<Outer>> {
 }
 
 fn decode_word(word: &str) -> Option<Outer> {
-    let mut fields = word.split(':');
-    let key = percent_decode_str(fields.next()?).decode_utf8().ok()?;
-    let key = Key::new(key).ok()?;
-    let owner = fields.next()?.parse().ok()?;
-    let place = match fields.next() {
-        None => None,
-        Some(pid) => Some(LeaseFileLocation {
+    let fields: Vec<_> = word.split(':').collect();
+    let place = match fields.get(2..)? {
+        [] => None,
+        [pid, descriptor, pid_namespace, time_namespace] => Some(LeaseFileLocation {
             // For kill(2), 0 and negative numbers are groups.
             pid: Pid::from_raw(pid.parse().ok().filter(|pid| *pid > 0)?),
-            descriptor: fields.next()?.parse().ok()?,
+            descriptor: descriptor.parse().ok()?,
             namespaces: Namespaces {
-                pid: fields.next()?.parse().ok()?,
-                time: fields.next()?.parse().ok()?,
+                pid: pid_namespace.parse().ok()?,
+                time: time_namespace.parse().ok()?,
             },
         }),
+        _ => return None,
     };
-    fields
-        .next()
-        .is_none()
-        .then_some(Outer { key, owner, place })
+    let key = Key::new(percent_decode_str(fields[0]).decode_utf8().ok()?).ok()?;
+    let owner = fields[1].parse().ok()?;
+    Some(Outer { key, owner, place })
 }
 
 /// An outer lease of the requested key, which may still be held.
 #[derive(Debug)]
 pub(crate) struct Candidate {
-    /// The lease.
     pub outer: Outer,
     /// The record in its file, or why the file proves nothing.
     pub proof: Result<Record, String>,
@@ -153,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_refused() {
+    fn invalid_values_are_refused() {
         let good = encode(&[outer("a", true)]);
         assert!(decode(&good).is_some());
         assert_eq!(decode(""), Some(Vec::new()));
