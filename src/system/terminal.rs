@@ -99,6 +99,11 @@ pub fn is_orphaned() -> bool {
         if getpgid(Some(parent)) != Ok(group) {
             return false;
         }
+        // The parent of a session's leader is outside the session. This spares a run
+        // below cron, systemd or sshd the walk through `/proc`.
+        if session == Ok(group) {
+            return true;
+        }
         match Entry::of(parent) {
             Some(entry) => parent = entry.parent,
             None => return false,
