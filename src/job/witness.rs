@@ -11,24 +11,20 @@
 //!
 //! This module must not decide anything.
 
-use std::convert::Infallible;
-use std::ffi::CString;
-use std::io;
-use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
+use std::os::fd::{AsFd, AsRawFd, RawFd};
+use std::sync::Arc;
+use std::time::Duration;
 
-use nix::errno::Errno;
 use nix::libc;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::signal::{SigSet, Signal, kill};
+use nix::sys::signal::{Signal, kill};
 use nix::sys::signalfd::{SfdFlags, SignalFd, siginfo};
-use nix::sys::socket::{
-    AddressFamily, MsgFlags, SockFlag, SockType, recv, send, setsockopt, socketpair, sockopt,
-};
-use nix::sys::time::{TimeVal, TimeValLike as _};
 use nix::sys::wait::waitpid;
-use nix::unistd::{ForkResult, Pid, dup2_stdin, fork, getpgid, getpgrp, getpid, setpgid};
+use nix::unistd::{Pid, getpgid, getpgrp, getpid, setpgid};
 
+use crate::system::clock;
+use crate::system::fork::{self, Channel};
 use crate::system::processes::Entry;
 
 /// The signals with which a terminal stops its users, and those with which it
@@ -36,119 +32,71 @@ use crate::system::processes::Entry;
 const STOPS: [Signal; 3] = [Signal::SIGTSTP, Signal::SIGTTIN, Signal::SIGTTOU];
 const INTERRUPTS: [Signal; 2] = [Signal::SIGINT, Signal::SIGQUIT];
 
-/// Pause between two checks whether an answer can still come, in milliseconds, and
-/// their number. The witness has nothing else to do, so this is only for a machine
-/// without a free processor.
-const LOOK_AGAIN: i64 = 10;
-const LOOKS: u32 = 50;
+/// Pause between two checks whether an answer can still come, and their number. The
+/// witness has nothing else to do, so this is only for a machine without a free processor.
+const CHECK_AGAIN: Duration = Duration::from_millis(10);
+const CHECKS: u32 = 60;
 
-/// The job's connection to the witness.
+/// The guard's end of the witness.
 #[derive(Debug)]
-pub(crate) struct Witness {
-    pid: Pid,
-    socket: OwnedFd,
-    /// Recorded signals that nobody has asked for yet, one bit each.
-    heard: u32,
+pub(super) struct Witness {
+    pub(super) pid: Pid,
+    channel: Arc<Channel>,
+    /// Recorded signals that nobody has asked for yet.
+    seen: BTreeSet<i32>,
 }
 
 impl Witness {
-    /// Forks the witness. Call it while there is one thread and all signals are
-    /// blocked.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if the system has no free process or socket.
-    #[expect(
-        unsafe_code,
-        reason = "fork is unsafe where there are several threads, and here is one"
-    )]
-    pub(crate) fn fork() -> io::Result<Self> {
-        let (own, theirs) = socketpair(
-            AddressFamily::Unix,
-            SockType::SeqPacket,
-            None,
-            SockFlag::SOCK_CLOEXEC,
-        )?;
-        setsockopt(
-            &own,
-            sockopt::ReceiveTimeout,
-            &TimeVal::milliseconds(LOOK_AGAIN),
-        )?;
-        // SAFETY: there is no other thread whose locks the child could miss.
-        match unsafe { fork() }? {
-            ForkResult::Child => {
-                // None of the guard's code may run in this process afterwards.
-                drop(catch_unwind(AssertUnwindSafe(|| listen(&theirs))));
-                // SAFETY: ends the process without running the guard's clean-up.
-                unsafe { libc::_exit(0) }
-            }
-            ForkResult::Parent { child } => Ok(Self {
-                pid: child,
-                socket: own,
-                heard: 0,
-            }),
-        }
+    /// Forks the witness. Call it while there is one thread.
+    pub(super) fn fork() -> io::Result<Self> {
+        let (own, theirs) = Channel::pair()?;
+        let (pid, channel) = fork::spawn(c"lock-witness", Arc::new(own), |_| listen(&theirs))?;
+        let seen = BTreeSet::new();
+        Ok(Self { pid, channel, seen })
     }
 
-    pub(crate) fn pid(&self) -> Pid {
-        self.pid
-    }
-
-    /// Returns the descriptor that the job's first process needs for [`join`].
-    pub(crate) fn door(&self) -> RawFd {
-        self.socket.as_raw_fd()
+    /// Returns a function that takes the witness into the group that its caller leads. The
+    /// job calls it before exec, so that no signal is missed.
+    pub(super) fn invitation(&self) -> impl Fn() + use<> {
+        let channel = Arc::clone(&self.channel);
+        move || drop(exchange(&channel, Some(getpid()), || false))
     }
 
     /// Returns the signal that stopped the job's whole group since the last call, if
     /// it came from the terminal, or from the job itself in the terminal's place.
     /// Editors use SIGSTOP for that, which nobody can catch.
-    pub(crate) fn stop(&mut self) -> Option<i32> {
-        if self.ask() == Heard::Stopped {
+    pub(super) fn stop(&mut self) -> Option<i32> {
+        if !self.update() {
             return Some(libc::SIGSTOP);
         }
-        let stop = STOPS.into_iter().find(|stop| self.heard & bit(*stop) != 0);
-        STOPS.into_iter().for_each(|stop| self.heard &= !bit(stop));
-        stop.map(|stop| stop as i32)
+        let stops = STOPS.map(|stop| self.seen.take(&(stop as i32)));
+        stops.into_iter().flatten().next()
     }
 
     /// Returns whether the keyboard has ever sent the job this signal.
-    pub(crate) fn has_interrupted(&mut self, number: i32) -> bool {
-        let signal = INTERRUPTS.into_iter().find(|it| *it as i32 == number);
-        signal.is_some_and(|signal| {
-            // A stopped witness could not answer yet.
-            if self.ask() == Heard::Stopped {
-                self.ask();
-            }
-            self.heard & bit(signal) != 0
-        })
+    pub(super) fn has_interrupted(&mut self, number: i32) -> bool {
+        let is_interrupt = INTERRUPTS.iter().any(|signal| *signal as i32 == number);
+        // A stopped witness could not answer yet.
+        if is_interrupt && !self.update() {
+            self.update();
+        }
+        is_interrupt && self.seen.contains(&number)
     }
 
-    fn ask(&mut self) -> Heard {
+    /// Fetches the new signals. Returns false if the witness was stopped with its group.
+    fn update(&mut self) -> bool {
         let stopped = || Entry::of(self.pid).is_some_and(|witness| witness.is_stopped());
-        match exchange(self.door(), None, stopped) {
-            Some(heard) => {
-                self.heard |= heard;
-                Heard::All
-            }
+        if let Some(seen) = exchange(&self.channel, None, stopped) {
+            self.seen.extend(seen);
+        } else if stopped() {
             // The witness must receive the next signals. SIGCONT must not be sent to
             // a witness that is not stopped, because it would discard a stop signal
             // that has not been received yet.
-            None if stopped() => {
-                kill(self.pid, Signal::SIGCONT).ok();
-                Heard::Stopped
-            }
-            None => Heard::All,
+            kill(self.pid, Signal::SIGCONT).ok();
+            return false;
         }
+        true
     }
-}
-
-/// The result of a question.
-#[derive(PartialEq, Eq)]
-enum Heard {
-    /// The witness has reported all of its signals, or is gone.
-    All,
-    /// It was stopped itself, with the whole group.
-    Stopped,
 }
 
 impl Drop for Witness {
@@ -159,90 +107,56 @@ impl Drop for Witness {
     }
 }
 
-/// Takes the witness into the group that this process leads. For the child between
-/// fork and exec, so that nothing is missed. Async-signal-safe.
-pub(crate) fn join(door: RawFd) {
-    exchange(door, Some(getpid()), || false);
-}
-
-/// Tells the witness its group, if that is new, and returns the signals since the
+/// Sends the witness its group, if that is new, and returns the signals since the
 /// last call, or `None` if no answer can be expected.
-fn exchange(socket: RawFd, group: Option<Pid>, given_up: impl Fn() -> bool) -> Option<u32> {
-    let mut heard = 0;
-    let mut answer = [0; 4];
-    // A late answer to an earlier question.
-    while recv(socket, &mut answer, MsgFlags::MSG_DONTWAIT) == Ok(4) {
-        heard |= u32::from_ne_bytes(answer);
-    }
-    let group = group.map_or(0, Pid::as_raw).to_ne_bytes();
-    send(socket, &group, MsgFlags::MSG_NOSIGNAL).ok()?;
-    for _ in 0..LOOKS {
-        match recv(socket, &mut answer, MsgFlags::empty()) {
-            Ok(4) => return Some(heard | u32::from_ne_bytes(answer)),
-            Err(Errno::EAGAIN) if !given_up() => {}
-            _ => break,
+fn exchange(channel: &Channel, group: Option<Pid>, give_up: impl Fn() -> bool) -> Option<Vec<i32>> {
+    let receive = || channel.receive::<Vec<i32>>().ok()?;
+    // Late answers to earlier questions.
+    let late = std::iter::from_fn(receive).flatten().collect();
+    channel.send(&group.map(Pid::as_raw)).then_some(())?;
+    for _ in 0..CHECKS {
+        if clock::await_readable(&[channel.as_fd()], CHECK_AGAIN).ok()? {
+            return Some([late, receive()?].concat());
+        } else if give_up() {
+            break;
         }
     }
     None
 }
 
-fn bit(signal: Signal) -> u32 {
-    1 << (signal as i32)
-}
-
 /// The witness itself: answers until the other end is closed.
-fn listen(socket: &OwnedFd) -> io::Result<Infallible> {
+fn listen(channel: &Channel) -> io::Result<()> {
     // The inherited descriptors belong to the job or the guard, and somebody may wait
     // until the last copy is closed.
-    dup2_stdin(socket)?;
-    close_all_but_stdin();
-    nix::sys::prctl::set_name(&CString::new("lock-witness")?)?;
-    let mut mask = SigSet::empty();
-    for signal in STOPS.into_iter().chain(INTERRUPTS) {
-        mask.add(signal);
-    }
+    close_all_but(channel.as_fd().as_raw_fd());
+    let mask = STOPS.into_iter().chain(INTERRUPTS).collect();
     let signals = SignalFd::with_flags(&mask, SfdFlags::SFD_NONBLOCK)?;
-    let socket = io::stdin();
-    let mut heard = 0;
+    let mut seen = BTreeSet::new();
     loop {
-        let mut fds = [
-            PollFd::new(signals.as_fd(), PollFlags::POLLIN),
-            PollFd::new(socket.as_fd(), PollFlags::POLLIN),
-        ];
-        poll(&mut fds, PollTimeout::NONE)?;
-        let asked = fds[1].any() == Some(true);
+        clock::await_readable(&[signals.as_fd(), channel.as_fd()], Duration::MAX)?;
+        // First, so that the answer has every signal from before the question.
+        let question = channel.receive::<Option<i32>>();
         while let Some(info) = signals.read_signal()? {
-            if is_the_terminals(&info) {
-                heard |= 1 << info.ssi_signo;
-            }
+            seen.extend(is_from_terminal(&info).then_some(info.ssi_signo));
         }
-        if asked {
-            let mut group = [0; 4];
-            if recv(socket.as_raw_fd(), &mut group, MsgFlags::empty())? == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-            let group = i32::from_ne_bytes(group);
-            if group != 0 {
-                setpgid(Pid::from_raw(0), Pid::from_raw(group))?;
-            }
-            send(
-                socket.as_raw_fd(),
-                &u32::to_ne_bytes(heard),
-                MsgFlags::MSG_NOSIGNAL,
-            )?;
-            heard = 0;
+        match question {
+            Ok(Some(Some(group))) => setpgid(Pid::from_raw(0), Pid::from_raw(group))?,
+            Ok(Some(None)) => {}
+            Err(error) if error.kind() == ErrorKind::WouldBlock => continue,
+            Ok(None) | Err(_) => return Ok(()),
         }
+        channel.send(&std::mem::take(&mut seen));
     }
 }
 
 /// Returns whether a signal to the whole group is from the terminal. An editor that
 /// reads each key itself stops its own group after Ctrl-Z.
-fn is_the_terminals(info: &siginfo) -> bool {
+fn is_from_terminal(info: &siginfo) -> bool {
     let sender = i32::try_from(info.ssi_pid).unwrap_or(0);
     match info.ssi_code {
         libc::SI_KERNEL => true,
         libc::SI_USER => {
-            STOPS.iter().any(|stop| bit(*stop) == 1 << info.ssi_signo)
+            STOPS.iter().any(|stop| *stop as u32 == info.ssi_signo)
                 && sender != 0
                 && getpgid(Some(Pid::from_raw(sender))) == Ok(getpgrp())
         }
@@ -250,14 +164,16 @@ fn is_the_terminals(info: &siginfo) -> bool {
     }
 }
 
-#[expect(unsafe_code, reason = "no library of ours closes what it does not own")]
-fn close_all_but_stdin() {
-    // SAFETY: this process ends by _exit, so that no owner closes them again.
-    unsafe {
-        // Kernels before 5.9 do not support this.
-        if libc::syscall(libc::SYS_close_range, 1, libc::c_uint::MAX, 0) != 0 {
-            for descriptor in 1..1024 {
-                libc::close(descriptor);
+#[expect(unsafe_code, reason = "the descriptors have other owners")]
+fn close_all_but(kept: RawFd) {
+    for (first, last) in [(0, kept - 1), (kept + 1, RawFd::MAX)] {
+        // SAFETY: this process ends by _exit, so that no owner closes them again.
+        unsafe {
+            // Kernels before 5.9 do not support this.
+            if libc::syscall(libc::SYS_close_range, first, last, 0) != 0 {
+                for descriptor in first..=last.min(1023) {
+                    libc::close(descriptor);
+                }
             }
         }
     }

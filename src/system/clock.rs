@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::timerfd::{self, TimerFd, TimerFlags};
 use nix::time::{ClockId, clock_gettime};
 
@@ -78,10 +79,7 @@ pub fn time_of_day() -> i64 {
     i64::try_from(since_1970).unwrap_or(i64::MAX)
 }
 
-#[expect(
-    clippy::expect_used,
-    reason = "there is no safe way on without a clock, and every supported kernel has it"
-)]
+#[expect(clippy::expect_used, reason = "nothing is safe without a clock")]
 fn read(clock: ClockId) -> Duration {
     clock_gettime(clock)
         .expect("the kernel has this clock")
@@ -93,6 +91,20 @@ fn read(clock: ClockId) -> Duration {
 #[expect(clippy::disallowed_methods, reason = "the one place that sleeps")]
 pub(crate) fn pause(length: Duration) {
     std::thread::sleep(length);
+}
+
+/// Waits until one of the descriptors is readable or `limit` has passed, and returns
+/// whether one is. A signal during this wait is handled later.
+pub(crate) fn await_readable(fds: &[BorrowedFd<'_>], limit: Duration) -> nix::Result<bool> {
+    let mut fds = Vec::from_iter(fds.iter().map(|fd| PollFd::new(*fd, PollFlags::POLLIN)));
+    let until = now() + limit;
+    loop {
+        let left = PollTimeout::try_from(until - now()).unwrap_or(PollTimeout::NONE);
+        match poll(&mut fds, left) {
+            Err(Errno::EINTR) => {}
+            ready => return Ok(ready? > 0),
+        }
+    }
 }
 
 /// A descriptor that becomes readable at a moment of this clock (timerfd_create(2)). Unlike
@@ -116,20 +128,10 @@ impl Timer {
         let at = moment.map_or(Duration::ZERO, |tick| tick.0.max(Duration::from_nanos(1)));
         let fields = [0, 0, at.as_secs(), at.subsec_nanos().into()];
         let spec = fields.map(|field| libc::c_long::from(i32::try_from(field).unwrap_or(i32::MAX)));
-        let (timer, no_old) = (
-            self.as_fd().as_raw_fd(),
-            std::ptr::null_mut::<libc::c_long>(),
-        );
+        let (timer, flags) = (self.as_fd().as_raw_fd(), libc::TFD_TIMER_ABSTIME);
+        let (new, old) = (spec.as_ptr(), std::ptr::null_mut::<libc::c_long>());
         // SAFETY: the kernel only reads `spec`, whose four longs are its itimerspec.
-        let result = unsafe {
-            libc::syscall(
-                libc::SYS_timerfd_settime,
-                timer,
-                libc::TFD_TIMER_ABSTIME,
-                spec.as_ptr(),
-                no_old,
-            )
-        };
+        let result = unsafe { libc::syscall(libc::SYS_timerfd_settime, timer, flags, new, old) };
         Errno::result(result).map(drop)
     }
 }

@@ -1,10 +1,10 @@
-//! The errors of the system, in words for people.
+//! Readable messages for system errors.
 
 use std::io;
 
 use nix::errno::Errno;
 
-/// Returns what is wrong and, if the error alone tells, what to do.
+/// Returns what is wrong and, if the error alone determines it, what to do.
 #[must_use]
 pub fn describe(error: &io::Error) -> String {
     let Some(number) = error.raw_os_error().map(Errno::from_raw) else {

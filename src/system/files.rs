@@ -1,4 +1,4 @@
-//! Files as people save and name them.
+//! Hand-written files and paths: Windows encodings, and `~`.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -8,7 +8,7 @@ pub(crate) fn read_text(path: &Path) -> io::Result<Vec<u8>> {
     fs::read(path).map(|bytes| as_text(&bytes))
 }
 
-/// Undoes what Windows does to text: a byte-order mark, UTF-16 behind such a mark, and CRLF.
+/// Undoes what Windows does to text: a byte-order mark, UTF-16 after such a mark, and CRLF.
 /// All other bytes stay, UTF-8 or not.
 pub(crate) fn as_text(bytes: &[u8]) -> Vec<u8> {
     let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
@@ -24,8 +24,8 @@ pub(crate) fn as_text(bytes: &[u8]) -> Vec<u8> {
     kept.map(|at| text[at]).collect()
 }
 
-/// Expands a leading `~`, `$HOME` or `${HOME}`, which no shell does in a file or behind `=`.
-/// A file that exists under the literal name is the one that is meant.
+/// Expands a leading `~`, `$HOME` or `${HOME}`, which no shell does in a file or after `=`.
+/// A file that exists under the literal name takes precedence.
 pub(crate) fn expand_home(path: &Path) -> PathBuf {
     let mut names = ["~", "$HOME", "${HOME}"].into_iter();
     let rest = names.find_map(|home| path.strip_prefix(home).ok());

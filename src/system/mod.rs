@@ -4,9 +4,11 @@
 //! Nothing here knows locks.
 
 pub mod clock;
+mod disposition;
 pub(crate) mod doorbell;
 pub mod errors;
 pub(crate) mod files;
+pub(crate) mod fork;
 pub(crate) mod group;
 pub(crate) mod keyboard;
 pub mod origin;

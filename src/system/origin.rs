@@ -15,6 +15,8 @@ use std::{env, io, slice};
 use nix::libc;
 use nix::sys::resource::{Resource, getrlimit, rlim_t, setrlimit};
 
+use crate::system::disposition::{is_ignored, set_ignored};
+
 static CLOSED: AtomicU8 = AtomicU8::new(0);
 static PIPE_IGNORED: AtomicBool = AtomicBool::new(false);
 static FILE_SIZE_IGNORED: AtomicBool = AtomicBool::new(false);
@@ -25,28 +27,18 @@ static FILE_SIZE_IGNORED: AtomicBool = AtomicBool::new(false);
 // "Initialization and Termination Functions"); the function only makes system
 // calls and stores to atomics, and needs nothing that is set up later.
 #[unsafe(link_section = ".init_array")]
-static NOTE: extern "C" fn() = note;
+static RECORD: extern "C" fn() = record;
 
-#[expect(unsafe_code, reason = "fcntl and sigaction of a foreign state")]
-extern "C" fn note() {
-    // SAFETY: F_GETFD takes no argument and changes nothing; sigaction with a
-    // null new action only writes to `old`, which is a valid zeroed value.
-    unsafe {
-        for descriptor in 0..3u8 {
-            if libc::fcntl(i32::from(descriptor), libc::F_GETFD) == -1 {
-                CLOSED.fetch_or(1 << descriptor, Ordering::Relaxed);
-            }
-        }
-        for (signal, ignored) in [
-            (libc::SIGPIPE, &PIPE_IGNORED),
-            (libc::SIGXFSZ, &FILE_SIZE_IGNORED),
-        ] {
-            let mut old: libc::sigaction = std::mem::zeroed();
-            if libc::sigaction(signal, std::ptr::null(), &raw mut old) == 0 {
-                ignored.store(old.sa_sigaction == libc::SIG_IGN, Ordering::Relaxed);
-            }
+#[expect(unsafe_code, reason = "the descriptors may be closed")]
+extern "C" fn record() {
+    for descriptor in 0..3 {
+        // SAFETY: F_GETFD takes no argument and changes nothing.
+        if unsafe { libc::fcntl(descriptor, libc::F_GETFD) } == -1 {
+            CLOSED.fetch_or(1 << descriptor, Ordering::Relaxed);
         }
     }
+    PIPE_IGNORED.store(is_ignored(libc::SIGPIPE), Ordering::Relaxed);
+    FILE_SIZE_IGNORED.store(is_ignored(libc::SIGXFSZ), Ordering::Relaxed);
 }
 
 /// Returns whether a standard descriptor (0, 1 or 2) was closed at the start.
@@ -87,13 +79,12 @@ pub(crate) fn prevent_cores() {
     }
 }
 
-/// Restores the limits of the start in a child between fork and exec.
-/// Async-signal-safe.
-///
-/// # Errors
-///
-/// Returns the error of setrlimit(2).
-pub(crate) fn allow_cores() -> io::Result<()> {
+/// Restores in a child between fork and exec what every process of dblock changes for
+/// itself: the reactions to a closed pipe and a full file, and the limits for core
+/// files. Async-signal-safe.
+pub(crate) fn restore() -> io::Result<()> {
+    set_ignored(libc::SIGPIPE, pipe_was_ignored())?;
+    set_ignored(libc::SIGXFSZ, file_size_was_ignored())?;
     if let Some((soft, hard)) = CORE_LIMITS.get() {
         setrlimit(Resource::RLIMIT_CORE, *soft, *hard)?;
     }

@@ -12,22 +12,17 @@
 //! This module must not know why anybody is signalled.
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::fs;
-use std::io;
 use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
-use std::os::unix::ffi::OsStrExt;
 use std::time::Duration;
+use std::{fmt, fs, io};
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, getpgid, getpid};
-
 use serde::{Deserialize, Serialize};
 
-use super::signals;
-use crate::system::clock;
+use crate::system::{clock, signals};
 
 /// How a process ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -75,7 +70,11 @@ impl Entry {
     /// Reads the entry of a process. `None` if there is no such process.
     #[must_use]
     pub fn of(pid: Pid) -> Option<Self> {
-        Self::parse(&fs::read(format!("/proc/{pid}/stat")).ok()?)
+        // One read returns all the fields needed; `fs::read` would take several.
+        let mut stat = [0; 1024];
+        let file = fs::File::open(format!("/proc/{pid}/stat")).ok()?;
+        let length = nix::unistd::read(file, &mut stat).ok()?;
+        Self::parse(&stat[..length])
     }
 
     /// Returns the entry of a child that `/proc` lists below its parent but otherwise
@@ -95,21 +94,17 @@ impl Entry {
     /// The name in parentheses may itself contain parentheses and blanks.
     fn parse(stat: &[u8]) -> Option<Self> {
         let text = String::from_utf8_lossy(stat);
-        let (before, behind) = text.rsplit_once(')')?;
-        let pid = before.split_once(' ')?.0;
-        let mut fields = behind.split_whitespace();
-        let state = *fields.next()?.as_bytes().first()?;
-        let mut number = || fields.next()?.parse().ok().map(Pid::from_raw);
-        let (parent, group) = (number()?, number()?);
-        // From the sixth field, the session, to the twentieth.
-        let threads = fields.nth(14)?.parse().ok()?;
+        let (before, after) = text.rsplit_once(')')?;
+        let fields: Vec<_> = after.split_whitespace().collect();
+        // Numbered as in the manual page.
+        let field = |number: usize| fields.get(number - 3);
         Some(Self {
-            pid: Pid::from_raw(pid.parse().ok()?),
-            parent,
-            group,
-            state,
-            threads,
-            started: fields.nth(1)?.parse().ok()?,
+            pid: parse_pid(before.split_once(' ')?.0)?,
+            state: field(3)?.bytes().next()?,
+            parent: parse_pid(field(4)?)?,
+            group: parse_pid(field(5)?)?,
+            threads: field(20)?.parse().ok()?,
+            started: field(22)?.parse().ok()?,
         })
     }
 
@@ -136,6 +131,14 @@ impl Entry {
     }
 }
 
+fn parse_pid(text: &str) -> Option<Pid> {
+    text.parse().ok().map(Pid::from_raw)
+}
+
+pub(crate) fn is_alive(pid: Pid) -> bool {
+    Entry::of(pid).is_some_and(|entry| !entry.is_dead())
+}
+
 /// Checks whether the processes of a job can be found.
 ///
 /// # Errors
@@ -159,13 +162,11 @@ pub fn check_view() -> Result<(), &'static str> {
 #[must_use]
 pub fn children(parent: Pid) -> Vec<Pid> {
     // One call shows that there is none; the search takes many.
-    let any = libc::WEXITED | libc::WSTOPPED | libc::WNOWAIT | libc::__WALL;
-    if parent == getpid() && wait_id(EVERYBODY, any) == Err(Errno::ECHILD) {
+    if parent == getpid() && wait_id(ALL_CHILDREN, EXISTS) == Err(Errno::ECHILD) {
         return Vec::new();
     }
     listed_children(parent).unwrap_or_else(|| {
-        let all = everybody().unwrap_or_default();
-        let own = all.iter().filter(|entry| entry.parent == parent);
+        let own = all().filter(|entry| entry.parent == parent);
         own.map(|entry| entry.pid).collect()
     })
 }
@@ -178,10 +179,7 @@ fn listed_children(parent: Pid) -> Option<Vec<Pid>> {
     let mut children = Vec::new();
     for task in tasks.flatten() {
         match fs::read_to_string(task.path().join("children")) {
-            Ok(list) => {
-                let pids = list.split_whitespace().filter_map(|pid| pid.parse().ok());
-                children.extend(pids.map(Pid::from_raw));
-            }
+            Ok(list) => children.extend(list.split_whitespace().filter_map(parse_pid)),
             Err(error) if error.kind() == io::ErrorKind::NotFound && task.path().exists() => {
                 return None;
             }
@@ -195,29 +193,15 @@ fn listed_children(parent: Pid) -> Option<Vec<Pid>> {
 /// Returns whether this process is a descendant of another one.
 #[must_use]
 pub fn is_below(ancestor: Pid) -> bool {
-    let mut pid = getpid();
-    while let Some(entry) = Entry::of(pid) {
-        if entry.parent == ancestor {
-            return true;
-        }
-        pid = entry.parent;
-    }
-    false
+    std::iter::successors(Entry::of(getpid()), |entry| Entry::of(entry.parent))
+        .any(|entry| entry.parent == ancestor)
 }
 
 /// Returns all processes of the system.
-fn everybody() -> io::Result<Vec<Entry>> {
-    let mut entries = Vec::new();
-    for entry in fs::read_dir("/proc")? {
-        let entry = entry?;
-        if entry.file_name().as_bytes().iter().all(u8::is_ascii_digit) {
-            // It may have ended since the directory was read.
-            if let Ok(stat) = fs::read(entry.path().join("stat")) {
-                entries.extend(Entry::parse(&stat));
-            }
-        }
-    }
-    Ok(entries)
+fn all() -> impl Iterator<Item = Entry> {
+    let files = fs::read_dir("/proc").into_iter().flatten().flatten();
+    // A process may have ended since the directory was read.
+    files.filter_map(|file| Entry::of(parse_pid(file.file_name().to_str()?)?))
 }
 
 /// Returns the living members of a process group below this process.
@@ -233,12 +217,11 @@ pub fn members(group: Pid) -> Vec<Entry> {
 pub(crate) fn remains(group: Pid) -> Vec<Entry> {
     // One call shows that there is none, but it counts zombies. A new process gets the
     // number only after the group has ended.
-    if nix::sys::signal::killpg(group, None) == Err(Errno::ESRCH) || getpgid(Some(group)).is_ok() {
+    if killpg(group, None) == Err(Errno::ESRCH) || getpgid(Some(group)).is_ok() {
         return Vec::new();
     }
-    let mut entries = everybody().unwrap_or_default();
-    entries.retain(|entry| entry.group == group && !entry.is_dead());
-    entries
+    let members = all().filter(|entry| entry.group == group);
+    members.filter(|entry| !entry.is_dead()).collect()
 }
 
 /// Returns those of these processes that may be in another pid namespace.
@@ -301,10 +284,7 @@ fn below(top: Pid, left_out: &[Pid]) -> Vec<Entry> {
 /// becomes its child at that moment.
 #[must_use]
 pub fn has_living_child(group: Option<Pid>) -> bool {
-    let which = match group {
-        Some(group) => (libc::P_PGID, group),
-        None => EVERYBODY,
-    };
+    let which = group.map_or(ALL_CHILDREN, |group| (libc::P_PGID, group));
     // A dead child cannot be stopped or continued, so it does not count.
     let options = libc::WSTOPPED | libc::WCONTINUED | libc::WNOWAIT | libc::__WALL;
     !matches!(wait_id(which, options), Err(Errno::ECHILD))
@@ -314,13 +294,7 @@ pub fn has_living_child(group: Option<Pid>) -> bool {
 #[must_use]
 pub fn has_dead_child() -> bool {
     let options = libc::WEXITED | libc::WNOWAIT | libc::__WALL;
-    matches!(wait_id(EVERYBODY, options), Ok((pid, ..)) if pid != 0)
-}
-
-/// Returns whether a process is a child of this one that nobody has waited for.
-fn is_own_child(pid: Pid) -> bool {
-    let options = libc::WEXITED | libc::WSTOPPED | libc::WNOWAIT | libc::__WALL;
-    wait_id((libc::P_PID, pid), options).is_ok()
+    matches!(wait_id(ALL_CHILDREN, options), Ok((pid, ..)) if pid != 0)
 }
 
 /// Kills the children of this process, each with the group that it leads, and reaps
@@ -330,9 +304,9 @@ pub fn kill_children(kept: &[Pid]) {
     for child in children(getpid()) {
         // Also the group of a dead child, whose members need not be below this process.
         // EPERM: it has changed its user. It stays in the tree.
-        send_direct(Pid::from_raw(-child.as_raw()), libc::SIGKILL).ok();
-        if kept.contains(&child) || !matches!(ask(child, Question::Reap), Ok(Some(_))) {
-            send_direct(child, libc::SIGKILL).ok();
+        killpg(child, Signal::SIGKILL).ok();
+        if kept.contains(&child) || reap(child).is_none() {
+            signals::send(child, libc::SIGKILL).ok();
         }
     }
 }
@@ -340,9 +314,7 @@ pub fn kill_children(kept: &[Pid]) {
 /// Finds and kills the processes further below, because it may be impossible to kill
 /// their parent. This takes long in a large tree.
 pub fn kill_descendants() {
-    for entry in descendants(&[]) {
-        signal(&entry, libc::SIGKILL).ok();
-    }
+    signal_all(&descendants(&[]), libc::SIGKILL);
 }
 
 /// A change in the state of a child.
@@ -382,14 +354,10 @@ pub fn ask(child: Pid, question: Question) -> io::Result<Option<Fate>> {
         Question::Ended => libc::WEXITED | libc::WNOWAIT,
         Question::Reap => libc::WEXITED,
     };
-    let (pid, code, status) = match wait_id((libc::P_PID, child), options) {
-        Ok(answer) => answer,
-        Err(Errno::ECHILD) => return Ok(None),
-        Err(error) => return Err(error.into()),
+    let (_, code, status) = match wait_id((libc::P_PID, child), options) {
+        Ok((0, ..)) | Err(Errno::ECHILD) => return Ok(None),
+        answer => answer?,
     };
-    if pid == 0 {
-        return Ok(None);
-    }
     Ok(Some(match code {
         libc::CLD_STOPPED | libc::CLD_TRAPPED => Fate::Stopped(status),
         libc::CLD_CONTINUED => Fate::Continued,
@@ -398,14 +366,20 @@ pub fn ask(child: Pid, question: Question) -> io::Result<Option<Fate>> {
     }))
 }
 
-/// All children, for [`wait_id`].
-const EVERYBODY: (libc::idtype_t, Pid) = (libc::P_ALL, Pid::from_raw(0));
+/// Reaps a child if it has ended.
+pub(crate) fn reap(child: Pid) -> Option<Fate> {
+    ask(child, Question::Reap).ok()?
+}
+
+/// With these options, [`wait_id`] succeeds for any child that has not been reaped.
+const EXISTS: i32 = libc::WEXITED | libc::WSTOPPED | libc::WNOWAIT | libc::__WALL;
+const ALL_CHILDREN: (libc::idtype_t, Pid) = (libc::P_ALL, Pid::from_raw(0));
 
 /// Returns the pid, code and status of a child whose state has changed, without
 /// waiting. The pid is 0 if there is none.
 #[expect(
     unsafe_code,
-    reason = "nix's waitid and waitpid cannot tell of a death by a real-time signal"
+    reason = "nix cannot report a death by a real-time signal"
 )]
 fn wait_id((kind, id): (libc::idtype_t, Pid), options: i32) -> Result<(i32, i32, i32), Errno> {
     let id = libc::id_t::try_from(id.as_raw()).unwrap_or(libc::id_t::MAX);
@@ -433,49 +407,38 @@ fn wait_id((kind, id): (libc::idtype_t, Pid), options: i32) -> Result<(i32, i32,
 /// Returns the error of pidfd_send_signal(2), except for a process that is gone.
 /// EPERM means that it has changed its user.
 pub fn signal(entry: &Entry, number: i32) -> io::Result<()> {
-    if is_own_child(entry.pid) {
-        return send_direct(entry.pid, number);
+    if wait_id((libc::P_PID, entry.pid), EXISTS).is_ok() {
+        return signals::send(entry.pid, number);
     }
-    let pinned = match pin(entry.pid) {
-        Ok(pinned) => pinned,
-        Err(Errno::ESRCH) => return Ok(()),
+    match pin(entry.pid) {
+        Err(Errno::ESRCH) => Ok(()),
+        _ if !is_same(entry) => Ok(()),
+        Ok(pinned) => send_pinned(&pinned, number),
         // Kernels before 5.3 have no pidfds, and system call filters forbid them in
         // several ways.
-        Err(_) if is_same(entry) => return send_direct(entry.pid, number),
-        Err(_) => return Ok(()),
-    };
-    if !is_same(entry) {
-        return Ok(());
+        Err(_) => signals::send(entry.pid, number),
     }
-    match send(&pinned, number) {
-        Ok(()) | Err(Errno::ESRCH) => Ok(()),
-        Err(error) => Err(error.into()),
+}
+
+/// Signals each of these processes that can be signalled.
+pub(crate) fn signal_all<'a>(entries: impl IntoIterator<Item = &'a Entry>, number: i32) {
+    for entry in entries {
+        signal(entry, number).ok();
     }
 }
 
 /// Waits up to `limit` for the end of a process, and returns whether it has ended. A
 /// dead process that is not reaped counts as ended, and so does one that is gone.
 pub fn await_end(pid: Pid, limit: Duration) -> bool {
-    let until = clock::now() + limit;
-    let Ok(pinned) = pin(pid) else {
-        // It is gone, or the kernel is older than 5.3.
-        while Entry::of(pid).is_some_and(|entry| !entry.is_dead()) {
-            if clock::now() >= until {
-                return false;
-            }
-            clock::pause(Duration::from_millis(1));
-        }
-        return true;
-    };
-    loop {
-        let mut fds = [PollFd::new(pinned.as_fd(), PollFlags::POLLIN)];
-        let left = PollTimeout::try_from(until - clock::now()).unwrap_or(PollTimeout::MAX);
-        match poll(&mut fds, left) {
-            // A signal during this wait is handled later.
-            Err(Errno::EINTR) => {}
-            other => return other.is_ok_and(|ready| ready > 0),
-        }
+    if let Ok(pinned) = pin(pid) {
+        return clock::await_readable(&[pinned.as_fd()], limit) == Ok(true);
     }
+    // It is gone, or the kernel is older than 5.3.
+    let until = clock::now() + limit;
+    while is_alive(pid) && clock::now() < until {
+        clock::pause(Duration::from_millis(1));
+    }
+    !is_alive(pid)
 }
 
 /// Returns whether a pid still belongs to the process of this entry.
@@ -486,17 +449,7 @@ fn is_same(entry: &Entry) -> bool {
     }
 }
 
-fn send_direct(pid: Pid, number: i32) -> io::Result<()> {
-    let Ok(signal) = nix::sys::signal::Signal::try_from(number) else {
-        return Ok(());
-    };
-    match nix::sys::signal::kill(pid, signal) {
-        Ok(()) | Err(Errno::ESRCH) => Ok(()),
-        Err(error) => Err(error.into()),
-    }
-}
-
-#[expect(unsafe_code, reason = "no library of ours wraps pidfds")]
+#[expect(unsafe_code, reason = "nix has no pidfds")]
 fn pin(pid: Pid) -> Result<OwnedFd, Errno> {
     // SAFETY: pidfd_open takes two numbers and returns a new descriptor, which
     // nobody else owns.
@@ -507,20 +460,16 @@ fn pin(pid: Pid) -> Result<OwnedFd, Errno> {
     }
 }
 
-#[expect(unsafe_code, reason = "no library of ours wraps pidfds")]
-fn send(pinned: &OwnedFd, number: i32) -> Result<(), Errno> {
+#[expect(unsafe_code, reason = "nix has no pidfds")]
+fn send_pinned(pinned: &OwnedFd, number: i32) -> io::Result<()> {
+    let (pidfd, info) = (pinned.as_raw_fd(), std::ptr::null::<libc::siginfo_t>());
     // SAFETY: the descriptor is open, and a null pointer for the information
     // makes the kernel fill it in.
-    let result = unsafe {
-        libc::syscall(
-            libc::SYS_pidfd_send_signal,
-            pinned.as_raw_fd(),
-            number,
-            std::ptr::null::<libc::siginfo_t>(),
-            0,
-        )
-    };
-    Errno::result(result).map(drop)
+    let result = unsafe { libc::syscall(libc::SYS_pidfd_send_signal, pidfd, number, info, 0) };
+    match Errno::result(result) {
+        Ok(_) | Err(Errno::ESRCH) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
 }
 
 #[cfg(test)]

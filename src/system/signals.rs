@@ -15,10 +15,10 @@ use nix::libc;
 use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::{SigSet, SigmaskHow, Signal, kill, sigprocmask};
 use nix::unistd::Pid;
-use signal_hook::consts;
 use signal_hook::iterator::backend::SignalDelivery;
 use signal_hook::iterator::exfiltrator::SignalOnly;
 
+use crate::system::disposition::{is_ignored, set_ignored, with_default};
 use crate::system::origin;
 
 /// A signal that dblock passes on or acts on.
@@ -49,42 +49,31 @@ pub enum Sig {
 }
 
 impl Sig {
-    const ALL: [Self; 11] = [
-        Self::Term,
-        Self::Int,
-        Self::Hup,
-        Self::Quit,
-        Self::Usr1,
-        Self::Usr2,
-        Self::Alrm,
-        Self::Winch,
-        Self::Tstp,
-        Self::Cont,
-        Self::Child,
+    /// In the order of the variants.
+    const NUMBERS: [(Self, i32); 11] = [
+        (Self::Term, libc::SIGTERM),
+        (Self::Int, libc::SIGINT),
+        (Self::Hup, libc::SIGHUP),
+        (Self::Quit, libc::SIGQUIT),
+        (Self::Usr1, libc::SIGUSR1),
+        (Self::Usr2, libc::SIGUSR2),
+        (Self::Alrm, libc::SIGALRM),
+        (Self::Winch, libc::SIGWINCH),
+        (Self::Tstp, libc::SIGTSTP),
+        (Self::Cont, libc::SIGCONT),
+        (Self::Child, libc::SIGCHLD),
     ];
 
     /// Returns the signal's number on this system.
     #[must_use]
     pub fn number(self) -> i32 {
-        match self {
-            Self::Term => consts::SIGTERM,
-            Self::Int => consts::SIGINT,
-            Self::Hup => consts::SIGHUP,
-            Self::Quit => consts::SIGQUIT,
-            Self::Usr1 => consts::SIGUSR1,
-            Self::Usr2 => consts::SIGUSR2,
-            Self::Alrm => consts::SIGALRM,
-            Self::Winch => consts::SIGWINCH,
-            Self::Tstp => consts::SIGTSTP,
-            Self::Cont => consts::SIGCONT,
-            Self::Child => consts::SIGCHLD,
-        }
+        Self::NUMBERS[self as usize].1
     }
 
     /// Returns the signal with this number, if it is one of these.
     #[must_use]
     pub fn from_number(number: i32) -> Option<Self> {
-        Self::ALL.into_iter().find(|sig| sig.number() == number)
+        Some(Self::NUMBERS.iter().find(|(_, known)| *known == number)?.0)
     }
 
     /// Returns whether the signal asks a program to end.
@@ -111,7 +100,7 @@ pub fn name(number: i32) -> String {
 /// foreground.
 #[must_use]
 pub fn lacks_terminal(number: i32) -> bool {
-    matches!(number, consts::SIGTTIN | consts::SIGTTOU)
+    matches!(number, libc::SIGTTIN | libc::SIGTTOU)
 }
 
 /// Set by the first handler in this process.
@@ -119,7 +108,7 @@ static INSTALLED: AtomicBool = AtomicBool::new(false);
 
 fn install_once() -> io::Result<()> {
     if INSTALLED.swap(true, Ordering::SeqCst) {
-        return Err(io::Error::other("signal handlers are installed already"));
+        return Err(io::Error::other("signal handlers are already installed"));
     }
     Ok(())
 }
@@ -143,13 +132,10 @@ impl Relay {
         // If a terminal has `tostop` set, SIGTTOU stops a background process that
         // writes to it. SIGTTIN stops its whole group if another member reads. A
         // stopped dblock renews nothing.
-        set_disposition(consts::SIGTTOU, libc::SIG_IGN)?;
-        set_disposition(consts::SIGTTIN, libc::SIG_IGN)?;
-        let wanted: Vec<i32> = Sig::ALL
-            .into_iter()
-            .filter(|&sig| sig == Sig::Child || !is_ignored(sig.number()))
-            .map(Sig::number)
-            .collect();
+        set_ignored(libc::SIGTTOU, true)?;
+        set_ignored(libc::SIGTTIN, true)?;
+        let wanted = (Sig::NUMBERS.into_iter().map(|(_, number)| number))
+            .filter(|&number| number == libc::SIGCHLD || !is_ignored(number));
         let (read, write) = UnixStream::pair()?;
         let delivery = SignalDelivery::with_pipe(read, write, SignalOnly, wanted)?;
         Ok(Self { delivery })
@@ -185,7 +171,7 @@ impl Inherited {
     #[must_use]
     pub fn now(mask: SigSet) -> Self {
         Self {
-            child_ignored: is_ignored(consts::SIGCHLD),
+            child_ignored: is_ignored(libc::SIGCHLD),
             mask,
         }
     }
@@ -197,17 +183,9 @@ impl Inherited {
     ///
     /// Returns the errors of sigaction(2), sigprocmask(2) and setrlimit(2).
     pub fn restore(self) -> io::Result<()> {
-        set_disposition(consts::SIGCHLD, disposition(self.child_ignored))?;
+        set_ignored(libc::SIGCHLD, self.child_ignored)?;
         sigprocmask(SigmaskHow::SIG_SETMASK, Some(&self.mask), None)?;
-        give_back()
-    }
-}
-
-fn disposition(ignored: bool) -> libc::sighandler_t {
-    if ignored {
-        libc::SIG_IGN
-    } else {
-        libc::SIG_DFL
+        origin::restore()
     }
 }
 
@@ -215,21 +193,7 @@ fn disposition(ignored: bool) -> libc::sighandler_t {
 /// (`ulimit -f`): the write fails instead. A log may have reached the limit before
 /// dblock's first message.
 pub(crate) fn outlive_full_files() {
-    set_disposition(consts::SIGXFSZ, libc::SIG_IGN).ok();
-}
-
-/// Restores in a child between fork and exec what every process of dblock changes for
-/// itself: the reactions to a closed pipe and a full file, and the limits for core
-/// files. Async-signal-safe.
-///
-/// # Errors
-///
-/// Returns the errors of sigaction(2) and setrlimit(2).
-pub(crate) fn give_back() -> io::Result<()> {
-    set_disposition(consts::SIGPIPE, disposition(origin::pipe_was_ignored()))?;
-    let ignored = origin::file_size_was_ignored();
-    set_disposition(consts::SIGXFSZ, disposition(ignored))?;
-    origin::allow_cores()
+    set_ignored(libc::SIGXFSZ, true).ok();
 }
 
 /// Blocks all signals in this thread and in those that it starts. The signal handlers
@@ -246,37 +210,7 @@ pub fn leave_to_other_threads() {
 ///
 /// Returns the error of sigaction(2).
 pub fn heed_children() -> io::Result<()> {
-    set_disposition(consts::SIGCHLD, libc::SIG_DFL)
-}
-
-#[expect(
-    unsafe_code,
-    reason = "no safe interface tells a disposition without changing it"
-)]
-fn is_ignored(number: i32) -> bool {
-    // SAFETY: all zeroes is a valid `sigaction`, and with a null pointer for
-    // the new action the call only writes the present one to `old`.
-    unsafe {
-        let mut old: libc::sigaction = std::mem::zeroed();
-        libc::sigaction(number, std::ptr::null(), &raw mut old) == 0
-            && old.sa_sigaction == libc::SIG_IGN
-    }
-}
-
-#[expect(unsafe_code, reason = "sigaction(2) has no safe interface")]
-fn set_disposition(number: i32, disposition: libc::sighandler_t) -> io::Result<()> {
-    // SAFETY: all zeroes is a valid `sigaction`; callers pass SIG_IGN or
-    // SIG_DFL, so that no handler of ours can be called.
-    let result = unsafe {
-        let mut action: libc::sigaction = std::mem::zeroed();
-        action.sa_sigaction = disposition;
-        libc::sigaction(number, &raw const action, std::ptr::null_mut())
-    };
-    if result == 0 {
-        Ok(())
-    } else {
-        Err(io::Error::last_os_error())
-    }
+    set_ignored(libc::SIGCHLD, false).map(drop)
 }
 
 /// Ends this process by the signal itself, without a core file, so that its parent
@@ -287,9 +221,8 @@ pub fn die_of(number: i32) {
     // through a pipe in core_pattern, which ignores the limit (core(5)).
     nix::sys::prctl::set_dumpable(false).ok();
     setrlimit(Resource::RLIMIT_CORE, 0, 0).ok();
-    if number != libc::SIGKILL && number != libc::SIGSTOP {
-        set_disposition(number, libc::SIG_DFL).ok();
-    }
+    // This fails for SIGKILL, which has no other action.
+    set_ignored(number, false).ok();
     unblock_and_raise(number);
 }
 
@@ -297,45 +230,38 @@ pub fn die_of(number: i32) {
 /// at once if nobody could: the kernel discards these signals in an orphaned process
 /// group.
 pub fn stop_self(number: i32) {
-    with_default(number, || unblock_and_raise(number));
+    with_default(number, unblock_and_raise);
 }
 
 /// Stops this process and the others in its process group, as the terminal would have
 /// done without dblock between it and the job.
 pub fn stop_group(number: i32) {
-    with_default(number, || send_to_group(number));
-}
-
-#[expect(unsafe_code, reason = "sigaction(2) has no safe interface")]
-fn with_default(number: i32, act: impl FnOnce()) {
-    // SAFETY: `old` is a valid zeroed value that the first call fills in and
-    // the last takes back as it is.
-    unsafe {
-        let mut old: libc::sigaction = std::mem::zeroed();
-        let mut default: libc::sigaction = std::mem::zeroed();
-        default.sa_sigaction = libc::SIG_DFL;
-        libc::sigaction(number, &raw const default, &raw mut old);
-        act();
-        libc::sigaction(number, &raw const old, std::ptr::null_mut());
-    }
+    with_default(number, send_to_group);
 }
 
 /// Continues the others in the process group of this process, which itself runs
 /// already and does not get the signal.
 pub fn continue_group() {
-    with_default(consts::SIGCONT, || send_to_group(consts::SIGCONT));
+    with_default(libc::SIGCONT, send_to_group);
 }
 
 /// Sends a signal to the process group of this process, including itself.
 pub fn send_to_group(number: i32) {
-    if let Ok(signal) = Signal::try_from(number) {
-        kill(Pid::from_raw(0), signal).ok();
+    send(Pid::from_raw(0), number).ok();
+}
+
+/// Sends a signal as kill(2) does. A target that has ended is no error. EPERM means that
+/// it has changed its user.
+pub(crate) fn send(target: Pid, number: i32) -> io::Result<()> {
+    match Signal::try_from(number).map(|signal| kill(target, signal)) {
+        Ok(Err(error)) if error != nix::Error::ESRCH => Err(error.into()),
+        _ => Ok(()),
     }
 }
 
 #[expect(
     unsafe_code,
-    reason = "the nix crate knows no real-time signals, and a job may die of one"
+    reason = "nix lacks real-time signals, which kill jobs too"
 )]
 fn unblock_and_raise(number: i32) {
     // SAFETY: the set is initialised by sigemptyset before it is used; the
@@ -361,7 +287,7 @@ impl Interrupt {
     ///
     /// # Errors
     ///
-    /// Returns an error if handlers are installed already.
+    /// Returns an error if handlers are already installed.
     pub fn install() -> io::Result<Self> {
         install_once()?;
         let (sender, receiver) = std::sync::mpsc::channel();
@@ -383,7 +309,7 @@ mod tests {
 
     #[test]
     fn numbers_and_names_agree() {
-        for sig in Sig::ALL {
+        for (sig, _) in Sig::NUMBERS {
             assert_eq!(Sig::from_number(sig.number()), Some(sig));
         }
         assert_eq!(name(Sig::Term.number()), "SIGTERM");

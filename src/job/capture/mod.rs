@@ -12,49 +12,21 @@ mod pump;
 mod tail;
 
 use std::io::{self, PipeReader, PipeWriter};
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::time::Duration;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 
-use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
-use nix::libc;
-use nix::sys::signal::{SigSet, SigmaskHow};
-use nix::sys::socket::{
-    AddressFamily, MsgFlags, Shutdown, SockFlag, SockType, recv, send, shutdown, socketpair,
-};
+use nix::sys::socket::{Shutdown, shutdown};
 use nix::sys::stat::{Mode, fchmod, fstat};
-use nix::unistd::{ForkResult, Pid, dup2_stderr, dup2_stdout, fork};
-use serde::{Deserialize, Serialize};
+use nix::unistd::{Pid, dup2_stderr, dup2_stdout};
 
-use crate::system::processes::{self, Question};
-
-/// How long dblock waits for `lock-output` to end. It stays as long as a daemon needs it.
-const FAREWELL: Duration = Duration::from_millis(200);
-
-/// What `lock-output` reports after the job's end, in this order.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Report {
-    /// The last lines, fit to be stored.
-    Tail(String),
-    /// Everything that the job wrote has been dealt with.
-    Done(Faults),
-}
-
-/// What went wrong with the output.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Faults {
-    /// Why it was passed on although it was to be held back.
-    pub(crate) not_held: Option<String>,
-    /// Why some of it did not arrive.
-    pub(crate) lost: Option<String>,
-}
+pub(crate) use self::pump::{Faults, Report};
+use crate::system::fork::{self, Channel};
 
 /// dblock's end of `lock-output`.
 #[derive(Debug)]
 pub(crate) struct Capture {
     process: Pid,
-    socket: OwnedFd,
+    channel: Channel,
 }
 
 /// The job's ends of the pipes.
@@ -76,10 +48,6 @@ impl Pipes {
 impl Capture {
     /// Forks `lock-output`. Call it while there is one thread, and before the guard is
     /// forked, so that it does not count as a process of the job.
-    #[expect(
-        unsafe_code,
-        reason = "fork is unsafe where there are several threads, and here is one"
-    )]
     pub(crate) fn fork(holds_back: bool) -> io::Result<(Self, Pipes)> {
         let (first, stdout) = pipe()?;
         // Only a single pipe keeps the order of both streams.
@@ -88,66 +56,43 @@ impl Capture {
             false => pipe().map(|(reader, writer)| (Some(reader), writer))?,
         };
         let pipes = Pipes { stdout, stderr };
-        let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
-        let (socket, theirs) = socketpair(AddressFamily::Unix, SockType::SeqPacket, None, flags)?;
-        // The child keeps this mask: it has to outlive the signals that end the job.
-        let mask = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
-        // SAFETY: there is no other thread whose locks the child could miss.
-        let forked = match unsafe { fork() } {
-            Ok(ForkResult::Child) => {
-                drop((socket, pipes));
-                let run = || pump::run(theirs, [Some(first), second], holds_back);
-                let failed = !matches!(catch_unwind(AssertUnwindSafe(run)), Ok(Ok(())));
-                // SAFETY: ends the process without running dblock's clean-up.
-                unsafe { libc::_exit(failed.into()) }
-            }
-            Ok(ForkResult::Parent { child }) => Ok(child),
-            Err(error) => Err(error),
-        };
-        mask.thread_set_mask()?;
-        let process = forked?;
-        Ok((Self { process, socket }, pipes))
+        let (channel, theirs) = Channel::pair()?;
+        let run = |_| pump::run(theirs, [Some(first), second], holds_back);
+        let (process, (channel, pipes)) = fork::spawn(c"lock-output", (channel, pipes), run)?;
+        Ok((Self { process, channel }, pipes))
     }
 
-    /// Tells how the job has ended. Without this call it counts as failed.
+    /// Reports the job's result. Without this call it counts as failed.
     pub(crate) fn conclude(&self, succeeded: bool) {
-        transmit(&self.socket, &[succeeded.into()]);
+        self.channel.send(&succeeded);
     }
 
     /// Returns the next report, if it has arrived.
     pub(crate) fn report(&self) -> Option<Report> {
-        // JSON may double the length of the last lines.
-        let mut message = vec![0; 3 * tail::KEPT];
-        let length = match recv(self.socket.as_raw_fd(), &mut message, MsgFlags::empty()) {
-            Err(Errno::EAGAIN) => return None,
-            other => other.unwrap_or(0),
-        };
-        let died = Report::Done(Faults {
-            lost: Some("the process lock-output has died".to_owned()),
-            not_held: None,
-        });
-        Some(serde_json::from_slice(&message[..length]).unwrap_or(died))
+        match self.channel.receive() {
+            Ok(Some(report)) => Some(report),
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => None,
+            Ok(None) | Err(_) => Some(Report::Done(Faults {
+                lost: Some("the process lock-output has died".to_owned()),
+                not_held: None,
+            })),
+        }
     }
 }
 
 impl AsFd for Capture {
     /// Readable when [`Capture::report`] has something to return.
     fn as_fd(&self) -> BorrowedFd<'_> {
-        self.socket.as_fd()
+        self.channel.as_fd()
     }
 }
 
 impl Drop for Capture {
     fn drop(&mut self) {
-        shutdown(self.socket.as_raw_fd(), Shutdown::Write).ok();
-        processes::await_end(self.process, FAREWELL);
-        processes::ask(self.process, Question::Reap).ok();
+        shutdown(self.as_fd().as_raw_fd(), Shutdown::Write).ok();
+        // It stays as long as a daemon needs it.
+        fork::join(self.process);
     }
-}
-
-/// Sends a message. If the other side is gone, the next read shows it.
-fn transmit(socket: &OwnedFd, message: &[u8]) {
-    send(socket.as_raw_fd(), message, MsgFlags::MSG_NOSIGNAL).ok();
 }
 
 fn pipe() -> io::Result<(PipeReader, PipeWriter)> {

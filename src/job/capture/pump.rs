@@ -1,38 +1,57 @@
 //! The process `lock-output`: reads the job's pipes, and writes to dblock's own streams.
 
-use std::fs::File;
 use std::io::{self, PipeReader};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use nix::errno::Errno;
 use nix::libc::PIPE_BUF;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::unistd::{Pid, read, setpgid, write};
+use nix::unistd::{read, write};
+use serde::{Deserialize, Serialize};
 
 use super::backlog::{Backlog, Piece};
 use super::tail::Tail;
-use super::{Faults, Report, transmit};
-use crate::system::origin;
+use crate::system::fork::{self, Channel};
 
 /// One read of this size empties a pipe, even an enlarged one (pipe(7), pipe-max-size).
 const WHOLE_PIPE: usize = 1 << 20;
 
-/// What becomes of the output.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Course {
+/// What `lock-output` reports after the job's end, in this order.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Report {
+    /// The last lines, fit to be stored.
+    Tail(String),
+    /// Everything that the job wrote has been dealt with.
+    Done(Faults),
+}
+
+/// What went wrong with the output.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Faults {
+    /// Why it was passed on although it was to be held back.
+    pub(crate) not_held: Option<String>,
+    /// Why some of it did not arrive.
+    pub(crate) lost: Option<String>,
+}
+
+/// What to do with the output.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Handling {
     Hold,
+    #[default]
     Pass,
     Discard,
 }
 
+#[derive(Default)]
 struct Pump {
-    /// The socket to dblock, until the last report.
-    socket: Option<OwnedFd>,
+    /// The channel to dblock, until the last report.
+    channel: Option<Channel>,
     has_ended: bool,
     /// By stream, as long as they are in use.
     pipes: [Option<PipeReader>; 2],
     outlets: [Option<OwnedFd>; 2],
-    course: Course,
+    handling: Handling,
     backlog: Backlog,
     /// The piece that is being written.
     current: Option<Piece>,
@@ -43,52 +62,35 @@ struct Pump {
 
 /// Runs until the job has ended, nobody has its pipes open, and everything is written.
 pub(super) fn run(
-    socket: OwnedFd,
+    channel: Channel,
     pipes: [Option<PipeReader>; 2],
     holds_back: bool,
 ) -> io::Result<()> {
-    // Out of the reach of a SIGKILL to dblock's group.
-    setpgid(Pid::from_raw(0), Pid::from_raw(0))?;
-    origin::rename(c"lock-output");
+    fork::detach()?;
+    // Moves both streams to descriptors that can be closed, because their reader waits for that.
+    let stdout = io::stdout().as_fd().try_clone_to_owned()?;
+    let stderr = io::stderr().as_fd().try_clone_to_owned()?;
+    fork::release_streams();
     let mut pump = Pump {
-        socket: Some(socket),
-        has_ended: false,
+        channel: Some(channel),
         pipes,
-        outlets: take_streams()?.map(Some),
-        course: if holds_back {
-            Course::Hold
-        } else {
-            Course::Pass
-        },
-        backlog: Backlog::default(),
-        current: None,
-        tail: Tail::default(),
-        faults: Faults::default(),
+        outlets: [Some(stdout), Some(stderr)],
         buffer: vec![0; WHOLE_PIPE],
+        ..Pump::default()
     };
+    if holds_back {
+        pump.handling = Handling::Hold;
+    }
     while pump.prepare() {
         pump.step()?;
     }
     Ok(())
 }
 
-/// Moves both output streams to descriptors that can be closed, because their reader waits
-/// for that.
-fn take_streams() -> io::Result<[OwnedFd; 2]> {
-    let stdout = io::stdout().as_fd().try_clone_to_owned()?;
-    let stderr = io::stderr().as_fd().try_clone_to_owned()?;
-    if let Ok(nowhere) = File::open("/dev/null") {
-        nix::unistd::dup2_stdin(&nowhere)?;
-        nix::unistd::dup2_stdout(&nowhere)?;
-        nix::unistd::dup2_stderr(&nowhere)?;
-    }
-    Ok([stdout, stderr])
-}
-
 impl Pump {
     /// Finds the next piece to write, and returns whether anything is left to do.
     fn prepare(&mut self) -> bool {
-        while self.course == Course::Pass && self.outlet().is_none() {
+        while self.handling == Handling::Pass && self.outlet().is_none() {
             self.current = None;
             match self.backlog.pop() {
                 Ok(None) => break,
@@ -99,12 +101,12 @@ impl Pump {
         if !self.has_ended || self.current.is_some() {
             return true;
         }
-        let faults = std::mem::take(&mut self.faults);
-        self.report(&Report::Done(faults));
-        self.socket = None;
+        if let Some(channel) = self.channel.take() {
+            channel.send(&Report::Done(std::mem::take(&mut self.faults)));
+        }
         // A daemon that has kept one stream must not hold up the reader of the other.
         for (pipe, outlet) in self.pipes.iter().zip(&mut self.outlets) {
-            outlet.take_if(|_| pipe.is_none() || self.course == Course::Discard);
+            outlet.take_if(|_| pipe.is_none() || self.handling == Handling::Discard);
         }
         self.pipes.iter().any(Option::is_some)
     }
@@ -119,8 +121,8 @@ impl Pump {
     /// a slow reader slows the job down as it would without dblock.
     fn step(&mut self) -> io::Result<()> {
         let readable = |descriptor| PollFd::new(descriptor, PollFlags::POLLIN);
-        let socket = self.socket.as_ref().filter(|_| !self.has_ended);
-        let mut fds = Vec::from_iter(socket.map(AsFd::as_fd).map(readable));
+        let channel = self.channel.as_ref().filter(|_| !self.has_ended);
+        let mut fds = Vec::from_iter(channel.map(AsFd::as_fd).map(readable));
         match self.outlet() {
             Some(outlet) => fds.push(PollFd::new(outlet, PollFlags::POLLOUT)),
             None => fds.extend(self.pipes.iter().flatten().map(AsFd::as_fd).map(readable)),
@@ -129,11 +131,9 @@ impl Pump {
             Err(Errno::EINTR) => return Ok(()),
             other => other?,
         };
-        if let Some(socket) = socket.filter(|_| fds[0].any() == Some(true)) {
-            // It stays false if dblock has died.
-            let mut succeeded = [0];
-            read(socket, &mut succeeded).ok();
-            self.end(succeeded == [1]);
+        if let Some(channel) = channel.filter(|_| fds[0].any() == Some(true)) {
+            // If dblock has died, the job counts as failed.
+            self.end(matches!(channel.receive(), Ok(Some(true))));
         } else if self.current.is_some() {
             self.write();
         } else {
@@ -146,13 +146,15 @@ impl Pump {
     /// All that the job wrote is in the pipes by now. A daemon may keep them open for ever.
     fn end(&mut self, succeeded: bool) {
         self.has_ended = true;
-        if self.course == Course::Hold && succeeded {
-            (self.course, self.backlog) = (Course::Discard, Backlog::default());
+        if self.handling == Handling::Hold && succeeded {
+            (self.handling, self.backlog) = (Handling::Discard, Backlog::default());
         } else {
-            self.course = Course::Pass;
+            self.handling = Handling::Pass;
         }
         self.read();
-        self.report(&Report::Tail(self.tail.lines()));
+        if let Some(channel) = &self.channel {
+            channel.send(&Report::Tail(self.tail.lines()));
+        }
     }
 
     fn read(&mut self) {
@@ -160,7 +162,7 @@ impl Pump {
             match pipe.as_ref().map(|pipe| read(pipe, &mut self.buffer)) {
                 None | Some(Err(Errno::EAGAIN)) => {}
                 Some(Ok(0) | Err(_)) => *pipe = None,
-                Some(Ok(_)) if self.course == Course::Discard => {}
+                Some(Ok(_)) if self.handling == Handling::Discard => {}
                 Some(Ok(length)) => {
                     self.tail.push(&self.buffer[..length]);
                     self.backlog.push(stream, &self.buffer[..length]);
@@ -172,13 +174,13 @@ impl Pump {
     /// Passes the output on if there is no room to hold it: a needless mail is better than
     /// a missing one.
     fn spill(&mut self) {
-        if self.course != Course::Hold {
+        if self.handling != Handling::Hold {
             return;
         }
         let directory = std::env::temp_dir();
         if let Err(error) = self.backlog.spill(&directory) {
             self.faults.not_held = Some(format!("{}: {error}", directory.display()));
-            self.course = Course::Pass;
+            self.handling = Handling::Pass;
         }
     }
 
@@ -204,12 +206,6 @@ impl Pump {
             piece.bytes.drain(..done);
             piece.bytes.is_empty()
         });
-    }
-
-    fn report(&self, report: &Report) {
-        if let (Some(socket), Ok(message)) = (&self.socket, serde_json::to_vec(report)) {
-            transmit(socket, &message);
-        }
     }
 }
 

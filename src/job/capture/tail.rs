@@ -1,7 +1,7 @@
 //! The last lines of a job's output, as plain text. Pure.
 
 /// The longest text, in bytes.
-pub(super) const KEPT: usize = 4096;
+const KEPT: usize = 4096;
 /// How many bytes it is made from: colours and progress bars take room.
 const RAW: usize = 4 * KEPT;
 

@@ -1,30 +1,26 @@
 //! dblock's end of the guard.
 
 use std::io;
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd, BorrowedFd};
 use std::time::Duration;
 
-use nix::errno::Errno;
 use nix::libc;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::signal::{SigSet, SigmaskHow, Signal, kill, sigprocmask};
-use nix::sys::socket::{AddressFamily, SockFlag, SockType, socketpair};
-use nix::unistd::{ForkResult, Pid, fork, getpid};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::{Pid, getpid};
 
 use crate::job::child::JobSpec;
-use crate::job::guard::messages::{Order, Report, receive, transmit};
+use crate::job::guard::messages::{Order, Report};
 use crate::job::guard::spare;
 use crate::job::outcome::{StartFault, Unstarted};
 use crate::system::clock::{self, Tick};
-use crate::system::processes::{self, Ended, Entry, Fate, Question, Scope};
+use crate::system::fork::{self, Channel};
+use crate::system::processes::{self, Ended, Fate, Question, Scope};
 use crate::system::signals::{Inherited, Sig};
 
 /// Number of kills in a row before the first pause.
 const KILL_ROUNDS: u32 = 20;
-/// How long the guard may take to start, in milliseconds.
-const READY: u16 = 5000;
-/// How long dblock waits for the guard to end at the end of a run.
-const FAREWELL: Duration = Duration::from_millis(200);
+/// How long the guard may take to start.
+const START_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The guard of a job. Dropping it kills the job, if there is one.
 #[derive(Debug)]
@@ -32,7 +28,7 @@ pub struct Guard {
     /// dblock's child and the guard's parent.
     spare: Pid,
     /// Closed once the guard is gone.
-    socket: Option<OwnedFd>,
+    channel: Option<Channel>,
     duty: Duty,
     leader: Option<Pid>,
     ended: bool,
@@ -57,45 +53,21 @@ enum Duty {
 
 impl Guard {
     /// Forks the guard of a job. Call it while there is one thread, and before signal
-    /// handlers are installed.
+    /// handlers are installed. `spec` runs in the child, still in the caller's process group.
     ///
     /// # Errors
     ///
     /// Returns an error if the system has no free process or socket.
-    #[expect(
-        unsafe_code,
-        reason = "fork is unsafe where there are several threads, and here is one"
-    )]
     pub fn fork(spec: impl FnOnce(Inherited) -> JobSpec) -> io::Result<Self> {
-        let strangers = processes::children(getpid());
-        nix::sys::prctl::set_child_subreaper(true)?;
-        let (own, theirs) = socketpair(
-            AddressFamily::Unix,
-            SockType::SeqPacket,
-            None,
-            SockFlag::SOCK_CLOEXEC,
-        )?;
         let dblock = getpid();
-        // No signal may reach the guard before it has blocked them itself.
-        let mut mask = SigSet::empty();
-        sigprocmask(
-            SigmaskHow::SIG_SETMASK,
-            Some(&SigSet::all()),
-            Some(&mut mask),
-        )?;
-        // SAFETY: there is no other thread whose locks the child could miss.
-        let forked = match unsafe { fork() } {
-            Ok(ForkResult::Child) => {
-                drop(own);
-                spare::run(theirs, dblock, spec(Inherited::now(mask)))
-            }
-            Ok(ForkResult::Parent { child }) => Ok(child),
-            Err(error) => Err(error),
-        };
-        sigprocmask(SigmaskHow::SIG_SETMASK, Some(&mask), None)?;
+        let strangers = processes::children(dblock);
+        nix::sys::prctl::set_child_subreaper(true)?;
+        let (own, theirs) = Channel::pair()?;
+        let run = |mask| spare::run(theirs, dblock, spec(Inherited::now(mask)));
+        let (spare, own) = fork::spawn(c"lock-spare", own, run)?;
         Ok(Self {
-            spare: forked?,
-            socket: Some(own),
+            spare,
+            channel: Some(own),
             duty: Duty::None,
             leader: None,
             ended: false,
@@ -110,11 +82,9 @@ impl Guard {
     ///
     /// Returns an error if the system had no process for it.
     pub fn confirm(&mut self) -> io::Result<()> {
-        let ready = self.socket.as_ref().and_then(|socket| {
-            let mut fds = [PollFd::new(socket.as_fd(), PollFlags::POLLIN)];
-            // A signal during this wait is handled later.
-            while poll(&mut fds, PollTimeout::from(READY)) == Err(Errno::EINTR) {}
-            receive(socket).ok()?
+        let ready = self.channel.as_ref().and_then(|channel| {
+            clock::await_readable(&[channel.as_fd()], START_TIMEOUT).ok();
+            channel.receive().ok()?
         });
         match ready {
             Some(Report::Ready) => Ok(()),
@@ -131,8 +101,7 @@ impl Guard {
     /// threads by now.
     pub fn start(&mut self, set: Vec<(String, String)>, deadline: Tick) -> Result<(), StartFault> {
         let deadline = deadline.since_boot();
-        let order = Order::Start { set, deadline };
-        if (self.socket.as_ref()).is_none_or(|socket| transmit(socket, &order).is_err()) {
+        if !self.order(&Order::Start { set, deadline }) {
             return Err(StartFault {
                 kind: Unstarted::NoProcess,
                 text: "the job was not started, because its guard process (lock-guard) died \
@@ -199,7 +168,7 @@ impl Guard {
     /// to return.
     #[must_use]
     pub fn socket(&self) -> Option<BorrowedFd<'_>> {
-        self.socket.as_ref().map(AsFd::as_fd)
+        self.channel.as_ref().map(AsFd::as_fd)
     }
 
     /// Returns whether to check for the job's end now and then, because nobody else
@@ -214,10 +183,13 @@ impl Guard {
     /// SIGCHLD.
     pub fn reports(&mut self) -> Vec<Report> {
         let mut reports = Vec::new();
-        self.wake();
-        self.know_strangers();
-        while let Some(socket) = &self.socket {
-            match receive(socket) {
+        // A stopped spare is useless. The spare does the same for the guard.
+        if let Ok(Some(Fate::Stopped(_))) = processes::ask(self.spare, Question::Stopped) {
+            kill(self.spare, Signal::SIGCONT).ok();
+        }
+        self.track_strangers();
+        while let Some(channel) = &self.channel {
+            match channel.receive() {
                 Ok(Some(report)) => {
                     self.unanswered = None;
                     match &report {
@@ -229,7 +201,7 @@ impl Guard {
                     reports.push(report);
                 }
                 Ok(None) => {
-                    self.socket = None;
+                    self.channel = None;
                     if self.duty == Duty::Guard {
                         self.duty = Duty::Own;
                         self.kill_adopted();
@@ -241,7 +213,7 @@ impl Guard {
             }
         }
         if self.duty == Duty::Own {
-            self.look_at_adopted(&mut reports);
+            self.check_adopted(&mut reports);
         }
         reports
     }
@@ -251,42 +223,27 @@ impl Guard {
         self.duty = Duty::None;
     }
 
-    fn let_end(&mut self) {
-        self.order(&Order::Leave);
-        // The spare ends after the guard.
-        processes::await_end(self.spare, FAREWELL);
-        processes::ask(self.spare, Question::Reap).ok();
-    }
-
-    /// Continues a stopped spare, which is useless otherwise. The spare does the same
-    /// for the guard.
-    fn wake(&self) {
-        if let Ok(Some(Fate::Stopped(_))) = processes::ask(self.spare, Question::Stopped) {
-            kill(self.spare, Signal::SIGCONT).ok();
-        }
-    }
-
     /// Records new strangers, and reaps those that have ended, because in a container
     /// this may be process 1. While the spare lives, what the job leaves behind
     /// becomes its child or the guard's, and not ours.
-    fn know_strangers(&mut self) {
-        let is_guarded = || Entry::of(self.spare).is_some_and(|spare| !spare.is_dead());
+    fn track_strangers(&mut self) {
+        let is_guarded = || processes::is_alive(self.spare);
         if (self.strangers.is_empty() && getpid().as_raw() != 1) || !is_guarded() {
             return;
         }
         let mut others = processes::children(getpid());
         others.retain(|child| *child != self.spare);
         if is_guarded() {
-            others.retain(|child| !matches!(processes::ask(*child, Question::Reap), Ok(Some(_))));
+            others.retain(|child| processes::reap(*child).is_none());
             self.strangers = others;
         }
     }
 
-    fn look_at_adopted(&mut self, reports: &mut Vec<Report>) {
+    fn check_adopted(&mut self, reports: &mut Vec<Report>) {
         self.kill_adopted();
         // Reaps the killed processes, including the guard.
         for child in self.adopted_children() {
-            if let Ok(Some(Fate::Ended(ended))) = processes::ask(child, Question::Reap)
+            if let Some(Fate::Ended(ended)) = processes::reap(child)
                 && Some(child) == self.leader
                 && !self.ended
             {
@@ -322,23 +279,22 @@ impl Guard {
     /// itself may be killed next.
     fn kill_adopted(&self) {
         for _ in 0..KILL_ROUNDS {
-            let settled = Entry::of(self.spare).is_none_or(|spare| spare.is_dead());
+            let settled = !processes::is_alive(self.spare);
             let found = processes::descendants(&self.strangers);
             // The spare does the same, and continues if dblock is killed, too.
-            for entry in found.iter().filter(|entry| entry.pid != self.spare) {
-                processes::signal(entry, libc::SIGKILL).ok();
-            }
+            let others = found.iter().filter(|entry| entry.pid != self.spare);
+            processes::signal_all(others, libc::SIGKILL);
             if settled && found.is_empty() {
                 break;
             }
         }
     }
 
-    fn order(&self, order: &Order) {
+    fn order(&self, order: &Order) -> bool {
         // The end of its socket shows that a guard is gone. A stopped one gets the
         // order when it is continued. If its queue is full, the next order says the
         // same or more.
-        (self.socket.as_ref()).map(|socket| transmit(socket, order).ok());
+        (self.channel.as_ref()).is_some_and(|channel| channel.send(order))
     }
 }
 
@@ -347,7 +303,9 @@ impl Drop for Guard {
     /// socket is closed, because dblock cannot continue with it.
     fn drop(&mut self) {
         if self.duty == Duty::None {
-            self.let_end();
+            self.order(&Order::Leave);
+            // The spare ends after the guard.
+            fork::join(self.spare);
         }
     }
 }

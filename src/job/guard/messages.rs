@@ -1,11 +1,7 @@
-//! The messages between dblock and the guard, and their socket.
+//! The messages between dblock and the guard.
 
-use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
 use std::time::Duration;
 
-use nix::errno::Errno;
-use nix::sys::socket::{MsgFlags, recv, send};
 use serde::{Deserialize, Serialize};
 
 use crate::job::outcome::StartFault;
@@ -64,53 +60,20 @@ pub enum Report {
     Dead,
 }
 
-pub(super) fn transmit(socket: &OwnedFd, message: &impl Serialize) -> io::Result<()> {
-    let text = serde_json::to_vec(message)?;
-    let flags = MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL;
-    send(socket.as_raw_fd(), &text, flags)?;
-    Ok(())
-}
-
-/// Returns the next message, or `None` if the other end is closed.
-pub(super) fn receive<T: for<'a> Deserialize<'a>>(socket: &OwnedFd) -> io::Result<Option<T>> {
-    let socket = socket.as_raw_fd();
-    let read = |buffer: &mut [u8], flags| match recv(socket, buffer, flags) {
-        // The other end was closed before it had read everything. The kernel reports
-        // this once, before it delivers the messages from that end.
-        Err(Errno::ECONNRESET) => recv(socket, buffer, flags),
-        result => result,
-    };
-    let now = MsgFlags::MSG_DONTWAIT;
-    let length = read(&mut [], now | MsgFlags::MSG_PEEK | MsgFlags::MSG_TRUNC)?;
-    if length == 0 {
-        return Ok(None);
-    }
-    let mut text = vec![0; length];
-    read(&mut text, now)?;
-    Ok(Some(serde_json::from_slice(&text)?))
-}
-
 #[cfg(test)]
 mod tests {
-    use nix::sys::socket::{AddressFamily, SockFlag, SockType, socketpair};
-
     use super::*;
+    use crate::system::fork::Channel;
 
     #[test]
-    fn the_last_reports_of_a_guard_are_heard_that_has_not_read_everything() {
-        let (dblock, guard) = socketpair(
-            AddressFamily::Unix,
-            SockType::SeqPacket,
-            None,
-            SockFlag::SOCK_CLOEXEC,
-        )
-        .expect("a pair of sockets");
-        transmit(&guard, &Report::Left).expect("room for a report");
-        transmit(&guard, &Report::Gone).expect("room for a report");
-        transmit(&dblock, &Order::Name).expect("room for an order");
+    fn the_last_reports_arrive_even_if_the_guard_left_orders_unread() {
+        let (dblock, guard) = Channel::pair().expect("a pair of sockets");
+        assert!(guard.send(&Report::Left));
+        assert!(guard.send(&Report::Gone));
+        assert!(dblock.send(&Order::Name));
         drop(guard);
         let mut heard = Vec::new();
-        while let Some(report) = receive::<Report>(&dblock).expect("a report or the end") {
+        while let Some(report) = dblock.receive::<Report>().expect("a report or the end") {
             heard.push(report);
         }
         assert_eq!(heard, [Report::Left, Report::Gone]);

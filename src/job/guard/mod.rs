@@ -15,9 +15,6 @@
 //! Both are forked from dblock before there is any other thread, so that each is a
 //! complete process that may do anything. This happens before the lock is requested,
 //! so that a system without a free process fails before anybody is granted anything.
-//! Each has a process group of its own, which signals to dblock's group do not reach,
-//! and blocks all signals. Each also has a name and command line of its own, so that
-//! killing dblock by name spares the processes that then kill the job.
 //!
 //! This module must not know leases: a deadline is just a moment.
 

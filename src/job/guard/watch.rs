@@ -1,21 +1,18 @@
 //! The guard process: starts the job, reports on it, and kills it.
 
 use std::io::{self, ErrorKind};
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::AsFd;
 use std::time::Duration;
 
-use nix::errno::Errno;
 use nix::libc;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::signal::{SigSet, Signal};
+use nix::sys::signal::Signal;
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::unistd::{Pid, getpgid, getppid, setpgid, setsid};
 
 use crate::job::child::{Change, Job, JobSpec};
-use crate::job::guard::messages::{Order, Report, receive, transmit};
-use crate::job::guard::spare::{let_go_of_streams, settle};
+use crate::job::guard::messages::{Order, Report};
 use crate::system::clock::{self, Tick, Timer};
-use crate::system::origin;
+use crate::system::fork::{self, Channel};
 use crate::system::processes::{self, Entry, Scope};
 use crate::system::signals::Sig;
 
@@ -23,21 +20,17 @@ use crate::system::signals::Sig;
 const KILL_AGAIN: Duration = Duration::from_millis(1);
 /// Pause between checks of a group whose first process has ended, and between kills
 /// of processes that do not die at once.
-const LOOK_AGAIN: Duration = Duration::from_millis(500);
+const CHECK_AGAIN: Duration = Duration::from_millis(500);
 /// How long before the deadline to count the processes of the job, and how much
 /// earlier to begin the killing for each of them: thousands take longer to die than a
 /// few.
 const COUNT_BEFORE: Duration = Duration::from_millis(500);
 const TIME_TO_DIE: Duration = Duration::from_micros(100);
 
-/// The state of the guard.
-pub(super) struct Watch {
-    /// The socket to dblock; closed once dblock is gone.
-    socket: Option<OwnedFd>,
-    dblock: Pid,
-    children: SignalFd,
-    timer: Timer,
-    spec: JobSpec,
+#[derive(Default)]
+struct GuardState {
+    /// The channel to dblock; closed once dblock is gone.
+    channel: Option<Channel>,
     job: Option<Job>,
     deadline: Option<Tick>,
     /// Whether the deadline accounts for the number of processes.
@@ -49,87 +42,57 @@ pub(super) struct Watch {
     orphans: bool,
 }
 
-impl Watch {
-    pub(super) fn begin(socket: OwnedFd, dblock: Pid, spec: JobSpec) -> io::Result<Self> {
-        settle()?;
-        origin::rename(c"lock-guard");
-        let mut only = SigSet::empty();
-        only.add(Signal::SIGCHLD);
-        Ok(Self {
-            socket: Some(socket),
-            dblock,
-            children: SignalFd::with_flags(&only, SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)?,
-            timer: Timer::new()?,
-            spec,
-            job: None,
-            deadline: None,
-            counted: false,
-            killing: None,
-            ended: false,
-            orphans: false,
-        })
-    }
-
-    /// Runs until there is nothing left to guard.
-    pub(super) fn serve(mut self) -> io::Result<()> {
-        self.report(&Report::Ready);
-        loop {
-            self.wait()?;
-            while let Ok(Some(_)) = self.children.read_signal() {}
-            if !self.hear() {
-                return Ok(());
-            }
-            self.count();
-            if self.job.is_some() && self.deadline.is_some_and(|moment| clock::now() >= moment) {
-                self.deadline = None;
-                self.kill(Scope::Tree);
-                self.report(&Report::Expired);
-            }
-            if self.look() {
-                return Ok(());
-            }
+/// Runs until there is nothing left to guard.
+pub(super) fn run(channel: Channel, dblock: Pid, spec: JobSpec) -> io::Result<()> {
+    fork::detach()?;
+    let flags = SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC;
+    let children = SignalFd::with_flags(&Signal::SIGCHLD.into(), flags)?;
+    let timer = Timer::new()?;
+    let mut guard = GuardState {
+        channel: Some(channel),
+        ..GuardState::default()
+    };
+    guard.report(&Report::Ready);
+    loop {
+        timer.set(guard.wake_at())?;
+        let mut fds = vec![children.as_fd(), timer.as_fd()];
+        fds.extend(guard.channel.as_ref().map(AsFd::as_fd));
+        clock::await_readable(&fds, Duration::MAX)?;
+        while let Ok(Some(_)) = children.read_signal() {}
+        if !guard.take_orders(&spec) {
+            return Ok(());
+        }
+        guard.check_deadline();
+        if guard.check_job(dblock) {
+            return Ok(());
         }
     }
+}
 
-    /// Waits for the end of a child, an order, or the next moment to act.
-    fn wait(&mut self) -> io::Result<()> {
-        self.timer.set(self.wake_at())?;
-        let descriptors = [self.children.as_fd(), self.timer.as_fd()];
-        let socket = self.socket.as_ref().map(AsFd::as_fd);
-        let mut fds: Vec<_> = (descriptors.into_iter().chain(socket))
-            .map(|descriptor| PollFd::new(descriptor, PollFlags::POLLIN))
-            .collect();
-        match poll(&mut fds, PollTimeout::NONE) {
-            Ok(_) | Err(Errno::EINTR) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
-    }
-
+impl GuardState {
     fn wake_at(&self) -> Option<Tick> {
         self.job.as_ref()?;
         let now = clock::now();
-        let look = match self.killing {
-            Some((_, since)) if now - since < LOOK_AGAIN => Some(now + KILL_AGAIN),
-            Some(_) => Some(now + LOOK_AGAIN),
-            None => self.ended.then_some(now + LOOK_AGAIN),
+        let check = match self.killing {
+            Some((_, since)) if now - since < CHECK_AGAIN => Some(now + KILL_AGAIN),
+            Some(_) => Some(now + CHECK_AGAIN),
+            None => self.ended.then_some(now + CHECK_AGAIN),
         };
-        let early = if self.counted {
-            Duration::ZERO
-        } else {
-            COUNT_BEFORE
+        let deadline = match self.counted {
+            true => self.deadline,
+            false => self.deadline.map(|moment| moment - COUNT_BEFORE),
         };
-        let deadline = self.deadline.map(|moment| moment - early);
-        look.into_iter().chain(deadline).min()
+        check.into_iter().chain(deadline).min()
     }
 
     /// Carries out the orders of dblock, and returns whether to stay.
-    fn hear(&mut self) -> bool {
-        while let Some(socket) = &self.socket {
-            match receive(socket) {
+    fn take_orders(&mut self, spec: &JobSpec) -> bool {
+        while let Some(channel) = &self.channel {
+            match channel.receive() {
                 Ok(Some(Order::Leave)) => return false,
-                Ok(Some(order)) => self.obey(order),
+                Ok(Some(order)) => self.obey(order, spec),
                 Ok(None) => {
-                    self.socket = None;
+                    self.channel = None;
                     // Near the deadline it has been done, and there is no time for it.
                     if let Some(job) = self.job.as_mut().filter(|_| !self.counted) {
                         job.survey();
@@ -137,7 +100,7 @@ impl Watch {
                     self.kill(Scope::Tree);
                 }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => break,
-                // An invalid message means that dblock is not as it should be.
+                // An invalid message means that dblock is broken.
                 Err(_) => {
                     self.kill(Scope::Tree);
                     break;
@@ -147,9 +110,9 @@ impl Watch {
         true
     }
 
-    fn obey(&mut self, order: Order) {
+    fn obey(&mut self, order: Order, spec: &JobSpec) {
         match (order, &mut self.job) {
-            (Order::Start { set, deadline }, None) => self.start(&set, Tick::from_boot(deadline)),
+            (Order::Start { set, deadline }, None) => self.start(spec, &set, deadline),
             (Order::Deadline(moment), _) => {
                 self.deadline = Some(Tick::from_boot(moment));
                 self.counted = false;
@@ -163,9 +126,9 @@ impl Watch {
             (Order::Terminate(Scope::Tree), Some(job)) => job.terminate(),
             (Order::Kill(scope), Some(_)) => {
                 self.kill(scope);
-                self.name();
+                self.report_survivors();
             }
-            (Order::Name, Some(_)) => self.name(),
+            (Order::Name, Some(_)) => self.report_survivors(),
             (Order::Orphan, _) => {
                 self.orphans = true;
                 self.leave_session();
@@ -174,14 +137,15 @@ impl Watch {
         }
     }
 
-    fn start(&mut self, set: &[(String, String)], deadline: Tick) {
-        match Job::start(&self.spec, set, deadline) {
+    fn start(&mut self, spec: &JobSpec, set: &[(String, String)], deadline: Duration) {
+        let deadline = Tick::from_boot(deadline);
+        match Job::start(spec, set, deadline) {
             Ok(job) => {
                 self.report(&Report::Started(job.leader().as_raw()));
                 self.job = Some(job);
                 self.leave_session();
                 self.deadline = Some(deadline);
-                let_go_of_streams();
+                fork::release_streams();
             }
             Err(fault) => self.report(&Report::NotStarted(fault)),
         }
@@ -213,7 +177,7 @@ impl Watch {
         }
     }
 
-    fn name(&self) {
+    fn report_survivors(&self) {
         if let Some(job) = &self.job {
             let survivors = job.survivors();
             // As many as fit in a message, and as a reader can take in.
@@ -222,24 +186,29 @@ impl Watch {
         }
     }
 
-    /// Brings the deadline forward for a large tree, shortly before it passes. This
-    /// does not happen if the lease is renewed in time.
-    fn count(&mut self) {
-        if let Some(deadline) = self.deadline.filter(|_| !self.counted)
-            && let Some(job) = &mut self.job
-            && clock::now() >= deadline - COUNT_BEFORE
-        {
+    /// Kills the job at its deadline. Shortly before, it brings the deadline forward for a
+    /// large tree. Neither happens if the lease is renewed in time.
+    fn check_deadline(&mut self) {
+        let (Some(job), Some(deadline)) = (&mut self.job, &mut self.deadline) else {
+            return;
+        };
+        if !self.counted && clock::now() >= *deadline - COUNT_BEFORE {
             let count = u32::try_from(job.survey().len()).unwrap_or(u32::MAX);
-            self.deadline = Some(deadline - (TIME_TO_DIE * count).min(COUNT_BEFORE));
+            *deadline = *deadline - (TIME_TO_DIE * count).min(COUNT_BEFORE);
             self.counted = true;
+        }
+        if clock::now() >= *deadline {
+            self.deadline = None;
+            self.kill(Scope::Tree);
+            self.report(&Report::Expired);
         }
     }
 
     /// Checks the job, kills it if that is due, and returns whether it is gone or
     /// will never start.
-    fn look(&mut self) -> bool {
+    fn check_job(&mut self, dblock: Pid) -> bool {
         let Some(job) = &mut self.job else {
-            return self.socket.is_none();
+            return self.channel.is_none();
         };
         if let Some((scope, _)) = self.killing {
             job.kill(scope);
@@ -255,9 +224,9 @@ impl Watch {
                 Change::Ended(ended) => Report::Ended(ended),
                 Change::Gone => Report::Gone,
             });
-            // It was stopped because of the job, and cannot receive this.
+            // dblock was stopped because of the job, and cannot receive this.
             if change == Change::Continued
-                && let Some(dblock) = Entry::of(self.dblock).filter(Entry::is_stopped)
+                && let Some(dblock) = Entry::of(dblock).filter(Entry::is_stopped)
             {
                 processes::signal(&dblock, libc::SIGCONT).ok();
             }
@@ -272,7 +241,8 @@ impl Watch {
     }
 
     fn report(&self, report: &Report) {
-        // If dblock is gone, its end of the socket shows it.
-        (self.socket.as_ref()).map(|socket| transmit(socket, report).ok());
+        if let Some(channel) = &self.channel {
+            channel.send(report);
+        }
     }
 }

@@ -1,0 +1,286 @@
+//! Starts programs: the job, a nested job in dblock's place, and hooks.
+
+use std::ffi::{OsStr, OsString};
+use std::os::fd::AsFd;
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::{fs, io};
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sched::{CloneFlags, clone};
+use nix::sys::wait::waitpid;
+use nix::unistd::{Pid, getpid, getppid, tcsetpgrp};
+
+use crate::job::outcome::{StartFault, Unstarted};
+use crate::job::witness::Witness;
+use crate::system::clock::{self, Tick};
+use crate::system::origin;
+use crate::system::processes::Ended;
+use crate::system::signals::{self, Inherited};
+use crate::system::terminal::Terminal;
+
+/// What to start.
+#[derive(Debug)]
+pub struct JobSpec {
+    /// The command, looked up in `PATH` unless it has a slash.
+    pub command: OsString,
+    /// Its arguments.
+    pub arguments: Vec<OsString>,
+    /// Variables to remove from its environment.
+    pub remove: Vec<&'static str>,
+    /// The job's `PATH`, to distinguish a missing command from a missing interpreter.
+    pub path: Option<OsString>,
+    /// The signal mask and dispositions that the job must get.
+    pub inherited: Inherited,
+    /// The process group whose place in the terminal's foreground the job
+    /// takes from its start on, if it is there.
+    pub heir_of: Option<Pid>,
+}
+
+/// The child's error if it did not execute the job because the deadline has passed.
+const TOO_LATE: Errno = Errno::ETIME;
+
+/// Starts the job's first process, unless `deadline` has passed.
+#[expect(unsafe_code, reason = "the child sets itself up before exec")]
+pub(super) fn start(
+    spec: &JobSpec,
+    set: &[(String, String)],
+    deadline: Tick,
+    terminal: Option<Terminal>,
+    witness: Option<&Witness>,
+) -> Result<Pid, StartFault> {
+    let terminal = terminal.filter(|tty| spec.heir_of.is_some_and(|it| tty.is_in_foreground(it)));
+    let invitation = witness.map(Witness::invitation);
+    let (inherited, parent) = (spec.inherited, getpid());
+    let mut command = command(&spec.command, &spec.remove, set);
+    command.args(&spec.arguments).process_group(0);
+    // SAFETY: `execute` runs this on the memory of a waiting process with one thread, so
+    // unlike after fork(2), no lock can be held by a thread that is missing.
+    unsafe {
+        command.pre_exec(move || {
+            // If the guard is killed, the kernel kills its child at once. This
+            // may have happened already.
+            libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
+            if getppid() != parent {
+                libc::_exit(127);
+            }
+            if let Some(invite_witness) = &invitation {
+                invite_witness();
+            }
+            if let Some(terminal) = &terminal {
+                // In the child, because the job might read the terminal before
+                // the parent gets there. SIGTTOU is blocked here, so a background
+                // group may do this.
+                tcsetpgrp(terminal, getpid()).ok();
+            }
+            restore(inherited)?;
+            // The last step before the job's first one, because the machine may
+            // have been suspended since the order.
+            if clock::now() >= deadline {
+                return Err(TOO_LATE.into());
+            }
+            Ok(())
+        });
+    }
+    execute(command).map_err(|error| start_fault(spec, &error))
+}
+
+/// Starts a command the way posix_spawn(3) does: until it is executed, the child runs
+/// on this process's memory and this process waits. Copying the memory would take
+/// longer than everything else. This process must have one thread and all signals
+/// blocked, and must not read its environment afterwards.
+#[expect(unsafe_code, reason = "with a set-up step, std would copy the memory")]
+fn execute(mut command: Command) -> io::Result<Pid> {
+    const STACK_SIZE: usize = 256 << 10;
+    let mut fault = None;
+    let replace = Box::new(|| {
+        fault = Some(command.exec());
+        127
+    });
+    let flags = CloneFlags::CLONE_VM | CloneFlags::CLONE_VFORK;
+    let access = libc::PROT_READ | libc::PROT_WRITE;
+    let kind = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_STACK;
+    // SAFETY: the child has its own stack, a new mapping of that size, and nobody else uses
+    // the memory until the child has executed the command or ended.
+    let child = unsafe {
+        // An allocator would touch each page to zero it, and the child needs only a few.
+        let pages = libc::mmap(std::ptr::null_mut(), STACK_SIZE, access, kind, -1, 0);
+        let stack = std::slice::from_raw_parts_mut(Errno::result(pages)?.cast(), STACK_SIZE);
+        let child = clone(replace, stack, flags, Some(libc::SIGCHLD));
+        libc::munmap(pages, STACK_SIZE);
+        child?
+    };
+    if fault.is_some() {
+        waitpid(child, None).ok();
+    }
+    fault.map_or(Ok(child), Err)
+}
+
+/// Replaces this process by the command, and returns what is wrong with the command
+/// if that fails. None of dblock's state may be left in this process.
+#[expect(unsafe_code, reason = "the set-up has to follow that of std")]
+pub fn replace(spec: &JobSpec, set: &[(String, String)]) -> StartFault {
+    nix::sys::prctl::set_child_subreaper(false).ok();
+    let mut command = command(&spec.command, &spec.remove, set);
+    let inherited = spec.inherited;
+    // SAFETY: it runs in this process, without a fork, right before exec.
+    unsafe { command.pre_exec(move || restore(inherited)) };
+    start_fault(spec, &command.args(&spec.arguments).exec())
+}
+
+#[expect(clippy::disallowed_methods, reason = "processes are started here")]
+fn command(program: &OsStr, remove: &[&str], set: &[(impl AsRef<OsStr>, String)]) -> Command {
+    let mut command = Command::new(program);
+    for name in remove {
+        command.env_remove(name);
+    }
+    command.envs(set.iter().map(|(name, value)| (name, value)));
+    command
+}
+
+/// A shell command next to the job, in a process group of its own.
+#[derive(Debug)]
+pub struct Helper(Child);
+
+impl Helper {
+    /// Starts it, without input and with its output on standard error. Removes some
+    /// variables from its environment, and adds others.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the process cannot be started.
+    #[expect(unsafe_code, reason = "the child sets itself up before exec")]
+    pub fn start(
+        script: &OsStr,
+        remove: &[&str],
+        set: &[(&'static str, String)],
+    ) -> io::Result<Self> {
+        // Otherwise nobody could see its end.
+        signals::heed_children()?;
+        let mut command = command(OsStr::new("/bin/sh"), remove, set);
+        command
+            .args([OsStr::new("-c"), script])
+            .stdin(Stdio::null())
+            .stdout(io::stderr().as_fd().try_clone_to_owned()?)
+            .process_group(0);
+        // SAFETY: sigaction and setrlimit are async-signal-safe.
+        unsafe { command.pre_exec(origin::restore) };
+        Ok(Self(command.spawn()?))
+    }
+
+    /// Returns how it ended, if it has.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error of waitpid(2).
+    pub fn ended(&mut self) -> io::Result<Option<Ended>> {
+        let status = self.0.try_wait()?;
+        Ok(status.map(|status| match (status.code(), status.signal()) {
+            (_, Some(signal)) => Ended::Signaled(signal),
+            (code, None) => {
+                Ended::Exited(code.and_then(|c| u8::try_from(c).ok()).unwrap_or(u8::MAX))
+            }
+        }))
+    }
+
+    /// Kills it, with the rest of its group.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error of waitpid(2).
+    pub fn kill(mut self) -> io::Result<()> {
+        // The number belongs to the group until somebody waits for the process.
+        let pid = i32::try_from(self.0.id()).map_err(io::Error::other)?;
+        signals::send(Pid::from_raw(-pid), libc::SIGKILL).ok();
+        self.0.wait().map(drop)
+    }
+}
+
+/// Closes the standard descriptors that were closed at the start, and restores the signals.
+#[expect(unsafe_code, reason = "the descriptors have no owner")]
+fn restore(inherited: Inherited) -> io::Result<()> {
+    for descriptor in 0..3 {
+        if origin::was_closed(descriptor) {
+            // SAFETY: the runtime opened it for itself, and uses it no more.
+            unsafe { libc::close(i32::from(descriptor)) };
+        }
+    }
+    inherited.restore()
+}
+
+/// Returns what is wrong with a command that did not start. A script with a missing
+/// interpreter causes the same error as a missing script.
+fn start_fault(spec: &JobSpec, error: &io::Error) -> StartFault {
+    let name = spec.command.to_string_lossy();
+    let fault = |kind, text| StartFault { kind, text };
+    match error.raw_os_error().map(Errno::from_raw) {
+        Some(TOO_LATE) => fault(
+            Unstarted::TooLate,
+            "the lease expired before the job could be started".to_owned(),
+        ),
+        // The system has no free process; the command is not at fault.
+        Some(Errno::EAGAIN | Errno::ENOMEM) => fault(
+            Unstarted::NoProcess,
+            format!("cannot start a process for {name}: {error}"),
+        ),
+        Some(Errno::ENOENT) => match find(spec) {
+            Some(file) => fault(
+                Unstarted::NotExecutable,
+                format!(
+                    "cannot execute {}: its interpreter ('#!' line or loader) was not found, or it \
+                     has Windows line ends",
+                    file.display()
+                ),
+            ),
+            None => fault(
+                Unstarted::NotFound,
+                format!("command not found: {name}{}", shell_needed(&name)),
+            ),
+        },
+        _ => fault(
+            Unstarted::NotExecutable,
+            format!("cannot execute {name}: {error}"),
+        ),
+    }
+}
+
+/// Returns advice for a command that only a shell understands, if it looks like one.
+fn shell_needed(command: &str) -> &'static str {
+    const BUILTINS: &[&str] = &[
+        ".", ":", "cd", "eval", "exec", "exit", "export", "for", "if", "set", "source", "trap",
+        "ulimit", "umask", "until", "while", "{", "(", "!",
+    ];
+    let is_name = |name: &str| {
+        !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+    };
+    if command.ends_with('\r') {
+        "; it ends with a carriage return: save the crontab or script with Unix line ends"
+    } else if command.contains(|c: char| c.is_whitespace() || "&|;<>$`".contains(c))
+        || BUILTINS.contains(&command)
+    {
+        "; dblock does not use a shell: run sh -c with the whole line in quotes"
+    } else if command
+        .split_once('=')
+        .is_some_and(|(name, _)| is_name(name))
+    {
+        "; to set a variable, run env with it"
+    } else {
+        ""
+    }
+}
+
+fn find(spec: &JobSpec) -> Option<PathBuf> {
+    let command = Path::new(&spec.command);
+    let executable = |file: &Path| {
+        fs::metadata(file).is_ok_and(|m| m.is_file() && m.permissions().mode() & 0o111 != 0)
+    };
+    if command.to_string_lossy().contains('/') {
+        return command.exists().then(|| command.to_owned());
+    }
+    std::env::split_paths(spec.path.as_ref()?)
+        .map(|folder| folder.join(command))
+        .find(|file| executable(file))
+}

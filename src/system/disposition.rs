@@ -1,0 +1,43 @@
+//! What this process does on a signal (sigaction(2)). All of it is async-signal-safe.
+
+#![expect(
+    unsafe_code,
+    reason = "nix knows no real-time signals or plain queries"
+)]
+
+use std::{io, mem, ptr};
+
+use nix::errno::Errno;
+use nix::libc::{self, sigaction};
+
+pub(super) fn is_ignored(number: i32) -> bool {
+    swap(number, None).is_ok_and(|action| action.sa_sigaction == libc::SIG_IGN)
+}
+
+/// Ignores a signal or gives it its default action, and returns the previous action.
+pub(super) fn set_ignored(number: i32, ignored: bool) -> io::Result<sigaction> {
+    // SAFETY: all zeroes is a valid `sigaction`: the default one.
+    let mut action: sigaction = unsafe { mem::zeroed() };
+    if ignored {
+        action.sa_sigaction = libc::SIG_IGN;
+    }
+    swap(number, Some(&action))
+}
+
+/// Calls `send` with a signal while that has its default action.
+pub(super) fn with_default(number: i32, send: fn(i32)) {
+    let previous = set_ignored(number, false).ok();
+    send(number);
+    swap(number, previous.as_ref()).ok();
+}
+
+fn swap(number: i32, new: Option<&sigaction>) -> io::Result<sigaction> {
+    let new = new.map_or(ptr::null(), ptr::from_ref);
+    // SAFETY: all zeroes is a valid `sigaction`. `new` is null, has no handler, or is what
+    // an earlier call returned.
+    unsafe {
+        let mut old = mem::zeroed();
+        Errno::result(libc::sigaction(number, new, &raw mut old))?;
+        Ok(old)
+    }
+}

@@ -1,0 +1,116 @@
+//! The processes that dblock forks to run its own code, and the channel to each.
+
+use std::ffi::CStr;
+use std::fs::File;
+use std::io;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
+
+use nix::errno::Errno;
+use nix::sys::signal::{SigSet, SigmaskHow};
+use nix::sys::socket::{AddressFamily, MsgFlags, SockFlag, SockType, recv, send, socketpair};
+use nix::unistd::{self, ForkResult, Pid};
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::system::{origin, processes, signals};
+
+/// How long dblock waits for such a process to exit at the end of a run.
+const EXIT_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// Runs `body` in a new process, and passes it the caller's signal mask. The child drops
+/// `kept`, and the caller gets it back. Call it while there is one thread.
+///
+/// The child has to outlive whatever ends dblock or the job. So it blocks all signals from
+/// its first instruction, and has a name of its own, which killing dblock by name misses.
+#[expect(unsafe_code, reason = "fork is unsafe if there are several threads")]
+pub(crate) fn spawn<T>(
+    name: &CStr,
+    kept: T,
+    body: impl FnOnce(SigSet) -> io::Result<()>,
+) -> io::Result<(Pid, T)> {
+    let mask = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
+    // SAFETY: there is no other thread whose locks the child could miss.
+    let child = match unsafe { unistd::fork() } {
+        Ok(ForkResult::Child) => {
+            // None of the caller's code may run in this process afterwards.
+            let result = catch_unwind(AssertUnwindSafe(|| {
+                drop(kept);
+                origin::rename(name);
+                body(mask)
+            }));
+            // SAFETY: ends the process without running the caller's clean-up.
+            unsafe { nix::libc::_exit(i32::from(!matches!(result, Ok(Ok(()))))) }
+        }
+        Ok(ForkResult::Parent { child }) => Ok(child),
+        Err(error) => Err(error),
+    };
+    mask.thread_set_mask()?;
+    Ok((child?, kept))
+}
+
+/// Gives a child a moment to exit, and reaps it if it does.
+pub(crate) fn join(child: Pid) {
+    processes::await_end(child, EXIT_TIMEOUT);
+    processes::reap(child);
+}
+
+/// Moves this process out of the reach of signals to dblock's group, and makes it inherit
+/// the processes that are left below it.
+pub(crate) fn detach() -> io::Result<()> {
+    unistd::setpgid(Pid::from_raw(0), Pid::from_raw(0))?;
+    nix::sys::prctl::set_child_subreaper(true)?;
+    signals::heed_children()
+}
+
+/// Gives up the standard streams, because a reader waits until nobody has its pipe open.
+pub(crate) fn release_streams() {
+    if let Ok(null) = File::options().read(true).write(true).open("/dev/null") {
+        unistd::dup2_stdin(&null).ok();
+        unistd::dup2_stdout(&null).ok();
+        unistd::dup2_stderr(&null).ok();
+    }
+}
+
+/// One end of a socket that carries whole messages and never blocks.
+#[derive(Debug)]
+pub(crate) struct Channel(OwnedFd);
+
+impl Channel {
+    pub(crate) fn pair() -> io::Result<(Self, Self)> {
+        let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
+        let (one, other) = socketpair(AddressFamily::Unix, SockType::SeqPacket, None, flags)?;
+        Ok((Self(one), Self(other)))
+    }
+
+    /// Returns whether the message was sent. If the other end is closed, the next
+    /// [`Channel::receive`] shows that, too.
+    pub(crate) fn send(&self, message: &impl Serialize) -> bool {
+        serde_json::to_vec(message)
+            .is_ok_and(|text| send(self.0.as_raw_fd(), &text, MsgFlags::MSG_NOSIGNAL).is_ok())
+    }
+
+    /// Returns the next message, or `None` if the other end is closed. Fails with
+    /// `WouldBlock` if there is none yet.
+    pub(crate) fn receive<T: DeserializeOwned>(&self) -> io::Result<Option<T>> {
+        let socket = self.0.as_raw_fd();
+        let read = |buffer: &mut [u8], flags| match recv(socket, buffer, flags) {
+            // The other end was closed before it had read everything. The kernel reports
+            // this once, before it delivers the messages from that end.
+            Err(Errno::ECONNRESET) => recv(socket, buffer, flags),
+            result => result,
+        };
+        let mut text = vec![0; read(&mut [], MsgFlags::MSG_PEEK | MsgFlags::MSG_TRUNC)?];
+        if text.is_empty() {
+            return Ok(None);
+        }
+        read(&mut text, MsgFlags::empty())?;
+        Ok(Some(serde_json::from_slice(&text)?))
+    }
+}
+
+impl AsFd for Channel {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.0.as_fd()
+    }
+}
