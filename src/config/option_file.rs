@@ -3,10 +3,11 @@
 //!
 //! A test compares this module with `my_print_defaults` on generated files.
 
-use std::ffi::OsString;
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
-use std::os::unix::ffi::OsStringExt as _;
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -14,8 +15,8 @@ use thiserror::Error;
 
 use crate::system::files::{as_text, expand_home};
 
-/// How deep includes may be nested.
-const DEEPEST: usize = 10;
+/// How deeply includes may be nested.
+const MAX_DEPTH: usize = 10;
 
 /// An option in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,133 +70,103 @@ pub enum OptionFileError {
 
 impl Found {
     /// Reads a file that the user named, which must exist.
-    ///
-    /// # Errors
-    ///
-    /// See [`OptionFileError`].
     pub fn read_named(&mut self, file: &Path) -> Result<(), OptionFileError> {
-        self.read(file, 0)?
-            .map_err(|cause| OptionFileError::Unreadable {
-                file: file.to_owned(),
-                cause,
-            })
+        let path = expand_home(file);
+        self.parse(&path, contents(&path).map_err(unreadable(file))?, 0)
     }
 
-    /// Reads one of the default files. Like MySQL's clients, ignores one that does
-    /// not exist or may not be read.
-    ///
-    /// # Errors
-    ///
-    /// See [`OptionFileError`].
+    /// Reads a default file. Like MySQL's clients, ignores one that is missing or unreadable.
     pub fn read_usual(&mut self, file: &Path) -> Result<(), OptionFileError> {
-        self.read(file, 0).map(drop)
+        self.read_optional(file, 0)
     }
 
-    /// Reads a file, with its includes in place.
-    fn read(&mut self, path: &Path, depth: usize) -> Result<io::Result<()>, OptionFileError> {
-        let path = &expand_home(path);
-        let bytes = match contents(path) {
-            Ok(Some(bytes)) => bytes,
-            Ok(None) => {
-                self.left_out.push(format!(
-                    "the option file {} is ignored, because everybody can write to it",
-                    path.display()
-                ));
-                return Ok(Ok(()));
-            }
-            Err(error) => return Ok(Err(error)),
+    fn read_optional(&mut self, file: &Path, depth: usize) -> Parsed {
+        let path = expand_home(file);
+        contents(&path).map_or(Ok(()), |text| self.parse(&path, text, depth))
+    }
+
+    /// Adds the [`contents`] of a file, with its includes in place.
+    fn parse(&mut self, path: &Path, text: Option<Vec<u8>>, depth: usize) -> Parsed {
+        let Some(text) = text else {
+            let path = path.display();
+            let why = format!("the option file {path} is ignored, because it is world-writable");
+            self.left_out.push(why);
+            return Ok(());
         };
         self.files.push(path.to_owned());
-        let mut group: Option<Vec<u8>> = None;
-        for (number, line) in bytes.split(|&byte| byte == b'\n').enumerate() {
-            let line = trim_start(line);
+        let mut group = Err("an option precedes the first [group]");
+        for (line, text) in (1..).zip(text.split(|&byte| byte == b'\n')) {
             let wrong = |wrong| OptionFileError::Syntax {
                 file: path.to_owned(),
-                line: number + 1,
+                line,
                 wrong,
             };
-            match line.first() {
-                None | Some(b'#' | b';') => {}
-                Some(b'!') => self.include(trim_start(&line[1..]), depth, &wrong)?,
-                Some(b'[') => {
-                    let end = line.iter().position(|&byte| byte == b']');
-                    let end =
-                        end.ok_or_else(|| wrong("']' is missing after the name of the group"))?;
-                    group = Some(trim_end(&line[1..end]).to_owned());
-                }
-                Some(_) => {
-                    let group = group
-                        .as_ref()
-                        .ok_or_else(|| wrong("an option precedes the first [group]"))?;
-                    let (name, value) = option(line);
+            match trim(text) {
+                [] | [b'#' | b';', ..] => {}
+                [b'!', directive @ ..] => self.include(trim(directive), depth + 1, &wrong)?,
+                [b'[', rest @ ..] => match split_once(rest, |byte| byte == b']') {
+                    (name, Some(_)) => group = Ok(trim_end(name)),
+                    (_, None) => return Err(wrong("']' is missing after the name of the group")),
+                },
+                option => {
+                    let (name, value) = split_once(without_comment(option), |byte| byte == b'=');
                     self.settings.push(Setting {
-                        group: group.clone(),
-                        name,
-                        value,
+                        group: group.map_err(wrong)?.to_owned(),
+                        name: trim(name).to_owned(),
+                        value: value.map(unquoted),
                         file: path.to_owned(),
-                        line: number + 1,
+                        line,
                     });
                 }
             }
         }
-        Ok(Ok(()))
+        Ok(())
     }
 
     /// Follows `!include FILE` or `!includedir DIR`. A missing file is ignored, but a
     /// missing directory is an error.
     fn include(
         &mut self,
-        order: &[u8],
+        directive: &[u8],
         depth: usize,
         wrong: &dyn Fn(&'static str) -> OptionFileError,
-    ) -> Result<(), OptionFileError> {
-        let (is_folder, path) = match (argument(order, b"includedir"), argument(order, b"include"))
-        {
-            (Some(folder), _) => (true, folder),
-            (None, Some(file)) => (false, file),
-            // MySQL's clients ignore unknown directives.
-            (None, None) => return Ok(()),
-        };
-        if path.as_os_str().is_empty() {
-            return Err(wrong(
-                "the path after '!include' or '!includedir' is missing",
-            ));
+    ) -> Parsed {
+        let (word, path) = split_once(directive, is_space);
+        // MySQL's clients ignore unknown directives.
+        if !matches!(word, b"include" | b"includedir") {
+            return Ok(());
         }
+        let path = path.ok_or_else(|| wrong("'!include' and '!includedir' need a path"))?;
+        let path = Path::new(OsStr::from_bytes(trim(path)));
         if self.files.len() > 1000 || self.settings.len() > 10_000 {
-            return Err(wrong("too much is included; remove the circular include"));
-        }
-        if depth + 1 >= DEEPEST {
+            return Err(wrong("too many includes; remove the circular one"));
+        } else if depth >= MAX_DEPTH {
             return Ok(());
+        } else if word == b"include" {
+            return self.read_optional(path, depth);
         }
-        if !is_folder {
-            self.read(&path, depth + 1)?.ok();
-            return Ok(());
-        }
-        let unreadable = |cause| OptionFileError::Unreadable {
-            file: path.clone(),
-            cause,
-        };
-        let mut files: Vec<_> = fs::read_dir(expand_home(&path))
-            .map_err(unreadable)?
+        fs::read_dir(expand_home(path))
+            .map_err(unreadable(path))?
             .filter_map(|entry| Some(entry.ok()?.path()))
-            .filter(|path| path.extension().is_some_and(|end| end == "cnf"))
-            .collect();
-        files.sort();
-        for file in files {
-            self.read(&file, depth + 1)?.ok();
-        }
-        Ok(())
+            .filter(|file| file.extension().is_some_and(|end| end == "cnf"))
+            .collect::<BTreeSet<_>>()
+            .iter()
+            .try_for_each(|file| self.read_optional(file, depth))
     }
 }
 
-/// Returns the contents of a file, or `None` if everybody may write to it.
+type Parsed = Result<(), OptionFileError>;
+
+fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> OptionFileError {
+    let file = path.to_owned();
+    |cause| OptionFileError::Unreadable { file, cause }
+}
+
+/// Returns the contents of a file, or `None` if it is world-writable.
 fn contents(path: &Path) -> io::Result<Option<Vec<u8>>> {
     let mut file = File::open(path)?;
-    let facts = file.metadata()?;
-    if facts.is_dir() {
-        return Err(io::ErrorKind::IsADirectory.into());
-    }
-    if facts.is_file() && facts.permissions().mode() & 0o002 != 0 {
+    let metadata = file.metadata()?;
+    if metadata.is_file() && metadata.permissions().mode() & 0o002 != 0 {
         return Ok(None);
     }
     let mut bytes = Vec::new();
@@ -203,40 +174,14 @@ fn contents(path: &Path) -> io::Result<Option<Vec<u8>>> {
     Ok(Some(as_text(&bytes)))
 }
 
-/// Returns the path of a directive, if it begins with this word.
-fn argument(order: &[u8], word: &[u8]) -> Option<PathBuf> {
-    let rest = order.strip_prefix(word)?;
-    if !rest.first().is_none_or(|byte| is_blank(*byte)) {
-        return None;
-    }
-    let path = trim_end(trim_start(rest));
-    Some(PathBuf::from(OsString::from_vec(path.to_owned())))
-}
-
-/// Splits a line into the name and value of an option.
-fn option(line: &[u8]) -> (Vec<u8>, Option<Vec<u8>>) {
-    let line = without_comment(line);
-    let Some(equals) = line.iter().position(|&byte| byte == b'=') else {
-        return (trim_end(line).to_owned(), None);
-    };
-    let (name, value) = (trim_end(&line[..equals]), &line[equals + 1..]);
-    let mut value = trim_end(trim_start(value));
-    if let [first @ (b'"' | b'\''), inside @ .., last] = value
-        && first == last
-    {
-        value = inside;
-    }
-    (name.to_owned(), Some(unescaped(value)))
-}
-
-/// Removes a comment, from a `#` outside of quotes on. A backslash escapes a quote
-/// only inside of quotes, and never a `#`.
+/// Cuts a line at the first `#` outside quotes. A backslash escapes a quote only inside
+/// quotes, and never a `#`.
 fn without_comment(line: &[u8]) -> &[u8] {
     let mut quote = None;
     let mut escaped = false;
-    for (place, &byte) in line.iter().enumerate() {
+    for (index, &byte) in line.iter().enumerate() {
         match (byte, quote) {
-            (b'#', None) => return &line[..place],
+            (b'#', None) => return &line[..index],
             (b'\'' | b'"', None) if !escaped => quote = Some(byte),
             (byte, Some(open)) if byte == open && !escaped => quote = None,
             _ => {}
@@ -246,49 +191,45 @@ fn without_comment(line: &[u8]) -> &[u8] {
     line
 }
 
-/// Replaces the known escapes. Any other backslash stands for itself.
-fn unescaped(text: &[u8]) -> Vec<u8> {
-    let mut plain = Vec::with_capacity(text.len());
-    let mut rest = text;
-    while let [first, behind @ ..] = rest {
-        rest = behind;
-        if *first == b'\\'
-            && let [escape, behind @ ..] = rest
-        {
-            let stands_for = match escape {
-                b'b' => Some(0x08),
-                b't' => Some(b'\t'),
-                b'n' => Some(b'\n'),
-                b'r' => Some(b'\r'),
-                b's' => Some(b' '),
-                b'\\' | b'"' | b'\'' => Some(*escape),
-                _ => None,
-            };
-            if let Some(byte) = stands_for {
-                plain.push(byte);
-            } else {
-                plain.extend([b'\\', *escape]);
-            }
-            rest = behind;
-        } else {
-            plain.push(*first);
-        }
+/// Removes a value's quotes and replaces the known escapes. Any other backslash is literal.
+fn unquoted(value: &[u8]) -> Vec<u8> {
+    let mut rest = match trim(value) {
+        [first @ (b'"' | b'\''), inside @ .., last] if first == last => inside,
+        bare => bare,
+    };
+    let mut plain = Vec::new();
+    loop {
+        let (byte, length) = match rest {
+            [] => return plain,
+            [b'\\', b'b', ..] => (0x08, 2),
+            [b'\\', b't', ..] => (b'\t', 2),
+            [b'\\', b'n', ..] => (b'\n', 2),
+            [b'\\', b'r', ..] => (b'\r', 2),
+            [b'\\', b's', ..] => (b' ', 2),
+            [b'\\', byte @ (b'\\' | b'"' | b'\''), ..] => (*byte, 2),
+            [byte, ..] => (*byte, 1),
+        };
+        plain.push(byte);
+        rest = &rest[length..];
     }
-    plain
 }
 
-/// Returns whether C's `isspace` accepts the byte.
-fn is_blank(byte: u8) -> bool {
+fn split_once(text: &[u8], is_separator: fn(u8) -> bool) -> (&[u8], Option<&[u8]>) {
+    let mut parts = text.splitn(2, |&byte| is_separator(byte));
+    (parts.next().unwrap_or_default(), parts.next())
+}
+
+/// C's `isspace`, which unlike Rust's includes the vertical tab.
+fn is_space(byte: u8) -> bool {
     byte.is_ascii_whitespace() || byte == 0x0b
 }
 
-fn trim_start(text: &[u8]) -> &[u8] {
-    let start = text.iter().position(|&byte| !is_blank(byte));
-    &text[start.unwrap_or(text.len())..]
+fn trim(text: &[u8]) -> &[u8] {
+    trim_end(&text[text.iter().take_while(|&&byte| is_space(byte)).count()..])
 }
 
 fn trim_end(text: &[u8]) -> &[u8] {
-    let end = text.iter().rposition(|&byte| !is_blank(byte));
+    let end = text.iter().rposition(|&byte| !is_space(byte));
     &text[..end.map_or(0, |last| last + 1)]
 }
 
