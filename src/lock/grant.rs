@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 use thiserror::Error;
 
 use crate::lock::Key;
@@ -38,11 +38,8 @@ impl Owner {
             env!("CARGO_PKG_VERSION_PATCH"),
         ];
         bytes[13..].copy_from_slice(&version.map(|number| number.parse().unwrap_or(u8::MAX)));
-        Self(
-            uuid::Builder::from_custom_bytes(bytes)
-                .into_uuid()
-                .to_string(),
-        )
+        let id = uuid::Builder::from_custom_bytes(bytes).into_uuid();
+        Self(id.to_string())
     }
 
     /// Returns the version of the dblock that made the id: major, minor and patch.
@@ -100,7 +97,7 @@ impl fmt::Display for Token {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ttl(Duration);
 
-/// The duration is no TTL.
+/// The duration is not a valid TTL.
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error("a TTL is at least 1s and at most 30d")]
 pub struct TtlError;
@@ -121,8 +118,7 @@ impl Ttl {
         if length < Self::MIN || length > Self::MAX {
             return Err(TtlError);
         }
-        let whole = u64::try_from(length.as_millis()).map_err(|_| TtlError)?;
-        Ok(Self(Duration::from_millis(whole)))
+        Ok(Self(Duration::from_millis(to_millis(length))))
     }
 
     /// Returns the length.
@@ -149,18 +145,6 @@ impl fmt::Display for Ttl {
 #[must_use]
 pub fn to_millis(length: Duration) -> u64 {
     u64::try_from(length.as_millis()).unwrap_or(u64::MAX)
-}
-
-/// Serializes a duration as whole milliseconds.
-///
-/// # Errors
-///
-/// Returns the serializer's own errors.
-pub(crate) fn serialize_millis<S: Serializer>(
-    length: &Duration,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    serializer.serialize_u64(to_millis(*length))
 }
 
 /// A grant: the right to a slot of a key, with everything that a renewal or a release

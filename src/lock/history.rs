@@ -51,7 +51,7 @@ impl Ending {
         Self::Expired,
     ];
 
-    /// Returns the word for tables, reports and JSON.
+    /// Returns the name used in tables, reports and JSON.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -68,7 +68,7 @@ impl Ending {
         }
     }
 
-    /// Returns the ending for a table's word. Any other word means an unknown
+    /// Returns the ending with this stored name. Any other name means an unknown
     /// outcome.
     #[must_use]
     pub fn from_store(word: &str) -> Self {
@@ -121,24 +121,36 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Returns what others can report about a lease that ends now.
-    #[must_use]
-    pub fn reported_by_others(row: &Holder, ending: Ending, reason: Option<String>) -> Self {
+    /// Returns the holder's own entry, without any details.
+    pub(crate) fn new(grant: Grant, kind: Kind, claimant: Claimant, ending: Ending) -> Self {
         Self {
-            grant: row.grant.clone(),
-            kind: row.kind,
-            claimant: row.claimant.clone(),
+            grant,
+            kind,
+            claimant,
             ending,
             status: None,
             signal: None,
-            reason: reason.map(|reason| fit(&reason)),
+            reason: None,
             waited: None,
+            held: Duration::ZERO,
+            renewals: 0,
+            every: None,
+            acquired_at: None,
+            ended_at: None,
+            reported_by_others: false,
+        }
+    }
+
+    /// Returns the entry that a third party records for a lease that ends now.
+    #[must_use]
+    pub fn reported_by_others(row: &Holder, ending: Ending, reason: Option<String>) -> Self {
+        Self {
+            reason: reason.map(|reason| fit(&reason)),
             held: row.held,
             renewals: row.renewals,
-            every: None,
             acquired_at: row.acquired_at,
-            ended_at: None,
             reported_by_others: true,
+            ..Self::new(row.grant.clone(), row.kind, row.claimant.clone(), ending)
         }
     }
 
@@ -158,8 +170,7 @@ impl Entry {
     /// The reason of a job whose exit status is not 0, but counts as a success.
     pub(crate) const ACCEPTED: &str = "accepted by --success-exit";
 
-    /// Returns whether it is about a job that ended with status 0, or with another one that
-    /// counts as a success.
+    /// Returns whether the job exited with 0, or with another status that counts as a success.
     #[must_use]
     pub fn succeeded(&self) -> bool {
         self.ending == Ending::Exited
@@ -230,7 +241,7 @@ impl Query {
     }
 }
 
-/// What made an attempt give up, in the order of the words.
+/// The reason why an attempt gave up. Causes sort alphabetically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Cause {
     /// An operator's block.
@@ -250,7 +261,7 @@ impl Cause {
     /// Every cause.
     pub const ALL: [Self; 4] = [Self::Blocked, Self::Closing, Self::Done, Self::Held];
 
-    /// Returns the word for tables and JSON.
+    /// Returns the name used in tables and JSON.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -261,7 +272,7 @@ impl Cause {
         }
     }
 
-    /// Returns the cause for a table's word. Any other word means a holder.
+    /// Returns the cause with this stored name. Any other name means a holder.
     #[must_use]
     pub fn from_store(word: &str) -> Self {
         let known = Self::ALL.into_iter().find(|cause| cause.as_str() == word);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 
-use crate::lock::{Claimant, Grant, Key, Kind, Owner, Phase, fit};
+use crate::lock::{Claimant, Grant, Key, Kind, Owner, Terms, fit};
 
 /// A row of the lock table at one moment.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -25,7 +25,7 @@ pub struct Holder {
     pub acquired_at: Option<i64>,
     /// Time since the grant; zero if it is unknown.
     pub held: Duration,
-    /// The rest of the state's time, by the store's clock; zero when expired.
+    /// Time left in this state, by the store's clock; zero when expired.
     pub remaining: Duration,
     /// The length of the lease.
     pub ttl: Duration,
@@ -36,13 +36,36 @@ pub struct Holder {
 }
 
 impl Holder {
+    /// Returns whether the row prevents a grant.
+    #[must_use]
+    pub fn excludes(&self, terms: &Terms) -> bool {
+        self.state.excludes(terms)
+    }
+
+    /// Returns whether this run serves for another one that is due every `every` and has
+    /// `waited` for the key: it has succeeded, or it began less than half an interval
+    /// before the other one came, and still runs. A lease held by hand runs nothing.
+    #[must_use]
+    pub fn serves(&self, every: Duration, waited: Duration) -> bool {
+        match self.state {
+            State::Done => true,
+            State::Held => self.kind == Kind::Run && self.held < waited + every / 2,
+            State::Revoked | State::Expired | State::Closing | State::Blocked => false,
+        }
+    }
+
+    /// Returns whether this is a block that lasts until it is removed.
+    pub(crate) fn has_no_end(&self) -> bool {
+        self.state == State::Blocked && self.remaining > Duration::from_secs(100 * 366 * 86_400)
+    }
+
     /// Returns the time since the last renewal, or since the grant.
     pub(crate) fn silent(&self) -> Duration {
         self.ttl.saturating_sub(self.remaining)
     }
 
-    /// Returns whether this is no stored row, but stands for a server that grants nothing
-    /// until the leases that it may have lost have expired.
+    /// Returns whether this is a placeholder for a server that grants nothing until any leases
+    /// it may have lost have expired.
     pub(crate) fn is_settling(&self) -> bool {
         self.state == State::Blocked && self.grant.token.0 == 0 && self.acquired_at.is_none()
     }
@@ -53,7 +76,64 @@ impl Holder {
     }
 }
 
-/// The state of a row.
+/// Shows a holder as `web-3 (pid 4242, deploy)`, or `web-3 (by hand, deploy)`.
+pub(crate) struct Who<'a>(pub(crate) &'a Holder);
+
+impl fmt::Display for Who<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let who = &self.0.claimant;
+        match self.0.kind {
+            Kind::Run => write!(f, "{} (pid {}, {})", who.host, who.pid, who.user),
+            // The process that acquired it has ended long ago.
+            Kind::Acquire => write!(f, "{} (by hand, {})", who.host, who.user),
+            Kind::Block => write!(f, "{} on {}", who.user, who.host),
+        }
+    }
+}
+
+/// The stored status of a row. Together with the time, it determines the [`State`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Phase {
+    /// The lease was granted, and not released.
+    Held,
+    /// The lease was granted, and an operator has revoked it.
+    Revoked,
+    /// The lease was released.
+    Released,
+    /// A job that succeeded has released the lease.
+    Done,
+    /// The row is a block.
+    Blocked,
+}
+
+impl Phase {
+    /// Returns the name that stores use.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Held => "held",
+            Self::Revoked => "revoked",
+            Self::Released => "released",
+            Self::Done => "done",
+            Self::Blocked => "blocked",
+        }
+    }
+
+    /// Returns the phase with this stored name. Any other name counts as held, so that
+    /// the row excludes until it expires.
+    #[must_use]
+    pub fn from_store(word: &str) -> Self {
+        match word {
+            "revoked" => Self::Revoked,
+            "released" => Self::Released,
+            "done" => Self::Done,
+            "blocked" => Self::Blocked,
+            _ => Self::Held,
+        }
+    }
+}
+
+/// The state of a row at a given moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum State {
     /// The lease has not expired.
@@ -63,11 +143,11 @@ pub enum State {
     Revoked,
     /// The lease has expired and nobody has taken it over.
     Expired,
-    /// Nobody holds it, but [`at_least`](super::Terms::at_least) or
-    /// [`lock_delay`](super::Terms::lock_delay) keeps it closed.
+    /// Nobody holds it, but [`at_least`](Terms::at_least) or
+    /// [`lock_delay`](Terms::lock_delay) keeps it closed.
     Closing,
     /// Nobody holds it, but it is closed to requests with
-    /// [`once_per`](super::Terms::once_per).
+    /// [`once_per`](Terms::once_per).
     Done,
     /// An operator has blocked the key.
     Blocked,
@@ -80,7 +160,30 @@ impl Serialize for State {
 }
 
 impl State {
-    /// Returns the word for people and programs.
+    /// Returns whether a row in this state prevents a grant.
+    #[must_use]
+    pub fn excludes(self, terms: &Terms) -> bool {
+        match self {
+            Self::Held | Self::Revoked | Self::Closing | Self::Blocked => true,
+            Self::Done => terms.once_per.is_some(),
+            Self::Expired => false,
+        }
+    }
+
+    /// Returns whether a lease in this state belongs to its holder.
+    #[must_use]
+    pub fn is_live(self) -> bool {
+        matches!(self, Self::Held | Self::Revoked)
+    }
+
+    /// Returns whether the slot of a row in this state has a holder, or is kept
+    /// closed by its last one.
+    #[must_use]
+    pub fn takes_slot(self) -> bool {
+        self.is_live() || self == Self::Closing
+    }
+
+    /// Returns the name used in tables and JSON.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -102,7 +205,7 @@ pub fn foremost(rows: &[Holder]) -> Option<&Holder> {
     rows.iter().find(shut).or_else(next)
 }
 
-/// Who revoked a lease, and why, for people and for its holder.
+/// An operator's revocation of a lease.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Revocation {
     /// The operator, as `user@host`.
@@ -142,8 +245,7 @@ impl fmt::Display for Revocation {
     }
 }
 
-/// Somebody who waits for a key, for people to see. Waiters do not decide who is
-/// granted the key.
+/// A process that is waiting for a key. Informational: it does not decide who gets the key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Waiter {
     /// The identity of the wait.

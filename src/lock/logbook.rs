@@ -6,64 +6,21 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use super::calendar::Calendar;
-use super::due::{Due, Every, Stamp, TRIAL};
+use super::due::{Due, Every, TRIAL};
+use super::notes::Notes;
 use super::row::after;
 use super::rules::Rows;
 use super::{
-    Ending, Entry, Holder, Kind, Now, Row, SCHEDULE_SLOT, Schedule, State, TEXT_MAX_CHARS, millis,
-    schedule, to_millis,
+    Ending, Entry, Holder, Kind, Now, Row, SCHEDULE_SLOT, Schedule, State, millis, schedule,
+    to_millis,
 };
 
 const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// The JSON in the row's note, which earlier versions ignore.
-#[derive(Clone, Debug, Default, Hash, Serialize, Deserialize)]
-#[serde(default)]
-struct Notes {
-    /// The token of the last run.
-    token: u64,
-    /// The latest due time that a host has tried.
-    due: Option<Stamp>,
-    /// Whether a run for it has succeeded, and how many have failed.
-    done: bool,
-    failures: u16,
-    /// Whether a person started the last run.
-    attended: bool,
-    /// The length of the last successful run, in milliseconds.
-    took: Option<u64>,
-    /// The end of the last unsuccessful run, by the store's clock.
-    failed_at: Option<i64>,
-    /// Its host and exit status, for stores without a history.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    on: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    exit: Option<u8>,
-}
-
-impl Notes {
-    fn of(row: &Row) -> Self {
-        let text = row.claimant.note.as_deref().unwrap_or_default();
-        serde_json::from_str(text).unwrap_or_default()
-    }
-
-    /// Returns the JSON, without the host if it would not fit into its column.
-    fn text(self) -> Option<String> {
-        let whole = serde_json::to_string(&self).ok();
-        let whole = whole.filter(|text| text.len() <= TEXT_MAX_CHARS);
-        whole.or_else(|| serde_json::to_string(&Self { on: None, ..self }).ok())
-    }
-
-    fn cover(&self, due: &Due, now: i64) -> bool {
-        self.due.is_some_and(|stamp| due.is_covered_by(stamp, now))
-    }
-}
-
-/// Notes the end of a run. A note that arrives twice, or after that of a later run, takes
-/// nothing back.
+/// Records the end of a run. A duplicate, or a record that arrives after that of a later run,
+/// undoes nothing.
 pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
     let mut notes = rows.get(&SCHEDULE_SLOT).map(Notes::of).unwrap_or_default();
     let (token, is_covered) = (entry.grant.token.0, notes.cover(due, now.day));
@@ -84,9 +41,9 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
             entry.ending,
             Ending::Exited | Ending::Signaled | Ending::Timeout
         );
-        notes.failures = notes
-            .failures
-            .saturating_add(u16::from(is_try && !due.attended));
+        if is_try && !due.attended {
+            notes.failures = notes.failures.saturating_add(1);
+        }
         notes.failed_at = Some(now.day);
         (notes.on, notes.exit) = (Some(entry.claimant.host.clone()), entry.status);
     }
@@ -96,15 +53,6 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
         Every::Interval(_) => String::new(),
         Every::Calendar(calendar) => calendar.to_string(),
     };
-}
-
-/// Notes that a run out of turn has made up for the last due time that was tried.
-pub(super) fn note_repair(row: &mut Row, entry: &Entry) {
-    let mut notes = Notes::of(row);
-    if entry.succeeded() && notes.due.is_some() && entry.grant.token.0 > notes.token {
-        notes.done = true;
-        row.claimant.note = serde_json::to_string(&notes).ok();
-    }
 }
 
 /// Why a host does not run a job that is due.
@@ -122,7 +70,7 @@ pub enum Excuse {
     },
     /// Another host is running it for this due time.
     Running,
-    /// The run for an earlier due time goes on, and has not taken unusually long.
+    /// The run for an earlier due time is still going, and has not taken unusually long.
     Overrun,
     /// This many runs have failed, and no more are allowed.
     OutOfTries(u16),
@@ -311,8 +259,8 @@ impl Logbook {
         }
     }
 
-    /// Returns how long ago the job was due, if that is cause for alarm. It is none while
-    /// a run that began in time goes on as usual.
+    /// Returns how long ago the job was due, if that is cause for alarm. It is not while a run
+    /// that began on time is taking its usual course.
     pub(crate) fn late(&self) -> Option<Duration> {
         let (late, period) = match &self.calendar {
             None => (self.schedule.late()?, self.schedule.every),

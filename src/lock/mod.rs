@@ -11,24 +11,25 @@ mod history;
 mod holder;
 mod key;
 pub(crate) mod logbook;
+mod notes;
 mod request;
 mod row;
 pub mod rules;
 pub mod schedule;
-mod who;
 
 pub use answer::{Acquired, End, Released, Renewed, Revive};
 pub use calendar::Calendar;
 pub use due::{Due, Every};
 pub use grant::{Grant, Owner, OwnerError, Token, Ttl, TtlError, to_millis};
 pub use history::{Cause, Ending, Ends, Entry, HOUR, Query, Skip, Skips, skipped_in_a_row};
-pub use holder::{Holder, Revocation, State, Waiter, foremost};
+pub(crate) use holder::Who;
+pub use holder::{Holder, Phase, Revocation, State, Waiter, foremost};
 pub use key::{KEY_MAX_BYTES, Key, KeyError};
 pub use logbook::{Excuse, Logbook};
-pub use request::{BLOCK_SLOT, Claimant, Kind, Request, SLOTS_MAX, TEXT_MAX_CHARS, Terms, slot_of};
-pub use row::{Moments, Now, Phase, Row, millis};
-pub use schedule::{SCHEDULE_SLOT, Schedule};
-pub(crate) use who::Who;
+pub use request::{
+    BLOCK_SLOT, Claimant, Kind, Request, SCHEDULE_SLOT, SLOTS_MAX, TEXT_MAX_CHARS, Terms, slot_of,
+};
+pub use row::{Moments, Now, Row, millis};
+pub use schedule::Schedule;
 
-pub(crate) use grant::serialize_millis;
 pub(crate) use request::fit;

@@ -21,7 +21,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Returns the word for the tables.
+    /// Returns the name that stores use.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -31,7 +31,7 @@ impl Kind {
         }
     }
 
-    /// Returns the kind for a table's word. Any other word is not from `dblock run`,
+    /// Returns the kind with this stored name. Any other name is not from `dblock run`,
     /// so nobody renews the lease, and it counts as held by hand.
     #[must_use]
     pub fn from_store(word: &str) -> Self {
@@ -43,7 +43,7 @@ impl Kind {
     }
 }
 
-/// Who requests a lock, for people who read the lock table. This decides nothing.
+/// The process behind a request. Informational: it never affects a grant.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Hash)]
 pub struct Claimant {
     /// Name of the host.
@@ -58,7 +58,7 @@ pub struct Claimant {
     pub note: Option<String>,
 }
 
-/// Longest text in a column for people, in characters.
+/// Maximum length of an informational column, in characters.
 pub const TEXT_MAX_CHARS: usize = 255;
 
 impl Claimant {
@@ -89,7 +89,7 @@ pub(crate) fn fit(text: &str) -> String {
 /// The terms of a request, besides its key and TTL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Terms {
-    /// Number of slots under the key, 1 to [`SLOTS_MAX`]. All who use the key must
+    /// Number of slots under the key, 1 to [`SLOTS_MAX`]. All users of the key must
     /// request the same number.
     pub slots: u16,
     /// The slot stays closed for at least this long after the grant.
@@ -107,7 +107,6 @@ impl Default for Terms {
             slots: 1,
             at_least: Duration::ZERO,
             once_per: None,
-
             lock_delay: Duration::ZERO,
         }
     }
@@ -118,6 +117,9 @@ pub const SLOTS_MAX: u16 = 1000;
 
 /// The slot number of a block, which nobody can request.
 pub const BLOCK_SLOT: u16 = u16::MAX;
+
+/// The slot number of a schedule, which nobody can request.
+pub const SCHEDULE_SLOT: u16 = u16::MAX - 1;
 
 /// Returns the slot for a value: the CRC-32 of its bytes (IEEE 802.3, as in zlib,
 /// gzip and MySQL's `CRC32()`) modulo the number of slots, so that every language can

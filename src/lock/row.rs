@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::lock::{
-    BLOCK_SLOT, Claimant, Grant, Holder, Key, Kind, Owner, Request, Revocation, SCHEDULE_SLOT,
-    State, Token, to_millis,
+    BLOCK_SLOT, Claimant, Grant, Holder, Key, Kind, Owner, Phase, Request, Revocation,
+    SCHEDULE_SLOT, State, Token, to_millis,
 };
 
 /// The store's current time in milliseconds. On a server, both values come from one
@@ -51,49 +51,27 @@ pub struct Row {
     pub done_until: i64,
 }
 
-/// The phases of a row.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Phase {
-    /// The lease was granted, and not released.
-    Held,
-    /// The lease was granted, and an operator has revoked it.
-    Revoked,
-    /// The lease was released.
-    Released,
-    /// A job that succeeded has released the lease.
-    Done,
-    /// The row is a block.
-    Blocked,
-}
-
-impl Phase {
-    /// Returns the word for the tables.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Held => "held",
-            Self::Revoked => "revoked",
-            Self::Released => "released",
-            Self::Done => "done",
-            Self::Blocked => "blocked",
-        }
-    }
-
-    /// Returns the phase for a table's word. Any other word counts as held, so that
-    /// the row excludes until it expires.
-    #[must_use]
-    pub fn from_store(word: &str) -> Self {
-        match word {
-            "revoked" => Self::Revoked,
-            "released" => Self::Released,
-            "done" => Self::Done,
-            "blocked" => Self::Blocked,
-            _ => Self::Held,
-        }
-    }
-}
-
 impl Row {
+    /// Returns a row that is written now and keeps nobody out.
+    pub(super) fn released(grant: Grant, claimant: Claimant, now: Now) -> Self {
+        Self {
+            grant,
+            phase: Phase::Released,
+            kind: Kind::Run,
+            slots: 0,
+            claimant,
+            ttl: Duration::ZERO,
+            renewals: 0,
+            revocation: None,
+            granted_at: now.clock,
+            acquired_at: Some(now.day),
+            expires_at: 0,
+            delay: 0,
+            keep_until: 0,
+            done_until: 0,
+        }
+    }
+
     /// Returns the row of a request that is granted now.
     #[must_use]
     pub fn granted(request: &Request, token: Token, now: Now) -> Self {
@@ -104,26 +82,22 @@ impl Row {
             Duration::ZERO => 0,
             length => after(start, length),
         };
+        let grant = Grant {
+            key: request.key.clone(),
+            slot: request.slot,
+            owner: request.owner.clone(),
+            token,
+        };
         Self {
-            grant: Grant {
-                key: request.key.clone(),
-                slot: request.slot,
-                owner: request.owner.clone(),
-                token,
-            },
             phase: Phase::Held,
             kind: request.kind,
             slots: terms.slots,
-            claimant: request.claimant.clone(),
             ttl: request.ttl.get(),
-            renewals: 0,
-            revocation: None,
-            granted_at: now.clock,
-            acquired_at: Some(now.day),
             expires_at: after(now.clock, request.ttl.get()),
             delay: after(0, terms.lock_delay),
             keep_until: until(now.clock, terms.at_least),
             done_until: until(now.day, terms.once_per.unwrap_or_default()),
+            ..Self::released(grant, request.claimant.clone(), now)
         }
     }
 
@@ -136,30 +110,21 @@ impl Row {
         token: Token,
         now: Now,
     ) -> Self {
+        let grant = Grant {
+            key: key.clone(),
+            slot: BLOCK_SLOT,
+            owner: Owner::generate(),
+            token,
+        };
         Self {
-            grant: Grant {
-                key: key.clone(),
-                slot: BLOCK_SLOT,
-                owner: Owner::generate(),
-                token,
-            },
             phase: Phase::Blocked,
             kind: Kind::Block,
-            slots: 0,
-            claimant: claimant.clone(),
-            ttl: Duration::ZERO,
-            renewals: 0,
-            revocation: None,
-            granted_at: now.clock,
-            acquired_at: Some(now.day),
             expires_at: length.map_or(i64::MAX, |length| after(now.clock, length)),
-            delay: 0,
-            keep_until: 0,
-            done_until: 0,
+            ..Self::released(grant, claimant.clone(), now)
         }
     }
 
-    /// Returns whether the row has a meaning after a reboot of the host: a block without an
+    /// Returns whether the row still matters after a reboot of the host: a block without an
     /// end, a success that keeps others from running, or a schedule.
     #[must_use]
     pub fn outlives_reboot(&self) -> bool {
@@ -182,7 +147,7 @@ impl Row {
         }
     }
 
-    /// Returns the state and the rest of its time, or `None` if the row is obsolete.
+    /// Returns the state and its remaining time, or `None` if the row is obsolete.
     /// The stores' conditions for a grant must agree with this.
     #[must_use]
     pub fn state(&self, now: Now) -> Option<(State, Duration)> {
@@ -217,7 +182,7 @@ impl Row {
     }
 }
 
-/// What decides the state of a row, in milliseconds from now.
+/// The deadlines that decide the state of a row, in milliseconds from now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Moments {
     /// The row's phase.
@@ -236,15 +201,9 @@ impl Moments {
     /// Returns the state and its remaining milliseconds, or `None` if the row is obsolete.
     #[must_use]
     pub fn state(&self) -> Option<(State, u64)> {
-        let Self {
-            phase,
-            lease,
-            delay,
-            keep,
-            done,
-        } = *self;
-        let closed = lease.saturating_add(delay).max(keep);
-        let (state, left) = match phase {
+        let Self { lease, done, .. } = *self;
+        let closed = lease.saturating_add(self.delay).max(self.keep);
+        let (state, left) = match self.phase {
             Phase::Blocked if lease > 0 => (State::Blocked, lease),
             Phase::Blocked => return None,
             Phase::Held if lease > 0 => (State::Held, lease),

@@ -1,65 +1,20 @@
 //! The rules of a lock: from the rows of a key, a request and the store's time, they
 //! derive the answer and the new rows.
 //!
-//! All stores follow the same rules. The embedded one calls these functions. MySQL
-//! decides inside the server, and a property test compares its SQL with them.
+//! All stores follow the same rules, and most call these functions. MySQL decides inside the
+//! server, and a property test compares its SQL with them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::row::after;
 use crate::lock::{
-    Acquired, BLOCK_SLOT, Claimant, End, Grant, Holder, Key, Kind, Now, Owner, Phase, Released,
-    Renewed, Request, Revive, Revocation, Row, State, Terms, Token, Ttl,
+    Acquired, BLOCK_SLOT, Claimant, End, Grant, Holder, Key, Now, Owner, Phase, Released, Renewed,
+    Request, Revive, Revocation, Row, State, Token, Ttl,
 };
 
 /// The rows of one key, by slot.
 pub type Rows = BTreeMap<u16, Row>;
-
-impl Holder {
-    /// Returns whether the row prevents a grant.
-    #[must_use]
-    pub fn excludes(&self, terms: &Terms) -> bool {
-        self.state.excludes(terms)
-    }
-
-    /// Returns whether this run serves for another one that is due every `every` and has
-    /// `waited` for the key: it has succeeded, or it began less than half an interval
-    /// before the other one came, and still runs. A lease held by hand runs nothing.
-    #[must_use]
-    pub fn serves(&self, every: Duration, waited: Duration) -> bool {
-        match self.state {
-            State::Done => true,
-            State::Held => self.kind == Kind::Run && self.held < waited + every / 2,
-            State::Revoked | State::Expired | State::Closing | State::Blocked => false,
-        }
-    }
-}
-
-impl State {
-    /// Returns whether a row in this state prevents a grant.
-    #[must_use]
-    pub fn excludes(self, terms: &Terms) -> bool {
-        match self {
-            Self::Held | Self::Revoked | Self::Closing | Self::Blocked => true,
-            Self::Done => terms.once_per.is_some(),
-            Self::Expired => false,
-        }
-    }
-
-    /// Returns whether a lease in this state belongs to its holder.
-    #[must_use]
-    pub fn is_live(self) -> bool {
-        matches!(self, Self::Held | Self::Revoked)
-    }
-
-    /// Returns whether the slot of a row in this state has a holder, or is kept
-    /// closed by its last one.
-    #[must_use]
-    pub fn takes_slot(self) -> bool {
-        self.is_live() || self == Self::Closing
-    }
-}
 
 /// Returns the rows as people and programs see them.
 #[must_use]
@@ -83,7 +38,7 @@ pub fn acquire(
         && row.excludes(&request.terms)
     {
         let all = holders(rows, now);
-        // Something on the way may have sent the request twice.
+        // A proxy may have delivered the request twice.
         let answer = match row.grant.owner == request.owner && row.state == State::Held {
             true => Acquired::granted(row.grant.clone(), request, all),
             false => Acquired::Busy(all),
@@ -186,6 +141,7 @@ pub fn unblock(rows: &mut Rows, now: Now) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lock::{Kind, Terms};
 
     #[test]
     fn a_lease_excludes_until_it_expires() {

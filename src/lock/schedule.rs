@@ -3,11 +3,10 @@
 
 use std::time::Duration;
 
-use crate::lock::rules::Rows;
-use crate::lock::{Claimant, Entry, Grant, Key, Kind, Now, Owner, Phase, Row, millis};
-
-/// The slot number of a schedule, which nobody can request.
-pub const SCHEDULE_SLOT: u16 = u16::MAX - 1;
+use super::notes::Notes;
+pub use super::request::SCHEDULE_SLOT;
+use super::rules::Rows;
+use super::{Claimant, Entry, Grant, Key, Now, Owner, Row, millis};
 
 /// A job that is due at regular intervals.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -39,38 +38,6 @@ impl Schedule {
 }
 
 impl Row {
-    /// Returns the row of a schedule whose job has ended now. Without a success, the
-    /// row names no host. To everything that decides on grants, it is obsolete.
-    fn schedule(entry: &Entry, every: Duration, now: Now) -> Self {
-        let host = match entry.succeeded() {
-            true => entry.claimant.host.clone(),
-            false => String::new(),
-        };
-        Self {
-            grant: Grant {
-                slot: SCHEDULE_SLOT,
-                owner: Owner::generate(),
-                ..entry.grant.clone()
-            },
-            phase: Phase::Released,
-            kind: Kind::Run,
-            slots: 0,
-            claimant: Claimant {
-                host,
-                ..Claimant::default()
-            },
-            ttl: every,
-            renewals: 0,
-            revocation: None,
-            granted_at: now.clock,
-            acquired_at: Some(now.day),
-            expires_at: 0,
-            delay: 0,
-            keep_until: 0,
-            done_until: 0,
-        }
-    }
-
     /// Returns the schedule, if the row is one.
     #[must_use]
     pub fn as_schedule(self, now: Now) -> Option<Schedule> {
@@ -84,25 +51,37 @@ impl Row {
     }
 }
 
-/// Notes the end of a job in the schedule of its key. Any success counts, also that of a
-/// run out of turn.
+/// Records the end of a job in its key's schedule. Any success counts, even an unscheduled one.
 pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
     let known = rows.get(&SCHEDULE_SLOT).map(|row| row.ttl);
     if let Some(every) = entry.every.or(known) {
-        super::logbook::note_repair(note(rows, entry, every, now), entry);
+        let row = note(rows, entry, every, now);
+        let mut notes = Notes::of(row);
+        // It makes up for the last due time that was tried.
+        if entry.succeeded() && notes.due.is_some() && entry.grant.token.0 > notes.token {
+            notes.done = true;
+            row.claimant.note = serde_json::to_string(&notes).ok();
+        }
     }
 }
 
-/// Returns the schedule's row after the end of a job.
+/// Returns the schedule's row after the end of a job. It names no host until a run succeeds,
+/// and never affects a grant.
 pub(super) fn note<'a>(
     rows: &'a mut Rows,
     entry: &Entry,
     every: Duration,
     now: Now,
 ) -> &'a mut Row {
-    let mut new = Row::schedule(entry, every, now);
+    let grant = Grant {
+        slot: SCHEDULE_SLOT,
+        owner: Owner::generate(),
+        ..entry.grant.clone()
+    };
+    let mut new = Row::released(grant, Claimant::default(), now);
     let row = rows.entry(SCHEDULE_SLOT).or_insert_with(|| new.clone());
     if entry.succeeded() {
+        new.claimant.host.clone_from(&entry.claimant.host);
         new.claimant.command = std::mem::take(&mut row.claimant.command);
         new.claimant.note = row.claimant.note.take();
         *row = new;
