@@ -7,6 +7,7 @@
 //! | `promises.rs` | what must hold |
 //! | `scenario.rs` | who starts dblock when, with which options |
 //! | `world.rs` | the state, and the passing of time |
+//! | `run.rs` | the state of one run |
 //! | `process.rs` | a dblock process, its guard and its job |
 //! | `network.rs` | calls to the store, and what goes wrong with them |
 //! | `dice.rs` | the source of all decisions |
@@ -20,6 +21,7 @@ mod dice;
 mod network;
 mod process;
 mod promises;
+mod run;
 mod scenario;
 mod world;
 

@@ -9,7 +9,7 @@ use crate::store::{Call, Reply, StoreError};
 use crate::system::clock::Tick;
 
 #[derive(Clone, Copy, Debug)]
-enum Fault {
+enum NetworkFault {
     Unreachable,
     Deadlock,
     Slow,
@@ -23,15 +23,15 @@ enum Fault {
     RepeatedLate,
 }
 
-const FAULTS: [Fault; 8] = [
-    Fault::Unreachable,
-    Fault::Deadlock,
-    Fault::Slow,
-    Fault::RequestLost,
-    Fault::AnswerLost,
-    Fault::ExecutedLate,
-    Fault::Repeated,
-    Fault::RepeatedLate,
+const FAULTS: [NetworkFault; 8] = [
+    NetworkFault::Unreachable,
+    NetworkFault::Deadlock,
+    NetworkFault::Slow,
+    NetworkFault::RequestLost,
+    NetworkFault::AnswerLost,
+    NetworkFault::ExecutedLate,
+    NetworkFault::Repeated,
+    NetworkFault::RepeatedLate,
 ];
 
 impl World {
@@ -45,11 +45,11 @@ impl World {
             return;
         };
         let fault = match self.now < self.down_until {
-            true => Some(Fault::Unreachable),
+            true => Some(NetworkFault::Unreachable),
             false => self.dice.fault(1.0, &FAULTS),
         };
         run.is_calling = true;
-        run.facts.troubled |= fault.is_some();
+        run.truth.troubled |= fault.is_some();
         let sent = run.clock(self.now);
         let limit = self.options.plan.lease.line.call_limit();
         let late = self.options.ttl.get() * 2;
@@ -62,14 +62,14 @@ impl World {
         let mut up_to = |most| MILLI + self.dice.span(most);
         let course = match fault {
             None => vec![(MILLI, answered(MILLI))],
-            Some(Fault::Unreachable) => vec![(MILLI, failed(StoreError::Unreachable))],
-            Some(Fault::Deadlock) => vec![(MILLI, failed(StoreError::Transient))],
-            Some(Fault::Slow) => vec![(up_to(limit / 2), answered(up_to(limit / 2)))],
-            Some(Fault::RequestLost) => vec![(limit, cut())],
-            Some(Fault::AnswerLost) => vec![(MILLI, unanswered()), (limit, cut())],
-            Some(Fault::ExecutedLate) => vec![(MILLI, cut()), (up_to(late), unanswered())],
-            Some(Fault::Repeated) => vec![(MILLI, unanswered()), (MILLI, answered(MILLI))],
-            Some(Fault::RepeatedLate) => {
+            Some(NetworkFault::Unreachable) => vec![(MILLI, failed(StoreError::Unreachable))],
+            Some(NetworkFault::Deadlock) => vec![(MILLI, failed(StoreError::Transient))],
+            Some(NetworkFault::Slow) => vec![(up_to(limit / 2), answered(up_to(limit / 2)))],
+            Some(NetworkFault::RequestLost) => vec![(limit, cut())],
+            Some(NetworkFault::AnswerLost) => vec![(MILLI, unanswered()), (limit, cut())],
+            Some(NetworkFault::ExecutedLate) => vec![(MILLI, cut()), (up_to(late), unanswered())],
+            Some(NetworkFault::Repeated) => vec![(MILLI, unanswered()), (MILLI, answered(MILLI))],
+            Some(NetworkFault::RepeatedLate) => {
                 vec![(MILLI, answered(MILLI)), (up_to(late), unanswered())]
             }
         };

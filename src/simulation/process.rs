@@ -5,56 +5,19 @@ use std::collections::VecDeque;
 use std::mem::take;
 use std::time::Duration;
 
-use super::promises::Facts;
+use super::run::{FakeJob, Machine, Run, Truth};
 use super::world::{Happening, MILLI, World, key};
 use crate::exit::Exit;
 use crate::job::supervisor::{Action, Event, Leftovers, Note, Supervisor};
-use crate::lease::acquire::{self, Acquisition, Chance, Granted, Step, Wanted};
+use crate::lease::acquire::{self, Acquisition, Chance, Step, Wanted};
 use crate::lock::{End, Entry, Grant, Kind};
 use crate::store::Call;
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
 use crate::system::signals::Sig;
 
-/// One start of `dblock run`.
-#[derive(Clone, Hash)]
-pub(super) struct Run {
-    pub(super) wanted: Wanted,
-    pub(super) start: Duration,
-    /// The number of its due time, if it has one.
-    pub(super) round: u32,
-    /// How far its clock advances in a thousand units of true time.
-    pace: u32,
-    pub(super) machine: Option<Machine>,
-    pub(super) calls: VecDeque<Call>,
-    pub(super) is_calling: bool,
-    is_paused: bool,
-    inbox: Vec<Event>,
-    pub(super) granted: Option<Granted>,
-    pub(super) job: Option<Job>,
-    pub(super) facts: Facts,
-}
-
-#[derive(Clone, Hash)]
-pub(super) enum Machine {
-    Acquiring(Box<Acquisition>),
-    Supervising(Box<Supervisor>),
-}
-
-#[derive(Clone, Copy, Default, Hash)]
-pub(super) struct Job {
-    pub(super) started: Duration,
-    /// Whether any process is left, and how the first one has ended.
-    pub(super) is_alive: bool,
-    pub(super) ended: Option<Ended>,
-    /// Whether dblock or the guard has sent it a signal.
-    pub(super) was_stopped: bool,
-    /// When the guard kills it; `None` once it has.
-    pub(super) deadline: Option<Tick>,
-}
-
 #[derive(Clone, Copy, Debug)]
-enum Fault {
+enum ProcessFault {
     Pause,
     Crash,
     Sigterm,
@@ -74,7 +37,7 @@ impl Run {
             inbox: Vec::new(),
             granted: None,
             job: None,
-            facts: Facts::default(),
+            truth: Truth::default(),
         }
     }
 
@@ -108,7 +71,7 @@ impl Run {
         &self.granted.as_ref().expect("a grant").grant
     }
 
-    fn live_job(&mut self) -> Option<&mut Job> {
+    fn live_job(&mut self) -> Option<&mut FakeJob> {
         self.job.as_mut().filter(|job| job.is_alive)
     }
 
@@ -128,21 +91,11 @@ impl Run {
             return self.calls.push_back(Call::Release(grant, end, None));
         };
         let outcome = machine.outcome().expect("the job is over");
+        let claimant = self.wanted.claimant.clone();
         let entry = Entry {
-            grant,
-            kind: Kind::Run,
-            claimant: self.wanted.claimant.clone(),
-            ending: outcome.ending(),
             status: Exit::after(outcome).status(),
-            signal: None,
-            reason: None,
-            waited: None,
             held: now - self.job.map_or(now, |job| job.started),
-            renewals: 0,
-            every: None,
-            acquired_at: None,
-            ended_at: None,
-            reported_by_others: false,
+            ..Entry::new(grant, Kind::Run, claimant, outcome.ending())
         };
         let call = Call::Conclude(Box::new(due.clone()), end, Box::new(entry));
         self.calls.push_back(call);
@@ -169,24 +122,28 @@ impl World {
         if run.is_paused {
             return;
         }
-        let Some(fault) = self
-            .dice
-            .fault(4.0, &[Fault::Pause, Fault::Crash, Fault::Sigterm])
-        else {
+        let Some(fault) = self.dice.fault(
+            4.0,
+            &[
+                ProcessFault::Pause,
+                ProcessFault::Crash,
+                ProcessFault::Sigterm,
+            ],
+        ) else {
             return self.resume(id);
         };
         self.trace(id, &fault);
         let run = &mut self.runs[id];
-        run.facts.troubled = true;
+        run.truth.troubled = true;
         match fault {
-            Fault::Crash => self.crash(id),
-            Fault::Pause => {
+            ProcessFault::Crash => self.crash(id),
+            ProcessFault::Pause => {
                 run.is_paused = true;
                 let length = self.dice.span(self.options.ttl.get() * 3 / 2);
                 self.after(length, id, Happening::Resume);
             }
-            Fault::Sigterm => {
-                run.facts.signalled = true;
+            ProcessFault::Sigterm => {
+                run.truth.signalled = true;
                 run.inbox.push(Event::Signal(Sig::Term));
                 self.resume(id);
             }
@@ -227,7 +184,7 @@ impl World {
     }
 
     pub(super) fn crash(&mut self, id: usize) {
-        self.runs[id].facts.troubled = true;
+        self.runs[id].truth.troubled = true;
         self.runs[id].exit();
         self.end_job(id, Ended::Signaled(9), true);
     }
@@ -278,8 +235,8 @@ impl World {
                 self.stop_job(id, delay, ended);
             }
             Action::Kill(_) => self.kill_job(id),
-            Action::Say(Note::LostBefore) => run.facts.warned_of_loss = true,
-            Action::Say(Note::NotReleased(..)) => run.facts.gave_up = true,
+            Action::Say(Note::LostBefore) => run.truth.warned_of_loss = true,
+            Action::Say(Note::NotReleased(..)) => run.truth.gave_up = true,
             Action::Finish(outcome) => {
                 run.exit();
                 self.check_outcome(id, &outcome);
@@ -290,11 +247,11 @@ impl World {
 
     fn start_job(&mut self, id: usize, deadline: Tick) {
         self.check_start(id);
-        self.runs[id].job = Some(Job {
+        self.runs[id].job = Some(FakeJob {
             started: self.now,
             is_alive: true,
             deadline: Some(deadline),
-            ..Job::default()
+            ..FakeJob::default()
         });
         let length = 10 * MILLI + self.dice.span(self.options.longest_job);
         let ended = Ended::Exited(self.dice.pick(&[0, 1]));

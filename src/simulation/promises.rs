@@ -1,8 +1,6 @@
 //! What must hold, judged by what has really happened.
 
-use std::time::Duration;
-
-use super::process::Run;
+use super::run::{Run, Truth};
 use super::world::World;
 use crate::job::outcome::Outcome;
 use crate::lease::acquire::Refusal;
@@ -12,29 +10,9 @@ use crate::system::processes::Ended;
 
 const SUCCESS: Ended = Ended::Exited(0);
 
-/// What has happened to a run, whether dblock knows it or not.
-#[derive(Clone, Copy, Default, Hash)]
-pub(super) struct Facts {
-    /// Any fault has hit it.
-    pub(super) troubled: bool,
-    pub(super) signalled: bool,
-    /// What an operator has done to its lease.
-    pub(super) revoked: bool,
-    pub(super) removed: bool,
-    pub(super) removed_under_job: bool,
-    /// The warnings that it has printed.
-    pub(super) warned_of_loss: bool,
-    pub(super) gave_up: bool,
-    released: bool,
-    /// The copy of its release has found no row, just as after a removal.
-    looks_removed: bool,
-    /// When the store heard that the scheduled job had exited, and whether with success.
-    recorded: Option<(Duration, bool)>,
-}
-
 impl Run {
     fn needs_lease(&self) -> bool {
-        self.job.is_some_and(|job| job.is_alive) && !self.facts.removed
+        self.job.is_some_and(|job| job.is_alive) && !self.truth.removed
     }
 
     /// Returns whether the job of `other` counts for the due time of this run.
@@ -70,7 +48,7 @@ impl World {
 
     pub(super) fn check_start(&mut self, id: usize) {
         let run = &self.runs[id];
-        if run.facts.removed {
+        if run.truth.removed {
             return;
         }
         let earlier = || self.runs.iter().filter(|other| other.job.is_some());
@@ -87,7 +65,7 @@ impl World {
         let recorded = |success| {
             earlier()
                 .filter(|other| is_latest && other.round == run.round)
-                .filter_map(|other| other.facts.recorded)
+                .filter_map(|other| other.truth.recorded)
                 .filter(|(at, succeeded)| *at < asked && *succeeded == success)
                 .count()
         };
@@ -102,31 +80,31 @@ impl World {
     }
 
     pub(super) fn check_reply(&mut self, id: usize, call: &Call, reply: &Reply) {
-        let mut facts = self.runs[id].facts;
+        let mut truth = self.runs[id].truth;
         match (call, reply) {
             (Call::Renew(grant, _), Reply::Renewed(Ok(Renewed::Extended))) => {
-                let holds = self.state(grant).is_some() && !facts.revoked && !facts.released;
+                let holds = self.state(grant).is_some() && !truth.revoked && !truth.released;
                 self.require("only a lease that is held is renewed", holds);
             }
             (Call::Release(grant, ..), Reply::Released(Ok(answer))) => {
-                self.note_release(id, grant, *answer, &mut facts)
+                self.note_release(id, grant, *answer, &mut truth)
             }
             (Call::Conclude(_, _, entry), Reply::Released(Ok(answer))) => {
-                self.note_release(id, &entry.grant, *answer, &mut facts);
-                if facts.released && entry.ending == Ending::Exited {
-                    facts.recorded.get_or_insert((self.now, entry.succeeded()));
+                self.note_release(id, &entry.grant, *answer, &mut truth);
+                if truth.released && entry.ending == Ending::Exited {
+                    truth.recorded.get_or_insert((self.now, entry.succeeded()));
                 }
             }
             _ => {}
         }
-        self.runs[id].facts = facts;
+        self.runs[id].truth = truth;
     }
 
-    fn note_release(&self, id: usize, grant: &Grant, answer: Released, facts: &mut Facts) {
+    fn note_release(&self, id: usize, grant: &Grant, answer: Released, truth: &mut Truth) {
         let run = &self.runs[id];
         if run.granted.is_some() && run.grant() == grant {
-            facts.looks_removed |= facts.released && self.state(grant).is_none();
-            facts.released |= answer == Released::Released;
+            truth.looks_removed |= truth.released && self.state(grant).is_none();
+            truth.released |= answer == Released::Released;
         }
     }
 
@@ -144,7 +122,7 @@ impl World {
             ),
             Refusal::Excused(Excuse::Running, _) if self.options.is_ordinary => (
                 "nobody leaves the job to a dead host",
-                serving().any(|other| other.machine.is_some() || other.facts.released),
+                serving().any(|other| other.machine.is_some() || other.truth.released),
             ),
             _ if self.options.is_ordinary => ("a small mishap costs no run", false),
             Refusal::Busy(rows) | Refusal::Excused(_, rows) | Refusal::SlotsDiffer(rows) => (
@@ -152,15 +130,15 @@ impl World {
                 rows.iter().any(|row| row.claimant != run.wanted.claimant),
             ),
             Refusal::Failed(_) | Refusal::Interrupted(_) | Refusal::ThreadDied => {
-                ("an error has a cause", run.facts.troubled)
+                ("an error has a cause", run.truth.troubled)
             }
         };
         self.require(promise, holds);
     }
 
     pub(super) fn check_outcome(&mut self, id: usize, outcome: &Outcome) {
-        let Run { facts, job, .. } = self.runs[id];
-        let has_cause = facts.troubled || facts.revoked || facts.removed;
+        let Run { truth, job, .. } = self.runs[id];
+        let has_cause = truth.troubled || truth.revoked || truth.removed;
         let is_true = match (outcome, job) {
             (Outcome::Ended(ended), Some(job)) => {
                 job.ended == Some(*ended) && job.deadline.is_some()
@@ -175,20 +153,20 @@ impl World {
             "no job outlives its run",
             job.is_none_or(|job| !job.is_alive),
         );
-        if facts.warned_of_loss {
-            self.require("no false alarm", facts.removed || facts.looks_removed);
-        } else if facts.removed_under_job && !facts.troubled {
+        if truth.warned_of_loss {
+            self.require("no false alarm", truth.removed || truth.looks_removed);
+        } else if truth.removed_under_job && !truth.troubled {
             self.require(
                 "a removal is reported",
                 matches!(outcome, Outcome::Lost(..)),
             );
         }
-        if self.options.plan.runs_once && *outcome == Outcome::Ended(SUCCESS) && facts.gave_up {
+        if self.options.plan.runs_once && *outcome == Outcome::Ended(SUCCESS) && truth.gave_up {
             let now = self.runs[id].clock(self.now);
             let is_over = job.is_some_and(|job| job.deadline <= Some(now));
             self.require(
                 "a success is retried until its lease ends",
-                is_over || facts.signalled,
+                is_over || truth.signalled,
             );
         }
     }

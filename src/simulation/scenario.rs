@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::dice::Dice;
-use super::process::Run;
-use super::world::{Happening, MILLI, Order, SECOND, World, key, time_of_day};
+use super::run::Run;
+use super::world::{Happening, Intervention, MILLI, Options, SECOND, World, key, time_of_day};
 use crate::job::outcome::Accepted;
 use crate::job::supervisor::{Leftovers, RunPlan};
 use crate::lease::Timeline;
@@ -14,18 +14,6 @@ use crate::lock::{Claimant, Due, Every, Kind, Terms, Ttl};
 
 /// How many thousandths the clock of a host may gain. The safety margin has to cover it.
 const DRIFTS: [i32; 3] = [0, 5, -5];
-
-/// What all runs of a world have in common.
-#[derive(Clone, Copy, Debug, Hash)]
-pub(super) struct Options {
-    pub(super) ttl: Ttl,
-    terms: Terms,
-    patience: Patience,
-    pub(super) plan: RunPlan,
-    pub(super) longest_job: Duration,
-    /// Whether the mishaps are so small that no start may end in an error.
-    pub(super) is_ordinary: bool,
-}
 
 impl Options {
     fn new(ttl: Duration, terms: Terms) -> Self {
@@ -101,10 +89,14 @@ pub(super) fn contention(mut dice: Dice) -> World {
         let (start, drift) = (world.dice.span(2 * ttl), world.dice.pick(&DRIFTS));
         let more_slots = world.dice.pick(&[0, 0, 0, 0, 1]);
         world.add_run(start, drift).wanted.terms.slots += more_slots;
-        if let Some(order) = world
-            .dice
-            .fault(0.5, &[Order::Revoke, Order::Remove, Order::Block])
-        {
+        if let Some(order) = world.dice.fault(
+            0.5,
+            &[
+                Intervention::Revoke,
+                Intervention::Remove,
+                Intervention::Block,
+            ],
+        ) {
             let moment = start + world.dice.span(ttl);
             world.after(moment, id, Happening::Operator(order));
         }

@@ -4,10 +4,10 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::dice::Dice;
-use super::process::Run;
-use super::scenario::Options;
-use crate::job::supervisor::Event;
-use crate::lock::{Claimant, End, Key, Now, Revocation, to_millis};
+use super::run::Run;
+use crate::job::supervisor::{Event, RunPlan};
+use crate::lease::acquire::Patience;
+use crate::lock::{Claimant, End, Key, Now, Revocation, Terms, Ttl, to_millis};
 use crate::store::memory::{Memory, MemoryStore};
 use crate::store::{Call, Store};
 use crate::system::clock::Tick;
@@ -25,6 +25,18 @@ pub(super) fn key() -> Key {
     Key::from_store("k".into())
 }
 
+/// What all runs of a world have in common.
+#[derive(Clone, Copy, Debug, Hash)]
+pub(super) struct Options {
+    pub(super) ttl: Ttl,
+    pub(super) terms: Terms,
+    pub(super) patience: Patience,
+    pub(super) plan: RunPlan,
+    pub(super) longest_job: Duration,
+    /// Whether the mishaps are so small that no start may end in an error.
+    pub(super) is_ordinary: bool,
+}
+
 /// What can happen to a run.
 #[derive(Clone, Debug, Hash)]
 pub(super) enum Happening {
@@ -39,12 +51,12 @@ pub(super) enum Happening {
     /// All its processes end.
     GroupEnds(Ended),
     GuardExpires,
-    Operator(Order),
+    Operator(Intervention),
     Outage(Duration),
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
-pub(super) enum Order {
+pub(super) enum Intervention {
     Revoke,
     Remove,
     Block,
@@ -125,23 +137,25 @@ impl World {
         next.filter(|(at, ..)| *at < 3600 * SECOND)
     }
 
-    fn operate(&mut self, id: usize, order: Order) {
+    fn operate(&mut self, id: usize, order: Intervention) {
         let (run, mut store) = (&mut self.runs[id], MemoryStore(&mut self.memory));
         let done = match (order, &run.granted) {
-            (Order::Block, _) => store.block(&key(), Some(10 * SECOND), &Claimant::default()),
+            (Intervention::Block, _) => {
+                store.block(&key(), Some(10 * SECOND), &Claimant::default())
+            }
             (_, None) => Ok(()),
-            (Order::Revoke, Some(granted)) => {
+            (Intervention::Revoke, Some(granted)) => {
                 let by = Revocation {
                     by: "ops".into(),
                     reason: None,
                 };
                 store
                     .revoke(&granted.grant, &by)
-                    .map(|was_held| run.facts.revoked |= was_held)
+                    .map(|was_held| run.truth.revoked |= was_held)
             }
-            (Order::Remove, Some(granted)) => {
-                run.facts.removed = true;
-                run.facts.removed_under_job |= run.job.is_some_and(|job| job.is_alive);
+            (Intervention::Remove, Some(granted)) => {
+                run.truth.removed = true;
+                run.truth.removed_under_job |= run.job.is_some_and(|job| job.is_alive);
                 store.release(&granted.grant, End::Dropped, None).map(drop)
             }
         };
