@@ -1,5 +1,4 @@
-//! A lease held by a Rust program, renewed in the background by
-//! [`crate::lease::hold`].
+//! A lease held by a Rust program, renewed in the background by [`crate::lease::hold`].
 
 use std::io;
 use std::os::fd::AsFd;
@@ -9,54 +8,52 @@ use std::time::Duration;
 
 use nix::sys::eventfd::EventFd;
 
-use super::{Attempt, Error, refused};
-use crate::lease::acquire::{Granted, Wanted};
-use crate::lease::events::{Events, Incoming};
+use super::attempt::{Attempt, Error, refused};
+use crate::lease::acquire::{Granted, Refusal, Wanted};
+use crate::lease::events::{Events, Incoming, bell};
 use crate::lease::hold::{HeldLease, LeaseEnd, LeasePlan, Loss, StoreRequest};
-use crate::lease::obtain::{CancelHandle, bell, obtain};
-use crate::lock::{Claimant, Ending, Entry, Grant, Kind, Owner, Token, Ttl, fit};
+use crate::lease::obtain::{CancelHandle, obtain_from_store};
+use crate::lock::{Ending, Entry, Grant, Kind, Owner, Token, fit};
 use crate::store::{Call, End, Renewed, Reply, Store, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::signals;
 
-/// How long a drop waits for the lease to be given back.
+/// How long a drop waits for the release.
 const DROP_WAITS: Duration = Duration::from_secs(1);
-/// How much longer than the renewing thread a release waits, so that it ends
-/// also where that thread does not run.
+/// Extra time that a release allows the renewing thread, before giving up on a stalled one.
 const SLACK: Duration = Duration::from_secs(1);
 
-/// How a lease stands.
+/// The current state of a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Standing {
     /// It is held.
     Held,
-    /// It is lost, for good: stop.
+    /// It is lost for good: stop the work.
     Lost(Loss),
-    /// It was given back, or is being given back.
+    /// It has been released, or is being released.
     Released,
 }
 
-/// How a lease ended that was given back.
+/// The result of [`Lease::release`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum Ended {
     /// It was held to the end.
     Released,
-    /// It was lost before: somebody else may have held the key at the same
-    /// time, unless the work had stopped within [`Lease::time_left`].
+    /// It had already been lost. Unless the work stopped within [`Lease::time_left`], it may
+    /// have overlapped with another holder's.
     Lost(Loss),
 }
 
 /// A lock that is held, and renewed in the background.
 ///
-/// Dropping it gives it back, and waits up to 1 s for that; then it is tried
-/// on in the background. A panic drops it as well, and counts as a failure for
-/// [`Lock::once_per`](super::Lock::once_per), as each drop does.
+/// Dropping it releases the lock, blocking for up to 1 s and then retrying in the background.
+/// Any drop, including a panic's, is a failure for [`Lock::once_per`](super::Lock::once_per).
 #[derive(Debug)]
 #[must_use = "dropping it frees the lock"]
 pub struct Lease(Watch);
 
-/// A view of a [`Lease`], for other threads. It does not keep the lease.
+/// A view of a [`Lease`] for other threads. It does not keep the lease alive.
 ///
 /// ```
 /// use std::time::Duration;
@@ -67,13 +64,13 @@ pub struct Lease(Watch);
 /// # let locks = Client::open(&url)?;
 /// let lease = locks.lock("k")?.acquire()?.held().expect("it is free");
 /// let watch = lease.watch();
-/// let watchman = std::thread::spawn(move || match watch.wait(Duration::MAX) {
+/// let watcher = std::thread::spawn(move || match watch.wait(Duration::MAX) {
 ///     Standing::Lost(loss) => eprintln!("stop at once: {loss}"),
-///     _ => {} // given back: all is well
+///     _ => {} // released normally
 /// });
-/// // The work stands here.
+/// // Do the work here.
 /// lease.release()?;
-/// watchman.join().expect("it does not panic");
+/// watcher.join().expect("it does not panic");
 /// # Ok(())
 /// # }
 /// ```
@@ -98,8 +95,7 @@ impl Lease {
         &self.0.0.grant
     }
 
-    /// Returns the fencing token: larger than that of every earlier grant of
-    /// the key, for ever.
+    /// Returns the fencing token, which is larger than that of any earlier grant of the key.
     #[must_use]
     pub fn token(&self) -> Token {
         self.grant().token
@@ -111,21 +107,20 @@ impl Lease {
         &self.grant().owner
     }
 
-    /// Returns the slot, 0 if there is one.
+    /// Returns the slot; 0 if the key has only one.
     #[must_use]
     pub fn slot(&self) -> u16 {
         self.grant().slot
     }
 
-    /// Tells whether the lease is held, and so whether a step of the work may
-    /// begin that ends within the grace. Decided by the host's clock, without
-    /// the network; once false it stays false.
+    /// Returns whether the lease is held, so that a step shorter than the grace period may
+    /// begin. Uses only the host's clock, not the network. Once false, it stays false.
     #[must_use]
     pub fn is_held(&self) -> bool {
         self.0.is_held()
     }
 
-    /// The same as an answer for `?`.
+    /// Like [`Lease::is_held`], for use with `?`.
     ///
     /// # Errors
     ///
@@ -137,9 +132,8 @@ impl Lease {
         }
     }
 
-    /// Returns how long from now everything must have stopped that must not
-    /// overlap with the next holder. Larger than zero for a while also after a
-    /// loss by time, and zero after [`Loss::Taken`].
+    /// Returns the time until the protected work must have stopped. Some is still left after
+    /// renewals have timed out, but none after [`Loss::Taken`].
     #[must_use]
     pub fn time_left(&self) -> Duration {
         self.0.time_left()
@@ -151,13 +145,13 @@ impl Lease {
         self.0.clone()
     }
 
-    /// Gives the lock back. Waits for the store's answer within two limits of
-    /// a call (each three tenths of the TTL, at most 10 s), after a loss for 1 s.
+    /// Releases the lock. Waits for the store for up to two call timeouts (each 30 % of the
+    /// TTL, at most 10 s), or for 1 s if the lease is lost.
     ///
     /// # Errors
     ///
-    /// [`Error::NotReleased`] if the lease was held to the end, but the store
-    /// could not be told; it expires by itself.
+    /// [`Error::NotReleased`] if the lease was held to the end but the store is unreachable.
+    /// The lease then expires on its own.
     pub fn release(self) -> Result<Ended, Error> {
         let shared = &self.0.0;
         shared.give_back(End::Finished { succeeded: true });
@@ -169,7 +163,7 @@ impl Lease {
             Some(LeaseEnd::NotReleased(error)) => Err(Error::NotReleased(error)),
             Some(LeaseEnd::Unproven(why)) => Err(Error::Unproven(why)),
             None => Err(Error::NotReleased(StoreError::Unavailable(
-                "the renewing thread does not answer".to_owned(),
+                "the renewing thread is not responding".to_owned(),
             ))),
         }
     }
@@ -185,7 +179,7 @@ impl Drop for Lease {
 }
 
 impl Watch {
-    /// Returns how the lease stands.
+    /// Returns the lease's current state.
     #[must_use]
     pub fn standing(&self) -> Standing {
         standing(&mut self.0.lock(), clock::now())
@@ -203,8 +197,8 @@ impl Watch {
         self.0.lock().time_left(clock::now())
     }
 
-    /// Waits until the lease is lost or given back, at most for `limit`
-    /// ([`Duration::MAX`] for ever), and returns how it stands then.
+    /// Blocks until the lease is lost or released, or `limit` has passed, and returns its
+    /// state. [`Duration::MAX`] waits forever.
     #[must_use]
     pub fn wait(&self, limit: Duration) -> Standing {
         let limit = clock::now() + limit;
@@ -229,7 +223,7 @@ fn standing(machine: &mut HeldLease, now: Tick) -> Standing {
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, HeldLease> {
-        // The machine is whole after each of its steps.
+        // The state machine is consistent after every step.
         self.machine.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -239,9 +233,8 @@ impl Shared {
         self.bell.write(1).ok();
     }
 
-    /// Waits until `probe` finds something, at most until `limit`. Looks by
-    /// itself when the lease counts as lost, so that nobody depends on the
-    /// renewing thread for that.
+    /// Waits until `probe` returns a value, or until `limit`. Also wakes up at the lease's
+    /// deadline, so that noticing a loss does not depend on the renewing thread.
     fn wait_until<T>(
         &self,
         limit: Tick,
@@ -265,128 +258,100 @@ impl Shared {
     }
 }
 
-/// What the renewing thread tells the one that waits for a lease.
-type Told = Result<Attempt<Arc<Shared>>, Error>;
+/// Delivers the result of the attempt from the renewing thread to the caller.
+type ResultSender = mpsc::Sender<Result<Attempt<Lease>, Error>>;
 
-/// Takes a lock on a thread that renews it then.
+/// Acquires a lock on a new thread, which then renews it.
 pub(super) fn acquire(
     wanted: Wanted,
     plan: LeasePlan,
     store: Box<dyn Store>,
     cancel: Option<CancelHandle>,
 ) -> Result<Attempt<Lease>, Error> {
-    let (tell, told) = mpsc::channel();
-    let work = move || {
+    let (caller, result) = mpsc::channel();
+    // Started before the request, so that nothing is granted without a thread to renew it.
+    let thread = thread::Builder::new().name("dblock-lease".into());
+    thread.spawn(move || {
         signals::leave_to_other_threads();
-        if let Err(refused) = live(wanted, plan, store, cancel.as_ref(), &tell) {
-            tell.send(refused).ok();
+        match Renewer::acquire(wanted, plan, store, cancel.as_ref()) {
+            // If waiting fails, dropping the renewer reports the loss.
+            Ok(Ok(renewer)) => renewer.run(caller).ok(),
+            Ok(Err(refusal)) => caller.send(refused(refusal)).ok(),
+            Err(error) => caller.send(Err(error.into())).ok(),
         }
-    };
-    // Before the lock is asked for: without a thread nothing is granted.
-    thread::Builder::new()
-        .name("dblock-lease".into())
-        .spawn(work)?;
-    match told.recv() {
-        Ok(Ok(Attempt::Held(shared))) => Ok(Attempt::Held(Lease(Watch(shared)))),
-        Ok(Ok(Attempt::Busy(holders))) => Ok(Attempt::Busy(holders)),
-        Ok(Ok(Attempt::Cancelled)) => Ok(Attempt::Cancelled),
-        Ok(Err(error)) => Err(error),
-        Err(mpsc::RecvError) => Err(Error::Died),
-    }
+    })?;
+    result.recv().unwrap_or(Err(Error::Died))
 }
 
-/// The life of the renewing thread. Returns what to tell if nothing is granted.
-fn live(
-    wanted: Wanted,
-    plan: LeasePlan,
-    store: Box<dyn Store>,
-    mut cancel: Option<&CancelHandle>,
-    tell: &mpsc::Sender<Told>,
-) -> Result<(), Told> {
-    let failed = |error: io::Error| Err(Error::from(error));
-    let mut events = Events::new(None, store).map_err(failed)?;
-    let bell = bell().map_err(failed)?;
-    let ttl = wanted.ttl;
-    let claimant = wanted.claimant.clone();
-    let asked_at = clock::now();
-    let won = obtain(wanted, &mut events, &mut cancel).map_err(failed)?;
-    let Granted {
-        grant,
-        sent,
-        former,
-        ..
-    } = won.map_err(refused)?;
-    let worker = Worker {
-        shared: Arc::new(Shared {
-            grant,
-            call_limit: plan.line.call_limit(),
-            machine: Mutex::new(HeldLease::begin(plan, sent, clock::now())),
-            changed: Condvar::new(),
-            bell,
-        }),
-        ttl,
-        former,
-        claimant,
-        waited: sent - asked_at,
-        granted_at: sent,
-        renewals: 0,
-        events,
-    };
-    // If the system cannot wait any more, the worker's end is a loss.
-    worker.work(tell).ok();
-    Ok(())
-}
-
-/// What renews. Its end, also by a panic, is told as a loss if the lease is
-/// not over.
-struct Worker {
+/// The renewing thread's state. Dropping it early, even in a panic, marks the lease as lost.
+struct Renewer {
     shared: Arc<Shared>,
-    ttl: Ttl,
-    /// Earlier attempts of unknown outcome, which a server may yet carry out.
-    former: Vec<Owner>,
-    claimant: Claimant,
-    /// Time from the question to the grant.
-    waited: Duration,
-    granted_at: Tick,
+    wanted: Wanted,
+    granted: Granted,
+    requested_at: Tick,
     renewals: u64,
     events: Events,
 }
 
-impl Drop for Worker {
+impl Drop for Renewer {
     fn drop(&mut self) {
         self.shared.lock().die(clock::now());
         self.shared.changed.notify_all();
     }
 }
 
-impl Worker {
-    fn work(mut self, tell: &mpsc::Sender<Told>) -> io::Result<()> {
-        let mut tell = Some(tell);
+impl Renewer {
+    fn acquire(
+        wanted: Wanted,
+        plan: LeasePlan,
+        store: Box<dyn Store>,
+        mut cancel: Option<&CancelHandle>,
+    ) -> io::Result<Result<Self, Refusal>> {
+        let (mut events, bell) = (Events::new(None, store)?, bell()?);
+        let requested_at = clock::now();
+        let answer = obtain_from_store(wanted.clone(), &mut events, &mut cancel)?;
+        Ok(answer.map(|granted| Self {
+            shared: Arc::new(Shared {
+                grant: granted.grant.clone(),
+                call_limit: plan.line.call_limit(),
+                machine: Mutex::new(HeldLease::begin(plan, granted.sent, clock::now())),
+                changed: Condvar::new(),
+                bell,
+            }),
+            wanted,
+            granted,
+            requested_at,
+            renewals: 0,
+            events,
+        }))
+    }
+
+    /// Hands the lease to the caller once it is confirmed, and renews it until it is over.
+    fn run(mut self, caller: ResultSender) -> io::Result<()> {
+        let mut caller = Some(caller);
         loop {
-            let (step, until, over) = {
-                let mut lease = self.shared.lock();
-                let now = clock::now();
-                let step = lease.next_step(now);
-                let is_open = lease.is_being_proven() || lease.unproven(now).is_some();
-                if (lease.is_over() || !is_open)
-                    && let Some(tell) = tell.take()
-                {
-                    let told = if lease.is_over() {
-                        Err(not_given_out(&mut lease))
-                    } else {
-                        Ok(Attempt::Held(Arc::clone(&self.shared)))
-                    };
-                    tell.send(told).ok();
-                }
-                (step, lease.wake_at(), lease.is_over())
-            };
+            let mut machine = self.shared.lock();
+            let now = clock::now();
+            let request = machine.next_step(now);
+            let is_pending = machine.is_being_proven() || machine.unproven(now).is_some();
+            let (until, is_over) = (machine.wake_at(), machine.is_over());
+            drop(machine);
+            if let Some(caller) = caller.take_if(|_| is_over || !is_pending) {
+                let result = match is_over.then(|| self.shared.lock().take_outcome()) {
+                    None => Ok(Attempt::Held(Lease(Watch(Arc::clone(&self.shared))))),
+                    Some(Some(LeaseEnd::Unproven(why))) => Err(Error::Unproven(why)),
+                    Some(_) => Err(Error::Died),
+                };
+                caller.send(result).ok();
+            }
             self.shared.changed.notify_all();
-            self.carry_out(step);
-            if over {
+            if let Some(request) = request {
+                self.send(request);
+            }
+            if is_over {
                 return Ok(());
             }
-            let bell = self.shared.bell.as_fd();
-            for incoming in self.events.wait(until, Some(bell))? {
+            for incoming in self.events.wait(until, Some(self.shared.bell.as_fd()))? {
                 match incoming {
                     Incoming::Guard => {
                         self.shared.bell.read().ok();
@@ -404,57 +369,38 @@ impl Worker {
         }
     }
 
-    fn carry_out(&mut self, step: Option<StoreRequest>) {
-        let grant = &self.shared.grant;
-        match step {
-            None => {}
-            Some(StoreRequest::Renew) => self.events.ask(Call::Renew(grant.clone(), self.ttl)),
-            Some(StoreRequest::Record) => self.events.ask(Call::Record(Box::new(self.entry()))),
-            Some(StoreRequest::Release(end)) => {
-                let former = std::mem::take(&mut self.former);
+    fn send(&mut self, request: StoreRequest) {
+        let grant = self.shared.grant.clone();
+        let call = match request {
+            StoreRequest::Renew => Call::Renew(grant, self.wanted.ttl),
+            StoreRequest::Record => Call::Record(self.history_entry()),
+            StoreRequest::Release(end) => {
+                // A server may yet execute earlier attempts whose outcome is unknown.
+                let former = std::mem::take(&mut self.granted.former);
                 if !former.is_empty() {
                     self.events.ask(Call::Forget(grant.key.clone(), former));
                 }
-                let entry = Box::new(self.entry());
-                self.events
-                    .ask(Call::Release(grant.clone(), end, Some(entry)));
+                Call::Release(grant, end, Some(self.history_entry()))
             }
-        }
+        };
+        self.events.ask(call);
     }
-}
 
-impl Worker {
-    /// Returns what the history is to tell of the lease.
-    fn entry(&self) -> Entry {
+    fn history_entry(&self) -> Box<Entry> {
         let now = clock::now();
         let loss = self.shared.lock().loss(now).cloned();
-        Entry {
-            grant: self.shared.grant.clone(),
-            kind: Kind::Run,
-            claimant: self.claimant.clone(),
-            ending: match loss {
-                None => Ending::Released,
-                Some(Loss::Revoked(_)) => Ending::Revoked,
-                Some(_) => Ending::Lost,
-            },
-            status: None,
-            signal: None,
+        let ending = match loss {
+            None => Ending::Released,
+            Some(Loss::Revoked(_)) => Ending::Revoked,
+            Some(_) => Ending::Lost,
+        };
+        let claimant = self.wanted.claimant.clone();
+        Box::new(Entry {
             reason: loss.map(|loss| fit(&loss.to_string())),
-            waited: Some(self.waited),
-            held: now - self.granted_at,
+            waited: Some(self.granted.sent - self.requested_at),
+            held: now - self.granted.sent,
             renewals: self.renewals,
-            every: None,
-            acquired_at: None,
-            ended_at: None,
-            reported_by_others: false,
-        }
-    }
-}
-
-/// Returns why a lease that was granted is not given out.
-fn not_given_out(machine: &mut HeldLease) -> Error {
-    match machine.take_outcome() {
-        Some(LeaseEnd::Unproven(why)) => Error::Unproven(why),
-        _ => Error::Died,
+            ..Entry::new(self.shared.grant.clone(), Kind::Run, claimant, ending)
+        })
     }
 }

@@ -107,5 +107,5 @@ pub fn obtain(
         patience: wanted.patience,
         contact: wanted.contact,
     };
-    crate::lease::obtain::obtain(wanted, &mut keeper.0, around)
+    crate::lease::obtain::obtain_from_store(wanted, &mut keeper.0, around)
 }

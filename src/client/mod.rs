@@ -1,8 +1,8 @@
-//! Locks for Rust programs, without a job to start.
+//! Distributed locks for Rust programs, in MySQL or MariaDB, SQLite, Redis, etcd or ZooKeeper.
+//! [`Client::open`] lists the URLs.
 //!
-//! Everything here blocks, and nothing has effects on the process around it:
-//! no signal handler is installed, no process started, nothing printed. A
-//! [`Lease`] has two threads while it lives, on which all signals are blocked.
+//! All calls block. The library installs no signal handlers, starts no processes and prints
+//! nothing. Each [`Lease`] runs two threads, with all signals blocked.
 //!
 //! # A lease that is renewed in the background
 //!
@@ -13,18 +13,18 @@
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let folder = tempfile::tempdir()?;
 //! # let url = format!("sqlite:{}", folder.path().join("locks.db").display());
-//! let locks = Client::open(&url)?; // sqlite:PATH, or mysql://USER@HOST/DATABASE
+//! let locks = Client::open(&url)?;
 //! let lock = locks.lock("nightly-report")?.ttl(Duration::from_secs(30));
 //!
 //! let Attempt::Held(lease) = lock.acquire()? else {
-//!     return Ok(()); // somebody else does it
+//!     return Ok(()); // someone else is doing it
 //! };
 //! for chapter in 1..=3 {
-//!     lease.check()?; // ends here if the lease is lost
+//!     lease.check()?; // returns early if the lease is lost
 //!     println!("chapter {chapter} under token {}", lease.token());
 //! }
 //!
-//! // Meanwhile nobody else is let in.
+//! // Meanwhile, no one else gets the lock.
 //! let second = Client::open(&url)?;
 //! match second.lock("nightly-report")?.acquire()? {
 //!     Attempt::Busy(holders) => assert_eq!(holders[0].grant.token, lease.token()),
@@ -40,11 +40,10 @@
 //! # }
 //! ```
 //!
-//! # What is promised, and what the program has to do
+//! # The guarantee, and your part in it
 //!
-//! `dblock run` kills its job before anybody else can be granted the key.
-//! Nobody kills a part of a program, so here **the program must stop by itself
-//! when the lease is lost**. It gets time for that:
+//! `dblock run` kills its job before anyone else can get the key. A library cannot do that, so
+//! **your program must stop its own work when the lease is lost**. It is warned in advance:
 //!
 //! ```text
 //! S          S + ttl/3             S + ttl - margin - grace     S + ttl - margin     S + ttl
@@ -52,35 +51,28 @@
 //! renewed    again until then      false from here on           is zero from here    granted the key
 //! ```
 //!
-//! S is the moment when the last successful request was *sent*, on the clock of
-//! the host that runs on during suspend. The margin is a twentieth of the TTL,
-//! at least 100 ms; the grace is a quarter of the TTL, at most 10 s, or what
-//! [`Lock::stop_within`] says: with a TTL of 30 s the loss is told after 21 s
-//! without a renewal, and the work must have stopped after 28.5 s. No answer
-//! of the network is waited for in this. If the store itself says that the
-//! lease was taken away ([`Loss::Taken`]), no time is left. If an operator
-//! revokes it ([`Loss::Revoked`]), the rest of the lease is left, and the key is
-//! free as soon as the lease is released or dropped.
+//! S is when the last successful request was *sent*, on a clock that keeps running during
+//! suspend. The margin is 5 % of the TTL, at least 100 ms. The grace period is a quarter of the
+//! TTL, at most 10 s, unless [`Lock::stop_within`] sets it. With a TTL of 30 s, the loss is
+//! reported after 21 s without a renewal, and the work must have stopped after 28.5 s. Neither
+//! deadline depends on the network. If the store reports that the lease was taken away
+//! ([`Loss::Taken`]), no time is left. If an operator revokes it ([`Loss::Revoked`]), you have
+//! the rest of the lease, and the key is free as soon as you release or drop it.
 //!
-//! - Check [`Lease::is_held`] or [`Lease::check`] before each step of the work,
-//!   and let no step take longer than the grace. Where that is impossible, let
-//!   a thread sit in [`Watch::wait`] and stop the work from there.
-//! - A check is true when it is made. A thread may be held up right behind it,
-//!   or the machine put to sleep. Where a write must be safe even then, send
-//!   [`Lease::token`] along and let whoever receives it refuse a smaller token
-//!   than the largest that it has seen.
-//! - Keep the lease until the work has stopped, also after a loss. The row is
-//!   kept for as long as that is possible, and given back when the lease is
-//!   released or dropped.
-//! - A lease lives as long as its process, not as long as its work proceeds:
-//!   work that hangs keeps the key. A process that ends without dropping the
-//!   lease (`std::process::exit`, a signal) leaves the row until it expires.
-//! - A lease does not cross fork(2): only the process that acquired it has the
-//!   threads.
+//! - Call [`Lease::is_held`] or [`Lease::check`] before each step, and keep steps shorter than
+//!   the grace period. If you cannot, have a thread block in [`Watch::wait`] and stop the work.
+//! - A check can go stale: the thread may stall right after it, or the machine may suspend. To
+//!   make a write safe even then, send [`Lease::token`] with it, and have the receiver reject
+//!   any token below the highest it has seen.
+//! - Keep the lease until the work has stopped, even after a loss. Its row stays for as long as
+//!   possible, until you release or drop the lease.
+//! - Renewal does not depend on progress: work that hangs keeps the key. If the process exits
+//!   without dropping the lease (`std::process::exit`, a signal), the row stays until it
+//!   expires.
+//! - A child of fork(2) does not inherit the lease, because it has none of its threads.
 //!
-//! What the promise rests on is the same as for `dblock run`: the store keeps
-//! committed rows, and the clocks of hosts run at rates within 1 % of each
-//! other, whatever time of day they show.
+//! The assumptions are those of `dblock run`: the store keeps committed rows, and the hosts'
+//! clocks run at rates within 1 % of each other. The time of day does not matter.
 //!
 //! ```
 //! # use std::time::Duration;
@@ -97,10 +89,10 @@
 //! // An operator takes it away, as `dblock force-release --now` does.
 //! locks.store().release(lease.grant(), End::Dropped, None)?;
 //!
-//! // The next renewal hears of it, after a third of the TTL at the latest.
+//! // The next renewal notices, within a third of the TTL.
 //! match lease.watch().wait(Duration::from_secs(10)) {
 //!     Standing::Lost(Loss::Taken(_)) => {}
-//!     other => panic!("not told: {other:?}"),
+//!     other => panic!("no loss reported: {other:?}"),
 //! }
 //! assert!(!lease.is_held() && lease.time_left().is_zero());
 //! # Ok(())
@@ -109,9 +101,8 @@
 //!
 //! # A lease held by hand
 //!
-//! [`Lock::acquire_by_hand`] takes a lease that nobody renews, for work that
-//! knows how long it takes or hands the lease on to another process. It ends
-//! with its TTL, and nothing brings it back.
+//! [`Lock::acquire_by_hand`] takes a lease that is not renewed automatically, for work of known
+//! length or for handing over to another process. Once it has expired, it cannot be renewed.
 //!
 //! ```
 //! # use std::time::Duration;
@@ -133,131 +124,48 @@
 //! # }
 //! ```
 //!
-//! # Words and ranges
+//! # Limits and errors
 //!
-//! Keys have 1 to 255 bytes of UTF-8, no control characters and no blank at
-//! either end; the same bytes are the same lock, for programs and for the
-//! command. A TTL is 1 s to 30 d, in whole milliseconds. Busy, lost and
-//! cancelled are answers and not errors; an [`enum@Error`] says what is wrong with
-//! the request, or why the store has no answer.
+//! A key is 1 to 255 bytes of UTF-8, without control characters or surrounding whitespace. The
+//! library and the command share their keys, and compare them byte by byte. A TTL is 1 s to 30
+//! d, in whole milliseconds. Busy, lost and cancelled are ordinary results; an [`enum@Error`]
+//! means that the request is invalid or the store has failed.
 
+mod attempt;
 mod lease;
 pub(crate) mod legacy;
 
-use std::ffi::OsString;
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use thiserror::Error;
-
+use self::attempt::refused;
 use crate::cli::StoreArgs;
 pub use crate::config::ConfigError;
 use crate::config::{self, Settings};
-use crate::lease::acquire::{Patience, Refusal, Wanted};
+use crate::lease::Timeline;
+use crate::lease::acquire::{Patience, Wanted};
 use crate::lease::events::Events;
 use crate::lease::hold::LeasePlan;
-use crate::lease::{GraceError, Timeline};
-use crate::lock::{Grant, Holder, Key, KeyError, Kind, SLOTS_MAX, Terms, Ttl, TtlError, slot_of};
+use crate::lock::{Grant, Key, Kind, SLOTS_MAX, Terms, Ttl, slot_of};
 use crate::store::{
-    self, Call, Endpoint, Limits, Need, Released, Renewed, Revive, Secret, Store, StoreError,
-    UrlError, retry,
+    self, Call, Endpoint, Limits, Need, Released, Renewed, Revive, Secret, Store, retry,
 };
 use crate::system::clock::{self, Tick};
 
 pub use crate::lease::hold::Loss;
 pub use crate::lease::obtain::CancelHandle;
-use crate::lease::obtain::{self, give_back_unused};
+use crate::lease::obtain::{give_back_unused, obtain_from_store};
+pub use attempt::{Attempt, Error};
 pub use lease::{Ended, Lease, Standing, Watch};
 #[doc(hidden)]
 #[expect(deprecated, reason = "programs of the first release use it")]
 pub use {crate::lease::obtain::Surroundings, legacy::obtain};
 
-/// Limit for a connection while no lease is held, unless set otherwise.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Length of a lease, unless set otherwise.
-const TTL: Duration = Duration::from_secs(30);
+const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const DEFAULT_TTL: Duration = Duration::from_secs(30);
 
-/// Why there is no answer. No text holds a secret.
-#[derive(Debug, Error)]
-#[non_exhaustive]
-pub enum Error {
-    /// The URL names no store.
-    #[error(transparent)]
-    Url(#[from] UrlError),
-    /// The configuration names no store, or makes no sense.
-    #[error(transparent)]
-    Config(#[from] ConfigError),
-    /// The text is not a key.
-    #[error(transparent)]
-    Key(#[from] KeyError),
-    /// The duration is not a TTL.
-    #[error(transparent)]
-    Ttl(#[from] TtlError),
-    /// The program wants more time to stop than the TTL has; holds the most.
-    #[error("the time to stop within is too long for this TTL: it may be at most {}",
-        humantime::format_duration(*.0))]
-    StopWithin(Duration),
-    /// The number of slots is out of range.
-    #[error("a key has 1 to {SLOTS_MAX} slots")]
-    Slots,
-    /// Others use the key with another number of slots: all must say the same.
-    #[error("the key is used with another number of slots than was asked for")]
-    SlotsDiffer(Vec<Holder>),
-    /// The store lacks what the lock asks for.
-    #[error("{0}")]
-    NotOffered(String),
-    /// The store has no answer; see [`StoreError`] for what may have been done.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// The lease was granted so late that too little of its TTL was left, and
-    /// was given back unused.
-    #[error("the lease could not be proven: {0}")]
-    Unproven(String),
-    /// The lease was held to the end, but could not be given back: others wait
-    /// until it expires.
-    #[error("the lease could not be given back and expires by itself: {0}")]
-    NotReleased(StoreError),
-    /// The system has no thread or descriptor to give.
-    #[error("the system refuses a thread or a descriptor: {0}")]
-    System(#[from] io::Error),
-    /// A thread has died: a fault of dblock itself.
-    #[error("a thread of dblock has died")]
-    Died,
-}
-
-impl From<GraceError> for Error {
-    fn from(error: GraceError) -> Self {
-        Self::StopWithin(error.most())
-    }
-}
-
-/// The answer to an attempt to take a lock.
-#[derive(Debug)]
-#[must_use]
-pub enum Attempt<T> {
-    /// The lock is held.
-    Held(T),
-    /// Others hold it, or it is kept shut, and the time for waiting is over.
-    /// These are its rows at the last look.
-    Busy(Vec<Holder>),
-    /// [`CancelHandle::cancel`] came first.
-    Cancelled,
-}
-
-impl<T> Attempt<T> {
-    /// Returns what is held, if it is.
-    #[must_use]
-    pub fn held(self) -> Option<T> {
-        match self {
-            Self::Held(lease) => Some(lease),
-            Self::Busy(_) | Self::Cancelled => None,
-        }
-    }
-}
-
-/// A store whose locks are used. Cheap to clone; each lease and each call has
-/// a connection of its own, which is made when it is needed.
+/// A handle to a store. Cheap to clone; each lease and each call connects on its own, on
+/// demand.
 #[derive(Clone, Debug)]
 pub struct Client {
     endpoint: Arc<dyn Endpoint>,
@@ -266,43 +174,48 @@ pub struct Client {
 }
 
 impl Client {
-    /// Returns the client of the store with this URL: `sqlite:PATH` for the
-    /// processes of one host, `mysql://USER@HOST[:PORT]/DATABASE` for many.
-    /// Connects to nothing yet.
+    /// Creates a client for the store at `url`, without connecting.
     ///
-    /// The tables of a server must be there (`dblock init`, or
-    /// [`Store::init`]); the embedded store makes its file by itself.
+    /// | store | URL |
+    /// |---|---|
+    /// | MySQL, MariaDB | `mysql://USER@HOST[:PORT]/DATABASE` |
+    /// | SQLite, for a single host | `sqlite:PATH` |
+    /// | Redis | `redis://HOST[:PORT]`, or `rediss://` for TLS |
+    /// | etcd | `etcd://HOST[:PORT]`, or `etcds://` for TLS |
+    /// | ZooKeeper | `zookeeper://HOST[:PORT]` |
+    ///
+    /// MySQL's tables must exist (`dblock init` or [`Store::init`]); SQLite creates its own
+    /// file.
     ///
     /// # Errors
     ///
-    /// [`Error::Url`] if the URL names no store.
+    /// [`Error::Url`] if the URL is invalid.
     pub fn open(url: &str) -> Result<Self, Error> {
         Ok(store::endpoint(url, None)?.into())
     }
 
-    /// Returns the same with a password that is used if the URL has none.
+    /// Like [`Client::open`], with a password to use if the URL has none.
     ///
     /// # Errors
     ///
-    /// [`Error::Url`] if the URL names no store.
+    /// [`Error::Url`] if the URL is invalid.
     pub fn open_with_password(url: &str, password: impl Into<String>) -> Result<Self, Error> {
         let password = Secret::new(password.into());
         Ok(store::endpoint(url, Some(password))?.into())
     }
 
-    /// Returns the client of the store that the `dblock` command would use
-    /// without options: by `DBLOCK_URL` or the configuration file, with the
-    /// password from there. Reads the environment.
+    /// Creates a client for the `dblock` command's default store. Reads the URL and the
+    /// password from the environment (`DBLOCK_URL`) or the configuration file.
     ///
     /// # Errors
     ///
-    /// [`Error::Config`] if nothing is configured or it makes no sense.
+    /// [`Error::Config`] if the configuration is missing or invalid.
     pub fn configured() -> Result<Self, Error> {
         Ok(config::settings(&StoreArgs::default())?.into())
     }
 
-    /// Sets the time for a connection with all its phases, and for the store
-    /// to answer at all, while no lease is held. 5 s by default.
+    /// Sets the timeout for connecting, logging in and getting a first response while no lease
+    /// is held. The default is 5 s.
     #[must_use]
     pub fn connect_timeout(mut self, limit: Duration) -> Self {
         self.connect_timeout = limit;
@@ -318,7 +231,7 @@ impl Client {
         Ok(Lock {
             client: self.clone(),
             key: Key::new(key)?,
-            ttl: TTL,
+            ttl: DEFAULT_TTL,
             stop_within: None,
             patience: Patience::None,
             terms: Terms::default(),
@@ -328,42 +241,37 @@ impl Client {
         })
     }
 
-    /// Says whether leases that end are entered in the history, for `dblock
-    /// history` to show; they are, unless said otherwise.
+    /// Sets whether finished leases are recorded for `dblock history`. On by default.
     #[must_use]
-    pub fn history(mut self, entered: bool) -> Self {
-        self.history = entered;
+    pub fn history(mut self, enabled: bool) -> Self {
+        self.history = enabled;
         self
     }
 
-    /// Extends a lease that is held by hand to `ttl` (1 s to 30 d) from now
-    /// on. A lease that has expired is not brought back: [`Renewed::Lost`],
-    /// with the key's present rows.
+    /// Extends a lease held by hand to `ttl` (1 s to 30 d) from now. If it has already expired,
+    /// returns [`Renewed::Lost`] with the key's current rows.
     ///
     /// # Errors
     ///
-    /// [`Error::Ttl`], or [`Error::Store`] if there was no answer in time: the
-    /// lease may have been extended or not.
+    /// [`Error::Ttl`], or [`Error::Store`] on a timeout: the lease may or may not be extended.
     pub fn renew(&self, grant: &Grant, ttl: Duration) -> Result<Renewed, Error> {
         self.renew_sent(grant, Ttl::new(ttl)?)
             .map(|(_, answer)| answer)
     }
 
-    /// Gives back a lease that is held by hand. [`Released::NotHeld`] if it
-    /// had expired or was taken away: its holder was not alone to the end.
+    /// Releases a lease held by hand. Returns [`Released::NotHeld`] if it had expired or was
+    /// taken away, in which case someone else may have held the key at the same time.
     ///
     /// # Errors
     ///
-    /// [`Error::Store`] if there was no answer in time: the lease may have
-    /// been given back or not.
+    /// [`Error::Store`] on a timeout: the lease may or may not be released.
     pub fn release(&self, grant: &Grant) -> Result<Released, Error> {
         let mut store = self.store();
         Ok(retry::release(&mut *store, grant, self.connect_timeout)?)
     }
 
-    /// Returns a store that connects at its first call, for everything else
-    /// that the command does: [`Store::init`], [`Store::holders`],
-    /// [`Store::waiters`], [`Store::block`] and [`Store::unblock`].
+    /// Returns the underlying store, for calls such as [`Store::init`], [`Store::holders`],
+    /// [`Store::waiters`], [`Store::block`] and [`Store::unblock`]. It connects on first use.
     #[must_use]
     pub fn store(&self) -> Box<dyn Store> {
         self.endpoint.open(Limits {
@@ -387,7 +295,7 @@ impl From<Box<dyn Endpoint>> for Client {
     fn from(endpoint: Box<dyn Endpoint>) -> Self {
         Self {
             endpoint: endpoint.into(),
-            connect_timeout: CONNECT_TIMEOUT,
+            connect_timeout: DEFAULT_CONNECT_TIMEOUT,
             history: true,
         }
     }
@@ -403,7 +311,7 @@ impl From<Settings> for Client {
     }
 }
 
-/// A lock and how it is to be taken. May be acquired any number of times.
+/// A key and the options for acquiring it. Can be acquired any number of times.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Lock {
@@ -419,24 +327,22 @@ pub struct Lock {
 }
 
 impl Lock {
-    /// Sets the length of the lease: 1 s to 30 d, cut to whole milliseconds.
-    /// 30 s by default. A short one frees the key sooner after a crash, a long
-    /// one rides out longer outages of the network.
+    /// Sets the length of the lease: 1 s to 30 d, truncated to milliseconds; 30 s by default. A
+    /// short lease frees the key sooner after a crash, a long one survives longer outages.
     pub fn ttl(mut self, length: Duration) -> Self {
         self.ttl = length;
         self
     }
 
-    /// Sets the time that the program needs to stop when it is told of a loss:
-    /// it is told so much earlier. At most half of the TTL without the safety
-    /// margin; by default a quarter of the TTL, at most 10 s.
+    /// Sets the grace period: how long the program needs to stop after a loss. The maximum is
+    /// half the TTL less the safety margin; the default is a quarter of the TTL, up to 10 s.
     pub fn stop_within(mut self, length: Duration) -> Self {
         self.stop_within = Some(length);
         self
     }
 
-    /// Waits up to this time for a busy key, instead of not at all. A store
-    /// that cannot be reached is tried again as long, once it has answered.
+    /// Waits up to this long for a busy key; the default is not to wait. Once the store has
+    /// responded, outages are retried for just as long.
     pub fn wait_for(mut self, length: Duration) -> Self {
         self.patience = Patience::For(length);
         self
@@ -448,36 +354,33 @@ impl Lock {
         self
     }
 
-    /// Lets this many hold the key at once, 1 (the default) to 1000. All who
-    /// use the key must say the same.
+    /// Allows this many holders at once, 1 (the default) to 1000. All users of a key must
+    /// agree.
     pub fn slots(mut self, number: u16) -> Self {
         self.terms.slots = number;
         self
     }
 
-    /// With [`Lock::slots`], takes the one slot that this value always has,
-    /// instead of any that is free.
+    /// With [`Lock::slots`], takes the slot that `value` hashes to instead of any free one.
     pub fn slot_by(mut self, value: impl Into<String>) -> Self {
         self.slot_by = Some(value.into());
         self
     }
 
-    /// Keeps the key closed for at least this time after the grant, also if
-    /// the lease is given back earlier.
+    /// Keeps the key closed for at least this long after the grant, even if released earlier.
     pub fn at_least(mut self, length: Duration) -> Self {
         self.terms.at_least = length;
         self
     }
 
-    /// Does not take the key if somebody was granted it less than this time
-    /// ago, asked for the same, and ended well: by a release and not by a drop.
+    /// Treats the key as busy if a lease with this option was granted less than `length` ago
+    /// and succeeded, that is, was released rather than dropped.
     pub fn once_per(mut self, length: Duration) -> Self {
         self.terms.once_per = Some(length);
         self
     }
 
-    /// If the lease is lost or expires, nobody is granted the key for this
-    /// time in addition.
+    /// Keeps the key closed for this much longer if the lease is lost or expires.
     pub fn lock_delay(mut self, length: Duration) -> Self {
         self.terms.lock_delay = length;
         self
@@ -495,14 +398,12 @@ impl Lock {
         self
     }
 
-    /// Takes the lock and renews it in the background, until the lease is
-    /// released or dropped.
+    /// Acquires the lock and renews it in the background until it is released or dropped.
     ///
     /// # Errors
     ///
-    /// See [`enum@Error`]. After an error nothing is held, and what an attempt of
-    /// unknown outcome may have left has been removed, if the store could be
-    /// reached, or else expires by itself.
+    /// See [`enum@Error`]. Nothing is held after an error. A row left by an attempt with an
+    /// unknown outcome is removed if the store is reachable, and expires otherwise.
     pub fn acquire(&self) -> Result<Attempt<Lease>, Error> {
         let plan = LeasePlan {
             line: Timeline::new(Ttl::new(self.ttl)?, self.stop_within)?,
@@ -520,7 +421,7 @@ impl Lock {
         lease::acquire(wanted, plan, store, self.cancel.clone())
     }
 
-    /// Takes the lock for the length of the TTL. Nobody renews it.
+    /// Acquires the lock for one TTL, without automatic renewal.
     ///
     /// # Errors
     ///
@@ -535,14 +436,14 @@ impl Lock {
             ..Limits::for_command(self.client.connect_timeout)
         });
         let mut events = Events::new(None, store)?;
-        let granted = match obtain::obtain(wanted, &mut events, &mut self.cancel.as_ref())? {
+        let granted = match obtain_from_store(wanted, &mut events, &mut self.cancel.as_ref())? {
             Ok(granted) => granted,
             Err(refusal) => return refused(refusal),
         };
         if !granted.former.is_empty() {
             events.ask(Call::Forget(key, granted.former));
         }
-        // Whoever gets it must have time to use it.
+        // The caller must have time to use the lease.
         if !line.may_start(granted.sent, clock::now()) {
             give_back_unused(&granted.grant, &mut events, self.client.connect_timeout);
             let why = "the database took too long to answer for this TTL";
@@ -565,6 +466,9 @@ impl Lock {
         if let Some(why) = store::refusal(&*self.client.endpoint, &needs) {
             return Err(Error::NotOffered(why));
         }
+        // Only the program's name is stored, because its arguments may contain secrets.
+        let path = std::env::current_exe().unwrap_or_default();
+        let program = path.file_name().unwrap_or_default().to_owned();
         Ok(Wanted {
             key: self.key.clone(),
             ttl,
@@ -572,54 +476,33 @@ impl Lock {
             due: None,
             slot: self.slot_by.as_ref().map(|value| slot_of(value, slots)),
             kind,
-            claimant: config::claimant(&[program()], self.note.clone()),
+            claimant: config::claimant(&[program], self.note.clone()),
             patience: self.patience,
             contact: self.client.connect_timeout,
         })
     }
 }
 
-/// Returns the name of this program, for the people who look at the table.
-/// Its arguments may hold secrets.
-fn program() -> OsString {
-    let path = std::env::current_exe().ok();
-    let name = path.as_ref().and_then(|path| path.file_name());
-    name.map(ToOwned::to_owned).unwrap_or_default()
-}
-
-/// Returns the answer for a request that was not granted.
-fn refused<T>(refusal: Refusal) -> Result<Attempt<T>, Error> {
-    match refusal {
-        Refusal::Busy(holders) | Refusal::Excused(_, holders) => Ok(Attempt::Busy(holders)),
-        Refusal::Interrupted(_) => Ok(Attempt::Cancelled),
-        Refusal::SlotsDiffer(holders) => Err(Error::SlotsDiffer(holders)),
-        Refusal::Failed(error) => Err(error.into()),
-        Refusal::ThreadDied => Err(Error::Died),
-    }
-}
-
-/// A lease that nobody renews. Dropping it gives nothing back: it ends with
-/// its TTL, and may have been handed on.
+/// A lease without automatic renewal. Dropping it does not release it, because it may have been
+/// handed to another process.
 #[derive(Debug)]
 #[must_use = "it is held until its TTL ends"]
 pub struct ByHand {
     client: Client,
     grant: Grant,
-    /// When whatever must not overlap has to be over.
+    /// When the protected work must have stopped.
     over_at: Tick,
 }
 
 impl ByHand {
-    /// Returns all that [`Client::renew`] and [`Client::release`] need, here or
-    /// in another process.
+    /// Returns the grant, for [`Client::renew`] and [`Client::release`] in any process.
     #[must_use]
     pub fn grant(&self) -> &Grant {
         &self.grant
     }
 
-    /// Returns how long the work may go on: until a margin of a twentieth of
-    /// the TTL, at least 100 ms, before the lease ends, counted from the moment
-    /// when it was asked for.
+    /// Returns how long the work may continue. The TTL counts from the request, less a safety
+    /// margin of 5 % (at least 100 ms).
     #[must_use]
     pub fn time_left(&self) -> Duration {
         self.over_at - clock::now()
@@ -640,7 +523,7 @@ impl ByHand {
         Ok(answer)
     }
 
-    /// Gives the lease back; see [`Client::release`].
+    /// Releases the lease; see [`Client::release`].
     ///
     /// # Errors
     ///
