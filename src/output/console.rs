@@ -29,21 +29,19 @@ pub(crate) struct Console {
     pub quiet: bool,
     /// Print progress messages.
     pub verbose: bool,
-    /// Whether each line becomes a mail from cron, so that only a call to act is worth one.
+    /// Whether cron mails the output, so that only lines that call for action are printed.
     pub mailed: bool,
 }
 
-/// The common part of all lines, if they are JSON objects.
+/// The fields that all JSON log lines share.
 #[derive(Debug)]
 pub(crate) struct JsonLog {
     /// Identifies this process in all of its lines.
     pub run: String,
-    /// The key, if the command has one.
     pub key: Option<Key>,
 }
 
-/// Set once, at the start, if the user wants JSON, because the panic handler uses it,
-/// too.
+/// Set at startup if the user wants JSON. Global, because the panic handler needs it.
 static JSON_LOG: OnceLock<JsonLog> = OnceLock::new();
 
 /// Writes all further lines as JSON objects.
@@ -51,20 +49,11 @@ pub(crate) fn log_as_json(log: JsonLog) {
     JSON_LOG.get_or_init(|| log);
 }
 
-/// The severity of a line.
-#[derive(Clone, Copy, Debug, Serialize)]
-#[serde(rename_all = "lowercase")]
-enum LogLevel {
-    Info,
-    Notice,
-    Warning,
-}
-
 /// A line as a JSON object.
 #[derive(Serialize)]
 struct JsonLine<'a> {
     time: String,
-    level: LogLevel,
+    level: &'a str,
     run: &'a str,
     pid: u32,
     key: Option<&'a Key>,
@@ -84,25 +73,22 @@ impl JsonLine<'_> {
     }
 }
 
-/// Returns the beginning of a text, at most `end` bytes.
-fn up_to(text: &str, mut end: usize) -> &str {
-    end = end.min(text.len());
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    &text[..end]
+/// Returns the beginning of a text, at most `limit` bytes.
+fn up_to(text: &str, limit: usize) -> &str {
+    let end = (0..=limit.min(text.len())).rfind(|end| text.is_char_boundary(*end));
+    &text[..end.unwrap_or(0)]
 }
 
 impl Console {
     /// Prints an important line: an error, a warning, an end.
     pub(crate) fn say(self, line: &dyn Display) {
-        write_line(LogLevel::Warning, line);
+        write_line("warning", line);
     }
 
-    /// Reports a busy key, unless the user does not want it.
+    /// Reports a busy key, unless `--quiet` is given.
     pub(crate) fn busy(self, line: &dyn Display) {
         if !self.quiet {
-            write_line(LogLevel::Notice, line);
+            write_line("notice", line);
         }
     }
 
@@ -115,39 +101,21 @@ impl Console {
         }
     }
 
-    /// Reports trouble that may pass by itself.
-    fn passing(self, line: &dyn Display) {
-        if self.mailed {
-            self.tell(line);
-        } else {
-            self.say(line);
-        }
-    }
-
-    /// Prints a line if the user wants progress messages.
+    /// Prints a line under `--verbose`.
     pub(crate) fn tell(self, line: &dyn Display) {
         if self.verbose {
-            write_line(LogLevel::Info, line);
+            write_line("info", line);
         }
     }
 
     /// Reports a new connection, if there is one.
     pub(crate) fn connected(self, connected: Option<&Connected>) {
-        if let Some(Connected {
-            to,
-            encrypted,
-            took,
-            advice,
-        }) = connected
-        {
-            let how = if *encrypted { " with TLS" } else { "" };
-            self.tell(&format_args!(
-                "connected to {to}{how} in {}",
-                exactly(*took)
-            ));
-            if let Some(advice) = advice {
-                self.say(&format_args!("warning: {advice}"));
-            }
+        let Some(new) = connected else { return };
+        let (to, took) = (&new.to, exactly(new.took));
+        let how = if new.encrypted { " with TLS" } else { "" };
+        self.tell(&format_args!("connected to {to}{how} in {took}"));
+        if let Some(advice) = &new.advice {
+            self.say(&format_args!("warning: {advice}"));
         }
     }
 
@@ -171,44 +139,41 @@ impl Console {
 
     /// Prints a note of the supervisor.
     pub(crate) fn note(self, key: &Key, note: &Note) {
-        match note {
-            Note::Renewed(took) => {
-                self.tell(&format_args!("\"{key}\" renewed in {}", exactly(*took)))
-            }
-            Note::RenewalFailed(why) => {
-                self.tell(&format_args!("renewing \"{key}\" failed: {why}"));
-            }
-            Note::RenewalsFailing(why, left) => self.passing(&format_args!(
+        let line = match note {
+            Note::Renewed(took) => format!("\"{key}\" renewed in {}", exactly(*took)),
+            Note::RenewalFailed(why) => format!("renewing \"{key}\" failed: {why}"),
+            Note::RenewalsFailing(why, left) => format!(
                 "cannot renew \"{key}\", still trying; the job will be stopped in {}: {why}",
                 rough(*left)
-            )),
-            Note::Recovered => self.passing(&format_args!("renewing \"{key}\" works again")),
-            Note::Stopping(loss) => {
-                self.tell(&format_args!(
-                    "\"{key}\" is lost ({loss}), stopping the job"
-                ));
+            ),
+            Note::Recovered => format!("renewing \"{key}\" works again"),
+            Note::Stopping(loss) => format!("\"{key}\" is lost ({loss}), stopping the job"),
+            Note::Killing => {
+                format!("the job under \"{key}\" did not end in time after SIGTERM, killing it")
             }
-            Note::Killing => self.say(&format_args!(
-                "the job under \"{key}\" did not end in time after SIGTERM, killing it"
-            )),
-            Note::LostBefore => self.say(&format_args!(
+            Note::LostBefore => format!(
                 "warning: \"{key}\" was already lost when the job ended; another job may have run \
                  at the same time"
-            )),
-            Note::NotReleased(why, Duration::ZERO) => self.say(&format_args!(
+            ),
+            Note::NotReleased(why, Duration::ZERO) => format!(
                 "warning: \"{key}\" could not be released before it expired, so another host may \
                  repeat the job: {why}"
-            )),
-            Note::NotReleased(why, left) => self.say(&format_args!(
+            ),
+            Note::NotReleased(why, left) => format!(
                 "warning: \"{key}\" could not be released and expires in {}: {why}",
                 rough(*left)
-            )),
+            ),
+        };
+        match note {
+            Note::Renewed(_) | Note::RenewalFailed(_) | Note::Stopping(_) => self.tell(&line),
+            // Trouble that may be transient is not worth a mail.
+            Note::RenewalsFailing(..) | Note::Recovered if self.mailed => self.tell(&line),
+            _ => self.say(&line),
         }
     }
 }
 
-/// A line about progress. On a terminal it changes in place. Elsewhere it is repeated
-/// every ten seconds.
+/// A progress line: updated in place on a terminal, and repeated periodically elsewhere.
 pub(crate) struct Progress {
     console: Console,
     in_place: bool,
@@ -218,11 +183,8 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// Pause between two lines, except on a terminal.
     const EVERY: Duration = Duration::from_secs(10);
 
-    /// Returns a line that has not been printed yet.
-    #[must_use]
     pub(crate) fn new(console: Console) -> Self {
         Self {
             console,
@@ -232,7 +194,6 @@ impl Progress {
         }
     }
 
-    /// Prints the current progress.
     pub(crate) fn tell(&mut self, line: &str) {
         if self.console.quiet {
             return;
@@ -247,7 +208,7 @@ impl Progress {
                 line.clone_into(&mut self.shown);
             }
         } else if clock::now() >= self.again_at {
-            write_line(LogLevel::Notice, &line);
+            write_line("notice", &line);
             self.again_at = clock::now() + Self::EVERY;
         }
     }
@@ -277,7 +238,7 @@ const LINE_MAX: usize = 4000;
 /// because a log must not delay a renewal.
 const SLOW_READER: u8 = 50;
 
-fn write_line(level: LogLevel, line: &dyn Display) {
+fn write_line(level: &str, line: &dyn Display) {
     let message = plain(&line.to_string());
     let text = JSON_LOG.get().and_then(|log| {
         let line = JsonLine {
@@ -295,7 +256,7 @@ fn write_line(level: LogLevel, line: &dyn Display) {
         up_to(&line, LINE_MAX).to_owned() + "\n"
     });
     // A closed or broken stderr must not change anything else.
-    if takes_a_line() {
+    if is_stderr_ready() {
         io::stderr().write_all(text.as_bytes()).ok();
     }
 }
@@ -305,26 +266,21 @@ pub(crate) fn explain(text: &str) {
     io::stderr().write_all(text.as_bytes()).ok();
 }
 
-fn takes_a_line() -> bool {
+fn is_stderr_ready() -> bool {
     let stderr = io::stderr();
     let mut fds = [PollFd::new(stderr.as_fd(), PollFlags::POLLOUT)];
     loop {
         match poll(&mut fds, PollTimeout::from(SLOW_READER)) {
             Ok(0) => return false,
-            // The end of a child does not mean that the reader is slow.
+            // SIGCHLD does not mean that the reader is slow.
             Err(Errno::EINTR) => {}
-            // What poll(2) cannot check, such as a closed descriptor, does not block.
+            // A descriptor that poll(2) rejects, such as a closed one, does not block.
             Ok(_) | Err(_) => return true,
         }
     }
 }
 
-/// Writes data to standard output. A reader that has gone away, as in `| head`, has
-/// read what it wanted.
-///
-/// # Errors
-///
-/// Returns the error of write(2), except for a pipe without a reader.
+/// Writes data to standard output. A broken pipe, as with `| head`, is not an error.
 pub(crate) fn print(text: &str) -> io::Result<()> {
     match deliver(text) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
@@ -332,11 +288,7 @@ pub(crate) fn print(text: &str) -> io::Result<()> {
     }
 }
 
-/// Writes data to standard output that must not get lost.
-///
-/// # Errors
-///
-/// Also returns an error if standard output was closed at the start.
+/// Writes data to standard output that must not get lost. A closed output is an error.
 pub(crate) fn deliver(text: &str) -> io::Result<()> {
     if origin::was_closed(1) {
         return Err(io::Error::other("standard output is closed"));
@@ -352,16 +304,11 @@ pub(crate) fn is_attended() -> bool {
 }
 
 /// Returns whether there is a terminal to ask on.
-#[must_use]
 pub(crate) fn can_ask() -> bool {
     io::stdin().is_terminal()
 }
 
 /// Asks a question on the terminal and returns the answer.
-///
-/// # Errors
-///
-/// Returns an error if the terminal is gone.
 pub(crate) fn ask(question: &str) -> io::Result<String> {
     for line in question.split_inclusive('\n') {
         let end = if line.ends_with('\n') { "\n" } else { "" };
@@ -381,7 +328,7 @@ mod tests {
         let message = "\"é\"".repeat(4000);
         let line = JsonLine {
             time: time_of_day(),
-            level: LogLevel::Warning,
+            level: "warning",
             run: "a run",
             pid: 1,
             key: None,

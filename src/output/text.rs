@@ -11,27 +11,19 @@ use crate::lock::to_millis;
 
 /// Formats a duration for people: its two largest units, down to seconds, or
 /// milliseconds if it is shorter.
-#[must_use]
 pub(crate) fn rough(length: Duration) -> String {
+    let pair = |large, unit, small, subunit| match small {
+        0 => format!("{large}{unit}"),
+        _ => format!("{large}{unit} {small}{subunit}"),
+    };
     let seconds = length.as_secs();
-    if seconds == 0 && length.as_millis() > 0 {
-        return format!("{}ms", length.as_millis());
+    match seconds {
+        0 if length.as_millis() > 0 => format!("{}ms", length.as_millis()),
+        0..60 => format!("{seconds}s"),
+        60..3600 => pair(seconds / 60, "m", seconds % 60, "s"),
+        3600..86_400 => pair(seconds / 3600, "h", seconds / 60 % 60, "m"),
+        _ => pair(seconds / 86_400, "d", seconds / 3600 % 24, "h"),
     }
-    let units = [
-        (seconds / 86_400, "d"),
-        (seconds / 3600 % 24, "h"),
-        (seconds / 60 % 60, "m"),
-        (seconds % 60, "s"),
-    ];
-    let first = units.iter().position(|(n, _)| *n > 0).unwrap_or(3);
-    let shown: Vec<String> = units[first..]
-        .iter()
-        .take(2)
-        .enumerate()
-        .filter(|(place, (n, _))| *place == 0 || *n > 0)
-        .map(|(_, (n, unit))| format!("{n}{unit}"))
-        .collect();
-    shown.join(" ")
 }
 
 /// Formats a time for a table whose header names the reader's [`zone`]: with the day if
@@ -46,8 +38,7 @@ pub(crate) fn moment_in_zone(at: i64, now: i64) -> String {
     at_clock(at, now, true)
 }
 
-/// Formats the time after this length, with its zone, for a sentence.
-#[must_use]
+/// Formats the time this far from now, with its zone, for a sentence.
 pub(crate) fn after(length: Duration) -> String {
     let now = now();
     moment_in_zone(now.saturating_add_unsigned(to_millis(length)), now)
@@ -57,20 +48,14 @@ fn at_clock(at: i64, now: i64, with_zone: bool) -> String {
     let (Some(at), Some(now)) = (zoned(at), zoned(now)) else {
         return "an unknown time".to_owned();
     };
-    let days = at
-        .date()
-        .since(now.date())
-        .map_or(i32::MAX, |span| span.get_days());
-    let format = match days.unsigned_abs() {
+    let days = at.date().duration_since(now.date()).as_hours() / 24;
+    let format = match days.abs() {
         0 => "%H:%M",
         1..=6 => "%a %H:%M",
         _ => "%Y-%m-%d %H:%M",
     };
-    let zone = if with_zone || at.offset() != now.offset() {
-        " %Z"
-    } else {
-        ""
-    };
+    let with_zone = with_zone || at.offset() != now.offset();
+    let zone = if with_zone { " %Z" } else { "" };
     at.strftime(&format!("{format}{zone}")).to_string()
 }
 
@@ -90,12 +75,19 @@ pub(crate) fn local(at: Option<i64>) -> String {
     formatted(at, "%Y-%m-%d %H:%M:%S %Z")
 }
 
+/// Formats a time to the second, with its weekday and without its zone.
+pub(super) fn dated(at: i64) -> String {
+    formatted(Some(at), "%a %Y-%m-%d %H:%M:%S")
+}
+
 fn formatted(at: Option<i64>, format: &str) -> String {
-    let at = at.and_then(zoned);
-    at.map_or_else(
-        || "unknown".to_owned(),
-        |at| at.strftime(format).to_string(),
-    )
+    let text = at.and_then(zoned).map(|at| at.strftime(format).to_string());
+    text.unwrap_or_else(|| "unknown".to_owned())
+}
+
+pub(super) fn rfc3339(millis: i64) -> Option<String> {
+    let at = Timestamp::from_millisecond(millis).ok()?;
+    Some(at.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string())
 }
 
 /// Formats a duration in whole microseconds.
@@ -107,7 +99,6 @@ pub(crate) fn exactly(length: Duration) -> impl Display {
 /// Makes a text safe to print. Another program may have written something into the
 /// table that manipulates the terminal or imitates other text. Control characters
 /// become blanks, and invisible ones become escapes.
-#[must_use]
 pub(crate) fn plain(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for letter in text.chars() {
@@ -136,30 +127,21 @@ fn is_hidden(letter: char) -> bool {
 }
 
 /// Returns the current time of day, for people only.
-#[must_use]
 pub(crate) fn time_of_day() -> String {
-    Timestamp::now()
-        .strftime("%Y-%m-%dT%H:%M:%S%.3fZ")
-        .to_string()
+    rfc3339(now()).unwrap_or_default()
 }
 
 /// Returns this host's time of day in milliseconds since 1970 UTC, for people.
-#[must_use]
 pub(crate) fn now() -> i64 {
     Timestamp::now().as_millisecond()
 }
 
-/// Returns `value` as one JSON text with a line end.
-///
-/// # Errors
-///
-/// Returns an error if the value has no JSON form.
+/// Returns `value` as indented JSON with a final newline.
 pub(crate) fn json(value: &impl Serialize) -> serde_json::Result<String> {
     serde_json::to_string_pretty(value).map(|text| visible(text) + "\n")
 }
 
-/// A JSON array that is written one element at a time, in the same form as by
-/// [`json`].
+/// A JSON array that is written one element at a time, formatted like [`json`].
 #[derive(Debug, Default)]
 pub(crate) struct JsonArray {
     begun: bool,
@@ -167,30 +149,21 @@ pub(crate) struct JsonArray {
 
 impl JsonArray {
     /// Returns the text of the next element, with the separator before it.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if the value has no JSON form.
     pub(crate) fn element(&mut self, value: &impl Serialize) -> serde_json::Result<String> {
         let before = if self.begun { "," } else { "[" };
         self.begun = true;
-        // In JSON, no string contains a line end.
+        // JSON strings never contain a raw newline.
         let text = visible(serde_json::to_string_pretty(value)?).replace('\n', "\n  ");
         Ok(format!("{before}\n  {text}"))
     }
 
     /// Returns the end of the array.
-    #[must_use]
     pub(crate) fn end(self) -> String {
         String::from(if self.begun { "\n]\n" } else { "[]\n" })
     }
 }
 
-/// Returns `value` as one JSON text in one line.
-///
-/// # Errors
-///
-/// Returns an error if the value has no JSON form.
+/// Returns `value` as a single line of JSON.
 pub(crate) fn json_line(value: &impl Serialize) -> serde_json::Result<String> {
     serde_json::to_string(value).map(|text| visible(text) + "\n")
 }
