@@ -1,36 +1,30 @@
 //! All output for people and scripts: messages, tables, JSON, charts and the live
 //! screen.
 //!
-//! This module asks no store, and decides nothing.
+//! This module never queries a store and makes no decisions.
 
 pub(crate) mod alarm;
-mod chart;
 mod console;
 pub(crate) mod diagnosis;
+pub(crate) mod history;
 pub(crate) mod metrics;
-mod page;
+mod records;
 mod screen;
-mod sentences;
-mod status;
+pub(crate) mod sentences;
+pub(crate) mod status;
 mod table;
 mod tables;
 mod text;
-pub(crate) mod timeline;
 pub(crate) mod watch;
 
-pub(crate) use chart::chart;
 pub(crate) use console::{
     Console, JsonLog, Progress, ask, can_ask, deliver, explain, is_attended, log_as_json, print,
 };
 pub(crate) use diagnosis::{Diagnosis, Trouble};
-pub(crate) use page::{page, quoted};
-pub(crate) use screen::{Screen, redrawn};
-pub(crate) use sentences::{HeldBy, Waiting, excused, has_no_end, identify, not_run, why_ended};
-pub(crate) use status::{Overview, ScheduleRow, card, lines, overview};
-pub(crate) use tables::{
-    AcquiredReport, HistoryRow, HistoryTable, RunReport, SkipsRow, StatusRow, at_present,
-    config_table, findings, history_line, history_table, skips_table,
-};
-pub(crate) use text::{
-    JsonArray, after, exactly, json, json_line, local, now, plain, rough, time_of_day,
-};
+pub(crate) use history::history_table;
+pub(crate) use records::{AcquiredReport, HistoryRow, RunReport, SkipsRow, StatusRow};
+pub(crate) use screen::Screen;
+pub(crate) use sentences::{excused, held_by, identify, not_run, waiting, why_ended};
+pub(crate) use status::Overview;
+pub(crate) use tables::{config_table, findings};
+pub(crate) use text::{JsonArray, after, exactly, json, json_line, now, plain, rough, time_of_day};

@@ -3,15 +3,15 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::{HistoryChart, Lease, Mark};
+use super::timeline::{Bar, HistoryChart};
 use crate::lock::{Ending, Entry, Key};
 use crate::output::plain;
 use crate::output::tables::outcome;
 use crate::output::text::moment;
 use crate::system::signals;
 
-/// The leases of a key that did not end well.
-pub(crate) struct Failures<'a> {
+/// A summary of one key's failed leases.
+pub(super) struct Failures<'a> {
     pub last: &'a Entry,
     /// Such as `failed 4 times since Mon 04:04 (exit 3)`.
     pub sentence: String,
@@ -20,27 +20,21 @@ pub(crate) struct Failures<'a> {
 }
 
 impl<'a> Failures<'a> {
-    /// Returns the failures of each key: those that go on first, then the latest.
-    pub(crate) fn of(timeline: &HistoryChart<'a>) -> Vec<Self> {
+    /// Returns the failures of each key: ongoing ones first, then the most recent.
+    pub(super) fn of(timeline: &HistoryChart<'a>) -> Vec<Self> {
         let mut keys: BTreeMap<&Key, Vec<&Entry>> = BTreeMap::new();
-        for bar in timeline.lanes.iter().flat_map(|lane| &lane.bars) {
-            if let Lease::Ended(entry) = bar.lease {
-                keys.entry(&entry.grant.key).or_default().push(entry);
-            }
+        for entry in timeline.bars().filter_map(Bar::entry) {
+            keys.entry(&entry.grant.key).or_default().push(entry);
         }
-        let all = keys
-            .into_values()
-            .filter_map(|runs| Self::among(runs, timeline.to));
-        let mut all: Vec<Self> = all.collect();
+        let among = |runs| Self::among(runs, timeline.to);
+        let mut all: Vec<Self> = keys.into_values().filter_map(among).collect();
         all.sort_by_key(|failures| (failures.recovered, Reverse(failures.last.ended_at)));
         all
     }
 
     fn among(mut runs: Vec<&'a Entry>, now: i64) -> Option<Self> {
         runs.sort_by_key(|run| run.ended_at);
-        let (bad, good): (Vec<_>, Vec<_>) = runs
-            .into_iter()
-            .partition(|run| Mark::of(run) >= Mark::Failed);
+        let (bad, good): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.failed());
         let (first, last) = (*bad.first()?, *bad.last()?);
         let (since, how) = (moment(first.ended_at?, now), cause(last));
         let mut sentence = match bad.len() {
@@ -75,9 +69,9 @@ fn cause(entry: &Entry) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::LanesArg;
     use crate::lock::HOUR;
-    use crate::output::timeline::Grouping;
-    use crate::output::timeline::tests::entry;
+    use crate::output::history::timeline::tests::entry;
 
     #[test]
     fn each_key_has_one_sentence_whatever_the_lanes_are() {
@@ -95,7 +89,7 @@ mod tests {
             ..entry(key, host, 0, hour * HOUR, Ending::Exited)
         });
         let at = |hour| moment(hour * HOUR, 48 * HOUR);
-        for grouping in [Grouping::Key, Grouping::Host] {
+        for grouping in [LanesArg::Key, LanesArg::Host] {
             let timeline = HistoryChart::new(&runs, &[], &[], grouping, 48 * HOUR, None);
             let all = Failures::of(&timeline).into_iter();
             assert_eq!(
