@@ -11,7 +11,7 @@ use crate::output;
 use crate::store::Feature;
 use crate::system::clock;
 
-/// Pause between two batches, for those who use the same tables.
+/// Pause between two batches, to let other users of the tables through.
 const PAUSE: Duration = Duration::from_millis(10);
 
 pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
@@ -30,11 +30,9 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
     let (mut closed, mut waiters, mut entries) = (0, 0, 0);
     loop {
         let swept = session.ask(|store| store.sweep(keep))?;
-        let lines = swept.expired.iter().map(|row| {
-            let line = output::identify(row, "");
-            format!("expired: {line}\n")
-        });
-        output::print(&lines.collect::<String>())?;
+        for row in &swept.expired {
+            output::print(&format!("expired: {}\n", output::identify(row)))?;
+        }
         closed += swept.closed;
         waiters += swept.waiters;
         entries += swept.entries;

@@ -10,35 +10,31 @@ use std::time::Duration;
 use anyhow::{Context, Error};
 use jiff::ZonedDateTime;
 
-use self::reader::Found;
+use self::reader::Matches;
+use super::destination::{replace, screen};
 use super::listing::{self, RowFilter};
 use super::session::Session;
 use crate::cli::{HistoryArgs, LanesArg, Since};
 use crate::exit::Exit;
-use crate::lock::{Ends, Entry, Grant, Holder, Key, Owner, Query, Skips, State, Token, millis};
-use crate::output::timeline::{Grouping, HistoryChart};
-use crate::output::{self, HistoryRow, HistoryTable, JsonArray, Overview, SkipsRow};
+use crate::lock::{Ends, Entry, Grant, Holder, Key, Query, Skips, State, millis};
+use crate::output::history::{self as view, HistoryChart, HistoryTable};
+use crate::output::{self, HistoryRow, JsonArray, Overview, SkipsRow};
 use crate::system::clock::{self, Tick};
 use crate::system::shell::quote;
 use crate::system::signals::Interrupt;
 
-/// Time between two looks of `--follow`.
-const EVERY: Duration = Duration::from_secs(1);
-/// How long after its end an entry may come into sight: a commit may be held
-/// up.
+const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
+/// How late an entry may become visible, because a commit can be delayed.
 const LATE: Duration = Duration::from_secs(60);
-/// How many entries of a list are kept in memory. More are read twice.
+/// Longer lists are read twice instead of being kept in memory.
 const ROOM: u32 = 5000;
-/// How many rows are read at most where all are needed at once.
+/// The limit for queries whose rows are all needed at once.
 const MANY: u32 = 1_000_000;
-
-/// How many entries are on a page at most, unless said otherwise: some 4 MB.
+/// The default limit for `--html`, which makes a page of about 4 MB.
 const PAGE: u32 = 5000;
-/// How many leases that are held are looked at.
-const HELD: usize = 10_000;
-/// How many keys that are busy now are described below the table.
-const BUSY: usize = 5;
-/// From how many entries on a picture shows more than the table.
+const CURRENT_ROWS_MAX: usize = 10_000;
+const FOOTER_KEYS_MAX: usize = 5;
+/// With this many entries, the table suggests `--timeline`.
 const WORTH_DRAWING: u32 = 3;
 
 pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Error> {
@@ -81,28 +77,35 @@ pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Erro
 }
 
 fn table(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Result<(), Error> {
-    let mut table = HistoryTable::new(super::screen());
-    let found = Found::search(&mut session, query, from, ROOM, |page| table.measure(page))?;
+    let mut table = HistoryTable::new(screen());
+    let found = Matches::search(&mut session, query, from, ROOM, |page| table.measure(page))?;
     found.each_page(&mut session, |session, entries| {
         let quoted = if query.keys.is_empty() { &[] } else { entries };
-        Ok(output::deliver(
-            &table.page(entries, &outputs(session, quoted)?),
-        )?)
+        let page = table.page(entries, &outputs(session, quoted)?);
+        Ok(output::deliver(&page)?)
     })?;
     output::deliver(table.end())?;
-    let ending = match args.failed {
-        true => troubles(&mut session, args)?,
-        false => ending(&mut session, args, found.count)?,
+    let (mut footer, keys) = match args.failed {
+        true => troubled_keys(&mut session, query)?,
+        false => busy_keys(&mut session, query)?,
     };
-    if !ending.is_empty() {
-        output::deliver(&format!("\n{ending}"))?;
+    if keys > FOOTER_KEYS_MAX {
+        footer += &format!("and {} more: see 'dblock status'\n", keys - FOOTER_KEYS_MAX);
+    }
+    let suggests_chart = !args.failed && found.count >= WORTH_DRAWING && screen().is_some();
+    if suggests_chart && let [key] = &query.keys[..] {
+        let key = quote(key.as_str());
+        footer += &format!("'dblock history {key} --timeline' draws this\n");
+    }
+    if !footer.is_empty() {
+        output::deliver(&format!("\n{footer}"))?;
     }
     Ok(())
 }
 
 fn json(mut session: Session, query: &Query, from: i64) -> Result<(), Error> {
     let mut array = JsonArray::default();
-    let found = Found::search(&mut session, query, from, ROOM, |_| ())?;
+    let found = Matches::search(&mut session, query, from, ROOM, |_| ())?;
     found.each_page(&mut session, |session, entries| {
         let outputs = outputs(session, entries)?;
         let rows = entries
@@ -113,7 +116,7 @@ fn json(mut session: Session, query: &Query, from: i64) -> Result<(), Error> {
     Ok(output::deliver(&array.end())?)
 }
 
-/// Returns the last lines of those jobs that failed.
+/// Returns the last lines of the failed jobs.
 fn outputs(session: &mut Session, entries: &[Entry]) -> Result<HashMap<Grant, String>, Error> {
     let failed = entries.iter().filter(|entry| entry.failed());
     let grants: Vec<Grant> = failed.map(|entry| entry.grant.clone()).collect();
@@ -124,7 +127,7 @@ fn skips(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> 
     let skips = read_skips(&mut session, query, from)?;
     let text = match args.json {
         true => output::json(&skips.iter().map(SkipsRow::new).collect::<Vec<_>>())?,
-        false => output::skips_table(&skips, super::screen()),
+        false => view::skips_table(&skips, screen()),
     };
     Ok(output::deliver(&text)?)
 }
@@ -140,137 +143,93 @@ fn reach(query: &Query, from: i64) -> Option<Duration> {
         .or((from > 0).then(|| millis(output::now() - from)))
 }
 
-/// Returns whether a row belongs beside the history. What a finished run keeps closed
-/// matters only to a reader who names the key.
-fn is_shown(row: &Holder, keys: &[Key], host: Option<&String>) -> bool {
+/// Returns whether a row is shown with the history. A row that a finished run has left behind
+/// matters only if the user names its key.
+fn is_shown(row: &Holder, Query { keys, host, .. }: &Query) -> bool {
     let ended = matches!(row.state, State::Closing | State::Done);
-    (!ended || !keys.is_empty()) && host.is_none_or(|host| *host == row.claimant.host)
+    (!ended || !keys.is_empty()) && host.iter().all(|host| *host == row.claimant.host)
 }
 
-/// Returns what keeps keys busy now, at most [`HELD`] rows, and the jobs that are overdue.
-fn current(session: &mut Session, args: &HistoryArgs) -> Result<Overview, Error> {
-    let keys = args.keys.get();
-    let is_shown = |row: &Holder| is_shown(row, &keys, args.host.as_ref());
-    let mut rows = Vec::new();
-    let mut add = |some: Vec<Holder>| {
-        let room = HELD.saturating_sub(rows.len());
-        rows.extend(some.into_iter().filter(is_shown).take(room));
+/// Explains why nothing may have run lately. Returns lines for the first few keys, and the
+/// number of keys.
+fn busy_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Error> {
+    let mut seen = Overview::default();
+    let mut add = |mut rows: Vec<Holder>| {
+        rows.retain(|row| is_shown(row, query));
+        seen.rows.append(&mut rows);
+        seen.rows.truncate(CURRENT_ROWS_MAX);
+        Ok(())
     };
-    for key in &keys {
-        add(session.rows(key)?);
+    for key in &query.keys {
+        add(session.rows(key)?)?;
     }
-    if keys.is_empty() {
-        session.each_page(|some| {
-            add(some);
-            Ok(())
-        })?;
+    if query.keys.is_empty() {
+        session.each_page(add)?;
     }
-    let mut schedules = session.logbooks(None)?;
-    schedules.retain(|book| {
-        let is_asked_for = keys.is_empty() || keys.contains(&book.schedule.key);
-        is_asked_for && args.host.is_none() && book.is_overdue()
-    });
-    Ok(Overview {
-        rows,
-        schedules,
-        now: output::now(),
-        ..Overview::default()
-    })
-}
-
-/// Returns the end of the table: why nothing may have run lately, and how to see more.
-fn ending(session: &mut Session, args: &HistoryArgs, entries: u32) -> Result<String, Error> {
-    let mut seen = current(session, args)?;
     seen.rows.sort_by_key(|row| Reverse(row.held));
-    let named = args.keys.get();
-    let mut keys: Vec<Key> = Vec::new();
-    for key in named
-        .iter()
-        .chain(seen.rows.iter().map(|row| &row.grant.key))
-    {
-        if !keys.contains(key) {
-            keys.push(key.clone());
+    let busy = seen.rows.iter().map(|row| &row.grant.key);
+    let mut keys: Vec<&Key> = query.keys.iter().chain(busy).collect();
+    let mut unique = HashSet::new();
+    keys.retain(|key| unique.insert(*key));
+    let listed = || keys.iter().copied().take(FOOTER_KEYS_MAX);
+    // Skips and schedules are not kept by host.
+    if query.host.is_none() {
+        seen.schedules = session.logbooks(None)?;
+        for key in listed() {
+            seen.skips
+                .insert(key.clone(), session.skipped_in_a_row(key)?);
         }
     }
-    let mut text = String::new();
-    for key in keys.iter().take(BUSY) {
-        // Nobody has counted them by host.
-        if args.host.is_none() {
-            let skipped = session.skipped_in_a_row(key)?;
-            seen.skips.insert(key.clone(), skipped);
-        }
-        if let Some(state) = output::at_present(key, &seen) {
-            text += &format!("{key}: {state}\n");
-        }
-    }
-    if keys.len() > BUSY {
-        text += &format!("and {} more: see 'dblock status'\n", keys.len() - BUSY);
-    }
-    if let ([key], Some(_)) = (&named[..], super::screen())
-        && entries >= WORTH_DRAWING
-    {
-        let key = quote(key.as_str());
-        text += &format!("'dblock history {key} --timeline' draws this\n");
-    }
-    Ok(text)
+    seen.now = output::now();
+    let line = |key| Some(format!("{key}: {}\n", view::current_state(key, &seen)?));
+    Ok((listed().filter_map(line).collect(), keys.len()))
 }
 
-/// Returns the end of the table of failures: the keys that need a look, among those that
-/// are named, busy or scheduled.
-fn troubles(session: &mut Session, args: &HistoryArgs) -> Result<String, Error> {
-    let mut wanted = RowFilter::of_keys(args.keys.get());
+/// Like [`busy_keys`], for the diagnoses of the keys that are named, busy or scheduled.
+fn troubled_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Error> {
+    let mut wanted = RowFilter::of_keys(query.keys.clone());
     wanted.skips_former_keys = true;
     let mut seen = listing::survey(session, &wanted)?;
-    if let Some(host) = &args.host {
+    if let Some(host) = &query.host {
         let rows = seen.rows.iter().filter(|row| row.claimant.host == *host);
         let own: HashSet<&Key> = rows.map(|row| &row.grant.key).collect();
         seen.diagnoses.retain(|key, _| own.contains(key));
     }
-    let mut text = String::new();
-    for (key, diagnosis) in seen.diagnoses.iter().take(BUSY) {
+    let lines = seen.diagnoses.iter().map(|(key, diagnosis)| {
         let key = output::plain(key.as_str());
-        text += &format!("{key}: {diagnosis}\n  do now    {}\n", diagnosis.step);
-    }
-    if seen.diagnoses.len() > BUSY {
-        text += &format!(
-            "and {} more: see 'dblock status'\n",
-            seen.diagnoses.len() - BUSY
-        );
-    }
-    Ok(text)
+        format!("{key}: {diagnosis}\n  do now    {}\n", diagnosis.step)
+    });
+    Ok((lines.take(FOOTER_KEYS_MAX).collect(), seen.diagnoses.len()))
 }
 
 /// Draws what ran when.
 fn draw(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Result<(), Error> {
-    let entries = Found::search(&mut session, query, from, u32::MAX, |_| ())?.entries;
+    let entries = Matches::search(&mut session, query, from, u32::MAX, |_| ())?.entries;
     let skips = if args.host.is_some() {
-        // Nobody has counted them by host.
+        // Skips are not counted by host.
         Vec::new()
     } else {
         read_skips(&mut session, query, from)?
     };
     let mut seen = listing::survey(&mut session, &RowFilter::of_keys(query.keys.clone()))?;
     let mut rows = seen.rows.clone();
-    rows.retain(|row| is_shown(row, &query.keys, query.host.as_ref()));
-    rows.truncate(HELD);
+    rows.retain(|row| is_shown(row, query));
+    rows.truncate(CURRENT_ROWS_MAX);
     if query.host.is_some() {
         let ended = entries.iter().map(|entry| &entry.grant.key);
         let own: HashSet<&Key> = ended.chain(rows.iter().map(|row| &row.grant.key)).collect();
         seen.diagnoses.retain(|key, _| own.contains(key));
     }
-    let grouping = match args.timeline {
-        Some(LanesArg::Host) => Grouping::Host,
-        Some(LanesArg::Key) | None => Grouping::Key,
-    };
-    // Where something is left out, the picture begins behind it.
+    let grouping = args.timeline.unwrap_or(LanesArg::Key);
+    // If the limit has cut off older entries, the chart starts after them.
     let whole = (entries.len() as u64) < query.limit.into();
     let since = reach(query, from).filter(|_| whole);
     let now = output::now();
     let timeline = HistoryChart::new(&entries, &rows, &skips, grouping, now, since);
-    let outputs = session.see(|store| store.outputs(&output::quoted(&timeline)))?;
+    let outputs = session.see(|store| store.outputs(&view::quoted(&timeline)))?;
     match &args.html {
-        None => output::print(&output::chart(&timeline, &seen, &outputs, super::screen()))?,
-        Some(path) => super::replace(path, &output::page(&timeline, &skips, &seen, &outputs))?,
+        None => output::print(&view::chart(&timeline, &seen, &outputs, screen()))?,
+        Some(path) => replace(path, &view::page(&timeline, &skips, &seen, &outputs))?,
     }
     if !whole && args.limit.is_none() {
         session.console.say(&format_args!(
@@ -281,21 +240,21 @@ fn draw(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> R
     Ok(())
 }
 
-/// Prints one line for each entry, and goes on with those that come.
+/// Prints one line for each entry, then polls for new ones.
 fn follow(session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Result<(), Error> {
     let interrupt = Interrupt::install().context("cannot install a signal handler")?;
-    let console = session.console;
     let mut session = session.without_retries()?;
-    // What has ended since a look, or may not have been in sight then.
-    let since = |look: Tick| Query {
-        since: Some(clock::now() - look + LATE),
+    // Entries that have ended since a poll, or may not have been visible to it.
+    let since = |poll: Tick| Query {
+        since: Some(clock::now() - poll + LATE),
         limit: MANY,
         ..query.clone()
     };
-    let mut looked = clock::now();
-    // What has ended already and is not among the first was not asked for.
-    let recent = session.store()?.history(&since(looked))?;
-    let mut seen: HashSet<(Token, Owner)> = recent.iter().map(id).collect();
+    let mut polled = clock::now();
+    let id = |entry: &Entry| entry.grant.clone();
+    // Recent entries that the first query excludes must not show up as new.
+    let recent = session.store()?.history(&since(polled))?;
+    let mut seen: HashSet<Grant> = recent.iter().map(id).collect();
     let print = |session: &mut Session, entries: &[Entry]| -> Result<(), Error> {
         let quoted = if args.json { entries } else { &[] };
         // A database that has just gone away must not end the watch.
@@ -303,12 +262,12 @@ fn follow(session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Res
         for entry in entries {
             output::deliver(&match args.json {
                 true => output::json_line(&HistoryRow::new(entry, &outputs))?,
-                false => output::history_line(entry),
+                false => view::history_line(entry),
             })?;
         }
         Ok(())
     };
-    let found = Found::search(&mut session, query, from, ROOM, |page| {
+    let found = Matches::search(&mut session, query, from, ROOM, |page| {
         // The latest come first, and only those can be found again.
         if seen.len() < recent.len() + ROOM as usize {
             seen.extend(page.iter().map(id));
@@ -316,34 +275,22 @@ fn follow(session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Res
     })?;
     found.each_page(&mut session, print)?;
     let mut failing = false;
-    while !interrupt.wait(EVERY) {
-        // Whoever watches wants to see the database come back.
-        let look = clock::now();
-        let entries = match session.store()?.history(&since(looked)) {
-            Ok(recent) => {
-                looked = look;
-                failing = false;
-                let ids: HashSet<_> = recent.iter().map(id).collect();
-                let new = recent
-                    .into_iter()
-                    .filter(|entry| !seen.contains(&id(entry)));
-                let new: Vec<Entry> = new.collect();
-                seen = ids;
-                new
+    while !interrupt.wait(FOLLOW_INTERVAL) {
+        let poll = clock::now();
+        match session.store()?.history(&since(polled)) {
+            Ok(mut entries) => {
+                (polled, failing) = (poll, false);
+                let printed = std::mem::replace(&mut seen, entries.iter().map(id).collect());
+                entries.retain(|entry| !printed.contains(&entry.grant));
+                print(&mut session, &entries)?;
             }
+            // Keep polling: the user wants to see the database come back.
+            Err(_) if failing => {}
             Err(error) => {
-                if !failing {
-                    console.say(&error);
-                }
+                session.console.say(&error);
                 failing = true;
-                Vec::new()
             }
-        };
-        print(&mut session, &entries)?;
+        }
     }
     Ok(())
-}
-
-fn id(entry: &Entry) -> (Token, Owner) {
-    (entry.grant.token, entry.grant.owner.clone())
 }

@@ -1,7 +1,7 @@
-//! Reads any number of history entries with the memory for a few pages.
+//! Reads any number of history entries in bounded memory.
 //!
-//! The latest entries are wanted, and the oldest of them is shown first. So a reader goes
-//! backwards to find them, and forwards again if they were too many to keep.
+//! A query selects the newest entries, but they are printed oldest first. So the reader scans
+//! backwards to find them, and forwards again if there were too many to keep.
 
 use anyhow::Error;
 
@@ -10,39 +10,39 @@ use crate::lock::{Entry, Query, Token};
 use crate::store::Span;
 
 /// The entries that a query has found.
-pub(super) struct Found {
+pub(super) struct Matches {
     query: Query,
     /// All of them in the order of their ends, or none if they were too many.
     pub(super) entries: Vec<Entry>,
     pub(super) count: u32,
-    /// The places of the first and the last.
-    bounds: Option<(Place, Place)>,
+    /// The first and the last of them.
+    bounds: Option<(SortKey, SortKey)>,
 }
 
-type Place = (i64, Token);
+type SortKey = (i64, Token);
 
-fn place(entry: &Entry) -> Place {
+fn sort_key(entry: &Entry) -> SortKey {
     (entry.ended_at.unwrap_or(0), entry.grant.token)
 }
 
-impl Found {
-    /// Finds the entries that ended at `from` or later, shows each page to `look`, and keeps
-    /// them unless they are more than `room`.
+impl Matches {
+    /// Finds the entries that ended at `from` or later, and passes each page to `inspect`.
+    /// Keeps them in memory unless there are more than `room`.
     pub(super) fn search(
         session: &mut Session,
         query: &Query,
         from: i64,
         room: u32,
-        mut look: impl FnMut(&[Entry]),
+        mut inspect: impl FnMut(&[Entry]),
     ) -> Result<Self, Error> {
         let mut query = query.clone();
         let (mut entries, mut count, mut bounds) = (Vec::new(), 0, None);
         let mut rest = Some(Span { from, ..Span::ALL });
         while let Some(span) = rest.filter(|_| query.limit > 0) {
             let page = session.ask(|store| store.history_page(&query, span))?;
-            look(&page.entries);
+            inspect(&page.entries);
             for entry in page.entries.into_iter().rev() {
-                bounds.get_or_insert((place(&entry), place(&entry))).0 = place(&entry);
+                bounds.get_or_insert((sort_key(&entry), sort_key(&entry))).0 = sort_key(&entry);
                 query.limit = query.limit.saturating_sub(1);
                 count += 1;
                 entries.push(entry);
@@ -63,7 +63,7 @@ impl Found {
         })
     }
 
-    /// Gives the entries to `each` in the order of their ends, a page at a time.
+    /// Passes the entries to `each`, oldest first, a page at a time.
     pub(super) fn each_page(
         &self,
         session: &mut Session,
@@ -80,7 +80,7 @@ impl Found {
         while let Some(span) = rest {
             let mut page = session.ask(|store| store.history_page(&self.query, span))?;
             page.entries
-                .retain(|entry| (first..=last).contains(&place(entry)));
+                .retain(|entry| (first..=last).contains(&sort_key(entry)));
             each(session, &page.entries)?;
             rest = page.rest;
         }
