@@ -1,18 +1,18 @@
 //! The state machine that acquires a lock: attempts, waiting, unknown outcomes.
 //!
-//! A pure state machine: it is told what happened and when, and says what to
-//! do next. It does no I/O and reads no clock, so that every course of events
-//! can be tested.
+//! It receives events with their times, and returns the next step. It does no I/O and
+//! reads no clock, so that every order of events can be tested.
 
 mod backoff;
 mod chance;
-mod far;
+mod ending;
+mod queue;
 mod wanted;
 
 use std::time::Duration;
 
 use crate::lock::{Grant, Holder, Logbook, Owner, Request, State, Waiter};
-use crate::store::{Acquired, Call, End, Place, Reply, StoreError, Turn, Waited};
+use crate::store::{Acquired, Call, End, Place, Reply, StoreError};
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
 
@@ -36,7 +36,7 @@ pub(crate) enum Event {
 pub(crate) enum Step {
     /// Make this call, and report the answer.
     Ask(Call),
-    /// Have the call that is under way dropped; its answer still comes.
+    /// Abort the current call; its answer still arrives.
     Cancel,
     /// Nothing, until something happens or [`Acquisition::wake_at`] comes.
     Wait,
@@ -68,11 +68,11 @@ pub struct Acquisition {
     /// Pauses made so far on a busy key, and on errors since the last answer.
     looks: u32,
     failures: u32,
-    /// Times in a row that nobody was found to stand in the way.
+    /// Consecutive refusals after which the key turned out to be free.
     vanished: u32,
     /// Whether the store has answered at all.
     answered: bool,
-    /// Whether it has told who holds the key.
+    /// Whether it has returned the key's rows.
     seen: bool,
     /// Whether a grant has arrived too late to be used.
     had_stale_grant: bool,
@@ -85,15 +85,13 @@ pub struct Acquisition {
     former: Vec<Owner>,
     /// Successes for earlier due times, whose rows the next attempt removes.
     outdated: Vec<Owner>,
-    /// What waits for the logbook.
     pending: Option<Pending>,
-    /// Whether others who wait already go first.
+    /// Whether earlier waiters go first.
     yields: bool,
-    /// The wait, since it was shown to others.
+    /// The entry in the queue, once there is one.
     waiter: Option<Waiter>,
     place: Option<Place>,
     is_far: bool,
-    /// Why to end after the call that is under way.
     ending: Option<LastCall>,
 }
 
@@ -106,7 +104,7 @@ enum Pending {
     Rows(Vec<Holder>),
 }
 
-/// Why the call that is under way is the last one.
+/// Why the current call is the last one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum LastCall {
     /// A signal came.
@@ -132,7 +130,7 @@ enum Activity {
         give_up: Tick,
         call: Box<Call>,
         retries: u32,
-        refusal: Option<Refusal>,
+        refusal: Refusal,
     },
 }
 
@@ -146,7 +144,6 @@ enum Then {
 
 impl Acquisition {
     /// Returns the machine and its first step.
-    #[must_use]
     pub(crate) fn begin(wanted: Wanted, chance: Chance, now: Tick) -> (Self, Step) {
         let mut machine = Self {
             yields: wanted.patience != Patience::None,
@@ -177,12 +174,11 @@ impl Acquisition {
             is_far: false,
             ending: None,
         };
-        let slot = machine.chance.any_slot(&machine.wanted);
-        let step = machine.acquire(slot, now);
+        let step = machine.acquire(None, now);
         (machine, step)
     }
 
-    /// Returns who held the key at the last look.
+    /// Returns the key's holders as last seen.
     #[must_use]
     pub fn holders(&self) -> &[Holder] {
         &self.holders
@@ -193,19 +189,16 @@ impl Acquisition {
         self.last_error.as_ref()
     }
 
-    /// Returns where among those who wait this one stands, as far as is known.
+    /// Returns the place in the queue, if it is known.
     #[must_use]
     pub fn place(&self) -> Option<Place> {
         self.place
     }
 
-    /// Returns since when an attempt at the key waits for the answer.
+    /// Returns when the unanswered attempt was sent, if there is one.
     #[must_use]
     pub fn asking_since(&self) -> Option<Tick> {
-        match &self.activity {
-            Activity::Asking { owner: Some(_), .. } => Some(self.asked),
-            _ => None,
-        }
+        matches!(self.activity, Activity::Asking { owner: Some(_), .. }).then_some(self.asked)
     }
 
     /// Returns when the machine needs the timer.
@@ -241,13 +234,44 @@ impl Acquisition {
         steps
     }
 
-    /// Takes note of an answer to a call that was sent at `sent`.
+    /// Handles an answer to a call that was sent at `sent`.
     fn answer(&mut self, sent: Tick, reply: Reply, now: Tick) -> Step {
         let asked = match &mut self.activity {
             Activity::Asking { owner, .. } => owner.take(),
             Activity::Pausing { .. } => None,
-            Activity::Returning { .. } => return self.returned(&reply, now),
-            Activity::Tidying { .. } => return self.tidied(&reply, now),
+            Activity::Returning { .. } if matches!(reply, Reply::Gone) => {
+                return Step::End(Refusal::ThreadDied);
+            }
+            Activity::Returning { owner, rows } => {
+                // If the release has failed, the next attempt removes the row.
+                if !matches!(reply, Reply::Released(Ok(_))) {
+                    self.former.push(owner.clone());
+                }
+                let rows = std::mem::take(rows);
+                return self.judge(rows, false, now);
+            }
+            Activity::Tidying {
+                call,
+                retries,
+                refusal,
+                ..
+            } => {
+                // The connection may break just then, not least because the previous call was
+                // aborted, and a cluster may refuse a write.
+                if let Reply::Released(Err(error)) | Reply::Forgot(Err(error)) = reply
+                    && error.may_pass()
+                    && *retries > 0
+                {
+                    *retries -= 1;
+                    return Step::Ask(Call::clone(call));
+                }
+                let refusal = refusal.clone();
+                return match **call {
+                    // The other leftovers come next.
+                    Call::Release(..) => self.end(refusal, now),
+                    _ => Step::End(refusal),
+                };
+            }
         };
         if let Reply::Acquired(_) | Reply::Looked(_) = reply {
             self.rows_at = sent;
@@ -280,7 +304,7 @@ impl Acquisition {
                 self.judge(holders, true, now)
             }
             Reply::Acquired(Ok(Acquired::Busy(holders))) | Reply::Looked(Ok(holders)) => {
-                self.busy(holders, now)
+                self.judge(holders, false, now)
             }
             Reply::Acquired(Err(error)) => {
                 if error.outcome_unknown() {
@@ -307,7 +331,7 @@ impl Acquisition {
         if now - sent >= self.wanted.ttl.get() * 3 / 4 && !self.had_stale_grant {
             (self.had_stale_grant, self.answered, self.yields) = (true, true, false);
             self.former.push(grant.owner);
-            return self.acquire(grant.slot, now);
+            return self.acquire(Some(grant.slot), now);
         }
         Step::Granted(Granted {
             grant,
@@ -328,11 +352,7 @@ impl Acquisition {
     fn consult(&mut self, pending: Pending, now: Tick) -> Step {
         self.answered = true;
         self.pending = Some(pending);
-        self.activity = Activity::Asking {
-            give_up: self.limit(now),
-            owner: None,
-        };
-        Step::Ask(Call::Logbook(self.wanted.key.clone()))
+        self.ask(Call::Logbook(self.wanted.key.clone()), now)
     }
 
     fn consulted(&mut self, book: Option<&Logbook>, now: Tick) -> Step {
@@ -358,57 +378,11 @@ impl Acquisition {
                     return self.end(Refusal::Busy(rows), now);
                 };
                 self.outdated.push(success.grant.owner.clone());
-                self.busy(rows, now)
+                self.judge(rows, false, now)
             }
         }
     }
 
-    /// A grant that must not be used was given back, or could not be.
-    fn returned(&mut self, reply: &Reply, now: Tick) -> Step {
-        let Activity::Returning { owner, rows } = &mut self.activity else {
-            return Step::Wait;
-        };
-        let rows = std::mem::take(rows);
-        // If it could not be given back, the next attempt removes it.
-        if !matches!(reply, Reply::Released(Ok(_))) {
-            self.former.push(owner.clone());
-        }
-        match reply {
-            Reply::Gone => Step::End(Refusal::ThreadDied),
-            _ => self.busy(rows, now),
-        }
-    }
-
-    /// What was left behind was removed, or could not be.
-    fn tidied(&mut self, reply: &Reply, now: Tick) -> Step {
-        let Activity::Tidying {
-            call,
-            retries,
-            refusal,
-            ..
-        } = &mut self.activity
-        else {
-            return Step::Wait;
-        };
-        // A connection may be lost just then, not least because the call before
-        // was dropped, and a cluster may refuse a write.
-        let failed = matches!(
-            reply,
-            Reply::Released(Err(error)) | Reply::Forgot(Err(error)) if error.may_pass()
-        );
-        if failed && *retries > 0 {
-            *retries -= 1;
-            return Step::Ask(Call::clone(call));
-        }
-        let refusal = refusal.take().unwrap_or(Refusal::ThreadDied);
-        match **call {
-            // What else was left comes next.
-            Call::Release(..) => self.end(refusal, now),
-            _ => Step::End(refusal),
-        }
-    }
-
-    /// Takes note that the moment of [`Acquisition::wake_at`] has come.
     fn timer(&mut self, now: Tick) -> Step {
         if self.wake_at().is_none_or(|moment| now < moment) {
             return Step::Wait;
@@ -417,10 +391,7 @@ impl Acquisition {
             Activity::Pausing { then, .. } => match *then {
                 Then::Look => self.look(now),
                 Then::Queue => self.queue(now),
-                Then::Acquire => {
-                    let slot = self.chance.any_slot(&self.wanted);
-                    self.acquire(slot, now)
-                }
+                Then::Acquire => self.acquire(None, now),
             },
             Activity::Asking { give_up, .. } => match self.ending {
                 None => {
@@ -431,13 +402,10 @@ impl Acquisition {
                 Some(_) => Step::End(self.no_answer()),
             },
             Activity::Returning { .. } => Step::Wait,
-            Activity::Tidying { refusal, .. } => {
-                Step::End(refusal.take().unwrap_or(Refusal::ThreadDied))
-            }
+            Activity::Tidying { refusal, .. } => Step::End(refusal.clone()),
         }
     }
 
-    /// Takes note of a signal that ends dblock.
     fn signal(&mut self, sig: Sig, now: Tick) -> Step {
         match &mut self.activity {
             Activity::Pausing { .. } => self.end(Refusal::Interrupted(sig), now),
@@ -457,7 +425,9 @@ impl Acquisition {
         }
     }
 
-    fn acquire(&mut self, slot: u16, now: Tick) -> Step {
+    /// Tries this slot, or a random one.
+    fn acquire(&mut self, slot: Option<u16>, now: Tick) -> Step {
+        let slot = slot.unwrap_or_else(|| self.chance.any_slot(&self.wanted));
         let owner = self.chance.owner();
         self.tried.insert(0, owner.clone());
         self.tried.truncate(FORMER_MAX);
@@ -466,11 +436,7 @@ impl Acquisition {
         if let Some(due) = &self.wanted.due {
             terms.once_per = Some(due.success_lasts(now - self.started));
         }
-        self.activity = Activity::Asking {
-            give_up: self.limit(now),
-            owner: Some(owner.clone()),
-        };
-        Step::Ask(Call::Acquire(Request {
+        let request = Request {
             key: self.wanted.key.clone(),
             slot,
             ttl: self.wanted.ttl,
@@ -480,128 +446,22 @@ impl Acquisition {
             yields: self.yields,
             kind: self.wanted.kind,
             claimant: self.wanted.claimant.clone(),
-        }))
+        };
+        self.ask(Call::Acquire(request), now)
+    }
+
+    fn ask(&mut self, call: Call, now: Tick) -> Step {
+        let owner = match &call {
+            Call::Acquire(request) => Some(request.owner.clone()),
+            _ => None,
+        };
+        let give_up = self.limit(now);
+        self.activity = Activity::Asking { give_up, owner };
+        Step::Ask(call)
     }
 
     fn look(&mut self, now: Tick) -> Step {
-        self.activity = Activity::Asking {
-            give_up: self.limit(now),
-            owner: None,
-        };
-        Step::Ask(Call::Look(self.wanted.key.clone()))
-    }
-
-    /// Waits in the store's queue for as long as nothing else is due.
-    fn queue(&mut self, now: Tick) -> Step {
-        self.yields = false;
-        let claimant = &self.wanted.claimant;
-        let waiter = self.waiter.take().unwrap_or_else(|| Waiter {
-            id: self.chance.owner(),
-            key: self.wanted.key.clone(),
-            host: claimant.host.clone(),
-            pid: claimant.pid,
-            user: claimant.user.clone(),
-            waiting: now - self.started,
-        });
-        let mut limit = backoff::in_queue(self.place, self.soonest());
-        if let Some(end) = self.over() {
-            limit = limit.min(end - now);
-        }
-        self.waiter = Some(waiter.clone());
-        self.activity = Activity::Asking {
-            give_up: self.limit(now),
-            owner: None,
-        };
-        Step::Ask(Call::Wait(waiter, limit))
-    }
-
-    fn waited(&mut self, waited: Waited, now: Tick) -> Step {
-        self.failures = 0;
-        self.place = waited.place.or(self.place);
-        self.is_far = waited.turn == Turn::Far;
-        if self.ending.is_some() {
-            return self.give_up(now);
-        }
-        let then = match waited.turn {
-            Turn::Look => return self.look(now),
-            Turn::First | Turn::NoQueue => Then::Look,
-            Turn::Far => Then::Queue,
-        };
-        let pause = backoff::while_busy(waited, self.wanted.terms.slots, self.looks);
-        let mut pause = self.chance.jitter(pause);
-        // Of those who are far, others see the lease end.
-        if let (Then::Look, Some(soonest)) = (then, self.soonest()) {
-            pause = pause.min(soonest + Duration::from_millis(1));
-        }
-        let until = now + pause;
-        self.activity = match self.over() {
-            Some(end) if end <= until => Activity::Pausing {
-                until: end,
-                then: Then::Look,
-            },
-            _ => Activity::Pausing { until, then },
-        };
-        Step::Wait
-    }
-
-    /// Returns when the first of those who stand in the way may be gone.
-    fn soonest(&self) -> Option<Duration> {
-        self.holders.iter().map(|row| row.remaining).min()
-    }
-
-    /// Returns when a call that is made now is given up: a waiter's last look
-    /// is still waited for, a first contact is not.
-    fn limit(&self, now: Tick) -> Option<Tick> {
-        let last_word = if self.answered {
-            LAST_WORD
-        } else {
-            Duration::ZERO
-        };
-        self.deadline().map(|moment| moment.max(now) + last_word)
-    }
-
-    /// Returns until when errors are ridden out. The first contact has its
-    /// own limit; a waiter that has had an answer is patient to the end, and so is a
-    /// scheduled job, which nobody would start again.
-    fn deadline(&self) -> Option<Tick> {
-        let end = match self.wanted.patience {
-            Patience::For(length) if self.wanted.due.is_some() => {
-                Some(self.started + length.max(self.wanted.contact))
-            }
-            Patience::For(length) if self.answered => Some(self.started + length),
-            Patience::Forever if self.answered => None,
-            _ => Some(self.started + self.wanted.contact),
-        }?;
-        let settled = self.settled.map(|moment| moment + self.wanted.contact);
-        settled.max(Some(end))
-    }
-
-    /// Returns when the time for waiting is over. Everybody waits once for a server that
-    /// settles: that begins with the first request, so a lone nightly job would be skipped.
-    fn over(&self) -> Option<Tick> {
-        let end = match self.wanted.patience {
-            Patience::None => self.started,
-            Patience::For(length) => self.started + length,
-            Patience::Forever => return None,
-        };
-        self.settling().and(self.settled).max(Some(end))
-    }
-
-    /// Returns how long the server still settles, unless an operator has blocked the key anyway.
-    pub(crate) fn settling(&self) -> Option<Duration> {
-        let block = self
-            .holders
-            .iter()
-            .find(|row| row.state == State::Blocked)?;
-        block.is_settling().then_some(block.remaining)
-    }
-
-    fn is_over(&self, now: Tick) -> bool {
-        self.over().is_some_and(|end| now >= end)
-    }
-
-    fn busy(&mut self, holders: Vec<Holder>, now: Tick) -> Step {
-        self.judge(holders, false, now)
+        self.ask(Call::Look(self.wanted.key.clone()), now)
     }
 
     /// Decides what follows from a key's rows; `others_first` if others wait
@@ -629,7 +489,7 @@ impl Acquisition {
         if taken.iter().any(differ) {
             return self.end(Refusal::SlotsDiffer(taken), now);
         }
-        // What has been done already is not waited for: it would be done again.
+        // Never wait out a success: the work would be repeated.
         if taken.iter().any(|row| row.state == State::Done) {
             return self.refused_by(taken, now);
         }
@@ -637,7 +497,7 @@ impl Acquisition {
         let own_leftover = taken
             .iter()
             .any(|row| self.former.contains(&row.grant.owner));
-        // Nobody, or only a earlier attempt of ours, stands in the way.
+        // Nobody, or only an earlier attempt of ours, stands in the way.
         let free = self
             .chance
             .free_slot(&self.wanted, &taken)
@@ -646,8 +506,7 @@ impl Acquisition {
         if (free.is_some() || own_leftover) && !others_first {
             self.vanished += 1;
             if self.vanished <= u32::from(terms.slots) {
-                let slot = free.unwrap_or_else(|| self.chance.any_slot(&self.wanted));
-                return self.acquire(slot, now);
+                return self.acquire(free, now);
             }
             if self.deadline().is_some_and(|moment| now >= moment) {
                 return self.end(Refusal::Busy(taken), now);
@@ -676,95 +535,6 @@ impl Acquisition {
         }
         self.looks = self.looks.saturating_add(1);
         self.queue(now)
-    }
-
-    fn failed(&mut self, error: StoreError, now: Tick) -> Step {
-        if self.ending.is_some() {
-            self.last_error.get_or_insert(error);
-            return self.give_up(now);
-        }
-        // A server that says "not now" has answered.
-        self.answered |= matches!(error, StoreError::Transient(_));
-        // A connection that cannot be made is not tried again by those who do
-        // not want to wait; everything else that may pass is, within the time
-        // for a first contact.
-        let hopeless = match &error {
-            // Once there was a connection, it is: the server may be starting
-            // again, and what was asked for may have been carried out.
-            StoreError::Unreachable(_) => {
-                self.wanted.patience == Patience::None && !self.answered && self.failures == 0
-            }
-            // A failover may be under way. Who does not want to wait is told at
-            // once.
-            StoreError::ReadOnly(_) => !self.seen && self.wanted.patience == Patience::None,
-            other => !other.may_pass(),
-        };
-        // Who has never seen it written to does not wait for ever.
-        let deadline = match &error {
-            StoreError::ReadOnly(_) if !self.seen && self.wanted.due.is_none() => {
-                Some(self.started + self.wanted.contact)
-            }
-            _ => self.deadline(),
-        };
-        if hopeless || deadline.is_some_and(|moment| now >= moment) {
-            return self.end(Refusal::Failed(error), now);
-        }
-        self.former
-            .drain(..self.former.len().saturating_sub(FORMER_MAX));
-        self.last_error = Some(error);
-        self.vanished = 0;
-        self.failures = self.failures.saturating_add(1);
-        self.pause(self.failures, now)
-    }
-
-    /// Waits before the next attempt, longer each time.
-    fn pause(&mut self, times: u32, now: Tick) -> Step {
-        let pause = backoff::after_failures(times, self.wanted.patience);
-        let pause = self.chance.jitter(pause);
-        self.activity = Activity::Pausing {
-            until: now + pause,
-            then: Then::Acquire,
-        };
-        Step::Wait
-    }
-
-    fn give_up(&mut self, now: Tick) -> Step {
-        let refusal = self.no_answer();
-        self.end(refusal, now)
-    }
-
-    fn no_answer(&mut self) -> Refusal {
-        if let Some(LastCall::Signal(sig)) = self.ending {
-            return Refusal::Interrupted(sig);
-        }
-        Refusal::Failed(self.last_error.take().unwrap_or_else(|| {
-            StoreError::Unreachable(format!(
-                "no answer from the database within {}",
-                humantime::format_duration(self.wanted.contact)
-            ))
-        }))
-    }
-
-    /// Ends, after what earlier attempts may have left was removed.
-    fn end(&mut self, refusal: Refusal, now: Tick) -> Step {
-        self.former
-            .extend(self.waiter.take().map(|waiter| waiter.id));
-        if self.former.is_empty() {
-            return Step::End(refusal);
-        }
-        let former = std::mem::take(&mut self.former);
-        let key = self.wanted.key.clone();
-        self.tidy(Call::Forget(key, former), refusal, now)
-    }
-
-    fn tidy(&mut self, call: Call, refusal: Refusal, now: Tick) -> Step {
-        self.activity = Activity::Tidying {
-            give_up: now + LAST_WORD,
-            call: Box::new(call.clone()),
-            retries: 3,
-            refusal: Some(refusal),
-        };
-        Step::Ask(call)
     }
 }
 

@@ -11,6 +11,7 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::eventfd::{EfdFlags, EventFd};
 
 use super::store_thread::StoreThread;
+use crate::lock::{Key, Owner};
 use crate::store::{Answer, Call, Reply, Store};
 use crate::system::clock::{self, Tick, Timer};
 use crate::system::doorbell::Doorbell;
@@ -21,23 +22,46 @@ use crate::system::signals::{Relay, Sig};
 pub enum Incoming {
     /// A signal reached this process.
     Signal(Sig),
-    /// The guard, or whoever else is listened to, has something to report.
+    /// The caller's descriptor is readable, be it a guard's or not. The name is public API.
     Guard,
     /// The store answered.
     Answer(Answer),
-    /// The moment has come.
+    /// The timer has expired.
     Timer,
 }
 
-/// Where a process waits for all that can happen to it, and asks the store.
+impl Incoming {
+    pub(crate) fn signal(&self) -> Option<Sig> {
+        match self {
+            Self::Signal(sig) => Some(*sig),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn reply(&self) -> Option<&Reply> {
+        match self {
+            Self::Answer(answer) => Some(&answer.reply),
+            _ => None,
+        }
+    }
+}
+
+/// Returns a descriptor that is readable after it was written to.
+pub(crate) fn bell() -> io::Result<EventFd> {
+    let flags = EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK;
+    Ok(EventFd::from_flags(flags)?)
+}
+
+/// Sends calls to the store, and waits for all kinds of events at once.
 #[derive(Debug)]
 pub(crate) struct Events {
     relay: Option<Relay>,
     answers: mpsc::Receiver<Answer>,
     bell: Arc<EventFd>,
     timer: Timer,
-    /// There until it is dismissed.
+    /// `None` once it is closed.
     store: Option<StoreThread>,
+    is_dismissed: bool,
 }
 
 /// Where the store's thread sends its answers.
@@ -59,16 +83,11 @@ impl AnswerSender {
 const GOODBYE: Duration = Duration::from_millis(200);
 
 impl Events {
-    /// Starts the thread that talks to `store`. Without a relay no signals are
-    /// heard: those of a program that uses the library are its own affair.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if the system has no thread or descriptors to give.
+    /// Starts the thread that talks to `store`. Without a relay it receives no signals: a
+    /// program that uses the library handles its own.
     pub(crate) fn new(relay: Option<Relay>, store: Box<dyn Store>) -> io::Result<Self> {
         let (sender, answers) = mpsc::channel();
-        let bell = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?;
-        let bell = Arc::new(bell);
+        let bell = Arc::new(bell()?);
         let timer = Timer::new()?;
         let sender = AnswerSender {
             sender,
@@ -80,6 +99,7 @@ impl Events {
             bell,
             timer,
             store: Some(StoreThread::start(store, sender)?),
+            is_dismissed: false,
         })
     }
 
@@ -91,15 +111,26 @@ impl Events {
         }
     }
 
-    /// Has the server drop the call that is under way; its answer still comes.
+    /// Removes whatever these attempts or waiters have left in the store.
+    pub(crate) fn forget(&self, key: &Key, owners: Vec<Owner>) {
+        if !owners.is_empty() {
+            self.ask(Call::Forget(key.clone(), owners));
+        }
+    }
+
+    /// Asks the server to abort the current call. Its answer still arrives.
     pub(crate) fn cancel_call(&mut self) {
         if let Some(store) = &mut self.store {
             store.cancel();
         }
     }
 
-    /// Lets the store's thread finish what it was given and say goodbye to the
-    /// server, for a moment. Signals are heard as before.
+    /// Lets the store's thread finish its calls and disconnect, without waiting for it.
+    pub(crate) fn close_store(&mut self) {
+        self.store = None;
+    }
+
+    /// Closes the store, and waits briefly for its thread. Signals keep arriving.
     pub(crate) fn dismiss_store(&mut self) {
         self.dismiss_store_within(GOODBYE);
     }
@@ -107,11 +138,12 @@ impl Events {
     /// The same with another limit. Returns what has happened meanwhile.
     pub(crate) fn dismiss_store_within(&mut self, limit: Duration) -> Vec<Incoming> {
         let mut happened = Vec::new();
-        if self.store.take().is_none() {
+        self.close_store();
+        if std::mem::replace(&mut self.is_dismissed, true) {
             return happened;
         }
         let limit = clock::now() + limit;
-        let gone = |incoming: &Incoming| matches!(incoming, Incoming::Answer(answer) if matches!(answer.reply, Reply::Gone));
+        let gone = |incoming: &Incoming| matches!(incoming.reply(), Some(Reply::Gone));
         while clock::now() < limit && !happened.iter().any(gone) {
             match self.wait(Some(limit), None) {
                 Ok(more) => happened.extend(more),
@@ -121,60 +153,46 @@ impl Events {
         happened
     }
 
-    /// Waits until something happens, at the latest until `moment`, and
-    /// returns all that has happened, in the order signals, guard, answers,
-    /// timer. `guard` is what the guard tells its reports through, or another
-    /// descriptor that is readable when there is something to look at.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if the system cannot wait.
+    /// Waits for an event, at the latest until `moment`. Returns all events, in this order:
+    /// signals, input on `watched`, answers, the timer.
     pub(crate) fn wait(
         &mut self,
         moment: Option<Tick>,
-        guard: Option<BorrowedFd<'_>>,
+        watched: Option<BorrowedFd<'_>>,
     ) -> io::Result<Vec<Incoming>> {
-        self.wait_or_ring(moment, guard, None)
+        self.wait_or_ring(moment, watched, None)
     }
 
     /// The same, but a ring of the `doorbell` ends the wait too, perhaps with nothing to return.
     pub(super) fn wait_or_ring(
         &mut self,
         moment: Option<Tick>,
-        guard: Option<BorrowedFd<'_>>,
+        watched: Option<BorrowedFd<'_>>,
         doorbell: Option<&Doorbell>,
     ) -> io::Result<Vec<Incoming>> {
         self.timer.set(moment)?;
         loop {
-            let mut fds = vec![
-                PollFd::new(self.bell.as_fd(), PollFlags::POLLIN),
-                PollFd::new(self.timer.as_fd(), PollFlags::POLLIN),
-            ];
-            fds.extend(doorbell.map(|bell| PollFd::new(bell.as_fd(), PollFlags::POLLIN)));
-            let signals = self.relay.as_ref().map(AsFd::as_fd);
-            fds.extend(signals.map(|signals| PollFd::new(signals, PollFlags::POLLIN)));
-            fds.extend(guard.map(|guard| PollFd::new(guard, PollFlags::POLLIN)));
+            let mut fds = vec![self.bell.as_fd(), self.timer.as_fd()];
+            fds.extend(doorbell.map(AsFd::as_fd));
+            fds.extend(self.relay.as_ref().map(AsFd::as_fd));
+            fds.extend(watched);
+            let mut fds = Vec::from_iter(fds.iter().map(|fd| PollFd::new(*fd, PollFlags::POLLIN)));
             match poll(&mut fds, PollTimeout::NONE) {
                 Ok(_) | Err(Errno::EINTR) => {}
                 Err(error) => return Err(error.into()),
             }
-            let rang = fds[1].any() == Some(true);
+            let expired = fds[1].any() == Some(true);
             let called = doorbell.is_some() && fds[2].any() == Some(true);
-            let reported = guard.is_some() && fds.last().and_then(PollFd::any) == Some(true);
+            let readable = watched.is_some() && fds.last().and_then(PollFd::any) == Some(true);
             let signals = self.relay.as_mut().map(Relay::pending);
-            let mut happened: Vec<_> = signals
-                .into_iter()
-                .flatten()
-                .map(Incoming::Signal)
-                .collect();
-            if reported {
+            let mut happened = Vec::from_iter(signals.into_iter().flatten().map(Incoming::Signal));
+            if readable {
                 happened.push(Incoming::Guard);
             }
-            // Quieted before the channel is read, so that an answer posted in
-            // between rings again.
+            // Reset before the channel is read, so that an answer sent in between rings again.
             self.bell.read().ok();
             happened.extend(self.answers.try_iter().map(Incoming::Answer));
-            if rang {
+            if expired {
                 self.timer.set(None)?;
                 happened.push(Incoming::Timer);
             }

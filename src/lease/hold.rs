@@ -1,16 +1,15 @@
 //! The state machine of a held lease, from the grant to its end, for `dblock run` and
 //! for programs that use the library. Pure.
 //!
-//! It is told what happened and when, and says what the store is to be asked
-//! next. It does no I/O and reads no clock. What it keeps, whatever the events
-//! and their order:
+//! It receives events with their times, and returns the next request for the store. It does
+//! no I/O and reads no clock. Its invariants, for any order of events:
 //!
 //! - The lease may be used only once it has more than half of its TTL left.
 //! - It counts as lost from the moment on when whatever it protects must begin
 //!   to stop ([`Timeline::term_at`]), whether the store answers or not.
 //! - What is lost stays lost, also if a later renewal works.
-//! - The row is kept as long as it can be until the lease is given back: who was
-//!   told of a loss may still need a moment to stop.
+//! - The row is kept as long as it can be until the lease is given back: a holder
+//!   that has learned of a loss may still need a moment to stop.
 //! - It ends once.
 
 use std::fmt;
@@ -25,8 +24,8 @@ use crate::system::clock::Tick;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Loss {
-    /// The store says that the lease is not this one's any more: somebody took
-    /// it away, and perhaps holds the key already. These are the key's rows.
+    /// The store no longer has the lease, and another owner may hold the key
+    /// already. These are the key's rows.
     Taken(Vec<Holder>),
     /// An operator has taken the lease away. It still excludes, for as long as
     /// there is time left or until it is given back.
@@ -71,43 +70,27 @@ pub(crate) enum LeaseEnd {
     Unproven(String),
 }
 
-/// What the store is to be asked next.
+/// The next call to the store.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum StoreRequest {
-    /// Renew the lease.
     Renew,
-    /// Give it back.
     Release(End),
-    /// Enter in the history how it ended, and leave its row as it is.
+    /// Record the end in the history, and leave the row alone.
     Record,
 }
 
-/// How an attempt to renew went, for people.
+/// The result of a renewal, for messages. `failures` counts the latest consecutive failures.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Renewal {
-    /// It worked.
-    Renewed {
-        /// How long the answer took.
-        took: Duration,
-        /// Number of attempts that had failed before.
-        failures: u32,
-    },
-    /// It did not.
-    Failed {
-        /// Why.
-        error: String,
-        /// Number of attempts that have failed in a row.
-        failures: u32,
-    },
+    Renewed { took: Duration, failures: u32 },
+    Failed { error: String, failures: u32 },
 }
 
 /// What is fixed before a lease is granted.
 #[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct LeasePlan {
-    /// The lease's timeline.
     pub(crate) line: Timeline,
-    /// Leave the row of a lost lease where it is, because others are to wait
-    /// for longer.
+    /// Whether the row of a lost lease stays, so that others wait longer.
     pub(crate) delays_after_loss: bool,
 }
 
@@ -117,14 +100,13 @@ const LOST_PATIENCE: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Hash)]
 enum LeasePhase {
     /// The lease must be renewed once before it may be used.
-    Proving { by: Tick },
-    /// It is in use.
+    Proving {
+        by: Tick,
+    },
     Held,
-    /// It is being given back.
     Releasing(Releasing),
-    /// Its row is not ours, or has to stay: how it ended is still to be told.
+    /// Its row is not ours, or has to stay: the end is yet to be recorded.
     Leaving,
-    /// It is over.
     Done,
 }
 
@@ -165,7 +147,6 @@ pub(crate) struct HeldLease {
 
 impl HeldLease {
     /// Returns the machine for a lease whose request was sent at `sent`.
-    #[must_use]
     pub(crate) fn begin(plan: LeasePlan, sent: Tick, now: Tick) -> Self {
         let fresh = plan.line.may_start(sent, now);
         Self {
@@ -188,8 +169,7 @@ impl HeldLease {
         }
     }
 
-    /// Tells whether it is still open if the lease may be used.
-    #[must_use]
+    /// Returns whether the lease needs a renewal before it may be used.
     pub(crate) fn is_being_proven(&self) -> bool {
         matches!(self.phase, LeasePhase::Proving { .. })
     }
@@ -205,21 +185,18 @@ impl HeldLease {
         self.unproven.as_deref()
     }
 
-    /// Has the lease proven once more, by an answer to a question that is asked
-    /// from now on.
+    /// Demands new proof: a renewal that is sent from now on.
     pub(crate) fn prove_again(&mut self, now: Tick) {
         self.prove_from = now;
         self.renew_at = self.renew_at.map(|_| now);
     }
 
-    /// Tells whether the lease has been renewed since it was to be proven.
-    #[must_use]
+    /// Returns whether the lease has been renewed since it was to be proven.
     pub(crate) fn is_proven(&self) -> bool {
         self.sent >= self.prove_from
     }
 
-    /// Tells whether the lease has been given back, or is being.
-    #[must_use]
+    /// Returns whether the lease has been given back, or is being.
     pub(crate) fn is_given_back(&self) -> bool {
         matches!(
             self.phase,
@@ -227,8 +204,6 @@ impl HeldLease {
         )
     }
 
-    /// Tells whether it is over.
-    #[must_use]
     pub(crate) fn is_over(&self) -> bool {
         matches!(self.phase, LeasePhase::Done)
     }
@@ -249,7 +224,6 @@ impl HeldLease {
     }
 
     /// Returns why it could not be given back, if that is so.
-    #[must_use]
     pub(crate) fn not_released(&self) -> Option<&StoreError> {
         self.not_released.as_ref()
     }
@@ -262,46 +236,37 @@ impl HeldLease {
         self.lost.as_ref()
     }
 
-    /// Takes the lease as lost for a reason of the caller's. Its row is kept until
-    /// it is given back.
+    /// Marks the lease as lost. Its row is kept until the release.
     pub(crate) fn lose(&mut self, loss: Loss) {
         self.lost.get_or_insert(loss);
     }
 
     /// Returns the last error of a renewal, unless one has worked since.
-    #[must_use]
     pub(crate) fn last_error(&self) -> Option<String> {
         self.last_error.clone()
     }
 
     /// Returns when the lease counts as lost if nothing happens before.
-    #[must_use]
     pub(crate) fn lost_at(&self) -> Tick {
         self.plan.line.term_at(self.sent)
     }
 
-    /// Returns when whatever must not overlap with the next holder's has to be
-    /// dead.
-    #[must_use]
+    /// Returns when the protected work must have stopped.
     pub(crate) fn kill_at(&self) -> Tick {
         self.plan.line.kill_at(self.sent)
     }
 
     /// Returns when the store may grant the key to others.
-    #[must_use]
     pub(crate) fn expires_at(&self) -> Tick {
         self.plan.line.expires_at(self.sent)
     }
 
-    /// Tells whether others may have been granted the key.
-    #[must_use]
+    /// Returns whether others may have been granted the key.
     pub(crate) fn may_be_anothers(&self, now: Tick) -> bool {
         self.gone || now >= self.expires_at()
     }
 
-    /// Returns how much time is left for whatever must not overlap with the
-    /// next holder's.
-    #[must_use]
+    /// Returns the time left for the protected work.
     pub(crate) fn time_left(&self, now: Tick) -> Duration {
         match (&self.phase, &self.lost) {
             (LeasePhase::Done, _) | (_, Some(Loss::Taken(_))) => Duration::ZERO,
@@ -310,7 +275,6 @@ impl HeldLease {
     }
 
     /// Returns when [`HeldLease::next_step`] must be called at the latest.
-    #[must_use]
     pub(crate) fn wake_at(&self) -> Option<Tick> {
         let moments = match &self.phase {
             LeasePhase::Proving { by } => [self.renew_at, Some(*by)],
@@ -321,8 +285,7 @@ impl HeldLease {
         moments.into_iter().flatten().min()
     }
 
-    /// Takes note of an answer to a call that was sent at `sent`. Returns how a
-    /// renewal went.
+    /// Handles the answer to a call that was sent at `sent`.
     pub(crate) fn answer(&mut self, sent: Tick, reply: Reply, now: Tick) -> Option<Renewal> {
         match reply {
             Reply::Renewed(Ok(Renewed::Extended)) => return Some(self.renewed(sent, now)),
@@ -345,7 +308,7 @@ impl HeldLease {
     /// Gives the lease back when the work is done, or has stopped after a loss.
     pub(crate) fn release(&mut self, end: End, now: Tick) {
         let lost = self.loss(now).is_some();
-        // Who stops in time because an operator wants the key keeps nothing shut.
+        // A holder that obeys a revocation in time does not keep the key closed.
         if matches!(self.lost, Some(Loss::Revoked(_))) && now < self.kill_at() {
             self.give_back(End::Dropped, false, now);
         } else {
@@ -364,7 +327,7 @@ impl HeldLease {
             self.phase = LeasePhase::Leaving;
             return;
         }
-        // Nobody waits long to be told of a loss.
+        // The report of a loss must not be delayed for long.
         let limit = self.plan.line.call_limit();
         let patience = if lost {
             limit.min(LOST_PATIENCE)
@@ -398,8 +361,7 @@ impl HeldLease {
         self.phase = LeasePhase::Leaving;
     }
 
-    /// Does what is due by the clock, and returns what the store is to be asked.
-    /// To be repeated until there is nothing.
+    /// Returns the next call that is due. Repeat it until it returns `None`.
     #[must_use]
     pub(crate) fn next_step(&mut self, now: Tick) -> Option<StoreRequest> {
         self.unproven(now);
@@ -486,7 +448,7 @@ impl HeldLease {
             let why = "another holder was granted the key before the lease could be used";
             self.unfit(why.to_owned(), now);
         } else if !self.is_over() {
-            // Who was told that it is late must now know that it is over.
+            // This replaces `Loss::Late`: the holder must learn that no time is left.
             self.lost = Some(Loss::Taken(rows));
         }
     }
@@ -498,7 +460,7 @@ impl HeldLease {
         match &self.phase {
             LeasePhase::Proving { .. } => self.unfit(format!("it was {revocation}"), now),
             LeasePhase::Held => self.lose(Loss::Revoked(revocation)),
-            // Whoever gives it back has stopped.
+            // The work has stopped already.
             LeasePhase::Releasing(_) | LeasePhase::Leaving | LeasePhase::Done => {}
         }
     }
@@ -516,7 +478,7 @@ impl HeldLease {
         }
     }
 
-    /// Takes note that nobody will ask the store any more.
+    /// Ends because no more calls to the store can be made.
     pub(crate) fn die(&mut self, now: Tick) {
         self.thread_died(now);
         self.phase = LeasePhase::Done;
@@ -549,7 +511,7 @@ impl HeldLease {
                 self.phase = LeasePhase::Done;
             }
             Err(error) => {
-                // After a failover somebody will be there who can be written to.
+                // After a failover another server will accept the write.
                 let failover = matches!(error, StoreError::ReadOnly(_));
                 if error.may_pass() || failover {
                     releasing.doubtful |= error.outcome_unknown();

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::eventfd::{EfdFlags, EventFd};
+use nix::sys::eventfd::EventFd;
 
 use crate::lease::acquire::{Acquisition, Chance, Event, Granted, Refusal, Step, Wanted};
-use crate::lease::events::{Events, Incoming};
+use crate::lease::events::{Events, Incoming, bell};
 use crate::lock::Grant;
 use crate::store::{Call, End, Reply};
 use crate::system::clock::{self, Tick};
@@ -44,7 +44,7 @@ impl CancelHandle {
     ///
     /// # Errors
     ///
-    /// Returns an error if the system has no descriptor to give.
+    /// Returns an error if the system is out of file descriptors.
     pub fn new() -> io::Result<Self> {
         Ok(Self(Arc::new(bell()?)))
     }
@@ -53,11 +53,11 @@ impl CancelHandle {
     /// or so: a grant that is under way is given back first. One write(2),
     /// so that a signal handler may call it.
     pub fn cancel(&self) {
-        // It fails only where it has been called very often already.
+        // This fails only if the counter is full.
         self.0.write(1).ok();
     }
 
-    /// Tells whether it was cancelled.
+    /// Returns whether it was cancelled.
     #[must_use]
     pub fn is_cancelled(&self) -> bool {
         let mut fds = [PollFd::new(self.0.as_fd(), PollFlags::POLLIN)];
@@ -72,26 +72,17 @@ impl AsFd for CancelHandle {
     }
 }
 
-/// Returns a descriptor that is readable after it was written to.
-pub(crate) fn bell() -> io::Result<EventFd> {
-    let flags = EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK;
-    Ok(EventFd::from_flags(flags)?)
-}
-
-/// What is around an attempt to take a lock.
+/// The caller's side of an attempt to acquire a lock: cancellation and progress.
 pub trait Surroundings {
-    /// Returns a descriptor whose readiness is to be looked at, too; it comes
-    /// in as [`Incoming::Guard`].
+    /// Returns another descriptor to watch. Input on it arrives as [`Incoming::Guard`].
     fn bell(&self) -> Option<BorrowedFd<'_>> {
         None
     }
 
-    /// Takes note of what has come in, and returns the signal that ends the
-    /// attempt if this is to.
+    /// Receives each event. Returning a signal ends the attempt.
     fn ends(&mut self, incoming: &Incoming) -> Option<Sig>;
 
-    /// Is shown how the attempt stands, and returns when it is to be shown
-    /// again at the latest.
+    /// Receives the state of the attempt, and returns the latest time for the next call.
     fn show(&mut self, machine: &Acquisition) -> Option<Tick>;
 }
 
@@ -101,7 +92,7 @@ impl Surroundings for Option<&CancelHandle> {
     }
 
     fn ends(&mut self, incoming: &Incoming) -> Option<Sig> {
-        // Any signal that asks to stop means the same. It is heard once.
+        // Any terminating signal would do. It is reported only once.
         matches!(incoming, Incoming::Guard).then(|| {
             *self = None;
             Sig::Term
@@ -113,12 +104,8 @@ impl Surroundings for Option<&CancelHandle> {
     }
 }
 
-/// Takes the lock, or returns why not.
-///
-/// # Errors
-///
-/// Returns an error if the system cannot wait.
-pub(crate) fn obtain(
+/// Calls the store until it grants the lock or the attempt ends. Prints nothing.
+pub(crate) fn obtain_from_store(
     wanted: Wanted,
     events: &mut Events,
     around: &mut impl Surroundings,
@@ -134,10 +121,8 @@ pub(crate) fn obtain(
                 Step::Cancel => events.cancel_call(),
                 Step::Wait => {}
                 Step::Granted(mut won) => {
-                    // What is done under the lock does not wait for it.
-                    if let Some(waiter) = won.waiter.take() {
-                        events.ask(Call::Forget(key, vec![waiter]));
-                    }
+                    // The work under the lock does not wait for this call.
+                    events.forget(&key, Vec::from_iter(won.waiter.take()));
                     return Ok(Ok(won));
                 }
                 Step::End(refusal) => return Ok(Err(refusal)),
@@ -179,11 +164,8 @@ pub(crate) fn give_back_unused(grant: &Grant, events: &mut Events, limit: Durati
         let Ok(happened) = events.wait(Some(ask_at.unwrap_or(limit)), None) else {
             return false;
         };
-        for incoming in happened {
-            let Incoming::Answer(answer) = incoming else {
-                continue;
-            };
-            match answer.reply {
+        for reply in happened.iter().filter_map(Incoming::reply) {
+            match reply {
                 // A row that is gone was given back by an earlier attempt.
                 Reply::Released(Ok(_)) => return true,
                 Reply::Released(Err(error)) if error.may_pass() => {

@@ -2,7 +2,7 @@
 //!
 //! All times count from S, the moment when the last successful acquire or
 //! renewal was *sent*, never from its answer: the server cannot have granted
-//! earlier than that, so what the holder believes always ends first.
+//! earlier than that, so the holder's view of the lease always ends first.
 //!
 //! ```text
 //! S          S + ttl/3            S + ttl - margin - grace   S + ttl - margin   S + ttl
@@ -83,15 +83,13 @@ impl Timeline {
     }
 
     /// Returns the time between TERM and KILL.
-    #[must_use]
     pub(crate) fn grace(&self) -> Duration {
         self.grace
     }
 
     /// Returns when the next renewal is due after one sent at `sent`: up to a tenth earlier
-    /// than a third of the TTL, or the jobs that one moment has started would renew in one
-    /// moment for ever. Chance comes from the last digits of `sent`.
-    #[must_use]
+    /// than a third of the TTL, or jobs that started together would renew together
+    /// forever. The jitter comes from the last digits of `sent`.
     pub(crate) fn renew_at(&self, sent: Tick) -> Tick {
         const MILLI: u32 = 1_000_000;
         let chance = sent.since_boot().subsec_nanos() % MILLI;
@@ -102,32 +100,27 @@ impl Timeline {
     /// Returns the pause between attempts to renew after one has failed:
     /// short enough for about ten attempts before TERM is due, long enough
     /// not to hammer a server that is starting.
-    #[must_use]
     pub(crate) fn retry_pause(&self) -> Duration {
         (self.ttl / 30).clamp(Duration::from_millis(50), Duration::from_secs(2))
     }
 
     /// Returns when the job must be asked to end.
-    #[must_use]
     pub(crate) fn term_at(&self, sent: Tick) -> Tick {
         sent + (self.ttl - self.margin - self.grace)
     }
 
     /// Returns when the job must be killed.
-    #[must_use]
     pub(crate) fn kill_at(&self, sent: Tick) -> Tick {
         sent + (self.ttl - self.margin)
     }
 
     /// Returns when the server may give the lease away.
-    #[must_use]
     pub(crate) fn expires_at(&self, sent: Tick) -> Tick {
         sent + self.ttl
     }
 
-    /// Tells whether a lease sent at `sent` has more than half of its TTL
+    /// Returns whether a lease sent at `sent` has more than half of its TTL
     /// left at `now`: only then may a job start on it.
-    #[must_use]
     pub(crate) fn may_start(&self, sent: Tick, now: Tick) -> bool {
         now - sent < self.ttl / 2
     }
@@ -135,7 +128,6 @@ impl Timeline {
     /// Returns the limit for one call of the store while a lease is held:
     /// below a third of the TTL, so that a hanging call leaves time for
     /// another one, and at most 10 s.
-    #[must_use]
     pub(crate) fn call_limit(&self) -> Duration {
         (self.ttl * 3 / 10).min(Duration::from_secs(10))
     }

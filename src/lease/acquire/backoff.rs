@@ -12,16 +12,14 @@ const PAUSE_FIRST: (Duration, Duration) = (Duration::from_millis(80), Duration::
 /// The same where nobody wakes it: of several holders none can keep the baton.
 const PAUSE_FIRST_FOR_SLOTS: (Duration, Duration) =
     (Duration::from_millis(40), Duration::from_millis(70));
-/// Pause of a waiter that nobody wakes for each that is ahead of it.
+/// Pause of a waiter that nobody wakes, per waiter ahead of it.
 const PAUSE_PER_PLACE: Duration = PAUSE_FIRST.1;
 /// Its shortest and longest pause. The first one looks more often if it has a connection.
 const PAUSE_FAR: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(20));
-/// First and longest pause after a transient error, and the longest for those
-/// who have time.
+/// First and longest pause after a transient error, and the longest for a caller that waits.
 const RETRY: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(640));
 const RETRY_WAITING: Duration = Duration::from_millis(3200);
-/// Longest sleep in the store's queue, and the longest if nobody was seen to
-/// stand in the way of those who wait there.
+/// Longest sleep in the store's queue, and the longest if the key seemed free.
 const SLEEP: Duration = Duration::from_secs(60);
 const SLEEP_IF_FREE: Duration = Duration::from_secs(1);
 

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::lock::{Claimant, Due, Key, Kind, Terms, Token, Ttl};
+use crate::store::{Turn, Waited};
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -18,24 +18,18 @@ pub enum Patience {
     Forever,
 }
 
-/// What is wanted.
+/// The lock to acquire.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Wanted {
-    /// The key.
     pub key: Key,
-    /// The lease.
     pub ttl: Ttl,
-    /// What else is asked for.
     pub terms: Terms,
     /// The due time that the lease is for, if the job is a scheduled one.
     pub due: Option<Due>,
     /// The one slot to take; without it any that is free.
     pub slot: Option<u16>,
-    /// What the lease will be held by.
     pub kind: Kind,
-    /// Who asks.
     pub claimant: Claimant,
-    /// How long to wait.
     pub patience: Patience,
     /// How long the database may take to answer at all while nothing is held.
     pub contact: Duration,
@@ -60,20 +54,20 @@ pub struct Granted {
     pub sent: Tick,
     /// Earlier attempts of unknown outcome, which a server may yet carry out.
     pub former: Vec<Owner>,
-    /// The wait that others were shown, to be taken out of the table.
+    /// The entry in the queue, which has to be removed.
     pub waiter: Option<Owner>,
 }
 
 /// Why there is no lease.
 #[derive(Clone, Debug, Hash)]
 pub enum Refusal {
-    /// Others hold the key, or it is kept shut.
+    /// Others hold the key, or it is kept closed.
     Busy(Vec<Holder>),
     /// A scheduled job is not to be run here. These rows prevent a grant, if any do.
     Excused(Excuse, Vec<Holder>),
     /// Others use the key with another number of slots.
     SlotsDiffer(Vec<Holder>),
-    /// The store has no answer.
+    /// The store has failed.
     Failed(StoreError),
     /// A signal came first.
     Interrupted(Sig),

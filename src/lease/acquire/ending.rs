@@ -1,0 +1,150 @@
+//! When an acquisition gives up, and how it cleans up.
+
+use std::time::Duration;
+
+use super::{
+    Acquisition, Activity, FORMER_MAX, LAST_WORD, LastCall, Patience, Refusal, Step, Then, backoff,
+};
+use crate::lock::State;
+use crate::store::{Call, StoreError};
+use crate::system::clock::Tick;
+
+impl Acquisition {
+    /// Returns when a call that is made now is given up: a waiter's last look
+    /// is still waited for, a first contact is not.
+    pub(super) fn limit(&self, now: Tick) -> Option<Tick> {
+        let last_word = if self.answered {
+            LAST_WORD
+        } else {
+            Duration::ZERO
+        };
+        self.deadline().map(|moment| moment.max(now) + last_word)
+    }
+
+    /// Returns until when errors are ridden out. The first contact has its
+    /// own limit; a waiter that has had an answer is patient to the end, and so is a
+    /// scheduled job, which nobody would start again.
+    pub(super) fn deadline(&self) -> Option<Tick> {
+        let end = match self.wanted.patience {
+            Patience::For(length) if self.wanted.due.is_some() => {
+                Some(self.started + length.max(self.wanted.contact))
+            }
+            Patience::For(length) if self.answered => Some(self.started + length),
+            Patience::Forever if self.answered => None,
+            _ => Some(self.started + self.wanted.contact),
+        }?;
+        let settled = self.settled.map(|moment| moment + self.wanted.contact);
+        settled.max(Some(end))
+    }
+
+    /// Returns when the time for waiting is over. Everybody waits once for a server that
+    /// settles: that begins with the first request, so a lone nightly job would be skipped.
+    pub(super) fn over(&self) -> Option<Tick> {
+        let end = match self.wanted.patience {
+            Patience::None => self.started,
+            Patience::For(length) => self.started + length,
+            Patience::Forever => return None,
+        };
+        self.settling().and(self.settled).max(Some(end))
+    }
+
+    /// Returns how long the server still settles, unless an operator has blocked the key anyway.
+    pub(crate) fn settling(&self) -> Option<Duration> {
+        let block = self
+            .holders
+            .iter()
+            .find(|row| row.state == State::Blocked)?;
+        block.is_settling().then_some(block.remaining)
+    }
+
+    pub(super) fn is_over(&self, now: Tick) -> bool {
+        self.over().is_some_and(|end| now >= end)
+    }
+
+    pub(super) fn failed(&mut self, error: StoreError, now: Tick) -> Step {
+        if self.ending.is_some() {
+            self.last_error.get_or_insert(error);
+            return self.give_up(now);
+        }
+        // A server that says "not now" has answered.
+        self.answered |= matches!(error, StoreError::Transient(_));
+        // A caller that does not wait gives up if it cannot connect. Any other temporary
+        // error is retried within the connect timeout.
+        let hopeless = match &error {
+            // But not after a first connection: the server may be restarting, and the
+            // request may have taken effect.
+            StoreError::Unreachable(_) => {
+                self.wanted.patience == Patience::None && !self.answered && self.failures == 0
+            }
+            // A failover may be under way. A caller that does not wait fails at once.
+            StoreError::ReadOnly(_) => !self.seen && self.wanted.patience == Patience::None,
+            other => !other.may_pass(),
+        };
+        // Do not wait forever for a server that was never seen writable.
+        let deadline = match &error {
+            StoreError::ReadOnly(_) if !self.seen && self.wanted.due.is_none() => {
+                Some(self.started + self.wanted.contact)
+            }
+            _ => self.deadline(),
+        };
+        if hopeless || deadline.is_some_and(|moment| now >= moment) {
+            return self.end(Refusal::Failed(error), now);
+        }
+        self.former
+            .drain(..self.former.len().saturating_sub(FORMER_MAX));
+        self.last_error = Some(error);
+        self.vanished = 0;
+        self.failures = self.failures.saturating_add(1);
+        self.pause(self.failures, now)
+    }
+
+    /// Waits before the next attempt, longer each time.
+    pub(super) fn pause(&mut self, times: u32, now: Tick) -> Step {
+        let pause = backoff::after_failures(times, self.wanted.patience);
+        let pause = self.chance.jitter(pause);
+        self.activity = Activity::Pausing {
+            until: now + pause,
+            then: Then::Acquire,
+        };
+        Step::Wait
+    }
+
+    pub(super) fn give_up(&mut self, now: Tick) -> Step {
+        let refusal = self.no_answer();
+        self.end(refusal, now)
+    }
+
+    pub(super) fn no_answer(&mut self) -> Refusal {
+        if let Some(LastCall::Signal(sig)) = self.ending {
+            return Refusal::Interrupted(sig);
+        }
+        Refusal::Failed(self.last_error.take().unwrap_or_else(|| {
+            StoreError::Unreachable(format!(
+                "no answer from the database within {}",
+                humantime::format_duration(self.wanted.contact)
+            ))
+        }))
+    }
+
+    /// Ends, after removing whatever earlier attempts have left.
+    pub(super) fn end(&mut self, refusal: Refusal, now: Tick) -> Step {
+        self.former
+            .extend(self.waiter.take().map(|waiter| waiter.id));
+        if self.former.is_empty() {
+            return Step::End(refusal);
+        }
+        let former = std::mem::take(&mut self.former);
+        let key = self.wanted.key.clone();
+        self.tidy(Call::Forget(key, former), refusal, now)
+    }
+
+    pub(super) fn tidy(&mut self, call: Call, refusal: Refusal, now: Tick) -> Step {
+        self.activity = Activity::Tidying {
+            give_up: now + LAST_WORD,
+            call: Box::new(call.clone()),
+            retries: 3,
+            refusal,
+        };
+        Step::Ask(call)
+    }
+}

@@ -1,0 +1,85 @@
+//! Waiting for a busy key.
+
+use std::time::Duration;
+
+use super::{Acquisition, Activity, Step, Then, backoff};
+use crate::lock::{Owner, Waiter};
+use crate::store::{Call, Turn, Waited};
+use crate::system::clock::Tick;
+
+impl Acquisition {
+    /// Waits in the store's queue for as long as nothing else is due.
+    pub(super) fn queue(&mut self, now: Tick) -> Step {
+        self.yields = false;
+        let claimant = &self.wanted.claimant;
+        let waiter = self.waiter.take().unwrap_or_else(|| Waiter {
+            id: self.chance.owner(),
+            key: self.wanted.key.clone(),
+            host: claimant.host.clone(),
+            pid: claimant.pid,
+            user: claimant.user.clone(),
+            waiting: now - self.started,
+        });
+        let mut limit = backoff::in_queue(self.place, self.soonest());
+        if let Some(end) = self.over() {
+            limit = limit.min(end - now);
+        }
+        self.waiter = Some(waiter.clone());
+        self.ask(Call::Wait(waiter, limit), now)
+    }
+
+    pub(super) fn waited(&mut self, waited: Waited, now: Tick) -> Step {
+        self.failures = 0;
+        self.place = waited.place.or(self.place);
+        self.is_far = waited.turn == Turn::Far;
+        if self.ending.is_some() {
+            return self.give_up(now);
+        }
+        let then = match waited.turn {
+            Turn::Look => return self.look(now),
+            Turn::First | Turn::NoQueue => Then::Look,
+            Turn::Far => Then::Queue,
+        };
+        let pause = backoff::while_busy(waited, self.wanted.terms.slots, self.looks);
+        let mut pause = self.chance.jitter(pause);
+        // A waiter far back leaves it to those ahead to notice an expiry.
+        if let (Then::Look, Some(soonest)) = (then, self.soonest()) {
+            pause = pause.min(soonest + Duration::from_millis(1));
+        }
+        let until = now + pause;
+        self.activity = match self.over() {
+            Some(end) if end <= until => Activity::Pausing {
+                until: end,
+                then: Then::Look,
+            },
+            _ => Activity::Pausing { until, then },
+        };
+        Step::Wait
+    }
+
+    /// Returns the time until the first holder may expire.
+    fn soonest(&self) -> Option<Duration> {
+        self.holders.iter().map(|row| row.remaining).min()
+    }
+
+    /// Returns the waiter's id while it pauses too far back for the store to wake it.
+    pub(crate) fn far_waiter(&self) -> Option<&Owner> {
+        match self.activity {
+            Activity::Pausing {
+                then: Then::Queue | Then::Look,
+                ..
+            } if self.is_far => self.waiter.as_ref().map(|waiter| &waiter.id),
+            _ => None,
+        }
+    }
+
+    /// Ends such a pause, because the queue has moved.
+    pub(crate) fn move_up(&mut self, now: Tick) {
+        if self.far_waiter().is_some() && !self.is_over(now) {
+            self.activity = Activity::Pausing {
+                until: now,
+                then: Then::Queue,
+            };
+        }
+    }
+}
