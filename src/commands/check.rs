@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Error;
 
-use super::lease::{Answer, find, not_held};
+use super::by_hand::{find, not_held};
 use super::session::Session;
 use crate::cli::CheckArgs;
 use crate::config::{self, ConfigError};
@@ -30,56 +30,44 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
                 // The job may have been started by a dblock that wrote only the table.
                 let from_table = || store::fence(record.table.as_ref()?, &record.grant);
                 let fence = record.fence.or_else(from_table);
-                return held(session.console, args, &record.grant, left, fence.as_deref());
+                return held(session.console, args, &record.grant, left, fence);
             }
-            Reading::Not(ended) => {
-                let why = over(&key, ended);
-                return Ok(not_held(session.console, &why));
-            }
+            Reading::Not(ended) => return Ok(not_held(session.console, &over(&key, ended))),
             Reading::Unreadable(why) => why,
         },
         None => "DBLOCK_HELD does not contain its path".to_owned(),
     };
     let why = format!("cannot read the lease file for \"{key}\": {why}");
-    // What there is to warn of is said when the store is asked.
-    let nothing_to_ask = match config::settings_if_any(&args.store) {
-        Ok(Some(_)) => None,
-        Ok(None) => Some("no store is configured to ask instead".to_owned()),
-        // As a user who has another's HOME, for instance.
-        Err(error) => Some(format!("cannot ask a store instead: {error}")),
+    // Any warnings about the settings are printed when the store is used.
+    let obstacle = match session.sources.settings() {
+        Ok(Some(_)) => {
+            session.console.tell(&format!("{why}; asking the store"));
+            return ask(session, args, &key, &owner);
+        }
+        Ok(None) => "no store is configured to ask instead".to_owned(),
+        // For example, HOME belongs to another user.
+        Err(error) => format!("cannot ask a store instead: {error}"),
     };
-    if let Some(nothing) = nothing_to_ask {
-        return Err(ConfigError::Config(format!("{why}; {nothing}")).into());
-    }
-    session
-        .console
-        .tell(&format_args!("{why}; asking the store"));
-    ask(session, args, &key, &owner)
+    Err(ConfigError::Config(format!("{why}; {obstacle}")).into())
 }
 
 fn ask(mut session: Session, args: &CheckArgs, key: &Key, owner: &Owner) -> Result<Exit, Error> {
     match find(&mut session, key, owner)? {
-        Answer::Held(row) => {
+        Ok(row) => {
             let fence = session.settings()?.endpoint.fence(&row.grant);
-            held(
-                session.console,
-                args,
-                &row.grant,
-                row.remaining,
-                fence.as_deref(),
-            )
+            held(session.console, args, &row.grant, row.remaining, fence)
         }
-        Answer::Not(why) => Ok(not_held(session.console, &why)),
+        Err(why) => Ok(not_held(session.console, &why)),
     }
 }
 
-/// Answers for a lease that is held for this long at least.
+/// Reports a lease that lasts for at least `left`.
 fn held(
     console: Console,
     args: &CheckArgs,
     grant: &Grant,
     left: Duration,
-    fence: Option<&str>,
+    fence: Option<String>,
 ) -> Result<Exit, Error> {
     let key = &grant.key;
     if args.min_left.is_some_and(|least| left < least) {
@@ -99,7 +87,6 @@ fn held(
     Ok(Exit::SUCCESS)
 }
 
-/// Tells the ends of a lease apart.
 fn over(key: &Key, ended: Ended) -> String {
     match ended {
         Ended::Gone => format!("\"{key}\" is not held: the dblock that held it has ended"),

@@ -11,7 +11,7 @@ use crate::store::StoreError;
 use crate::system::processes::Ended;
 
 impl Exit {
-    /// Returns how dblock ends after a run with this outcome.
+    /// Returns the exit status for a run with this outcome.
     #[must_use]
     pub fn after(outcome: &Outcome) -> Self {
         match outcome {
@@ -31,9 +31,8 @@ impl Exit {
         }
     }
 
-    /// Returns how dblock ends after it has told a monitoring system, with the
-    /// statuses of such plug-ins (Monitoring Plugins Development Guidelines,
-    /// "Plugin Return Codes").
+    /// Returns the status of a monitoring plug-in (Monitoring Plugins Development
+    /// Guidelines, "Plugin Return Codes").
     #[must_use]
     pub fn after_alarm(level: Level) -> Self {
         Self::Own(match level {
@@ -44,7 +43,7 @@ impl Exit {
         })
     }
 
-    /// Returns how dblock ends after an error.
+    /// Returns the exit status for an error.
     #[must_use]
     pub fn of(error: &Error) -> Self {
         if let Some(error) = error.downcast_ref::<StoreError>() {
@@ -58,7 +57,7 @@ impl Exit {
         }
     }
 
-    /// Returns how dblock ends after an error of the store.
+    /// Returns the exit status for an error of the store.
     #[must_use]
     pub fn of_store(error: &StoreError) -> Self {
         match error {

@@ -1,25 +1,23 @@
-//! One call of dblock: its console, its settings and its store.
+//! One invocation of dblock: its console, its settings and its store.
 
 use std::time::Duration;
 
 use anyhow::Error;
 
-use crate::cli::StoreArgs;
-use crate::config::{self, ConfigError, Settings};
+use crate::cli::Command;
+use crate::config::{self, ConfigError, Settings, Sources};
 use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Logbook, Query, Token};
 use crate::output::Console;
-use crate::store::{self, End, Limits, Need, Page, Released, Store, StoreError, retry};
+use crate::store::{self, End, Feature, Limits, Need, Page, Released, Store, StoreError, retry};
 
 /// What the commands share. Settings are read, and the store is opened, when a
 /// command first asks for them.
 pub(super) struct Session {
     pub(super) console: Console,
-    args: StoreArgs,
-    /// What the store has to offer, each with the option or the command that
-    /// asks for it.
-    needs: Vec<(&'static str, Need)>,
+    pub(super) sources: Sources,
+    need: Option<(&'static str, Need)>,
     settings: Option<Settings>,
-    /// With how long to repeat a call that is not answered.
+    /// The store, and how long to retry a call to it.
     store: Option<(Box<dyn Store>, Duration)>,
 }
 
@@ -38,40 +36,40 @@ pub(super) fn last_grant<'a>(
 /// How many rows are in memory at a time.
 const PAGE: u32 = 1000;
 
-/// How many counters of skips are looked at for one key: some months of it
-/// being busy all the time.
+/// How many skip counters to read for one key: enough for months of constant contention.
 const COUNTERS: u32 = 10_000;
 
 impl Session {
-    pub(super) fn new(args: &StoreArgs, needs: Vec<(&'static str, Need)>) -> Self {
+    pub(super) fn new(command: &Command, sources: Sources) -> Self {
+        let (args, _) = command.common();
         Self {
             console: Console {
-                quiet: args.quiet,
-                verbose: args.verbose,
+                quiet: args.is_some_and(|args| args.quiet),
+                verbose: args.is_some_and(|args| args.verbose),
                 mailed: false,
             },
-            args: args.clone(),
-            needs,
+            sources,
+            need: need(command),
             settings: None,
             store: None,
         }
     }
 
-    /// Returns the settings, and says once what the user should know about them.
+    /// Returns the settings, and prints their warnings once.
     pub(super) fn settings(&mut self) -> Result<&Settings, ConfigError> {
         self.settings_if_any()?
             .ok_or_else(config::nothing_configured)
     }
 
-    /// Returns the settings if somebody has said where the lock lives.
+    /// Returns the settings if a store is configured.
     pub(super) fn settings_if_any(&mut self) -> Result<Option<&Settings>, ConfigError> {
         if self.settings.is_none()
-            && let Some(settings) = config::settings_if_any(&self.args)?
+            && let Some(settings) = self.sources.settings()?
         {
             for warning in &settings.warnings {
                 self.console.say(&format_args!("warning: {warning}"));
             }
-            if let Some(why) = store::refusal(&*settings.endpoint, &self.needs) {
+            if let Some(why) = store::refusal(&*settings.endpoint, self.need.as_slice()) {
                 return Err(ConfigError::Usage(why));
             }
             self.settings = Some(settings);
@@ -79,34 +77,31 @@ impl Session {
         Ok(self.settings.as_ref())
     }
 
-    /// Returns the store, for calls that are not to be repeated.
+    /// Returns the store, for calls that must not be retried.
     pub(super) fn store(&mut self) -> Result<&mut dyn Store, Error> {
         Ok(&mut *self.opened()?.0)
     }
 
     fn opened(&mut self) -> Result<&mut (Box<dyn Store>, Duration), Error> {
-        if self.store.is_none() {
-            let settings = self.settings()?;
-            let limits = Limits {
-                history: settings.history,
-                ..Limits::for_command(settings.connect_timeout)
-            };
-            let store = settings.open(limits);
-            self.store = Some((store, settings.connect_timeout));
-        }
-        self.store
-            .as_mut()
-            .ok_or_else(|| Error::msg("the store was not opened"))
+        let opened = match self.store.take() {
+            Some(opened) => opened,
+            None => {
+                let settings = self.settings()?;
+                let mut limits = Limits::for_command(settings.connect_timeout);
+                limits.history = settings.history;
+                (settings.open(limits), settings.connect_timeout)
+            }
+        };
+        Ok(self.store.insert(opened))
     }
 
-    /// Returns a session whose calls are made once: for those who ask again anyway.
+    /// Returns a session that never retries, for callers that poll anyway.
     pub(super) fn without_retries(mut self) -> Result<Self, Error> {
         self.opened()?.1 = Duration::ZERO;
         Ok(self)
     }
 
-    /// Makes a call to the store, repeated within the limit for a connection until
-    /// it is answered.
+    /// Calls the store, and retries until the connect timeout.
     pub(super) fn ask<T>(
         &mut self,
         mut call: impl FnMut(&mut dyn Store) -> Result<T, StoreError>,
@@ -114,8 +109,7 @@ impl Session {
         self.ask_again(|store, _| call(store))
     }
 
-    /// The same for a call that has to know whether an earlier attempt may have been
-    /// carried out.
+    /// Like `ask`, but tells the call whether an earlier attempt may have taken effect.
     pub(super) fn ask_again<T>(
         &mut self,
         mut call: impl FnMut(&mut dyn Store, bool) -> Result<T, StoreError>,
@@ -130,8 +124,7 @@ impl Session {
         self.ask(|store| store.holders(Some(key)))
     }
 
-    /// Returns the logbook of a key, or of all keys. Those that would be overdue know of a
-    /// run in progress.
+    /// Returns the logbook of a key, or of all keys. An overdue one includes any run in progress.
     pub(super) fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>, Error> {
         let mut books = self.ask(|store| store.logbooks(key))?;
         for book in books.iter_mut().filter(|book| book.is_overdue()) {
@@ -157,8 +150,7 @@ impl Session {
         }
     }
 
-    /// Asks for what people may see beside the locks. An account without the right to
-    /// it sees the locks alone.
+    /// Reads optional data. An account without the privilege for it sees only the locks.
     pub(super) fn see<T: Default>(
         &mut self,
         mut call: impl FnMut(&mut dyn Store) -> Result<T, StoreError>,
@@ -182,8 +174,7 @@ impl Session {
         Ok(lock::skipped_in_a_row(&counters, last_grant(&held, &ended)))
     }
 
-    /// Gives a lease back. A row that is gone after an attempt of unknown outcome was
-    /// given back by that one.
+    /// Releases a lease. If the row is gone after an attempt of unknown outcome, that one worked.
     pub(super) fn give_back(
         &mut self,
         grant: &Grant,
@@ -192,5 +183,44 @@ impl Session {
     ) -> Result<Released, Error> {
         let (store, limit) = self.opened()?;
         Ok(retry::give_back(&mut **store, grant, end, entry, *limit)?)
+    }
+}
+
+/// Returns what the command needs that a store may lack, with the option that asks for it.
+fn need(command: &Command) -> Option<(&'static str, Need)> {
+    let history = Need::Feature(Feature::History);
+    Some(match command {
+        Command::Run(args) => ("--ttl", Need::Ttl(args.lock.ttl)),
+        Command::Acquire(args) => ("--ttl", Need::Ttl(args.lock.ttl)),
+        Command::Renew(args) => ("--ttl", Need::Ttl(args.ttl?)),
+        Command::Check(args) if args.print_sql => ("--print-sql", Need::Feature(Feature::Sql)),
+        Command::History(_) => ("'dblock history'", history),
+        Command::Status(args) if args.max_age.is_some() => ("--max-age", history),
+        Command::Status(args) if args.max_skips.is_some() => ("--max-skips", history),
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+
+    use super::*;
+    use crate::cli::Cli;
+
+    #[test]
+    fn each_option_that_a_store_may_lack_is_named() {
+        let ttl = Need::Ttl(lock::Ttl::new(Duration::from_secs(5)).expect("a TTL"));
+        let history = Need::Feature(Feature::History);
+        for (line, option, needed) in [
+            ("run -k k --ttl 5s true", "--ttl", ttl),
+            ("acquire -k k --ttl 5s", "--ttl", ttl),
+            ("history", "'dblock history'", history),
+            ("status k --check --max-age 1s", "--max-age", history),
+        ] {
+            let words = ["dblock"].into_iter().chain(line.split(' '));
+            let command = Cli::try_parse_from(words).expect(line).command;
+            assert_eq!(need(&command), Some((option, needed)), "{line}");
+        }
     }
 }

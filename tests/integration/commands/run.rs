@@ -41,6 +41,7 @@ on_one_store!(
     verbose_says_what_happens,
     a_process_left_in_the_group_keeps_the_lock,
     report_of_an_exit,
+    report_of_lost_output,
     report_of_a_signal,
     a_note_is_shown,
     report_of_a_busy_key,
@@ -583,6 +584,25 @@ fn report_of_an_exit(store: &TestStore) {
     );
     assert_eq!(report["renewals"], 0);
     assert_eq!(report["holder"], serde_json::Value::Null);
+}
+
+fn report_of_lost_output(store: &TestStore) {
+    let run = "dblock run -k k --keep-output --report $REPORT";
+    // The second reader stalls until the report is there, so the loss is known only later.
+    let stall = "until test -s $REPORT; do sleep 0.1; done; cat >/dev/null";
+    for line in [
+        format!("{run} echo data >/dev/full"),
+        format!(
+            "rm $REPORT; {run} sh -c 'echo data >&2; head -c 70000 /dev/zero' 2>/dev/full | ({stall})"
+        ),
+    ] {
+        let (report, _) = report(
+            store,
+            store.shell(&line).env("REPORT", store.file("report")),
+        );
+        assert_eq!(report["status"], 70, "{line}");
+        assert!(report["reason"].to_string().contains("output was lost"));
+    }
 }
 
 fn report_of_a_signal(store: &TestStore) {

@@ -1,0 +1,151 @@
+//! `dblock acquire`, `renew` and `release`: leases that a script holds.
+
+use std::time::Duration;
+
+use anyhow::{Context, Error};
+
+use super::claim::Claim;
+use super::nested::enclosing_lease;
+use super::refusal::Refused;
+use super::session::Session;
+use crate::cli::{AcquireArgs, ReleaseArgs, RenewArgs};
+use crate::config;
+use crate::exit::{Exit, Status};
+use crate::lease::obtain::give_back_unused;
+use crate::lock::{Entry, Grant, Holder, Key, Kind, Owner, State, Ttl, to_millis};
+use crate::output::{self, AcquiredReport, Console, rough};
+use crate::store::{End, Released, Renewed, Revive};
+use crate::system::clock;
+
+/// A script that gives its lease back has done what it took it for.
+const FINISHED: End = End::Finished { succeeded: true };
+
+/// Takes a lock and prints its owner id. If the id cannot be written, nobody
+/// could ever release the lock, so the lease is given back.
+pub(super) fn acquire(mut session: Session, args: &AcquireArgs) -> Result<Exit, Error> {
+    let (console, claim) = (session.console, Claim::new(&args.lock, Kind::Acquire));
+    let (key, settings) = (&claim.key, session.settings()?);
+    if let Err(refused) = enclosing_lease(&claim, false, Some(settings), &config::outer_leases()?) {
+        return Ok(refused.print(console));
+    }
+    let mut events = claim.open_store(settings, settings.connect_timeout)?;
+    let claimant = config::claimant(&[], claim.note.clone());
+    let answer = claim.acquire_with_progress(claimant, None, settings, &mut events, console)?;
+    let granted = match answer {
+        Ok(granted) => granted,
+        Err(refusal) => return Ok(Refused::of(refusal, &claim).print(console)),
+    };
+    events.forget(key, granted.former);
+    let (grant, ttl) = (&granted.grant, claim.ttl.get());
+    let left = || ttl.saturating_sub(clock::now() - granted.sent);
+    // The script must have time to use the id.
+    let (status, why) = if left() <= ttl / 2 {
+        let why = "the database took too long to answer for this TTL";
+        (Status::Unavailable, why.to_owned())
+    } else if let Err(why) = print_owner(args, grant, left()) {
+        (
+            Status::Internal,
+            format!("cannot write the owner id: {why}"),
+        )
+    } else {
+        events.dismiss_store();
+        console.tell(&format!("\"{key}\" granted with token {}", grant.token));
+        return Ok(Exit::SUCCESS);
+    };
+    if give_back_unused(grant, &mut events, settings.connect_timeout) {
+        console.say(&format_args!("{why}; \"{key}\" was released"));
+    } else {
+        let (left, owner) = (rough(left()), &grant.owner);
+        console.say(&format_args!(
+            "{why}; \"{key}\" could not be released and expires in {left}, owner {owner}"
+        ));
+    }
+    events.dismiss_store();
+    Ok(status.into())
+}
+
+fn print_owner(args: &AcquireArgs, grant: &Grant, left: Duration) -> Result<(), Error> {
+    let text = if args.json {
+        output::json(&AcquiredReport {
+            key: &grant.key,
+            slot: grant.slot,
+            owner: &grant.owner,
+            token: grant.token,
+            ttl_ms: args.lock.ttl.as_millis(),
+            remaining_ms: to_millis(left),
+        })?
+    } else {
+        format!("{}\n", grant.owner)
+    };
+    Ok(output::deliver(&text)?)
+}
+
+pub(super) fn renew(mut session: Session, args: &RenewArgs) -> Result<Exit, Error> {
+    let console = session.console;
+    let key = args.lease.key.get().context("a key is required")?;
+    let owner = &args.lease.owner;
+    let held = match find(&mut session, key, owner)? {
+        Ok(held) => held,
+        Err(why) => return Ok(not_held(console, &why)),
+    };
+    // A row that another version wrote may have any TTL.
+    let ttl = match args.ttl {
+        Some(ttl) => ttl,
+        None => Ttl::new(held.ttl).context("cannot keep the lease's current TTL")?,
+    };
+    let why = match session.ask(|store| store.renew(&held.grant, ttl, Revive::Refused))? {
+        Renewed::Extended => {
+            console.tell(&format_args!("\"{key}\" renewed for {ttl}"));
+            return Ok(Exit::SUCCESS);
+        }
+        Renewed::Revoked(revocation) => format!("\"{key}\" was {revocation}"),
+        Renewed::Lost(rows) => why_not(key, owner, rows),
+    };
+    Ok(not_held(console, &why))
+}
+
+pub(super) fn release(mut session: Session, args: &ReleaseArgs) -> Result<Exit, Error> {
+    let key = args.lease.key.get().context("a key is required")?;
+    let owner = &args.lease.owner;
+    let mut rows = session.rows(key)?;
+    if let Some(row) = rows.iter().find(|row| row.grant.owner == *owner) {
+        match session.give_back(&row.grant, FINISHED, Entry::given_back(row).as_ref())? {
+            // The caller must learn that its work was not protected to the end.
+            Released::Released if row.state == State::Expired => {}
+            Released::Released => return Ok(Exit::SUCCESS),
+            Released::NotHeld => rows = session.rows(key)?,
+        }
+    }
+    Ok(not_held(session.console, &why_not(key, owner, rows)))
+}
+
+/// Returns the row of a held lease, or the reason why it is not held.
+pub(super) fn find(
+    session: &mut Session,
+    key: &Key,
+    owner: &Owner,
+) -> Result<Result<Holder, String>, Error> {
+    let rows = session.rows(key)?;
+    let is_own = |row: &&Holder| row.grant.owner == *owner && row.state == State::Held;
+    let own = rows.iter().find(is_own).cloned();
+    Ok(own.ok_or_else(|| why_not(key, owner, rows)))
+}
+
+fn why_not(key: &Key, owner: &Owner, mut rows: Vec<Holder>) -> String {
+    if let Some(own) = rows.iter().find(|row| row.grant.owner == *owner) {
+        return match &own.revocation {
+            Some(revocation) => format!("\"{key}\" was {revocation}"),
+            None => format!("\"{key}\" is not held: the lease has expired"),
+        };
+    }
+    rows.retain(|row| row.state.is_live());
+    match rows.is_empty() {
+        true => format!("\"{key}\" is free"),
+        false => format!("not held by that owner: {}", output::held_by(key, &rows)),
+    }
+}
+
+pub(super) fn not_held(console: Console, why: &str) -> Exit {
+    console.say(&why);
+    Status::NotHeld.into()
+}

@@ -1,0 +1,163 @@
+//! The lock that `run` or `acquire` asks for, and the messages while they wait for it.
+
+use std::io;
+use std::time::Duration;
+
+use anyhow::{Context, Error};
+
+use super::probe::BlockerProbe;
+use crate::cli::{LockArgs, WakeArg};
+use crate::config::Settings;
+use crate::lease::acquire::{Acquisition, Granted, Patience, Refusal, Wanted};
+use crate::lease::events::{Events, Incoming};
+use crate::lease::obtain::{Surroundings, obtain_from_store};
+use crate::lock::{Cause, Claimant, Due, Excuse, Key, Kind, Skip, Terms, Ttl, slot_of};
+use crate::output::{self, Console};
+use crate::store::{Call, Limits};
+use crate::system::clock::{self, Tick};
+use crate::system::signals::{self, Relay, Sig};
+
+/// How often to repeat what the command is waiting for.
+const REMINDER: Duration = Duration::from_secs(30);
+
+/// The lock options as plain values.
+pub(super) struct Claim {
+    pub key: Key,
+    pub ttl: Ttl,
+    pub terms: Terms,
+    /// The only slot that will do, if there is one.
+    pub slot: Option<u16>,
+    pub kind: Kind,
+    pub patience: Patience,
+    pub note: Option<String>,
+    pub busy_exit: u8,
+    queues: bool,
+}
+
+impl Claim {
+    pub(super) fn new(args: &LockArgs, kind: Kind) -> Self {
+        Self {
+            key: args.key.clone(),
+            ttl: args.ttl,
+            terms: Terms {
+                slots: args.slots,
+                at_least: args.at_least,
+                once_per: args.once_per,
+                lock_delay: args.lock_delay,
+            },
+            slot: args.slot_by.as_ref().map(|by| slot_of(by, args.slots)),
+            kind,
+            patience: match args.wait {
+                None => Patience::None,
+                Some(None) => Patience::Forever,
+                Some(Some(length)) => Patience::For(length),
+            },
+            note: args.note.clone(),
+            busy_exit: args.busy_exit,
+            queues: args.wake == WakeArg::Auto,
+        }
+    }
+
+    /// Starts the store's thread, with `call` as the limit for each call.
+    pub(super) fn open_store(&self, settings: &Settings, call: Duration) -> Result<Events, Error> {
+        // Before any thread, connection or job: from here on no signal is lost.
+        let relay = Relay::install().context("cannot install signal handlers")?;
+        let store = settings.open(Limits {
+            connect: settings.connect_timeout,
+            call,
+            idle: self.ttl.get(),
+            queue: self.queues,
+            history: settings.history,
+        });
+        Events::new(Some(relay), store).context("cannot wait for events")
+    }
+
+    /// Acquires the lock and keeps the user informed. A busy key counts as a skip.
+    pub(super) fn acquire_with_progress(
+        &self,
+        claimant: Claimant,
+        due: Option<&Due>,
+        settings: &Settings,
+        events: &mut Events,
+        console: Console,
+    ) -> io::Result<Result<Granted, Refusal>> {
+        let mut wanted = Wanted {
+            key: self.key.clone(),
+            ttl: self.ttl,
+            terms: self.terms,
+            due: None,
+            slot: self.slot,
+            kind: self.kind,
+            claimant,
+            patience: self.patience,
+            contact: settings.connect_timeout,
+        };
+        if let Some(due) = due {
+            wanted = wanted.scheduled(due.clone());
+        }
+        let mut command = WaitingCommand {
+            key: &self.key,
+            console,
+            remind_at: None,
+            attended: due.is_some_and(|due| due.attended),
+            probe: BlockerProbe::Idle(settings),
+        };
+        let answer = obtain_from_store(wanted, events, &mut command)?;
+        if let Err(refusal) = &answer {
+            if let Refusal::Busy(rows) | Refusal::Excused(_, rows) = refusal {
+                let mut skip = Skip::of(&self.key, rows);
+                if let Refusal::Excused(Excuse::Done { .. } | Excuse::OutOfTries(_), _) = refusal {
+                    skip.cause = Cause::Done;
+                }
+                events.ask(Call::Skip(skip));
+            }
+            events.dismiss_store();
+        }
+        Ok(answer)
+    }
+}
+
+/// A waiting command: it prints its progress, and signals end it.
+struct WaitingCommand<'a> {
+    key: &'a Key,
+    console: Console,
+    /// Set after the first message.
+    remind_at: Option<Tick>,
+    /// Whether a person is waiting without having asked to, and needs a reason at once.
+    attended: bool,
+    probe: BlockerProbe<'a>,
+}
+
+impl Surroundings for WaitingCommand<'_> {
+    fn ends(&mut self, incoming: &Incoming) -> Option<Sig> {
+        match incoming {
+            Incoming::Signal(Sig::Tstp) => signals::stop_self(Sig::Tstp.number()),
+            Incoming::Signal(sig) if sig.ends_by_default() => return Some(*sig),
+            Incoming::Answer(answer) => self.console.connected(answer.connected.as_ref()),
+            _ => {}
+        }
+        None
+    }
+
+    fn show(&mut self, machine: &Acquisition) -> Option<Tick> {
+        let now = clock::now();
+        if self.remind_at.is_none_or(|moment| now >= moment) {
+            let urgent = self.attended || self.remind_at.is_some() || machine.settling().is_some();
+            let line = match (machine.last_error(), machine.holders()) {
+                (Some(error), _) if self.attended => {
+                    Some(format!("{error}; waiting for the store"))
+                }
+                (_, []) => None,
+                (_, holders) => Some(output::waiting(self.key, holders, machine.place())),
+            };
+            self.remind_at = line.as_ref().map(|_| now + REMINDER);
+            match line {
+                Some(line) if urgent => self.console.waiting(&line),
+                Some(line) => self.console.tell(&line),
+                None => {}
+            }
+        }
+        let probe_at = self.probe.advance(machine.asking_since(), self.console);
+        self.remind_at.into_iter().chain(probe_at).min()
+    }
+}

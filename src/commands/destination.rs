@@ -1,0 +1,41 @@
+//! Where a command's output goes: a terminal or a file.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::Path;
+
+use crate::config::{self, ConfigError};
+use crate::output::Screen;
+use crate::system::files::expand_home;
+
+/// Returns the terminal on standard output, if it is one.
+pub(super) fn screen() -> Option<Screen> {
+    Screen::of_stdout(config::wants_colors())
+}
+
+/// Replaces a file atomically. A link stays a link, and a device or a pipe is written to.
+pub(super) fn replace(path: &Path, text: &str) -> Result<(), ConfigError> {
+    let path = &expand_home(path);
+    let written = match fs::metadata(path) {
+        Ok(facts) if !facts.is_file() => fs::write(path, text),
+        Ok(_) => fs::canonicalize(path).and_then(|path| exchange(&path, text)),
+        Err(_) => exchange(path, text),
+    };
+    written
+        .map_err(|error| ConfigError::Config(format!("cannot write {}: {error}", path.display())))
+}
+
+fn exchange(path: &Path, text: &str) -> io::Result<()> {
+    let mut beside = path.as_os_str().to_owned();
+    beside.push(format!(".{}.tmp", std::process::id()));
+    // Never open an existing file: in a shared directory it may be another user's link.
+    // It may also be left over from an earlier process with this pid.
+    let mut file = File::create_new(&beside).or_else(|_| {
+        fs::remove_file(&beside)?;
+        File::create_new(&beside)
+    })?;
+    let done = file
+        .write_all(text.as_bytes())
+        .and_then(|()| fs::rename(&beside, path));
+    done.inspect_err(|_| drop(fs::remove_file(&beside)))
+}

@@ -1,0 +1,163 @@
+//! What follows a run, with or without a job: `--report` and the hooks. Their failures are
+//! warnings, and never change the exit status.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use nix::libc::O_NONBLOCK;
+
+use crate::commands::refusal::{RefusalKind, Refused};
+use crate::exit::Exit;
+use crate::job::child::Helper;
+use crate::lease::events::{Events, Incoming};
+use crate::lock::{Key, to_millis};
+use crate::output::{self, Console, RunReport, StatusRow};
+use crate::system::clock;
+use crate::system::files::expand_home;
+use crate::system::processes::Ended;
+use crate::system::signals::Sig;
+
+/// How long a hook may take.
+const LIMIT: Duration = Duration::from_secs(10);
+/// How often to check whether it has ended.
+const POLL: Duration = Duration::from_millis(10);
+
+pub(super) struct Epilogue {
+    pub key: Key,
+    pub report: Option<PathBuf>,
+    pub on_busy: Option<OsString>,
+    pub on_lost: Option<OsString>,
+    pub on_failure: Option<OsString>,
+    /// The variables that neither the job nor a hook may see.
+    pub hidden: &'static [&'static str],
+}
+
+pub(super) enum Hook {
+    Busy,
+    Lost,
+    Failure,
+}
+
+impl Epilogue {
+    /// Ends a run that did not get its lock: message, report, hook.
+    pub(super) fn refuse(
+        &self,
+        refused: Refused,
+        waited: Duration,
+        console: Console,
+        events: Option<&mut Events>,
+    ) -> Exit {
+        let exit = refused.print(console);
+        let (outcome, hook) = match refused.kind {
+            RefusalKind::Busy | RefusalKind::Overrun => ("busy", Some(Hook::Busy)),
+            RefusalKind::Served => ("served", None),
+            RefusalKind::OutOfTries => ("out-of-tries", None),
+            RefusalKind::Interrupted => ("interrupted", None),
+            RefusalKind::Error => ("error", Some(Hook::Failure)),
+        };
+        let holder = refused.holder.as_deref();
+        let report = RunReport {
+            outcome,
+            status: exit.status(),
+            signal: exit.signal(),
+            key: &self.key,
+            slot: None,
+            owner: None,
+            token: None,
+            acquired_at: None,
+            waited_ms: to_millis(waited),
+            held_ms: None,
+            renewals: 0,
+            reason: refused.reason,
+            holder: holder.map(|row| StatusRow::new(row, &[])),
+        };
+        self.write_report(&report, console);
+        let Some(hook) = hook else { return exit };
+        let mut variables = vec![("DBLOCK_WAITED_MS", report.waited_ms.to_string())];
+        if let Some(row) = holder {
+            let who = &row.claimant;
+            variables.extend([
+                ("DBLOCK_HOLDER_HOST", who.host.clone()),
+                ("DBLOCK_HOLDER_PID", who.pid.to_string()),
+                ("DBLOCK_HOLDER_USER", who.user.clone()),
+                ("DBLOCK_HOLDER_COMMAND", who.command.clone()),
+                ("DBLOCK_HOLDER_NOTE", who.note.clone().unwrap_or_default()),
+                ("DBLOCK_HOLDER_OWNER", row.grant.owner.to_string()),
+                ("DBLOCK_HOLDER_HELD_MS", to_millis(row.held).to_string()),
+            ]);
+        }
+        self.run_hook(hook, &report, variables, console, events);
+        exit
+    }
+
+    pub(super) fn write_report(&self, report: &RunReport<'_>, console: Console) {
+        let Some(path) = &self.report else { return };
+        let write = || -> io::Result<()> {
+            let text = output::json(report)?;
+            let mut options = File::options();
+            options.write(true).create(true).truncate(true);
+            // A pipe without a reader must not block dblock.
+            let mut file = options.custom_flags(O_NONBLOCK).open(expand_home(path))?;
+            file.write_all(text.as_bytes())
+        };
+        if let Err(error) = write() {
+            let path = path.display();
+            console.say(&format!("warning: cannot write the report {path}: {error}"));
+        }
+    }
+
+    /// Runs the hook, if it was given. It prints to standard error: standard output is the job's.
+    pub(super) fn run_hook(
+        &self,
+        hook: Hook,
+        report: &RunReport<'_>,
+        mut variables: Vec<(&'static str, String)>,
+        console: Console,
+        events: Option<&mut Events>,
+    ) {
+        let (option, command) = match hook {
+            Hook::Busy => ("--on-busy", &self.on_busy),
+            Hook::Lost => ("--on-lost", &self.on_lost),
+            Hook::Failure => ("--on-failure", &self.on_failure),
+        };
+        let Some(command) = command else { return };
+        variables.extend([
+            ("DBLOCK_KEY", self.key.to_string()),
+            ("DBLOCK_OUTCOME", report.outcome.to_owned()),
+            ("DBLOCK_REASON", report.reason.clone().unwrap_or_default()),
+        ]);
+        let problem = Helper::start(command, self.hidden, &variables)
+            .and_then(|helper| await_hook(helper, events))
+            .unwrap_or_else(|error| Some(format!("could not be run: {error}")));
+        if let Some(problem) = problem {
+            console.say(&format_args!("warning: the {option} command {problem}"));
+        }
+    }
+}
+
+/// Returns what went wrong with the hook, if anything.
+fn await_hook(mut helper: Helper, mut events: Option<&mut Events>) -> io::Result<Option<String>> {
+    let give_up = clock::now() + LIMIT;
+    let problem = loop {
+        if let Some(ended) = helper.ended()? {
+            return Ok((ended != Ended::Exited(0)).then(|| format!("failed: {ended}")));
+        }
+        if clock::now() >= give_up {
+            break format!("took longer than {}s and was killed", LIMIT.as_secs());
+        }
+        let Some(events) = &mut events else {
+            clock::pause(POLL);
+            continue;
+        };
+        let happened = events.wait(Some(clock::now() + POLL), None)?;
+        let mut signals = happened.iter().filter_map(Incoming::signal);
+        if signals.any(Sig::ends_by_default) {
+            break "was killed, because a signal asked dblock to stop".to_owned();
+        }
+    };
+    helper.kill().map(|()| Some(problem))
+}

@@ -1,0 +1,96 @@
+//! Everything that a job needs, set up before the lock is requested: a system that
+//! cannot run the job must not take its lock.
+
+use std::io::ErrorKind;
+
+use anyhow::{Context, Error};
+
+use super::spec::RunSpec;
+use crate::config::{self, ConfigError, Settings};
+use crate::job::capture::Capture;
+use crate::job::guard::Guard;
+use crate::job::lease_file::LeaseFile;
+use crate::job::nesting::Outer;
+use crate::lease::events::Events;
+use crate::lock::{Claimant, Due};
+use crate::output::Console;
+use crate::system::processes;
+use crate::system::terminal::Terminal;
+
+pub(super) struct Equipment {
+    pub console: Console,
+    pub claimant: Claimant,
+    pub due: Option<Due>,
+    /// The leases of the enclosing jobs.
+    pub outers: Vec<Outer>,
+    pub lease_file: LeaseFile,
+    pub events: Events,
+    pub guard: Guard,
+    pub capture: Option<Capture>,
+    pub terminal: Option<Terminal>,
+}
+
+impl Equipment {
+    pub(super) fn prepare(
+        spec: &RunSpec,
+        settings: &Settings,
+        mut console: Console,
+        (guard, capture): (Guard, Option<Capture>),
+        outers: Vec<Outer>,
+    ) -> Result<Self, Error> {
+        // First, so that the store connects while the guard starts and the rest is set up.
+        let call_limit = spec.plan.lease.line.call_limit();
+        let events = spec.claim.open_store(settings, call_limit)?;
+        let due = spec.due();
+        console.mailed = due.as_ref().is_some_and(|due| !due.attended);
+        let mut kit = Self {
+            console,
+            claimant: config::claimant(&spec.command, spec.claim.note.clone()),
+            due,
+            outers,
+            lease_file: lease_file()?,
+            events,
+            guard,
+            capture,
+            terminal: Terminal::open(),
+        };
+        let ready = kit.guard.confirm();
+        ready.context("cannot start the guard process")?;
+        Ok(kit)
+    }
+}
+
+/// Starts the guard process, if it will be able to see the job's processes, and the
+/// process for the job's output if an option needs it.
+pub(super) fn fork_helpers(spec: &RunSpec) -> Result<(Guard, Option<Capture>), Error> {
+    processes::check_view().map_err(|why| {
+        ConfigError::Config(format!(
+            "cannot see the processes of a job, so it could outlive its lock: {why}"
+        ))
+    })?;
+    let (capture, pipes) = (spec.keep_output || spec.output_on_failure)
+        .then(|| Capture::fork(spec.output_on_failure))
+        .transpose()
+        .context("cannot start the process for the job's output")?
+        .unzip();
+    let guard = Guard::fork(|inherited| {
+        // First, or the pipes would pass for a pipeline of the user's.
+        let job = spec.job(inherited);
+        if let Some(pipes) = pipes {
+            pipes.install();
+        }
+        job
+    });
+    Ok((guard.context("cannot start the guard process")?, capture))
+}
+
+fn lease_file() -> Result<LeaseFile, Error> {
+    LeaseFile::new().map_err(|error| match error.kind() {
+        ErrorKind::FileTooLarge => {
+            let text = "the file size limit is too small for the lease file; raise it to at least \
+                        8 KiB (ulimit -f, LimitFSIZE=)";
+            ConfigError::Config(text.to_owned()).into()
+        }
+        _ => Error::new(error).context("cannot create the lease file in memory"),
+    })
+}

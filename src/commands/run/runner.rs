@@ -1,0 +1,380 @@
+//! A job under its lease: carries out what [`crate::job::supervisor`] decides.
+
+use std::collections::VecDeque;
+use std::io;
+use std::time::Duration;
+
+use anyhow::Error;
+use nix::unistd::getpgrp;
+
+use super::delivery::Delivery;
+use super::epilogue::Hook;
+use super::equipment::Equipment;
+use super::spec::RunSpec;
+use crate::exit::{Exit, Status};
+use crate::job::guard::Report;
+use crate::job::lease_file::{LeaseFileLocation, Record};
+use crate::job::nesting::{self, Outer};
+use crate::job::outcome::{Outcome, StartFault};
+use crate::job::supervisor::{Action, Event, Naming, Note, Supervisor};
+use crate::lease::acquire::Granted;
+use crate::lease::events::Incoming;
+use crate::lock::{Entry, Grant, Kind, Owner, fit, to_millis};
+use crate::output::{self, RunReport};
+use crate::store::{Call, Endpoint, Released, Reply};
+use crate::system::clock::{self, Tick};
+use crate::system::processes::Ended;
+use crate::system::signals::{self, Sig};
+use crate::system::terminal;
+
+/// How often to check the processes of a job whose guard has died.
+const POLL: Duration = Duration::from_millis(20);
+
+pub(super) struct Runner<'a> {
+    spec: &'a RunSpec,
+    kit: Equipment,
+    record: Record,
+    /// When the granted request was sent.
+    sent: Tick,
+    /// Earlier attempts that may have left a row.
+    former: Vec<Owner>,
+    waited: Duration,
+    granted_at: Tick,
+    gone_at: Option<Tick>,
+    renewals: u64,
+    /// Why the guard was asked to name the survivors.
+    naming: Option<Naming>,
+}
+
+impl<'a> Runner<'a> {
+    pub(super) fn new(
+        spec: &'a RunSpec,
+        kit: Equipment,
+        granted: Granted,
+        waited: Duration,
+        store: &dyn Endpoint,
+    ) -> Self {
+        let (grant, took) = (granted.grant, output::exactly(waited));
+        kit.console.tell(&format_args!(
+            "\"{}\" granted with token {} to owner {} in {took}",
+            grant.key, grant.token, grant.owner
+        ));
+        Self {
+            spec,
+            kit,
+            record: Record {
+                slots: spec.claim.terms.slots,
+                ttl: spec.claim.ttl.get(),
+                fence: store.fence(&grant),
+                table: store.table(),
+                grant,
+            },
+            sent: granted.sent,
+            former: granted.former,
+            waited,
+            granted_at: clock::now(),
+            gone_at: None,
+            renewals: 0,
+            naming: None,
+        }
+    }
+
+    /// Runs the job and releases the lock. Then come its output, the report and the hook.
+    pub(super) fn run_job(mut self) -> Result<Exit, Error> {
+        let (console, epilogue) = (self.kit.console, &self.spec.epilogue);
+        let acquired_at = epilogue.report.as_ref().map(|_| output::time_of_day());
+        let outcome = self.supervise()?;
+        let (grant, held_ms) = (&self.record.grant, to_millis(self.held()));
+        let (exit, reason) = (Exit::after(&outcome), self.reason(&outcome));
+        let is_zero = outcome == Outcome::Ended(Ended::Exited(0));
+        let succeeded = is_zero || self.spec.plan.accepted.contains(&outcome);
+
+        let events = &mut self.kit.events;
+        let mut delivery = Delivery::begin(self.kit.capture, succeeded, events);
+        if self.spec.keep_output && !succeeded {
+            delivery.keep(grant, console, events);
+        }
+        // The store disconnects while the guard exits.
+        events.close_store();
+        self.kit.guard.dismiss();
+        events.dismiss_store();
+
+        if let Some(reason) = &reason {
+            console.say(reason);
+        }
+        // The job could not see that its writes failed, so dblock fails in its place.
+        let verdict = |delivery: &Delivery| match delivery.loss() {
+            Some(loss) if is_zero => (Status::Internal.into(), Some(loss)),
+            _ => (exit, reason.clone()),
+        };
+        let report = |(exit, reason): (Exit, Option<String>)| RunReport {
+            outcome: outcome.ending().as_str(),
+            status: exit.status(),
+            signal: exit.signal(),
+            key: &grant.key,
+            slot: Some(grant.slot),
+            owner: Some(&grant.owner),
+            token: Some(grant.token),
+            acquired_at: acquired_at.clone(),
+            waited_ms: to_millis(self.waited),
+            held_ms: Some(held_ms),
+            renewals: self.renewals,
+            reason,
+            holder: None,
+        };
+        let mut written = report(verdict(&delivery));
+        epilogue.write_report(&written, console);
+
+        if !succeeded && !matches!(outcome, Outcome::Interrupted(_)) {
+            if let Outcome::Ended(ended) = outcome {
+                written.reason = Some(format!("the job under \"{}\" failed: {ended}", grant.key));
+            }
+            let is_lost = matches!(outcome, Outcome::Lost(..));
+            let hook = if is_lost { Hook::Lost } else { Hook::Failure };
+            let mut variables = grant_variables(grant);
+            variables.push(("DBLOCK_RAN_MS", held_ms.to_string()));
+            epilogue.run_hook(hook, &written, variables, console, Some(events));
+        }
+
+        // After a stopped job dblock exits at once: the output arrives without it.
+        if let Outcome::Ended(Ended::Exited(_)) = outcome {
+            delivery.await_reader(events);
+        }
+        delivery.print_faults(console);
+        // Behind a slow reader, output can be lost after the report was written.
+        let (exit, reason) = verdict(&delivery);
+        if exit.status() != written.status {
+            epilogue.write_report(&report((exit, reason)), console);
+        }
+        Ok(exit)
+    }
+
+    fn supervise(&mut self) -> io::Result<Outcome> {
+        let (mut machine, first) = Supervisor::begin(self.spec.plan, self.sent, clock::now());
+        let mut actions = VecDeque::from(first);
+        loop {
+            self.kit
+                .lease_file
+                .publish(&self.record, machine.standing());
+            let mut events = Vec::new();
+            while events.is_empty()
+                && let Some(action) = actions.pop_front()
+            {
+                if let Action::Finish(outcome) = action {
+                    return Ok(outcome);
+                }
+                events.extend(self.carry_out(action, &machine));
+            }
+            let mut incoming = Vec::new();
+            if events.is_empty() {
+                let soon = self.kit.guard.must_look().then(|| clock::now() + POLL);
+                let until = machine.wake_at().into_iter().chain(soon).min();
+                incoming = self.kit.events.wait(until, self.kit.guard.socket())?;
+            }
+            // Read the clock before the guard's reports. If dblock is stopped after this line,
+            // the machine must learn what the guard saw meanwhile before it sees the later time.
+            let now = clock::now();
+            // The reports come first: they happened before dblock woke up.
+            for report in self.kit.guard.reports() {
+                events.extend(self.on_report(report));
+            }
+            events.extend(incoming.into_iter().filter_map(|one| self.on_incoming(one)));
+            actions.extend(machine.hear(events, now));
+        }
+    }
+
+    fn on_incoming(&self, incoming: Incoming) -> Option<Event> {
+        match incoming {
+            Incoming::Signal(Sig::Child) | Incoming::Guard => None,
+            Incoming::Signal(sig) => Some(Event::Signal(sig)),
+            Incoming::Answer(answer) => {
+                if let Reply::Released(Ok(Released::Released)) = answer.reply {
+                    let key = &self.record.grant.key;
+                    self.kit.console.tell(&format_args!("\"{key}\" released"));
+                }
+                self.kit.console.connected(answer.connected.as_ref());
+                Some(Event::Answer(answer.sent, answer.reply))
+            }
+            Incoming::Timer => Some(Event::Timer),
+        }
+    }
+
+    fn on_report(&mut self, report: Report) -> Option<Event> {
+        if let Report::NotStarted(_) | Report::Left | Report::Gone = report {
+            // The keyboard's signals now reach dblock, and through it any leftovers.
+            self.take_terminal_back();
+        }
+        Some(match report {
+            Report::Ready => return None,
+            Report::Started(_) => Event::Started,
+            Report::NotStarted(fault) => Event::NotStarted(fault),
+            // The job needs the terminal and dblock has it: a shell brings a running
+            // background job to the foreground without a signal.
+            Report::Stopped(Some(number))
+                if signals::lacks_terminal(number) && self.hand_terminal_over() =>
+            {
+                self.kit.guard.forward(Sig::Cont);
+                return None;
+            }
+            Report::Stopped(by_terminal) => Event::JobStopped(by_terminal),
+            Report::Continued => Event::JobContinued,
+            Report::Interrupted(number) => Event::JobInterrupted(number),
+            Report::Ended(ended) => Event::JobEnded(ended),
+            Report::Left => Event::JobLeft,
+            Report::Expired => Event::GuardExpired,
+            Report::Survivors(pids) => {
+                let (key, why) = (&self.record.grant.key, self.naming.take()?);
+                self.kit.console.survivors(key, why, &pids);
+                return None;
+            }
+            Report::Gone => {
+                self.gone_at = Some(clock::now());
+                Event::JobGone
+            }
+            Report::Dead => Event::GuardDied,
+        })
+    }
+
+    fn take_terminal_back(&self) {
+        if let Some(terminal) = &self.kit.terminal {
+            terminal.take_back(self.kit.guard.leader());
+        }
+    }
+
+    /// Gives the job the terminal if a shell has put dblock into its
+    /// foreground. Returns whether it had.
+    fn hand_terminal_over(&mut self) -> bool {
+        let handed_over = match (&self.kit.terminal, self.kit.guard.leader()) {
+            (Some(terminal), Some(leader)) => terminal.hand_over(leader),
+            _ => false,
+        };
+        if handed_over && terminal::is_orphaned() {
+            self.kit.guard.orphan_job();
+        }
+        handed_over
+    }
+
+    /// Makes the kernel stop the job exactly when it would stop dblock. The exception is a
+    /// job in a pipeline, whose stop is the only sign that it needs the terminal.
+    fn align_job(&mut self) {
+        let waits = terminal::in_pipeline()
+            && (self.kit.terminal.as_ref()).is_some_and(|tty| tty.is_in_foreground(getpgrp()));
+        if !waits && terminal::is_orphaned() {
+            self.kit.guard.orphan_job();
+        }
+    }
+
+    /// Returns the event that the action causes at once, if any.
+    fn carry_out(&mut self, action: Action, machine: &Supervisor) -> Option<Event> {
+        let (grant, events) = (&self.record.grant, &self.kit.events);
+        match action {
+            Action::Start(deadline) => return self.start(deadline).err().map(Event::NotStarted),
+            Action::Extend(deadline) => self.kit.guard.extend(deadline),
+            Action::Renew => events.ask(Call::Renew(grant.clone(), self.spec.claim.ttl)),
+            Action::Release(end) => {
+                events.forget(&grant.key, std::mem::take(&mut self.former));
+                let entry = machine.outcome().map(|outcome| self.entry(outcome));
+                events.ask(match (&self.kit.due, entry) {
+                    (Some(due), Some(entry)) => Call::Conclude(Box::new(due.clone()), end, entry),
+                    (_, entry) => Call::Release(grant.clone(), end, entry),
+                });
+            }
+            Action::Forward(Sig::Cont) | Action::Resume => {
+                self.hand_terminal_over();
+                self.kit.guard.forward(Sig::Cont);
+            }
+            Action::Forward(sig) => self.kit.guard.forward(sig),
+            Action::Terminate(scope) => self.kit.guard.terminate(scope),
+            Action::Kill(scope) => self.kit.guard.kill(scope, machine.guard_patience()),
+            Action::Name(why) => {
+                self.naming = Some(why);
+                self.kit.guard.name_survivors();
+            }
+            Action::StopSelf => return self.stop(|| signals::stop_self(Sig::Tstp.number())),
+            Action::StopGroup(number) => return self.stop(|| signals::stop_group(number)),
+            Action::ContinueGroup => signals::continue_group(),
+            Action::SignalGroup(number) => signals::send_to_group(number),
+            Action::Say(note) => {
+                self.renewals += u64::from(matches!(note, Note::Renewed(_)));
+                self.kit.console.note(&grant.key, &note);
+            }
+            Action::Record(outcome) => events.ask(Call::Record(self.entry(&outcome))),
+            // `supervise` ends on it.
+            Action::Finish(_) => {}
+        }
+        None
+    }
+
+    fn start(&mut self, deadline: Tick) -> Result<(), StartFault> {
+        self.align_job();
+        let place = self.kit.lease_file.place();
+        let mut held = self.kit.outers.clone();
+        held.push(Outer {
+            key: self.record.grant.key.clone(),
+            owner: self.record.grant.owner.clone(),
+            place: Some(*place),
+        });
+        let mut variables = job_variables(&self.record, place);
+        variables.push(("DBLOCK_HELD".to_owned(), nesting::encode(&held)));
+        self.kit.guard.start(variables, deadline)
+    }
+
+    /// Stops along with the job until both are continued. If the shell that could continue
+    /// them has ended, dblock carries on, and the kernel must not stop the job again.
+    fn stop(&mut self, stop: impl FnOnce()) -> Option<Event> {
+        self.take_terminal_back();
+        if terminal::is_orphaned() {
+            self.align_job();
+        } else {
+            stop();
+        }
+        Some(Event::Signal(Sig::Cont))
+    }
+
+    /// Explains an outcome that the exit status alone does not.
+    fn reason(&self, outcome: &Outcome) -> Option<String> {
+        let timeout = self.spec.plan.timeout.unwrap_or_default();
+        output::why_ended(&self.record.grant.key, timeout, outcome)
+    }
+
+    /// Returns the run's entry for the history.
+    fn entry(&self, outcome: &Outcome) -> Box<Entry> {
+        let (grant, claimant) = (self.record.grant.clone(), self.kit.claimant.clone());
+        let exit = Exit::after(outcome);
+        Box::new(Entry {
+            status: exit.status(),
+            signal: exit.signal(),
+            reason: match self.spec.plan.accepted.contains(outcome) {
+                true => Some(Entry::ACCEPTED.to_owned()),
+                false => self.reason(outcome).map(|reason| fit(&reason)),
+            },
+            waited: Some(self.waited),
+            held: self.held(),
+            renewals: self.renewals,
+            ..Entry::new(grant, Kind::Run, claimant, outcome.ending())
+        })
+    }
+
+    /// Returns the time from the grant to the end of the job, or until now.
+    fn held(&self) -> Duration {
+        self.gone_at.unwrap_or_else(clock::now) - self.granted_at
+    }
+}
+
+fn grant_variables(grant: &Grant) -> Vec<(&'static str, String)> {
+    vec![
+        ("DBLOCK_SLOT", grant.slot.to_string()),
+        ("DBLOCK_OWNER", grant.owner.to_string()),
+        ("DBLOCK_TOKEN", grant.token.to_string()),
+    ]
+}
+
+/// Returns the variables that describe a job's lease.
+pub(super) fn job_variables(record: &Record, place: &LeaseFileLocation) -> Vec<(String, String)> {
+    let all = grant_variables(&record.grant).into_iter().chain([
+        ("DBLOCK_KEY", record.grant.key.to_string()),
+        ("DBLOCK_TTL_MS", to_millis(record.ttl).to_string()),
+        ("DBLOCK_LEASE", place.path().display().to_string()),
+    ]);
+    all.map(|(name, value)| (name.to_owned(), value)).collect()
+}

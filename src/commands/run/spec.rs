@@ -1,0 +1,104 @@
+//! The arguments of `dblock run` as plain values. Nothing after this reads the command line.
+
+use std::ffi::OsString;
+
+use nix::unistd::getpgrp;
+
+use super::epilogue::Epilogue;
+use crate::cli::{LeftoversArg, RunArgs};
+use crate::commands::claim::Claim;
+use crate::job::child::JobSpec;
+use crate::job::outcome::Accepted;
+use crate::job::supervisor::{Leftovers, RunPlan};
+use crate::lease::hold::LeasePlan;
+use crate::lease::{GraceError, Timeline};
+use crate::lock::{Due, Every, Kind};
+use crate::system::signals::Inherited;
+use crate::system::terminal;
+use crate::{config, output};
+
+pub(super) struct RunSpec {
+    pub claim: Claim,
+    pub plan: RunPlan,
+    pub epilogue: Epilogue,
+    pub command: Vec<OsString>,
+    pub reentrant: bool,
+    pub keep_output: bool,
+    pub output_on_failure: bool,
+    /// The given options that have no effect under the lease of an enclosing job.
+    pub need_own_lease: Vec<&'static str>,
+    every: Option<Every>,
+    tries: Option<u16>,
+}
+
+impl RunSpec {
+    pub(super) fn new(args: &RunArgs) -> Result<Self, GraceError> {
+        let need_own_lease = [
+            args.timeout.map(|_| "--timeout"),
+            args.kill_after.map(|_| "--kill-after"),
+            args.report.as_ref().map(|_| "--report"),
+            args.on_lost.as_ref().map(|_| "--on-lost"),
+            args.on_failure.as_ref().map(|_| "--on-failure"),
+        ];
+        Ok(Self {
+            claim: Claim::new(&args.lock, Kind::Run),
+            plan: RunPlan {
+                lease: LeasePlan {
+                    line: Timeline::new(args.lock.ttl, args.kill_after)?,
+                    delays_after_loss: !args.lock.lock_delay.is_zero(),
+                },
+                timeout: args.timeout,
+                runs_once: args.every.is_some() || args.lock.once_per.is_some(),
+                accepted: Accepted::new(&args.success_exit),
+                leftovers: match args.leftovers {
+                    LeftoversArg::Wait => Leftovers::Wait,
+                    LeftoversArg::Kill => Leftovers::Kill,
+                    LeftoversArg::Leave => Leftovers::Leave,
+                },
+            },
+            epilogue: Epilogue {
+                key: args.lock.key.clone(),
+                report: args.report.clone(),
+                on_busy: args.on_busy.clone(),
+                on_lost: args.on_lost.clone(),
+                on_failure: args.on_failure.clone(),
+                hidden: match args.pass_credentials {
+                    true => &[],
+                    false => config::credentials(),
+                },
+            },
+            command: args.command.clone(),
+            reentrant: args.reentrant,
+            keep_output: args.keep_output,
+            output_on_failure: args.output_on_failure,
+            need_own_lease: need_own_lease.into_iter().flatten().collect(),
+            every: args.every.clone(),
+            tries: args.tries,
+        })
+    }
+
+    /// Returns the due time that this start belongs to, if the job is a scheduled one.
+    pub(super) fn due(&self) -> Option<Due> {
+        let (every, now) = (self.every.clone()?, output::now());
+        let every = match every {
+            Every::Calendar(line) => Every::Calendar(line.or_in(&config::cron_zones(), now)),
+            interval => interval,
+        };
+        let mut due = Due::new(every, now);
+        due.attended = output::is_attended();
+        due.tries = self.tries;
+        Some(due)
+    }
+
+    pub(super) fn job(&self, inherited: Inherited) -> JobSpec {
+        let mut words = self.command.iter().cloned();
+        JobSpec {
+            command: words.next().unwrap_or_default(),
+            arguments: words.collect(),
+            remove: self.epilogue.hidden.to_vec(),
+            path: config::search_path(),
+            inherited,
+            heir_of: (!terminal::in_pipeline()).then(getpgrp),
+        }
+    }
+}
