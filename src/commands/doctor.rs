@@ -1,20 +1,23 @@
 //! `dblock doctor`: examines each host of the store, and tests it with a lease of
 //! its own.
 
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::thread;
+mod checks;
+
+use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
 use anyhow::{Context, Error};
 
+use self::checks::{Offset, Trial};
+use super::destination::screen;
 use super::listing::{RowFilter, survey};
+use super::probe::in_background;
 use super::session::Session;
 use crate::cli::DoctorArgs;
-use crate::commands::diagnosis::{self, Offset, Trial};
-use crate::config::{self, Settings};
+use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lease::Timeline;
-use crate::lock::{Grant, Holder, Key, Kind, Owner, Request, Terms, Ttl};
+use crate::lock::{Holder, Key, Kind, Owner, Request, Terms, Ttl};
 use crate::output;
 use crate::store::{
     Acquired, CLUSTER, End, Endpoint, Finding, Limits, Renewed, Revive, Severity, Store,
@@ -22,51 +25,44 @@ use crate::store::{
 };
 use crate::system::clock;
 
-/// How often a clock is read; the quickest answer tells most.
+/// How many times to read a clock. The fastest reading is the most exact.
 const READINGS: u32 = 5;
 
-/// When an answer takes longer than this, somebody may be in the way.
+/// A trial that takes longer than this may be blocked by another session.
 const SUSPICIOUS: Duration = Duration::from_millis(500);
 
 pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
     let line = Timeline::new(args.ttl, None)?;
     let settings = session.settings()?;
-    let mut hosts = settings.endpoint.hosts();
+    let limits = Limits {
+        // The trial is not part of the history.
+        history: false,
+        queue: false,
+        ..Limits::for_command(settings.connect_timeout)
+    };
+    let visit =
+        |name: &str, endpoint: &dyn Endpoint| visit(name, endpoint, limits, args.ttl, &line);
+    let (store, hosts) = (&*settings.endpoint, settings.endpoint.hosts());
     let several = hosts.len() > 1;
-    let mut seen = Vec::new();
-    let mut offsets = Vec::new();
-    let mut writers = Vec::new();
-    let mut unreached = Vec::new();
+    let (mut seen, mut unreached) = (Vec::new(), Vec::new());
     if hosts.is_empty() {
-        seen.push(look(
-            &format!("{:?}", settings.endpoint),
-            &*settings.endpoint,
-            settings,
-            args.ttl,
-            &line,
-        )?);
+        seen.push(visit(&format!("{store:?}"), store)?);
     }
-    for (name, endpoint) in hosts.drain(..) {
-        match look(&name, &*endpoint, settings, args.ttl, &line) {
+    for (name, endpoint) in hosts {
+        match visit(&name, &*endpoint) {
             Ok(found) => seen.push(found),
             Err(error) => unreached.push((name, error)),
         }
     }
-    if seen.is_empty()
-        && let Some((_, error)) = unreached.pop()
-    {
+    if let Some((_, error)) = unreached.pop_if(|_| seen.is_empty()) {
         return Err(error);
     }
-    let mut findings = Vec::new();
-    let may_be_read_only = several && seen.iter().any(|found| found.is_writable());
-    for mut found in seen {
-        writers.extend(found.writer.take());
-        if may_be_read_only {
-            found.forgive();
-        }
-        offsets.extend(found.offset);
-        findings.extend(found.findings);
+    if several && seen.iter().any(HostFindings::is_writable) {
+        seen.iter_mut().for_each(HostFindings::allow_standby);
     }
+    let offsets: Vec<_> = seen.iter().filter_map(|host| host.offset).collect();
+    let writers: Vec<_> = seen.iter().filter_map(|host| host.writer.clone()).collect();
+    let mut findings: Vec<_> = seen.into_iter().flat_map(|host| host.findings).collect();
     findings.extend(unreached.into_iter().map(|(host, error)| Finding {
         host,
         ..Finding::warning(
@@ -76,47 +72,35 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
             "find out why it does not answer, or remove it from the URL",
         )
     }));
-    findings.extend(diagnosis::clocks(&offsets));
-    findings.extend(diagnosis::writers(&writers));
-    findings
-        .iter_mut()
-        .for_each(diagnosis::name_the_administrator);
-    let worst = findings.iter().map(|finding| finding.severity).max();
-    if worst != Some(Severity::Failure) {
-        let host = findings
-            .first()
-            .filter(|_| !several)
-            .map(|first| first.host.clone());
-        // Why a store does not answer is among the other findings.
-        let seen =
-            survey(&mut session.without_retries()?, &RowFilter::default()).unwrap_or_default();
-        findings.extend(
-            diagnosis::jobs(&seen.troubles())
-                .into_iter()
-                .map(|finding| Finding {
-                    host: host.clone().unwrap_or_default(),
-                    ..finding
-                }),
-        );
+    findings.extend(checks::clocks(&offsets));
+    findings.extend(checks::writers(&writers));
+    findings.iter_mut().for_each(checks::name_the_administrator);
+    let works = findings.iter().all(|one| one.severity != Severity::Failure);
+    if works {
+        let only_host = findings.first().filter(|_| !several);
+        let host = only_host.map(|one| one.host.clone()).unwrap_or_default();
+        // If this fails, another finding has the reason.
+        let seen = survey(&mut session.without_retries()?, &RowFilter::default());
+        for mut finding in checks::jobs(&seen.unwrap_or_default().troubles()) {
+            finding.host.clone_from(&host);
+            findings.push(finding);
+        }
     }
-    let text = if args.json {
-        output::json(&findings)?
-    } else {
-        output::findings(&findings, super::screen())
-    };
-    output::print(&text)?;
-    Ok(if worst == Some(Severity::Failure) {
-        Status::Config.into()
-    } else {
-        Exit::SUCCESS
+    output::print(&match args.json {
+        true => output::json(&findings)?,
+        false => output::findings(&findings, screen()),
+    })?;
+    Ok(match works {
+        true => Exit::SUCCESS,
+        false => Status::Config.into(),
     })
 }
 
-/// What was found at one host.
+#[derive(Default)]
 struct HostFindings {
     findings: Vec<Finding>,
     offset: Option<Offset>,
-    /// The host and who knows of its locks, if it may be written to.
+    /// The host and its cluster, if it accepts writes.
     writer: Option<(String, String)>,
 }
 
@@ -128,9 +112,8 @@ impl HostFindings {
         })
     }
 
-    /// Makes a replica that waits for its turn no fault, and a host that has
-    /// lost the others one that can be lived with.
-    fn forgive(&mut self) {
+    /// Beside a writable host, a replica is fine and an isolated node is only a warning.
+    fn allow_standby(&mut self) {
         for finding in &mut self.findings {
             if finding.check == WRITABLE {
                 finding.severity = Severity::Ok;
@@ -143,26 +126,16 @@ impl HostFindings {
     }
 }
 
-/// Looks at one host. Returns an error only if it cannot be reached.
-fn look(
+/// Examines one host. Returns an error only if it cannot be reached.
+fn visit(
     name: &str,
     endpoint: &dyn Endpoint,
-    settings: &Settings,
+    limits: Limits,
     ttl: Ttl,
     line: &Timeline,
 ) -> Result<HostFindings, Error> {
-    let limits = Limits {
-        // What the doctor does is not part of the history.
-        history: false,
-        queue: false,
-        ..Limits::for_command(settings.connect_timeout)
-    };
     let mut store = endpoint.open(limits);
-    let mut found = HostFindings {
-        findings: Vec::new(),
-        offset: None,
-        writer: None,
-    };
+    let mut found = HostFindings::default();
     let mut is_usable = true;
     match examine(&mut *store, ttl, &mut found) {
         Ok(()) => {}
@@ -194,7 +167,9 @@ fn look(
     if is_usable && found.is_writable() {
         let cluster = store.cluster_id().unwrap_or_default();
         found.writer = cluster.map(|cluster| (name.to_owned(), cluster));
-        found.findings.extend(attempt(endpoint, limits, ttl, line)?);
+        found
+            .findings
+            .extend(watched_trial(endpoint, limits, ttl, line)?);
     }
     for finding in &mut found.findings {
         name.clone_into(&mut finding.host);
@@ -208,99 +183,58 @@ fn advice(endpoint: &dyn Endpoint, sql: &'static str, other: &'static str) -> &'
 }
 
 fn examine(store: &mut dyn Store, ttl: Ttl, found: &mut HostFindings) -> Result<(), StoreError> {
-    let mut best: Option<Offset> = None;
-    // The first reading is with a new connection, and tells little.
+    let mut offsets = Vec::new();
+    // One extra, because the first reading includes the login.
     for _ in 0..=READINGS {
         let before = output::now();
         let time = match store.time() {
             Ok(Some(time)) => time,
             Ok(None) => break,
-            // A node that has lost its cluster speaks of nothing but itself.
+            // A node that has lost its cluster answers only questions about itself.
             Err(StoreError::Unavailable(_) | StoreError::Transient(_)) => break,
             Err(error) => return Err(error),
         };
-        let offset = Offset::between(before, time, output::now());
-        best = Some(match best {
-            Some(best) if best.uncertainty <= offset.uncertainty => best,
-            _ => offset,
-        });
+        offsets.push(Offset::between(before, time, output::now()));
     }
     if let Some(connected) = store.take_connected() {
-        let finding = diagnosis::encryption(&connected.to, connected.encrypted);
+        let finding = checks::encryption(&connected.to, connected.encrypted);
         found.findings.push(finding);
     }
-    found
-        .findings
-        .extend(best.map(|offset| diagnosis::clock(offset, ttl)));
-    found.offset = best;
+    found.offset = offsets.into_iter().min_by_key(|offset| offset.uncertainty);
+    let clock = found.offset.map(|offset| checks::clock(offset, ttl));
+    found.findings.extend(clock);
     found.findings.extend(store.examine()?);
     Ok(())
 }
 
-/// Takes a lease, renews it and gives it back, while another connection looks
-/// who is in the way if that takes long.
-fn attempt(
+/// Runs the trial. While it is slow, a second connection looks for a blocking session.
+fn watched_trial(
     endpoint: &dyn Endpoint,
     limits: Limits,
     ttl: Ttl,
     line: &Timeline,
 ) -> Result<Vec<Finding>, Error> {
-    let mut store = endpoint.open(limits);
-    let (sender, receiver) = mpsc::sync_channel(1);
-    thread::Builder::new()
-        .name("trial".into())
-        .spawn(move || {
-            // Nobody may be waiting any more.
-            sender.send(lease(&mut *store)).ok();
-        })
-        .context("cannot start a thread")?;
+    let result = in_background(endpoint.open(limits), trial).context("cannot start a thread")?;
     let mut watcher = endpoint.open(limits);
-    let mut in_the_way: Vec<String> = Vec::new();
-    let mut unseen = String::new();
-    let mut is_slow = false;
-    // Each of its calls is limited by the store.
+    let (mut is_slow, mut blockers, mut failure) = (false, Vec::new(), String::new());
+    // The store limits each call of the trial.
     let outcome = loop {
-        match receiver.recv_timeout(SUSPICIOUS) {
-            Ok(outcome) => break outcome,
-            Err(RecvTimeoutError::Timeout) => {
-                is_slow = true;
-                if in_the_way.is_empty() {
-                    match watcher.blockers() {
-                        Ok(blockers) => in_the_way = blockers,
-                        Err(error) => unseen = format!(": {error}"),
-                    }
-                }
-            }
-            Err(RecvTimeoutError::Disconnected) => {
-                break Err(StoreError::Unavailable("the thread died".to_owned()));
+        match result.recv_timeout(SUSPICIOUS) {
+            Err(RecvTimeoutError::Timeout) => is_slow = true,
+            ended => break ended.unwrap_or_else(|_| Err(unavailable("the thread died"))),
+        }
+        if blockers.is_empty() {
+            match watcher.blockers() {
+                Ok(found) => blockers = found,
+                Err(error) => failure = format!(": {error}"),
             }
         }
     };
-    let mut findings = Vec::new();
-    if is_slow && endpoint.offers().schema.is_none() && in_the_way.is_empty() {
-        findings.push(Finding::failure(
-            "blocked",
-            "the store answers slowly",
-            "if leases are not renewed in time, jobs are stopped",
-            "check its load, its disk, and the network on the way to it",
-        ));
-    } else if is_slow {
-        let seen = if in_the_way.is_empty() {
-            format!("the server answers slowly, and no blocking session was found{unseen}")
-        } else {
-            in_the_way.join("; ")
-        };
-        findings.push(Finding::failure(
-            "blocked",
-            seen,
-            "it locks rows of dblock's tables, or whole tables, so leases cannot be renewed and jobs \
-             are stopped",
-            "end that transaction, or KILL its thread; exclude dblock's tables from backups and \
-             migrations that lock them",
-        ));
-    }
+    let has_tables = endpoint.offers().schema.is_some();
+    let slow = is_slow.then(|| checks::slowness(&blockers, &failure, has_tables));
+    let mut findings = Vec::from_iter(slow);
     match outcome {
-        Ok(Some(trial)) => findings.push(diagnosis::latency(trial, ttl, line)),
+        Ok(Some(trial)) => findings.push(checks::latency(trial, ttl, line)),
         Ok(None) => findings.push(Finding::warning(
             "trial",
             "the server is new to dblock or may have lost data, and grants no lease yet",
@@ -327,11 +261,10 @@ const OWN_TTL: Duration = Duration::from_secs(30);
 
 /// Takes a lease on a key of its own, renews it and gives it back. Returns `None` while
 /// the server settles.
-fn lease(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
+fn trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
     let owner = Owner::generate();
-    let wrong = |error: &dyn std::fmt::Display| StoreError::Unavailable(error.to_string());
-    let key = Key::new(format!("dblock-doctor-{owner}")).map_err(|error| wrong(&error))?;
-    let ttl = Ttl::new(OWN_TTL).map_err(|error| wrong(&error))?;
+    let key = Key::new(format!("dblock-doctor-{owner}")).map_err(unavailable)?;
+    let ttl = Ttl::new(OWN_TTL).map_err(unavailable)?;
     let request = Request {
         key,
         slot: 0,
@@ -344,11 +277,11 @@ fn lease(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
         claimant: config::claimant(&[], Some("dblock doctor".to_owned())),
     };
     let begun = clock::now();
-    let grant: Grant = match store.acquire(&request)? {
+    let grant = match store.acquire(&request)? {
         Acquired::Granted(grant) => grant,
         Acquired::Busy(rows) if rows.iter().any(Holder::is_settling) => return Ok(None),
         Acquired::Contested(..) | Acquired::Busy(_) | Acquired::Queued(_) => {
-            return Err(wrong(&"a key that nobody else uses is busy"));
+            return Err(unavailable("a key that nobody else uses is busy"));
         }
     };
     let acquired = clock::now();
@@ -357,11 +290,15 @@ fn lease(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
     store.release(&grant, End::Dropped, None)?;
     let released = clock::now();
     if renewed? != Renewed::Extended {
-        return Err(wrong(&"a lease that was just granted is missing"));
+        return Err(unavailable("a lease that was just granted is missing"));
     }
     Ok(Some(Trial {
         acquire: acquired - begun,
         renew: done - acquired,
         release: released - done,
     }))
+}
+
+fn unavailable(why: impl ToString) -> StoreError {
+    StoreError::Unavailable(why.to_string())
 }

@@ -10,32 +10,28 @@ use crate::lock::{Key, Ttl};
 use crate::output::Diagnosis;
 use crate::store::Finding;
 
-/// How far a server's clock is ahead of this host's, and how exactly that is
-/// known, in milliseconds.
+/// How far a server's clock is ahead of this host's, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Offset {
     /// Negative if the server's clock is behind.
     pub(super) ahead: i64,
-    /// The truth is at most this far away.
+    /// The largest possible error.
     pub(super) uncertainty: i64,
 }
 
 impl Offset {
     /// Returns the offset of a clock that was read at some time between two
     /// readings of the host's.
-    #[must_use]
     pub(super) fn between(before: i64, server: i64, after: i64) -> Self {
         Self {
             ahead: server - (before + (after - before) / 2),
-            // And each of them is whole milliseconds.
+            // The readings are rounded to milliseconds.
             uncertainty: (after - before) / 2 + 1,
         }
     }
 }
 
-/// Judges hosts that may be written to, each with the name of those who know of
-/// what is written there.
-#[must_use]
+/// Checks that the writable hosts, each given with its cluster, form one cluster.
 pub(super) fn writers(hosts: &[(String, String)]) -> Option<Finding> {
     let (_, first) = hosts.first()?;
     if hosts.iter().all(|(_, cluster)| cluster == first) {
@@ -53,11 +49,10 @@ pub(super) fn writers(hosts: &[(String, String)]) -> Option<Finding> {
     ))
 }
 
-/// Largest offset of a clock that nobody has to mind, in milliseconds.
+/// The largest harmless clock offset, in milliseconds.
 const OFFSET: i64 = 1000;
 
-/// Judges a server's clock by this host's.
-#[must_use]
+/// Compares a server's clock with this host's.
 pub(super) fn clock(offset: Offset, ttl: Ttl) -> Finding {
     let Offset { ahead, uncertainty } = offset;
     let seen = format!(
@@ -79,9 +74,7 @@ pub(super) fn clock(offset: Offset, ttl: Ttl) -> Finding {
     }
 }
 
-/// Judges the clocks of several hosts that one of them may take over from
-/// another.
-#[must_use]
+/// Compares the clocks of hosts that may take over from each other.
 pub(super) fn clocks(offsets: &[Offset]) -> Option<Finding> {
     let ahead = || offsets.iter().map(|offset| offset.ahead);
     let apart = ahead().max()? - ahead().min()?;
@@ -97,19 +90,16 @@ pub(super) fn clocks(offsets: &[Offset]) -> Option<Finding> {
     })
 }
 
-/// How long the parts of a lease on a key of the doctor's own took.
+/// How long each call for the doctor's own lease took.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Trial {
-    /// To acquire, with the connection.
+    /// Includes the login.
     pub(super) acquire: Duration,
-    /// To renew.
     pub(super) renew: Duration,
-    /// To release.
     pub(super) release: Duration,
 }
 
-/// Judges what a lease of this length leaves for the server to answer in.
-#[must_use]
+/// Checks that the server is fast enough for this TTL.
 pub(super) fn latency(trial: Trial, ttl: Ttl, line: &Timeline) -> Finding {
     let millis = |length: Duration| format!("{:.1} ms", length.as_secs_f64() * 1000.0);
     let limit = line.call_limit();
@@ -122,27 +112,36 @@ pub(super) fn latency(trial: Trial, ttl: Ttl, line: &Timeline) -> Finding {
         humantime::format_duration(ttl.get()),
         millis(limit),
     );
+    let remedy = "use a longer --ttl: at least ten times the duration of a call";
     if slowest >= limit {
-        Finding::failure(
-            "latency",
-            seen,
-            "a renewal that takes longer fails, and the job is stopped",
-            "use a longer --ttl: at least ten times the duration of a call",
-        )
+        let why = "a renewal that takes longer fails, and the job is stopped";
+        Finding::failure("latency", seen, why, remedy)
     } else if slowest * 2 >= limit {
-        Finding::warning(
-            "latency",
-            seen,
-            "under load a renewal may exceed this limit, and the job is stopped",
-            "use a longer --ttl: at least ten times the duration of a call",
-        )
+        let why = "under load a renewal may exceed this limit, and the job is stopped";
+        Finding::warning("latency", seen, why, remedy)
     } else {
         Finding::fine("latency", seen)
     }
 }
 
-/// Judges whether a connection is encrypted.
-#[must_use]
+/// Explains a slow trial. `failure` ends the sentence if the search for blockers failed.
+pub(super) fn slowness(blockers: &[String], failure: &str, has_tables: bool) -> Finding {
+    let seen = match blockers {
+        [] if !has_tables => {
+            let why = "if leases are not renewed in time, jobs are stopped";
+            let remedy = "check its load, its disk, and the network on the way to it";
+            return Finding::failure("blocked", "the store answers slowly", why, remedy);
+        }
+        [] => format!("the server answers slowly, and no blocking session was found{failure}"),
+        _ => blockers.join("; "),
+    };
+    let why = "it locks rows of dblock's tables, or whole tables, so leases cannot be renewed and \
+               jobs are stopped";
+    let remedy = "end that transaction, or KILL its thread; exclude dblock's tables from backups \
+                  and migrations that lock them";
+    Finding::failure("blocked", seen, why, remedy)
+}
+
 pub(super) fn encryption(to: &str, encrypted: bool) -> Finding {
     // A path, or an address of this host.
     let is_local = to.starts_with('/') || to.starts_with("127.") || to.starts_with("[::1]");
@@ -159,35 +158,23 @@ pub(super) fn encryption(to: &str, encrypted: bool) -> Finding {
 }
 
 /// Number of keys in trouble that get a finding of their own.
-const TOLD: usize = 5;
+const LISTED: usize = 5;
 
 /// Reports keys in trouble. They are warnings, because the locks work.
-#[must_use]
 pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
-    let warning = |seen, remedy: String| {
-        Finding::warning(
-            "jobs",
-            seen,
-            "the locks work, but a job does not get done",
-            remedy,
-        )
-    };
-    let told = troubles.iter().take(TOLD).map(|(key, found)| {
-        let steps = [&found.step]
-            .into_iter()
-            .chain(&found.effect)
-            .chain(&found.then);
-        let steps: Vec<_> = steps.map(String::as_str).collect();
-        warning(format!("{key}: {found}"), steps.join("\n"))
-    });
-    let more = troubles.len().saturating_sub(TOLD);
-    let more = (more > 0).then(|| {
-        warning(
-            format!("{more} more in trouble"),
-            "dblock status".to_owned(),
-        )
-    });
-    told.chain(more).collect()
+    let why = "the locks work, but a job does not get done";
+    let mut findings = Vec::new();
+    for (key, found) in troubles.iter().take(LISTED) {
+        let mut steps = vec![found.step.clone()];
+        steps.extend(found.effect.iter().chain(&found.then).cloned());
+        let seen = format!("{key}: {found}");
+        findings.push(Finding::warning("jobs", seen, why, steps.join("\n")));
+    }
+    if troubles.len() > LISTED {
+        let seen = format!("{} more in trouble", troubles.len() - LISTED);
+        findings.push(Finding::warning("jobs", seen, why, "dblock status"));
+    }
+    findings
 }
 
 /// Completes the advice for missing tables: the account of a job is rarely allowed to
