@@ -1,4 +1,4 @@
-//! The properties of the terminal, and texts that fit its width.
+//! The terminal's size and colours, and how to fit text to its width.
 
 use std::io::{self, IsTerminal};
 use std::os::fd::AsFd;
@@ -9,46 +9,39 @@ use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 /// The terminal on standard output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Screen {
-    /// Number of columns.
     pub width: usize,
-    /// Number of lines.
     pub height: usize,
-    /// Whether to use colours.
     pub color: bool,
 }
 
-/// Width and height of a terminal that does not report them.
-const SIZE: (u16, u16) = (80, 24);
-
 impl Screen {
-    /// Returns the terminal on standard output, if there is one. `color` says whether
-    /// the user wants colours.
-    #[must_use]
+    /// Returns the terminal on standard output, if there is one.
     pub(crate) fn of_stdout(color: bool) -> Option<Self> {
-        let stdout = io::stdout();
-        stdout.is_terminal().then(|| {
-            let (width, height) = size(&stdout);
-            Self {
-                width,
-                height,
-                color,
-            }
+        let (width, height) = io::stdout().is_terminal().then(|| size(&io::stdout()))?;
+        Some(Self {
+            width,
+            height,
+            color,
         })
     }
 }
 
-/// Returns the width and height of a terminal.
+/// Returns the width and height of a terminal, or 80 by 24 if it does not report them.
 pub(super) fn size(terminal: &impl AsFd) -> (usize, usize) {
-    let told = terminal_size::terminal_size_of(terminal);
-    let (width, height) = told.map_or((0, 0), |(width, height)| (width.0, height.0));
-    let known = |told: u16, usual: u16| usize::from(if told == 0 { usual } else { told });
-    (known(width, SIZE.0), known(height, SIZE.1))
+    let size = terminal_size::terminal_size_of(terminal);
+    size.map_or((80, 24), |(width, height)| {
+        (width.0.into(), height.0.into())
+    })
+}
+
+/// Returns how wide a line may be. A pipe has no limit.
+pub(super) fn max_width(screen: Option<Screen>) -> usize {
+    screen.map_or(usize::MAX, |screen| screen.width)
 }
 
 /// The meaning of a colour. The text always says the same without colours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tone {
-    /// No problem.
     Good,
     /// In progress.
     Busy,
@@ -56,26 +49,12 @@ pub(crate) enum Tone {
     Paused,
     /// Worth a look.
     Odd,
-    /// A problem.
     Bad,
     /// Unimportant.
     Faint,
 }
 
 impl Tone {
-    fn style(self) -> Style {
-        let color = |color: AnsiColor| color.on_default();
-        match self {
-            Self::Good => color(AnsiColor::Green),
-            Self::Busy => color(AnsiColor::Cyan),
-            Self::Paused => color(AnsiColor::Magenta),
-            // Yellow is hard to read on white.
-            Self::Odd => color(AnsiColor::Red),
-            Self::Bad => color(AnsiColor::Red).bold(),
-            Self::Faint => Style::new().dimmed(),
-        }
-    }
-
     /// Paints a line of a table. Lines without a problem stay plain, so that the
     /// others stand out on light and dark screens.
     pub(super) fn paint_line(self, line: &str, screen: Option<Screen>) -> String {
@@ -85,23 +64,21 @@ impl Tone {
         }
     }
 
-    /// Paints a text.
     pub(super) fn paint(self, text: &str, screen: Option<Screen>) -> String {
         if text.is_empty() || !screen.is_some_and(|screen| screen.color) {
             return text.to_owned();
         }
-        let style = self.style();
+        let style = match self {
+            Self::Good => AnsiColor::Green.on_default(),
+            Self::Busy => AnsiColor::Cyan.on_default(),
+            Self::Paused => AnsiColor::Magenta.on_default(),
+            // Yellow is hard to read on white.
+            Self::Odd => AnsiColor::Red.on_default(),
+            Self::Bad => AnsiColor::Red.on_default().bold(),
+            Self::Faint => Style::new().dimmed(),
+        };
         format!("{style}{text}{style:#}")
     }
-}
-
-/// Returns a text that replaces the contents of the terminal, cut to its size
-/// (ECMA-48: CUP, EL and ED).
-#[must_use]
-pub(crate) fn redrawn(text: &str, screen: Screen) -> String {
-    let lines = text.lines().take(screen.height - 1);
-    let lines: String = lines.map(|line| format!("{line}\x1b[K\n")).collect();
-    format!("\x1b[H{lines}\x1b[J")
 }
 
 /// Returns the width of a text on a terminal, in columns.
@@ -114,19 +91,15 @@ pub(super) fn shortened(text: &str, columns: usize) -> String {
     if width(text) <= columns {
         return text.to_owned();
     }
-    let mut short = String::new();
-    let mut room = columns.saturating_sub(1);
-    for letter in text.chars() {
-        let Some(left) = room.checked_sub(letter.width().unwrap_or(0)) else {
-            break;
-        };
-        room = left;
-        short.push(letter);
-    }
-    short + "…"
+    let mut used = 0;
+    let kept = text.chars().take_while(|letter| {
+        used += letter.width().unwrap_or(0);
+        used <= columns.saturating_sub(1)
+    });
+    kept.chain(['…']).collect()
 }
 
-/// Breaks a line that is too wide, at blanks if it can, and indents the continuations.
+/// Breaks a line that is too wide, at spaces if possible, and indents the continuations.
 /// Such a line loses its colours.
 pub(super) fn wrapped(line: &str, columns: usize, indent: usize) -> Vec<String> {
     let bare = without_colors(line);

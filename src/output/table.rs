@@ -4,234 +4,162 @@
 use comfy_table::presets::NOTHING;
 use comfy_table::{ColumnConstraint, ContentArrangement, Row};
 
-use super::plain;
-use super::screen::{Screen, Tone, shortened, width};
-use super::text::zone;
+use super::screen::{Screen, Tone, max_width, shortened, width};
+use super::text::{plain, zone};
 
-/// A column of a table.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Column {
-    header: &'static str,
-    /// Smallest width to which it may be cut.
-    narrowest: usize,
-    /// If the table does not fit, the column with the highest rank is left out first.
-    /// Rank 0 stays.
-    rank: u8,
-}
-
-pub(super) const fn column(header: &'static str, narrowest: usize, rank: u8) -> Column {
-    Column {
-        header,
-        narrowest,
-        rank,
-    }
-}
-
-/// The smallest width of a column that is cut only if nothing else can give way.
+/// The minimum width of a column that is cut only if nothing else can give way.
 pub(super) const WHOLE: usize = usize::MAX;
 
 /// Space between two columns.
 const GAP: usize = 2;
 
-/// A table. Empty columns are left out.
-#[derive(Debug)]
-pub(super) struct Table {
-    columns: &'static [Column],
-    headers: Vec<String>,
-    rows: Vec<(Vec<String>, Tone)>,
-    /// The only column that takes the tone of its row.
-    painted: Option<usize>,
+pub(super) struct Column {
+    header: String,
+    narrowest: usize,
+    rank: u8,
+    is_painted: bool,
 }
 
-impl Table {
-    pub(super) fn new(columns: &'static [Column]) -> Self {
-        let headers = columns.iter().map(|column| column.header.to_owned());
-        Self {
-            columns,
-            headers: headers.collect(),
-            rows: Vec::new(),
-            painted: None,
-        }
+/// Returns a column that may be cut down to `narrowest`. If the table still does not fit,
+/// the highest `rank` is dropped first. Rank 0 always stays.
+pub(super) fn column(header: &str, narrowest: usize, rank: u8) -> Column {
+    Column {
+        header: header.to_owned(),
+        narrowest,
+        rank,
+        is_painted: false,
+    }
+}
+
+impl Column {
+    /// Adds the reader's time zone to the header.
+    pub(super) fn in_zone(mut self, now: i64) -> Self {
+        self.header += &format!(" ({})", zone(now));
+        self
     }
 
-    /// Names the time zone of the first column in its header.
-    pub(super) fn name_zone(&mut self, now: i64) {
-        self.name_zone_of(0, now);
+    /// Colours this column instead of whole lines.
+    pub(super) fn painted(mut self) -> Self {
+        self.is_painted = true;
+        self
     }
+}
 
-    pub(super) fn name_zone_of(&mut self, column: usize, now: i64) {
-        self.headers[column] += &format!(" ({})", zone(now));
+/// Lays out a table, without its empty columns. If a row has fewer cells than there are
+/// columns, its last cell takes the rest of the line.
+pub(super) fn table<C: IntoIterator<Item = String>>(
+    columns: &[Column],
+    rows: impl IntoIterator<Item = (C, Tone)>,
+    screen: Option<Screen>,
+) -> String {
+    let (mut grid, mut tails) = (Vec::new(), Vec::new());
+    for (cells, tone) in rows {
+        let mut cells: Vec<_> = cells.into_iter().map(|cell| plain(&cell)).collect();
+        let is_short = cells.len() < columns.len();
+        tails.push((cells.pop_if(|_| is_short), tone));
+        grid.push(cells);
     }
-
-    /// Colours one column instead of whole lines.
-    pub(super) fn paint_only(&mut self, header: &'static str) {
-        self.painted = self
-            .columns
-            .iter()
-            .position(|column| column.header == header);
-    }
-
-    /// Adds a row. If it has fewer cells than the table has columns, the last cell
-    /// takes the rest of the line.
-    pub(super) fn push(&mut self, cells: impl IntoIterator<Item = String>, tone: Tone) {
-        let cells = cells.into_iter().map(|cell| plain(&cell));
-        self.rows.push((cells.collect(), tone));
-    }
-
-    /// Returns the cells that belong to a column, without one that takes the rest of
-    /// the line.
-    fn cells<'a>(&self, row: &'a [String]) -> &'a [String] {
-        if row.len() < self.columns.len() {
-            &row[..row.len() - 1]
-        } else {
-            row
-        }
-    }
-
-    /// Returns the indexes of the visible columns, and whether they fit.
-    fn shown(&self, screen: Option<Screen>) -> (Vec<usize>, bool) {
-        let widest = |column: usize| {
-            let cells = self.rows.iter().map(|(row, _)| self.cells(row));
-            let widths = cells.filter_map(|cells| cells.get(column).map(|cell| width(cell)));
-            widths.max().unwrap_or(0)
-        };
-        let mut shown: Vec<(usize, usize)> = (0..self.columns.len())
-            .map(|column| (column, widest(column)))
-            .filter(|(_, widest)| *widest > 0)
-            .collect();
-        let Some(screen) = screen else {
-            return (shown.into_iter().map(|(column, _)| column).collect(), true);
-        };
-        let least = |(column, widest): &(usize, usize)| {
-            let narrowest = self.columns[*column].narrowest;
-            (*widest).min(narrowest).max(width(&self.headers[*column])) + GAP
-        };
-        let fit = |shown: &[_]| shown.iter().map(least).sum::<usize>() <= screen.width + GAP;
-        while !fit(&shown) {
-            let rank = |(column, _): &(usize, usize)| self.columns[*column].rank;
-            let last = shown.iter().map(rank).max().unwrap_or(0);
-            if last == 0 {
-                break;
-            }
-            shown.retain(|one| rank(one) != last);
-        }
-        (
-            shown.iter().map(|(column, _)| *column).collect(),
-            fit(&shown),
-        )
-    }
-
-    /// Returns the lines, each with a line end.
-    pub(super) fn text(&self, screen: Option<Screen>) -> String {
-        let (shown, fit) = self.shown(screen);
-        let mut table = comfy_table::Table::new();
-        table.load_style(NOTHING).set_truncation_indicator("…");
-        table.set_header(shown.iter().map(|column| &self.headers[*column]));
-        for (row, _) in &self.rows {
-            let cells = self.cells(row);
-            let cells = shown
-                .iter()
-                .map(|column| cells.get(*column).map_or("", |cell| cell));
-            let mut line = Row::from(cells);
-            line.max_height(1);
-            table.add_row(line);
-        }
-        for (column, number) in table.column_iter_mut().zip(&shown) {
-            if fit && self.columns[*number].narrowest == WHOLE {
-                column.set_constraint(ColumnConstraint::ContentWidth);
-            }
-            column.set_padding((0, GAP as u16));
-        }
-        if let Some(screen) = screen {
-            // The last column needs no space after it.
-            let columns = u16::try_from(screen.width + GAP).unwrap_or(u16::MAX);
-            table.set_content_arrangement(ContentArrangement::Dynamic);
-            table.set_width(columns);
-        }
-        let painted = self.painted.filter(|_| screen.is_some());
-        let lines: Vec<String> = table.lines().collect();
-        let header = lines.first().map_or("", |line| line.trim_end());
-        let mut text = shortened(header, screen.map_or(usize::MAX, |screen| screen.width)) + "\n";
-        for (line, (row, tone)) in lines.iter().skip(1).zip(&self.rows) {
-            let mut line = line.trim_end().to_owned();
-            if row.len() < self.columns.len() {
-                let rest = row.last().map_or("", String::as_str);
-                let begin = self.begin(header, &shown, row.len() - 1);
-                let begin = begin.max(width(&line) + 1);
-                line.extend(std::iter::repeat_n(' ', begin - width(&line)));
-                line += rest;
-            }
-            let line = shortened(&line, screen.map_or(usize::MAX, |screen| screen.width));
-            let (from, to) = painted.map_or((0, line.len()), |column| {
-                let place = |column| offset(&line, self.begin(header, &shown, column));
-                let is_last = shown.last() == Some(&column);
-                (
-                    place(column),
-                    if is_last {
-                        line.len()
-                    } else {
-                        place(column + 1)
-                    },
-                )
-            });
-            text.extend([
-                &line[..from],
-                &tone.paint_line(&line[from..to], screen),
-                &line[to..],
-            ]);
-            text.push('\n');
-        }
-        text
-    }
-
-    /// Returns where a column begins, or the next one if it is hidden.
-    fn begin(&self, header: &str, shown: &[usize], column: usize) -> usize {
+    let (shown, lines) = aligned(columns, &grid, screen);
+    let header = lines.first().map_or("", |line| line.trim_end());
+    // Where a column starts, or the next visible one.
+    let start = |column: usize| {
         let mut place = 0;
-        for number in shown {
-            let name = self.columns[*number].header;
-            place += header[place..].find(name).unwrap_or(0);
-            if *number >= column {
-                return width(&header[..place]);
-            }
+        shown.iter().find_map(|&index| {
+            place += header[place..].find(&columns[index].header).unwrap_or(0);
+            (index >= column).then(|| width(&header[..place]))
+        })
+    };
+    let painted = screen.and(columns.iter().position(|column| column.is_painted));
+    let mut text = shortened(header, max_width(screen)) + "\n";
+    for ((line, cells), (tail, tone)) in lines.iter().skip(1).zip(&grid).zip(tails) {
+        let mut line = line.trim_end().to_owned();
+        if let Some(tail) = tail {
+            let start = start(cells.len()).unwrap_or(header.len() + GAP);
+            line += &(" ".repeat(start.saturating_sub(width(&line)).max(1)) + &tail);
         }
-        header.len() + GAP
+        let mut line = shortened(&line, max_width(screen));
+        let byte = |column| start(column).and_then(|start| offset(&line, start));
+        let byte = |column| byte(column).unwrap_or(line.len());
+        let span = painted.map_or(0..line.len(), |column| byte(column)..byte(column + 1));
+        line.replace_range(span.clone(), &tone.paint_line(&line[span], screen));
+        text += &(line + "\n");
     }
+    text
+}
+
+/// Returns the indexes of the columns that fit, and the lines, header first.
+fn aligned(
+    columns: &[Column],
+    grid: &[Vec<String>],
+    screen: Option<Screen>,
+) -> (Vec<usize>, Vec<String>) {
+    let (mut shown, mut needs) = (Vec::new(), Vec::new());
+    for (index, column) in columns.iter().enumerate() {
+        let cells = grid.iter().filter_map(|cells| cells.get(index));
+        let widest = cells.map(|cell| width(cell)).max().unwrap_or(0);
+        shown.extend((widest > 0).then_some(index));
+        needs.push(widest.min(column.narrowest).max(width(&column.header)) + GAP);
+    }
+    // The last column needs no gap after it.
+    let room = max_width(screen).saturating_add(GAP);
+    let fits = |shown: &[usize]| shown.iter().map(|&index| needs[index]).sum::<usize>() <= room;
+    while !fits(&shown)
+        && let Some(rank @ 1..) = shown.iter().map(|&index| columns[index].rank).max()
+    {
+        shown.retain(|&index| columns[index].rank != rank);
+    }
+    let mut table = comfy_table::Table::new();
+    table.load_style(NOTHING).set_truncation_indicator("…");
+    let headers: Vec<_> = columns.iter().map(|column| column.header.clone()).collect();
+    for cells in [&headers].into_iter().chain(grid) {
+        let cell = |&index: &usize| cells.get(index).map_or("", String::as_str);
+        let mut row = Row::from(shown.iter().map(cell));
+        row.max_height(1);
+        table.add_row(row);
+    }
+    for (column, &index) in table.column_iter_mut().zip(&shown) {
+        if columns[index].narrowest == WHOLE && fits(&shown) {
+            column.set_constraint(ColumnConstraint::ContentWidth);
+        }
+        column.set_padding((0, GAP as u16));
+    }
+    if screen.is_some() {
+        table.set_content_arrangement(ContentArrangement::Dynamic);
+        table.set_width(u16::try_from(room).unwrap_or(u16::MAX));
+    }
+    (shown, table.lines().collect())
 }
 
 /// Returns the byte at which a line has filled this many columns of the terminal.
-fn offset(line: &str, columns: usize) -> usize {
+fn offset(line: &str, columns: usize) -> Option<usize> {
     let mut places = line.char_indices().map(|(place, _)| place);
-    places
-        .find(|place| width(&line[..*place]) >= columns)
-        .unwrap_or(line.len())
+    places.find(|place| width(&line[..*place]) >= columns)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const COLUMNS: &[Column] = &[
-        column("KEY", 6, 0),
-        column("STATE", 5, 0),
-        column("EMPTY", 5, 0),
-        column("WHO", 4, 1),
-        column("COMMAND", 8, 2),
-    ];
-
-    fn table() -> Table {
-        let mut table = Table::new(COLUMNS);
-        let cells = |cells: [&str; 5]| cells.map(str::to_owned);
-        let row = ["a-rather-long-key", "held", "", "x", "make\nall"];
-        table.push(cells(row), Tone::Good);
-        table.push(cells(["日本", "free", "", "y", ""]), Tone::Faint);
-        let rest = ["b", "shut", "because of this"].map(str::to_owned);
-        table.push(rest, Tone::Bad);
-        table
+    fn sample(screen: Option<Screen>) -> String {
+        let columns = [
+            column("KEY", 6, 0),
+            column("STATE", 5, 0).painted(),
+            column("EMPTY", 5, 0),
+            column("WHO", 4, 1),
+            column("COMMAND", 8, 2),
+        ];
+        let rows = [
+            ("a-rather-long-key,held,,x,make\nall", Tone::Good),
+            ("日本,free,,y,", Tone::Faint),
+            ("b,shut,because of this", Tone::Bad),
+        ];
+        let rows = rows.map(|(cells, tone)| (cells.split(',').map(str::to_owned), tone));
+        table(&columns, rows, screen)
     }
 
     fn text(width: usize) -> String {
         let (height, color) = (24, false);
-        table().text(Some(Screen {
+        sample(Some(Screen {
             width,
             height,
             color,
@@ -244,14 +172,12 @@ mod tests {
                      a-rather-long-key  held   x    make all\n\
                      日本               free   y\n\
                      b                  shut   because of this\n";
-        assert_eq!(table().text(None), whole);
+        assert_eq!(sample(None), whole);
         assert_eq!(text(80), whole);
     }
 
     #[test]
     fn one_column_can_take_the_colour() {
-        let mut table = table();
-        table.paint_only("STATE");
         let screen = Some(Screen {
             width: 80,
             height: 24,
@@ -261,7 +187,14 @@ mod tests {
             "\n日本               {}y\n",
             Tone::Faint.paint("free   ", screen)
         );
-        assert!(table.text(screen).contains(&line), "{}", table.text(screen));
+        assert!(sample(screen).contains(&line), "{}", sample(screen));
+    }
+
+    #[test]
+    fn a_header_that_does_not_fit_displaces_no_row() {
+        let text = text(8);
+        let initials = text.lines().filter_map(|line| line.chars().next());
+        assert_eq!(String::from_iter(initials), "Ka日b", "{text}");
     }
 
     #[test]
