@@ -1,78 +1,34 @@
-//! The verdict of `status --check`, for monitoring systems. Pure.
-//!
-//! The line has the format of monitoring plug-ins.
-//!
-//! This module must not know stores, the command line or the time of day.
+//! The verdict of `status --check`: one line in the format of monitoring plug-ins. Pure.
 
 use std::fmt;
 use std::time::Duration;
 
-use super::status::rhythm;
-use crate::lock::{Holder, Key, Logbook, State, Who};
-use crate::output::{Diagnosis, Overview, local, rough};
+use super::diagnosis::Diagnosis;
+use super::sentences::rhythm;
+use super::status::Overview;
+use super::text::{local, rough};
+use crate::lock::{Key, State, Who};
 
-/// The severity.
+/// Maximum number of findings in the line.
+const LISTED: usize = 5;
+
+/// The severity of a finding. The line starts with its name in capitals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// No problem.
     Ok,
-    /// Somebody should check it.
     Warning,
-    /// Something necessary does not happen.
     Critical,
     /// The check itself failed.
     Unknown,
 }
 
-impl fmt::Display for Level {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Ok => "OK",
-            Self::Warning => "WARNING",
-            Self::Critical => "CRITICAL",
-            Self::Unknown => "UNKNOWN",
-        })
-    }
+/// A key's last success as `--max-age` sees it, with its end in milliseconds since 1970 UTC.
+pub(crate) enum LastSuccess {
+    Recent(Option<i64>),
+    OlderThan(Duration, Option<i64>),
+    Never,
 }
 
-/// The last successful run of a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Success {
-    /// Whether it is recent enough.
-    pub recent: bool,
-    /// When it ended, in milliseconds since 1970 UTC, for people.
-    pub ended_at: Option<i64>,
-}
-
-/// What keeps a job from running.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Obstacle {
-    /// The row that stands in its way.
-    pub row: Holder,
-    /// How many attempts it has made give up.
-    pub skipped: u64,
-}
-
-impl fmt::Display for Obstacle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (row, who, held) = (&self.row, &self.row.claimant.host, rough(self.row.held));
-        match row.state {
-            State::Held | State::Revoked => write!(f, "held by {who} for {held}")?,
-            State::Expired => write!(f, "{who} has expired")?,
-            State::Closing | State::Done => write!(f, "closed after a run on {who}")?,
-            State::Blocked => write!(f, "blocked from {who} for {held}")?,
-        }
-        match self.skipped {
-            0 => Ok(()),
-            skipped => write!(f, ", {skipped} skipped"),
-        }
-    }
-}
-
-/// Largest number of findings in the line.
-const TOLD: usize = 5;
-
-/// The findings and their severity.
 #[derive(Debug, Default)]
 pub(crate) struct Verdict {
     findings: Vec<(Level, String)>,
@@ -82,32 +38,30 @@ pub(crate) struct Verdict {
 }
 
 impl Verdict {
+    /// Returns the verdict of a check that failed.
+    pub(crate) fn unknown(why: String) -> Self {
+        let mut verdict = Self::default();
+        verdict.add(Level::Unknown, why, None);
+        verdict
+    }
+
     fn add(&mut self, level: Level, mut text: String, diagnosis: Option<&Diagnosis>) {
         if let Some(diagnosis) = diagnosis {
             text += &format!(": {}, {}", diagnosis.word, diagnosis.headline);
-            // The line cannot contain a bar, and a command without it would be another one.
+            // The line cannot contain a bar, and replacing it would change the command.
             let advice = Some(diagnosis.advice()).filter(|advice| !advice.contains('|'));
             text.extend(advice.map(|advice| format!(", do now: {advice}")));
         }
         self.findings.push((level, text));
     }
 
-    /// Mentions trouble that raises no alarm by itself.
-    pub(crate) fn mention(&mut self, key: &Key, diagnosis: &Diagnosis) {
-        self.add(
-            Level::Ok,
-            format!("no alarm yet for \"{key}\""),
-            Some(diagnosis),
-        );
-    }
-
-    /// Adds the findings about rows. `max_held` is how long a lease may be held.
+    /// Warns of leases that have expired, or have been held for longer than `max_held`.
     pub(crate) fn add_rows(&mut self, seen: &Overview, max_held: Option<Duration>) {
         for row in &seen.rows {
             let (key, who, held) = (&row.grant.key, Who(row), rough(row.held));
             self.held += u64::from(row.state.is_live());
-            self.expired += u64::from(row.state == State::Expired);
             if row.state == State::Expired {
+                self.expired += 1;
                 let text = format!("\"{key}\" of {who} expired and was never released");
                 self.add(Level::Warning, text, seen.diagnoses.get(key));
             } else if row.state.is_live() && max_held.is_some_and(|most| row.held > most) {
@@ -117,120 +71,91 @@ impl Verdict {
         }
     }
 
-    /// Adds a job that has missed its time.
-    pub(crate) fn add_overdue(&mut self, book: &Logbook, diagnosis: &Diagnosis) {
-        self.overdue += 1;
-        let (key, ago) = (&book.schedule.key, rough(book.schedule.ago));
-        let text = format!("no success of \"{key}\" for {ago}, due {}", rhythm(book));
-        self.add(Level::Critical, text, Some(diagnosis));
+    /// Raises the alarm for overdue jobs, and mentions other trouble.
+    pub(crate) fn add_troubles(&mut self, seen: &Overview, except: Option<&Key>) {
+        for (key, diagnosis) in seen.troubles() {
+            let (level, text) = match seen.book_of(key) {
+                _ if Some(key) == except => continue,
+                Some(book) if book.is_overdue() => {
+                    self.overdue += 1;
+                    let (ago, every) = (rough(book.schedule.ago), rhythm(book));
+                    let text = format!("no success of \"{key}\" for {ago}, due {every}");
+                    (Level::Critical, text)
+                }
+                _ => (Level::Ok, format!("no alarm yet for \"{key}\"")),
+            };
+            self.add(level, text, Some(diagnosis));
+        }
     }
 
-    /// Adds the finding about a key's last success, with what stands in the way of the
-    /// next one.
+    /// Judges a key's last success. `obstacle` stands in for a missing diagnosis.
     pub(crate) fn add_success(
         &mut self,
         key: &Key,
-        last: Option<Success>,
-        max_age: Duration,
-        why: Option<Obstacle>,
+        last: LastSuccess,
+        obstacle: Option<String>,
         diagnosis: Option<&Diagnosis>,
     ) {
-        let (level, text) = match last {
-            Some(last) if last.recent => (
-                Level::Ok,
-                format!("\"{key}\" succeeded, ended {}", local(last.ended_at)),
-            ),
-            Some(last) => (
-                Level::Critical,
-                format!(
-                    "no success of \"{key}\" within {}, the last one ended {}",
-                    rough(max_age),
-                    local(last.ended_at)
-                ),
-            ),
-            None => (
-                Level::Critical,
-                format!("no success of \"{key}\" is on record"),
-            ),
+        let mut text = match last {
+            LastSuccess::Recent(at) => {
+                let text = format!("\"{key}\" succeeded, ended {}", local(at));
+                return self.add(Level::Ok, text, diagnosis);
+            }
+            LastSuccess::OlderThan(max_age, at) => {
+                let (max_age, at) = (rough(max_age), local(at));
+                format!("no success of \"{key}\" within {max_age}, the last one ended {at}")
+            }
+            LastSuccess::Never => format!("no success of \"{key}\" is on record"),
         };
-        self.add(
-            level,
-            with_reason(text, why.filter(|_| diagnosis.is_none())),
-            diagnosis,
-        );
+        if let (Some(obstacle), None) = (obstacle, diagnosis) {
+            text += &format!(": {obstacle}");
+        }
+        self.add(Level::Critical, text, diagnosis);
     }
 
-    /// Adds a warning if at least `most` attempts in a row gave up on a key.
-    pub(crate) fn add_skips(&mut self, key: &Key, in_a_row: u64, most: u64) {
-        if in_a_row >= most {
+    /// Warns if at least `limit` attempts in a row gave up on a key.
+    pub(crate) fn add_skips(&mut self, key: &Key, in_a_row: u64, limit: u64) {
+        if in_a_row >= limit {
             let text = format!("\"{key}\" was skipped {in_a_row} times in a row");
-            self.findings.push((Level::Warning, text));
+            self.add(Level::Warning, text, None);
         }
     }
 
-    /// Returns the verdict for a check that failed.
-    #[must_use]
-    pub(crate) fn unknown(why: String) -> Self {
-        Self {
-            findings: vec![(Level::Unknown, why)],
-            ..Self::default()
-        }
-    }
-
-    /// Returns the performance data: how many locks are in a state, unless the check has
-    /// failed.
-    #[must_use]
+    /// Returns the performance data that follows the findings.
     pub(crate) fn performance(&self) -> String {
-        if self.level() == Level::Unknown {
-            return String::new();
+        let (held, expired, overdue) = (self.held, self.expired, self.overdue);
+        match self.level() {
+            Level::Unknown => String::new(),
+            _ => format!(" | held={held} expired={expired} overdue={overdue}"),
         }
-        let Self {
-            held,
-            expired,
-            overdue,
-            ..
-        } = self;
-        format!(" | held={held} expired={expired} overdue={overdue}")
     }
 
     /// Returns the worst level.
-    #[must_use]
     pub(crate) fn level(&self) -> Level {
         let levels = self.findings.iter().map(|(level, _)| *level);
         levels.max().unwrap_or(Level::Ok)
     }
 }
 
-fn with_reason(text: String, why: Option<Obstacle>) -> String {
-    match why {
-        Some(why) => format!("{text}: {why}"),
-        None => text,
-    }
-}
-
 impl fmt::Display for Verdict {
-    /// Writes the worst level and its findings in one line.
+    /// Writes the worst level and its findings.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let level = self.level();
-        write!(f, "{level}: ")?;
         let worst = self.findings.iter().filter(|(of, _)| *of == level);
         let texts: Vec<&str> = worst.map(|(_, text)| text.as_str()).collect();
-        let (told, more) = texts.split_at(texts.len().min(TOLD));
-        match told {
-            [] => f.write_str("no problems with the locks"),
-            told => f.write_str(&told.join("; ")),
-        }?;
-        match more.len() {
-            0 => Ok(()),
-            more => write!(f, "; and {more} more"),
-        }
+        let findings = match texts.split_at(texts.len().min(LISTED)) {
+            ([], _) => "no problems with the locks".to_owned(),
+            (listed, []) => listed.join("; "),
+            (listed, more) => format!("{}; and {} more", listed.join("; "), more.len()),
+        };
+        write!(f, "{}: {findings}", format!("{level:?}").to_uppercase())
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lock::{Claimant, Grant, Kind, Owner, Token};
+    use crate::lock::{Claimant, Grant, Holder, Kind, Owner, Token};
 
     fn row(state: State, held: u64) -> Holder {
         Holder {
@@ -289,21 +214,15 @@ mod tests {
     }
 
     #[test]
-    fn the_worst_counts_and_is_told() {
+    fn only_the_worst_findings_are_reported() {
         let key = Key::new("k").expect("a key");
         let age = Duration::from_secs(26 * 3600);
-        let success = |recent| {
-            Some(Success {
-                recent,
-                ended_at: None,
-            })
-        };
         let mut verdict = Verdict::default();
         verdict.add_rows(&seen(vec![row(State::Expired, 1)]), None);
-        verdict.add_success(&key, success(true), age, None, None);
+        verdict.add_success(&key, LastSuccess::Recent(None), None, None);
         assert_eq!(verdict.level(), Level::Warning);
-        verdict.add_success(&key, success(false), age, None, None);
-        verdict.add_success(&key, None, age, None, None);
+        verdict.add_success(&key, LastSuccess::OlderThan(age, None), None, None);
+        verdict.add_success(&key, LastSuccess::Never, None, None);
         assert_eq!(verdict.level(), Level::Critical);
         assert_eq!(
             verdict.to_string(),

@@ -1,5 +1,5 @@
-//! What is wrong with a key, and what to do now. Pure: every command that speaks of trouble
-//! gets its words from [`diagnose`].
+//! What is wrong with a key, and what to do now. Pure: every command that reports trouble
+//! takes its wording from [`diagnose`].
 
 mod past;
 mod typed;
@@ -9,13 +9,13 @@ use std::time::Duration;
 
 pub(crate) use self::past::{Past, RUNS, Success};
 pub(crate) use self::typed::{on_key, run_line};
+use super::sentences::{at_host, note, obstacle, successor};
 use super::text::{moment_in_zone, plain, rough};
 use crate::lock::logbook::is_usual;
 use crate::lock::{Claimant, Ending, Holder, Key, Kind, Logbook, State, Waiter, millis};
 use crate::system::signals;
 
-/// How long the failures of a job without a schedule count. Nothing says that such a job is
-/// still wanted.
+/// How long the failures of a job without a schedule count. Such a job may no longer be wanted.
 const REMEMBERED: Duration = Duration::from_secs(7 * 86_400);
 
 /// The kinds of trouble, the most urgent first.
@@ -29,7 +29,7 @@ pub(crate) enum Trouble {
     NotTried,
     /// The last runs have failed.
     Failing,
-    /// A job is overdue because a person keeps its key.
+    /// A job is overdue because a person holds or blocks its key.
     Blocked,
     /// A run or a renewal is late, which may pass by itself.
     Late,
@@ -69,7 +69,7 @@ pub(crate) struct Diagnosis {
     pub step: String,
     /// What the step does, or where to take it.
     pub effect: Option<String>,
-    /// The command that follows a step that is none.
+    /// The command to run afterwards, if the step is a sentence.
     pub then: Option<String>,
 }
 
@@ -109,12 +109,12 @@ impl fmt::Display for Diagnosis {
     }
 }
 
-/// Returns whether a step is there to be copied, so that it must not be cut or broken.
+/// Returns whether a step is meant to be copied, and so must not be cut or wrapped.
 pub(super) fn is_command(step: &str) -> bool {
     step.starts_with("dblock ")
 }
 
-/// All that is known of a key.
+/// Everything known about a key.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Facts<'a> {
     pub key: &'a Key,
@@ -140,10 +140,6 @@ pub(crate) fn diagnose(facts: Facts<'_>) -> Option<Diagnosis> {
         .or_else(|| facts.late())
 }
 
-pub(super) fn at_host(who: &Claimant) -> String {
-    format!("{}@{}", who.user, who.host)
-}
-
 impl Facts<'_> {
     /// Returns how long the job usually takes.
     pub(super) fn usual(&self) -> Option<Duration> {
@@ -163,31 +159,16 @@ impl Facts<'_> {
         noted.or_else(|| recorded.cloned())
     }
 
-    /// Says who gets the key when it is free.
-    pub(super) fn successor(&self) -> String {
-        match self.waiters.first() {
-            Some(first) => format!("{} starts next", first.host),
-            None => "nobody waits for it".to_owned(),
-        }
-    }
-
     /// Returns the command that ends one lease, and its effect.
     pub(super) fn force_release(&self, row: &Holder) -> (String, String) {
         let mut command = on_key("force-release", self.key);
         if row.slots > 1 {
             command += &format!(" --slot {}", row.grant.slot);
         }
-        let next = match self.oldest(|row| row.state == State::Blocked) {
-            Some(_) => "the key stays blocked".to_owned(),
-            None => self.successor(),
-        };
-        let who = &row.claimant;
+        let next = successor(self.key, self.rows, self.waiters.first());
+        let (job, host) = (typed::name(&row.claimant.command), &row.claimant.host);
         let effect = match row.kind {
-            Kind::Run => format!(
-                "stops {} on {}; {next}",
-                typed::name(&who.command),
-                who.host
-            ),
+            Kind::Run => format!("stops {job} on {host}; {next}"),
             Kind::Acquire | Kind::Block => format!("frees it at once; {next}"),
         };
         (command, effect)
@@ -212,8 +193,8 @@ impl Facts<'_> {
     fn recorded_failure(&self) -> Option<i64> {
         let last = self.past.last.as_ref().filter(|_| self.past.failures > 0)?;
         let at = last.ended_at?;
-        let is_mended = |book: &Logbook| book.schedule.host.is_some() && book.since() >= at;
-        (!self.book.is_some_and(is_mended)).then_some(at)
+        let has_recovered = |book: &Logbook| book.schedule.host.is_some() && book.since() >= at;
+        (!self.book.is_some_and(has_recovered)).then_some(at)
     }
 
     /// Returns the command that repeats a run. The history does not know `--slots`, and a
@@ -232,11 +213,11 @@ impl Facts<'_> {
                 (State::Closing, _) => format!("wait: the key opens in {left}"),
                 (State::Revoked, _) => format!("wait: {host} has to stop within {left}"),
                 (_, Kind::Run) => format!("wait: {host} is running it now"),
-                _ => format!("ask {}, who keeps the key", at_host(&row.claimant)),
+                _ => format!("ask {}, who has the key", at_host(&row.claimant)),
             });
         }
-        if !self.waiters.is_empty() {
-            return new(&format!("wait: {}", self.successor()));
+        if let next @ Some(_) = self.waiters.first() {
+            return new(&format!("wait: {}", successor(self.key, self.rows, next)));
         }
         let step = who.and_then(|who| self.rerun(who));
         let step = step.as_deref().unwrap_or(match self.book {
@@ -264,11 +245,9 @@ impl Facts<'_> {
             .oldest(|row| row.state == State::Held && row.kind == Kind::Run && !row.is_running())?;
         let (who, silent) = (at_host(&row.claimant), rough(row.silent()));
         let left = rough(row.remaining);
-        Some(Diagnosis::new(
-            Trouble::Late,
-            &format!("no renewal from {who} for {silent}"),
-            &format!("wait: without one, the lease expires in {left}"),
-        ))
+        let headline = format!("no renewal from {who} for {silent}");
+        let step = format!("wait: without one, the lease expires in {left}");
+        Some(Diagnosis::new(Trouble::Late, &headline, &step))
     }
 
     fn stuck(&self) -> Option<Diagnosis> {
@@ -279,9 +258,7 @@ impl Facts<'_> {
             return None;
         }
         let mut headline = format!("held for {} by {}", rough(row.held), at_host(&row.claimant));
-        if let Some(usual) = usual {
-            headline += &format!(", usually {}", rough(usual));
-        }
+        headline.extend(usual.map(|usual| format!(", usually {}", rough(usual))));
         let (command, effect) = self.force_release(row);
         Some(Diagnosis::new(Trouble::Stuck, &headline, &command).with_effect(&effect))
     }
@@ -294,10 +271,8 @@ impl Facts<'_> {
             State::Blocked => ("blocked", on_key("unblock", self.key)),
             _ => ("held by hand", self.force_release(row).0),
         };
-        let mut headline = format!("overdue for {late}, {how} for {}", rough(row.held));
-        if let Some(note) = &row.claimant.note {
-            headline += &format!(" ({note})");
-        }
+        let (held, note) = (rough(row.held), note(&row.claimant));
+        let headline = format!("overdue for {late}, {how} for {held}{note}");
         let step = format!("ask {} whether the job may run", at_host(&row.claimant));
         Some(Diagnosis::new(Trouble::Blocked, &headline, &step).followed_by(Some(command)))
     }
@@ -306,11 +281,9 @@ impl Facts<'_> {
         let row = self.oldest(|row| row.state == State::Expired)?;
         let (who, ago) = (at_host(&row.claimant), rough(row.held));
         if row.kind != Kind::Run {
-            return Some(Diagnosis::new(
-                Trouble::HostDied,
-                &format!("acquired by hand {ago} ago, and never released"),
-                &format!("ask {who} whether the work was finished"),
-            ));
+            let headline = format!("acquired by hand {ago} ago, and never released");
+            let step = format!("ask {who} whether the work was finished");
+            return Some(Diagnosis::new(Trouble::HostDied, &headline, &step));
         }
         let headline = format!("started {ago} ago by {who}, then silence");
         Some(self.needs_a_run(Trouble::HostDied, &headline, Some(&row.claimant)))
@@ -382,15 +355,11 @@ impl Facts<'_> {
 
     fn late(&self) -> Option<Diagnosis> {
         let late = rough(self.book?.late()?);
-        let why = match (self.obstacle(), self.past.refused_at) {
-            (Some(row), _) if row.state.is_live() => {
-                format!(", held by {} for {}", row.claimant.host, rough(row.held))
-            }
-            (Some(row), _) => format!(", closed after a run on {}", row.claimant.host),
-            (None, Some(at)) => format!(", found busy at {}", self.at(at)),
-            (None, None) => String::new(),
+        let headline = match (self.obstacle(), self.past.refused_at) {
+            (Some(row), _) => format!("overdue for {late}, {}", obstacle(row)),
+            (None, Some(at)) => format!("overdue for {late}, found busy at {}", self.at(at)),
+            (None, None) => format!("overdue for {late}"),
         };
-        let headline = format!("overdue for {late}{why}");
         Some(self.needs_a_run(Trouble::Late, &headline, self.last_runner()))
     }
 }

@@ -1,18 +1,18 @@
-//! Messages about locks and runs: who holds a key, and why a run ended.
+//! The phrases that all commands share: who holds a key, who is next, why a run ended.
 
-use std::fmt::{self, Display};
 use std::time::Duration;
 
 use super::text::{after, moment_in_zone, now, plain, rough};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
-use crate::lock::{Due, Every, Excuse, Holder, Key, Kind, State, Who, foremost, to_millis};
+use crate::lock::{
+    Claimant, Due, Every, Excuse, Holder, Key, Kind, Logbook, State, Waiter, Who, foremost,
+    to_millis,
+};
 use crate::store::Place;
 use crate::system::processes::Ended;
 
-/// Returns why a run under `key` ended, if its exit status does not say it. `timeout`
-/// is the time limit of the job.
-#[must_use]
+/// Explains an outcome that the exit status alone does not.
 pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Option<String> {
     let stopped = |ended: &Option<Ended>| match ended {
         Some(ended) => format!("was stopped: {ended}"),
@@ -40,7 +40,6 @@ pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Opti
 
 /// Explains why this host does not run a scheduled job.
 pub(crate) fn excused(key: &Key, due: &Due, excuse: &Excuse, holders: &[Holder]) -> String {
-    let held_by = HeldBy { key, holders };
     match excuse {
         Excuse::Done { host, ago, next_in } => {
             let ended = moment_in_zone(now().saturating_sub_unsigned(to_millis(*ago)), now());
@@ -57,161 +56,114 @@ pub(crate) fn excused(key: &Key, due: &Due, excuse: &Excuse, holders: &[Holder])
                  --every to run it now"
             )
         }
-        Excuse::Running => held_by.to_string(),
-        Excuse::Overrun => not_run(key, due, &held_by.to_string()),
-        Excuse::OutOfTries(count) => not_run(
-            key,
-            due,
-            &format!("its tries have failed ({count}); leave out --tries to run it now"),
-        ),
+        Excuse::Running => held_by(key, holders),
+        Excuse::Overrun => not_run(key, due, &held_by(key, holders)),
+        Excuse::OutOfTries(count) => {
+            let why =
+                format!("it has used up its tries ({count}); leave out --tries to run it now");
+            not_run(key, due, &why)
+        }
     }
 }
 
-/// Says that this host has given up on a due time, and why.
+/// Reports that this host has given up on a due time.
 pub(crate) fn not_run(key: &Key, due: &Due, why: &str) -> String {
-    format!(
-        "\"{key}\" was due at {} and did not run here: {why}",
-        moment_in_zone(due.at, now())
-    )
+    let at = moment_in_zone(due.at, now());
+    format!("\"{key}\" was due at {at} and did not run here: {why}")
 }
 
-/// Says why a key is not available: who holds it and for how long, or what keeps it
-/// closed.
-pub(crate) struct HeldBy<'a> {
-    /// The key.
-    pub key: &'a Key,
-    /// The rows that prevent a grant.
-    pub holders: &'a [Holder],
-}
-
-impl Display for HeldBy<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let key = self.key;
-        let Some(row) = foremost(self.holders) else {
-            return write!(f, "\"{key}\" was held until a moment ago");
-        };
-        let who = Who(row);
-        let (held, left) = (rough(row.held), rough(row.remaining));
-        match row.state {
-            _ if row.is_settling() => write!(f, "\"{key}\" cannot be granted for another {left}")?,
-            State::Held | State::Expired if self.holders.len() > 1 => write!(
-                f,
-                "all {} slots of \"{key}\" are held, one for {held} by {who}{}",
-                row.slots,
-                Alive(row)
-            )?,
-            State::Held | State::Expired => write!(
-                f,
-                "\"{key}\" has been held for {held} by {who}{}",
-                Alive(row)
-            )?,
-            State::Revoked => write!(
-                f,
-                "\"{key}\" has been held for {held} by {who}, {left} left at most, {}",
-                Taken(row)
-            )?,
-            State::Closing => write!(
-                f,
-                "\"{key}\" is closed for another {left}, last granted {held} ago to {who}"
-            )?,
-            State::Done => write!(
-                f,
-                "\"{key}\" was already done by {who}, granted {held} ago, and is closed for \
-                 another {left}"
-            )?,
-            State::Blocked if has_no_end(row) => {
-                write!(f, "\"{key}\" has been blocked for {held} by {who}")?;
-            }
-            State::Blocked => write!(
-                f,
-                "\"{key}\" has been blocked for {held} by {who}, for another {left}"
-            )?,
-        }
-        if let Some(note) = &row.claimant.note {
-            write!(f, " ({note})")?;
-        }
-        Ok(())
-    }
-}
-
-/// Shows whether a holder is alive, and its job. Nobody renews a lease that is held by
-/// hand, so that only its end matters.
-struct Alive<'a>(&'a Holder);
-
-impl Display for Alive<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let row = self.0;
-        match (row.state, row.kind) {
-            (State::Expired, _) => f.write_str(", but the lease has expired"),
-            (_, Kind::Run) => {
-                let (seen, command) = (rough(row.silent()), &row.claimant.command);
-                write!(f, ", alive {seen} ago, running {command}")
-            }
-            (_, Kind::Acquire | Kind::Block) => write!(f, ", {} left", rough(row.remaining)),
-        }
-    }
-}
-
-/// Says who revoked a lease.
-struct Taken<'a>(&'a Holder);
-
-impl Display for Taken<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.0.revocation {
-            Some(revocation) => revocation.fmt(f),
-            None => f.write_str("revoked"),
-        }
-    }
-}
-
-/// Returns whether a block lasts until somebody removes it.
-pub(crate) fn has_no_end(row: &Holder) -> bool {
-    row.state == State::Blocked && row.remaining > Duration::from_secs(100 * 366 * 86_400)
-}
-
-/// Says what a waiter waits for.
-pub(crate) struct Waiting<'a> {
-    /// The key.
-    pub key: &'a Key,
-    /// The rows that prevent a grant.
-    pub holders: &'a [Holder],
-    /// The waiter's position.
-    pub place: Option<Place>,
-}
-
-impl Display for Waiting<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            key,
-            holders,
-            place,
-        } = *self;
-        write!(f, "{}; waiting", HeldBy { key, holders })?;
-        match place {
-            Some(place) if place.waiting > 1 => {
-                write!(f, " at position {} of {}", place.ahead + 1, place.waiting)
-            }
-            _ => Ok(()),
-        }
-    }
-}
-
-/// Describes a lease that is being revoked or released, so that it can be identified
-/// later. `state` follows its age.
-#[must_use]
-pub(crate) fn identify(row: &Holder, state: &str) -> String {
-    let what = match row.claimant.command.as_str() {
-        "" => String::new(),
-        command => format!(", running {command}"),
+/// Explains why a key is busy. `holders` are the rows that prevent a grant.
+pub(crate) fn held_by(key: &Key, holders: &[Holder]) -> String {
+    let Some(row) = foremost(holders) else {
+        return format!("\"{key}\" was held until a moment ago");
     };
-    let note = row.claimant.note.as_ref();
-    plain(&format!(
-        "\"{}\" of {}, granted {} ago{state}{what}{}, owner {}, token {}",
-        row.grant.key,
-        Who(row),
-        rough(row.held),
-        note.map_or(String::new(), |note| format!(" ({note})")),
-        row.grant.owner,
-        row.grant.token
-    ))
+    let (who, note, slots) = (Who(row), note(&row.claimant), row.slots);
+    let [held, left, silent] = [row.held, row.remaining, row.silent()].map(rough);
+    let by = format!("for {held} by {who}");
+    let health = match (row.state, row.kind) {
+        (State::Expired, _) => "but the lease has expired".to_owned(),
+        (_, Kind::Run) => format!("alive {silent} ago, running {}", row.claimant.command),
+        // Nothing renews a lease that is held by hand, so only its end matters.
+        (_, Kind::Acquire | Kind::Block) => format!("{left} left"),
+    };
+    let closed = format!("is closed for another {left}");
+    let state = match row.state {
+        _ if row.is_settling() => format!("cannot be granted for another {left}"),
+        State::Held | State::Expired if holders.len() > 1 => {
+            return format!("all {slots} slots of \"{key}\" are held, one {by}, {health}{note}");
+        }
+        State::Held | State::Expired => format!("has been held {by}, {health}"),
+        State::Revoked => match &row.revocation {
+            Some(revoked) => format!("has been held {by}, {left} left at most, {revoked}"),
+            None => format!("has been held {by}, {left} left at most, revoked"),
+        },
+        State::Closing => format!("{closed}, last granted {held} ago to {who}"),
+        State::Done => format!("was already done by {who}, granted {held} ago, and {closed}"),
+        State::Blocked if row.has_no_end() => format!("has been blocked {by}"),
+        State::Blocked => format!("has been blocked {by}, for another {left}"),
+    };
+    format!("\"{key}\" {state}{note}")
+}
+
+/// The short form of [`held_by`], for a sentence that already names the key.
+pub(crate) fn obstacle(row: &Holder) -> String {
+    let (host, held) = (&row.claimant.host, rough(row.held));
+    match row.state {
+        State::Held | State::Revoked => format!("held by {host} for {held}"),
+        State::Expired => format!("{host} has expired"),
+        State::Closing | State::Done => format!("closed after a run on {host}"),
+        State::Blocked => format!("blocked from {host} for {held}"),
+    }
+}
+
+/// Reports what a waiter is waiting for, and its position in the queue.
+pub(crate) fn waiting(key: &Key, holders: &[Holder], place: Option<Place>) -> String {
+    let mut text = held_by(key, holders) + "; waiting";
+    if let Some(place) = place.filter(|place| place.waiting > 1) {
+        text += &format!(" at position {} of {}", place.ahead + 1, place.waiting);
+    }
+    text
+}
+
+/// Says who gets a key once it is free, given the first waiter.
+pub(crate) fn successor(key: &Key, rows: &[Holder], next: Option<&Waiter>) -> String {
+    let is_block = |row: &Holder| row.state == State::Blocked && row.grant.key == *key;
+    match next {
+        _ if rows.iter().any(is_block) => "the key stays blocked".to_owned(),
+        Some(waiter) => format!("{} starts next", waiter.host),
+        None => "nobody waits for it".to_owned(),
+    }
+}
+
+/// Describes a lease that is being removed, in enough detail to identify it later.
+pub(crate) fn identify(row: &Holder) -> String {
+    let (grant, held, note) = (&row.grant, rough(row.held), note(&row.claimant));
+    let mut text = format!("\"{}\" of {}, granted {held} ago", grant.key, Who(row));
+    if !row.claimant.command.is_empty() {
+        text += &format!(", running {}", row.claimant.command);
+    }
+    text += &format!("{note}, owner {}, token {}", grant.owner, grant.token);
+    plain(&text)
+}
+
+pub(crate) fn at_host(who: &Claimant) -> String {
+    format!("{}@{}", who.user, who.host)
+}
+
+/// Returns ` (the holder's note)`, or nothing.
+pub(crate) fn note(who: &Claimant) -> String {
+    who.note.iter().map(|note| format!(" ({note})")).collect()
+}
+
+/// Returns the time of day at which a row's state ends.
+pub(super) fn end_of(row: &Holder, now: i64) -> String {
+    moment_in_zone(now.saturating_add_unsigned(to_millis(row.remaining)), now)
+}
+
+/// Returns how often a job is due: `every 1d`, or `every '0 2 * * *'`.
+pub(super) fn rhythm(book: &Logbook) -> String {
+    match &book.calendar {
+        Some(calendar) => format!("every '{}'", calendar.fields()),
+        None => format!("every {}", rough(book.schedule.every)),
+    }
 }

@@ -1,4 +1,4 @@
-//! What `dblock status` knows of the locks, and its forms: a list, a card, JSON.
+//! The data behind `dblock status`, and its views: a list, a card, JSON.
 
 mod card;
 mod json;
@@ -8,13 +8,12 @@ mod locks;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::LazyLock;
 
-pub(crate) use self::card::{card, headline};
+pub(crate) use self::card::{INDENT, card, headline};
 pub(crate) use self::json::ScheduleRow;
-pub(crate) use self::list::{lines, overview};
+pub(crate) use self::list::{KeyedLine, lines, overview};
 pub(super) use self::locks::last_success;
-use super::diagnosis::{Diagnosis, Facts, Past, diagnose};
-use super::rough;
-use crate::lock::{Holder, Key, Logbook, State, Waiter, to_millis};
+use super::diagnosis::{Diagnosis, Facts, Past, Trouble, diagnose};
+use crate::lock::{Holder, Key, Logbook, State, Waiter};
 
 /// The state of some locks at one moment.
 #[derive(Debug, Default)]
@@ -44,7 +43,7 @@ pub(crate) struct Overview {
 }
 
 impl Overview {
-    /// Returns every key of which something is known.
+    /// Returns every key that has a row, a schedule or a past.
     pub(crate) fn keys(&self) -> BTreeSet<&Key> {
         let held = self.rows.iter().map(|row| &row.grant.key);
         let scheduled = self.schedules.iter().map(|book| &book.schedule.key);
@@ -57,10 +56,9 @@ impl Overview {
     }
 
     pub(crate) fn book_of(&self, key: &Key) -> Option<&Logbook> {
-        let place = self
-            .schedules
-            .binary_search_by_key(&key, |book| &book.schedule.key);
-        self.schedules.get(place.ok()?)
+        let books = &self.schedules;
+        let place = books.binary_search_by_key(&key, |book| &book.schedule.key);
+        books.get(place.ok()?)
     }
 
     /// Returns whether the lock table has a row or a schedule of a key.
@@ -80,7 +78,7 @@ impl Overview {
         }
     }
 
-    /// Makes the diagnoses.
+    /// Diagnoses every key.
     pub(crate) fn judge(&mut self) {
         let of = |key: &Key| diagnose(self.facts(key)).map(|found| (key.clone(), found));
         self.diagnoses = self.keys().into_iter().filter_map(of).collect();
@@ -93,28 +91,22 @@ impl Overview {
         troubles
     }
 
-    /// Returns whether the rows of a key say less than its schedule.
+    /// Returns the number of keys with this kind of trouble.
+    pub(super) fn count(&self, word: Trouble) -> usize {
+        let diagnoses = self.diagnoses.values();
+        diagnoses.filter(|found| found.word == word).count()
+    }
+
+    /// Returns whether a key has no lease, so that its schedule is what matters.
     fn is_idle(&self, key: &Key) -> bool {
-        let says_less = |row: &Holder| matches!(row.state, State::Done | State::Blocked);
-        self.rows_of(key).iter().all(says_less) && !self.held_elsewhere.contains(key)
+        let is_marker = |row: &Holder| matches!(row.state, State::Done | State::Blocked);
+        self.rows_of(key).iter().all(is_marker) && !self.held_elsewhere.contains(key)
     }
 }
 
-/// Returns the word for a key that nobody holds and whose job is due at intervals.
+/// Returns the state of a scheduled key that nobody holds.
 fn state(book: &Logbook) -> &'static str {
     if book.is_overdue() { "overdue" } else { "idle" }
-}
-
-/// Returns when a job is due: `every 1d`, or `every '0 2 * * *'`.
-pub(super) fn rhythm(book: &Logbook) -> String {
-    match &book.calendar {
-        Some(calendar) => format!("every '{}'", calendar.fields()),
-        None => format!("every {}", rough(book.schedule.every)),
-    }
-}
-
-fn ends_at(row: &Holder, now: i64) -> i64 {
-    now.saturating_add_unsigned(to_millis(row.remaining))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What the history says of a key, in little space.
+//! A summary of a key's history.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ pub(crate) struct Success {
 /// The last runs of a key.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Past {
-    /// The last run. It may be left out if it tells no more than `success`.
+    /// The last run. May be omitted if it adds nothing to `success`.
     pub last: Option<Box<Entry>>,
     pub success: Option<Success>,
     /// The median length of the last successes.
@@ -32,12 +32,12 @@ pub(crate) struct Past {
     pub failing_since: Option<i64>,
     /// When a host last gave up because the key was busy.
     pub refused_at: Option<i64>,
-    /// Whether a run had another slot than the first.
+    /// Whether a run used a slot other than the first.
     pub has_slots: bool,
 }
 
 impl Past {
-    /// Sums up the last entries of a key and its last successes, both with the latest last.
+    /// Sums up the last entries of a key and its last successes, both oldest first.
     pub(crate) fn of(entries: &[Entry], successes: &[Entry]) -> Self {
         let runs = entries.iter().rev().filter(|entry| entry.kind == Kind::Run);
         let has_failed = |entry: &&Entry| !entry.succeeded() && entry.ending != Ending::Released;

@@ -1,4 +1,4 @@
-//! Commands that are offered to be typed.
+//! Commands that dblock suggests, ready to paste into a shell.
 
 use crate::lock::Key;
 use crate::output::plain;
@@ -24,20 +24,17 @@ pub(super) fn run_again(key: &Key, job: &str) -> Option<String> {
 
 /// Returns what to call a job in a sentence.
 pub(super) fn name(job: &str) -> &str {
-    if job.len() <= 30 && is_exact(job) {
-        job
-    } else {
-        "the job"
-    }
+    let is_short = job.len() <= 30 && is_exact(job);
+    if is_short { job } else { "the job" }
 }
 
 fn is_like_an_option(key: &Key) -> bool {
     key.as_str().starts_with('-')
 }
 
-/// Returns whether a recorded command is certainly the one that ran. A record is cut, loses
-/// passwords and invalid UTF-8, and has blanks for line ends, so that no word with a blank can
-/// be trusted. What dblock would have quoted otherwise was written by somebody else.
+/// Returns whether a recorded command is certainly the one that ran. Recording truncates it,
+/// drops passwords and invalid UTF-8, and turns newlines into spaces, so no word with a space can
+/// be trusted. A word that dblock would have quoted differently comes from another program.
 fn is_exact(job: &str) -> bool {
     let is_word = |word: &str| quote(word.trim_matches('\'')) == word;
     !job.contains(['…', '\u{fffd}']) && !job.contains("***") && job.split(' ').all(is_word)

@@ -1,91 +1,145 @@
-//! The card of a key: all that is known of it, and what to do now.
+//! The card of a key: everything known about it, and what to do now.
 
-use super::{Overview, ends_at, rhythm};
-use crate::lock::{Holder, Key, Kind, Logbook, State, Waiter};
-use crate::output::diagnosis::{Diagnosis, Facts, Trouble, at_host, is_command, on_key};
-use crate::output::screen::{Screen, Tone, wrapped};
-use crate::output::sentences::has_no_end;
+use super::Overview;
+use crate::lock::{Holder, Key, Kind, State};
+use crate::output::diagnosis::{Diagnosis, Facts, Trouble, is_command, on_key};
+use crate::output::screen::{Screen, Tone, max_width, shortened, wrapped};
+use crate::output::sentences::{at_host, end_of, rhythm, successor};
 use crate::output::tables::{outcome, reason};
 use crate::output::text::{moment_in_zone, plain, rough};
 
-/// The column in which values begin.
-pub(super) const INDENT: usize = 12;
+/// The column in which values start.
+pub(crate) const INDENT: usize = 12;
 
-/// Number of lines of a failed job that leave room for the rest on one screen.
+/// How many lines of a failed job's output leave room for the rest on one screen.
 const LAST_LINES: usize = 10;
 
-/// A title and labelled values, broken between words where the screen ends.
-pub(super) struct Card {
-    pub text: String,
+/// Returns the full card. `similar` is the suggestion for a key that was never seen.
+pub(crate) fn card(
+    key: &Key,
+    seen: &Overview,
+    similar: Option<&str>,
+    screen: Option<Screen>,
+) -> String {
+    let (facts, diagnosis) = (seen.facts(key), seen.diagnoses.get(key));
+    let mut card = Card::new(key, diagnosis, screen);
+    let is_known = seen.keys().contains(key) || seen.gap.is_some();
+    match similar {
+        _ if !facts.rows.is_empty() => {}
+        _ if diagnosis.is_some() => card.add("lock", "free"),
+        _ if is_known => card.line(&format!("{key}: free")),
+        Some(similar) => card.line(&format!("{key}: never seen; did you mean {similar}?")),
+        None => card.line(&format!("{key}: never seen")),
+    }
+    for row in facts.rows {
+        card.lock(row, seen);
+    }
+    card.queue(facts, seen.skips.get(key));
+    card.runs(facts, seen.outputs.get(key));
+    if let Some(gap) = &seen.gap {
+        card.add("left out", gap);
+    }
+    let next = successor(key, &[], facts.waiters.first());
+    let way_out = facts.rows.iter().find_map(|row| match row.state {
+        State::Held => Some(facts.force_release(row)),
+        State::Blocked => Some((on_key("unblock", key), next.clone())),
+        State::Expired | State::Revoked | State::Closing | State::Done => None,
+    });
+    if let Some(diagnosis) = diagnosis {
+        card.steps(diagnosis);
+    } else if let Some((command, effect)) = way_out {
+        card.add("to end it", &command);
+        card.add("", &effect);
+    }
+    card.text
+}
+
+/// Returns each diagnosis with its steps, after a blank line.
+pub(super) fn short_cards(seen: &Overview, screen: Option<Screen>) -> String {
+    let cards = seen.troubles().into_iter().map(|(key, diagnosis)| {
+        let mut card = Card::new(key, Some(diagnosis), screen);
+        if let (Trouble::Failing, Some(output)) = (diagnosis.word, seen.outputs.get(key))
+            && let Some(line) = output.trim_end().lines().last()
+        {
+            let room = max_width(screen).saturating_sub(INDENT);
+            card.verbatim("", &shortened(&plain(&format!("| {line}")), room));
+        }
+        card.steps(diagnosis);
+        format!("\n{}", card.text)
+    });
+    cards.collect()
+}
+
+/// A title and labelled values, wrapped to the screen.
+struct Card {
+    text: String,
     screen: Option<Screen>,
 }
 
 impl Card {
-    pub(super) fn new(screen: Option<Screen>) -> Self {
-        Self {
-            text: String::new(),
-            screen,
+    /// Starts a card. A diagnosis becomes its title.
+    fn new(key: &Key, diagnosis: Option<&Diagnosis>, screen: Option<Screen>) -> Self {
+        let text = String::new();
+        let mut card = Self { text, screen };
+        if let Some(Diagnosis { word, headline, .. }) = diagnosis {
+            let name = format!("{key}: {word}.");
+            let (first, rest) = headline.split_at_checked(1).unwrap_or(("", headline));
+            card.line(&format!("{name} {}{rest}", first.to_uppercase()));
+            let painted = Tone::Bad.paint(&name, screen);
+            card.text = card.text.replacen(&name, &painted, 1);
         }
+        card
     }
 
-    fn flowed(&self, line: &str) -> String {
-        let most = self.screen.map_or(usize::MAX, |screen| screen.width);
-        wrapped(&plain(line), most, INDENT).join("\n") + "\n"
+    fn line(&mut self, line: &str) {
+        self.text += &(wrapped(&plain(line), max_width(self.screen), INDENT).join("\n") + "\n");
     }
 
-    fn title(&mut self, name: &str, tone: Tone, rest: &str) {
-        let painted = tone.paint_line(name, self.screen);
-        self.text += &self
-            .flowed(&format!("{name} {rest}"))
-            .replacen(name, &painted, 1);
-    }
-
-    /// Adds a value in one piece, so that it can be copied.
-    pub(super) fn verbatim(&mut self, label: &str, value: &str) {
+    /// Adds a value without wrapping it, so that it can be copied.
+    fn verbatim(&mut self, label: &str, value: &str) {
         self.text += &format!("  {label:<9} {}\n", plain(value));
     }
 
     fn add(&mut self, label: &str, value: &str) {
-        if is_command(value) {
-            return self.verbatim(label, value);
+        match is_command(value) {
+            true => self.verbatim(label, value),
+            false => self.line(&format!("  {label:<9} {value}")),
         }
-        self.text += &self.flowed(&format!("  {label:<9} {value}"));
     }
 
-    pub(super) fn trouble(&mut self, key: &Key, diagnosis: &Diagnosis) {
-        let mut sentence = diagnosis.headline.clone();
-        if let Some(first) = sentence.get_mut(..1) {
-            first.make_ascii_uppercase();
-        }
-        self.title(&format!("{key}: {}.", diagnosis.word), Tone::Bad, &sentence);
-    }
-
-    pub(super) fn steps(&mut self, diagnosis: &Diagnosis) {
+    fn steps(&mut self, diagnosis: &Diagnosis) {
         self.add("do now", &diagnosis.step);
         if let Some(effect) = &diagnosis.effect {
             self.add("", effect);
         }
-        if let Some(command) = &diagnosis.then {
-            let label = match diagnosis.word {
-                Trouble::Blocked => "if so",
-                _ => "run it",
-            };
-            self.add(label, command);
+        match &diagnosis.then {
+            Some(command) if diagnosis.word == Trouble::Blocked => self.add("if so", command),
+            Some(command) => self.add("run it", command),
+            None => {}
         }
     }
 
-    fn details(&mut self, row: &Holder) {
+    fn lock(&mut self, row: &Holder, seen: &Overview) {
+        let (key, headline) = (&row.grant.key, headline(row, seen));
+        let slot = match row.slots {
+            0 | 1 => String::new(),
+            slots => format!(" (slot {} of {slots})", row.grant.slot + 1),
+        };
+        if !seen.diagnoses.contains_key(key) {
+            self.line(&format!("{key}{slot}: {headline}"));
+        } else if let Some(at) = row.acquired_at.filter(|_| row.state.is_live()) {
+            let since = moment_in_zone(at, seen.now);
+            self.add("holder", &format!("{} since {since}{slot}", holder(row)));
+        } else {
+            self.add("lock", &format!("{headline}{slot}"));
+        }
         if row.state.is_live() {
             let (ago, left) = (rough(row.silent()), rough(row.remaining));
-            let event = if row.renewals == 0 {
-                "granted"
-            } else {
-                "renewed"
-            };
-            self.add(
-                "alive",
-                &format!("{event} {ago} ago; the lease has {left} left"),
-            );
+            let times = format!("{ago} ago; the lease has {left} left");
+            match row.renewals {
+                0 => self.add("alive", &format!("granted {times}")),
+                _ => self.add("alive", &format!("renewed {times}")),
+            }
         }
         if !row.claimant.command.is_empty() {
             self.verbatim("command", &row.claimant.command);
@@ -98,12 +152,29 @@ impl Card {
         }
     }
 
-    fn last_runs(&mut self, facts: Facts<'_>, output: Option<&String>) {
+    /// Adds who is waiting, and how many attempts gave up.
+    fn queue(&mut self, facts: Facts<'_>, skipped: Option<&u64>) {
+        let first = facts.waiters.iter().take(3);
+        let names =
+            first.map(|one| format!("{}@{} for {}", one.user, one.host, rough(one.waiting)));
+        let names = Vec::from_iter(names).join(", ");
+        match facts.waiters.len() {
+            0 => {}
+            1..=3 => self.add("waiting", &names),
+            count => self.add("waiting", &format!("{names} and {} more", count - 3)),
+        }
+        match skipped {
+            None | Some(0) => {}
+            Some(1) => self.add("skipped", "1 attempt since the last grant"),
+            Some(count) => self.add("skipped", &format!("{count} attempts since the last grant")),
+        }
+    }
+
+    /// Adds the last run if it failed, the last success, and the next due time.
+    fn runs(&mut self, facts: Facts<'_>, output: Option<&String>) {
         let when = |at| moment_in_zone(at, facts.now);
         if let Some(entry) = facts.past.last.as_ref().filter(|last| !last.succeeded()) {
-            let at = entry
-                .ended_at
-                .map_or_else(|| "at an unknown time".to_owned(), when);
+            let at = entry.ended_at.map_or("at an unknown time".to_owned(), when);
             let (how, host, took) = (outcome(entry), &entry.claimant.host, rough(entry.held));
             self.add("last run", &format!("{how}: {at} on {host}, after {took}"));
             if let Some(reason) = reason(entry) {
@@ -124,92 +195,13 @@ impl Card {
             text.extend(run.took.map(|took| format!(", after {}", rough(took))));
             self.add("last ok", &text);
         }
-    }
-}
-
-/// Returns the card. `similar` is a key with nearly the same name, if this one was never seen.
-#[must_use]
-pub(crate) fn card(
-    key: &Key,
-    seen: &Overview,
-    similar: Option<&str>,
-    screen: Option<Screen>,
-) -> String {
-    let (facts, diagnosis) = (seen.facts(key), seen.diagnoses.get(key));
-    let mut card = Card::new(screen);
-    if let Some(diagnosis) = diagnosis {
-        card.trouble(key, diagnosis);
-        if facts.rows.is_empty() {
-            card.add("lock", "free");
-        }
-    } else if facts.rows.is_empty() {
-        let state = match similar {
-            _ if seen.keys().contains(key) || seen.gap.is_some() => "free".to_owned(),
-            Some(similar) => format!("never seen; did you mean {similar}?"),
-            None => "never seen".to_owned(),
-        };
-        card.title(&format!("{key}:"), Tone::Good, &state);
-    }
-    for row in facts.rows {
-        let (slot, headline) = (slot(row), headline(row, seen));
-        match (diagnosis, row.acquired_at.filter(|_| row.state.is_live())) {
-            (None, _) => card.title(&format!("{key}{slot}:"), Tone::Good, &headline),
-            (Some(_), None) => card.add("lock", &format!("{headline}{slot}")),
-            (Some(_), Some(at)) => {
-                let since = moment_in_zone(at, seen.now);
-                card.add("holder", &format!("{} since {since}{slot}", holder(row)));
+        if let Some(book) = facts.book {
+            let (at, every) = (moment_in_zone(book.due_at(), book.now), rhythm(book));
+            match book.late() {
+                Some(late) => self.add("due", &format!("{every}; overdue for {}", rough(late))),
+                None => self.add("due", &format!("{at}, {every}")),
             }
         }
-        card.details(row);
-    }
-    if !facts.waiters.is_empty() {
-        card.add("waiting", &waiting(facts.waiters));
-    }
-    match seen.skips.get(key) {
-        None | Some(0) => {}
-        Some(1) => card.add("skipped", "1 attempt since the last grant"),
-        Some(count) => card.add("skipped", &format!("{count} attempts since the last grant")),
-    }
-    card.last_runs(facts, seen.outputs.get(key));
-    if let Some(book) = facts.book {
-        card.add("due", &due(book));
-    }
-    if let Some(gap) = &seen.gap {
-        card.add("left out", gap);
-    }
-    if let Some(diagnosis) = diagnosis {
-        card.steps(diagnosis);
-    } else if let Some((command, effect)) = facts.rows.iter().find_map(|row| way_out(row, facts)) {
-        card.add("to end it", &command);
-        card.add("", &effect);
-    }
-    card.text
-}
-
-fn waiting(waiters: &[Waiter]) -> String {
-    let names = waiters.iter().take(3).map(|waiter| {
-        let Waiter { user, host, .. } = waiter;
-        format!("{user}@{host} for {}", rough(waiter.waiting))
-    });
-    let names: Vec<_> = names.collect();
-    match waiters.len() - names.len() {
-        0 => names.join(", "),
-        more => format!("{} and {more} more", names.join(", ")),
-    }
-}
-
-fn due(book: &Logbook) -> String {
-    let every = rhythm(book);
-    match book.late() {
-        Some(late) => format!("{every}; overdue for {}", rough(late)),
-        None => format!("{}, {every}", moment_in_zone(book.due_at(), book.now)),
-    }
-}
-
-fn slot(row: &Holder) -> String {
-    match row.slots {
-        0 | 1 => String::new(),
-        slots => format!(" (slot {} of {slots})", row.grant.slot + 1),
     }
 }
 
@@ -222,38 +214,21 @@ fn holder(row: &Holder) -> String {
     }
 }
 
-/// Describes a row in a sentence without the key.
+/// Describes a row in one sentence, without its key.
 pub(crate) fn headline(row: &Holder, seen: &Overview) -> String {
     let facts = seen.facts(&row.grant.key);
-    let who = holder(row);
-    let until = || moment_in_zone(ends_at(row, facts.now), facts.now);
+    let (who, held, end) = (holder(row), rough(row.held), end_of(row, seen.now));
     match row.state {
-        State::Held | State::Revoked => {
-            let usual = facts.usual().map(rough);
-            let usual =
-                usual.map_or_else(String::new, |usual| format!("; it usually takes {usual}"));
-            format!("held for {} by {who}{usual}", rough(row.held))
-        }
-        State::Expired => format!(
-            "expired; acquired {} ago by {who}, and no longer renewed",
-            rough(row.held)
-        ),
-        State::Closing => format!("closed until {} after a run of {who}", until()),
-        // Its logbook knows when a scheduled job is due.
-        State::Done if facts.book.is_some() => {
-            format!("done by {who}")
-        }
-        State::Done => format!("done by {who}; not due before {}", until()),
-        State::Blocked if has_no_end(row) => format!("blocked by {who}"),
-        State::Blocked => format!("blocked until {} by {who}", until()),
-    }
-}
-
-/// Returns the command that frees a key in good health, and its effect.
-fn way_out(row: &Holder, facts: Facts<'_>) -> Option<(String, String)> {
-    match row.state {
-        State::Held => Some(facts.force_release(row)),
-        State::Blocked => Some((on_key("unblock", facts.key), facts.successor())),
-        State::Expired | State::Revoked | State::Closing | State::Done => None,
+        State::Held | State::Revoked => match facts.usual().map(rough) {
+            Some(usual) => format!("held for {held} by {who}; it usually takes {usual}"),
+            None => format!("held for {held} by {who}"),
+        },
+        State::Expired => format!("expired; acquired {held} ago by {who}, and no longer renewed"),
+        State::Closing => format!("closed until {end} after a run by {who}"),
+        // A scheduled job's due time comes from its logbook.
+        State::Done if facts.book.is_some() => format!("done by {who}"),
+        State::Done => format!("done by {who}; not due before {end}"),
+        State::Blocked if row.has_no_end() => format!("blocked by {who}"),
+        State::Blocked => format!("blocked until {end} by {who}"),
     }
 }

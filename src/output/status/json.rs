@@ -1,12 +1,10 @@
 //! Schedules in `dblock status --json`.
 
-use std::time::Duration;
-
 use serde::Serialize;
 
 use super::state;
-use crate::lock::{Key, Logbook, serialize_millis, to_millis};
-use crate::output::tables::rfc3339;
+use crate::lock::{Key, Logbook, to_millis};
+use crate::output::text::rfc3339;
 
 /// A schedule in the JSON output of `status`.
 #[derive(Debug, Serialize)]
@@ -14,8 +12,7 @@ pub(crate) struct ScheduleRow<'a> {
     key: &'a Key,
     state: &'static str,
     host: Option<&'a str>,
-    #[serde(serialize_with = "serialize_millis")]
-    every_ms: Duration,
+    every_ms: u64,
     last_success_at: Option<String>,
     cron: Option<String>,
     due_at: Option<String>,
@@ -46,18 +43,15 @@ struct NoLease {
 
 impl<'a> ScheduleRow<'a> {
     /// Returns the JSON form of a schedule. `now` is in milliseconds since 1970 UTC.
-    #[must_use]
     pub(crate) fn new(book: &'a Logbook, now: i64) -> Self {
         let host = book.schedule.host.as_deref();
-        let ended_at = host.and(Some(
-            now.saturating_sub_unsigned(to_millis(book.schedule.ago)),
-        ));
+        let ended_at = now.saturating_sub_unsigned(to_millis(book.schedule.ago));
         Self {
             key: &book.schedule.key,
             state: state(book),
             host,
-            every_ms: book.schedule.every,
-            last_success_at: ended_at.and_then(rfc3339),
+            every_ms: to_millis(book.schedule.every),
+            last_success_at: host.and(rfc3339(ended_at)),
             cron: book.calendar.as_ref().map(ToString::to_string),
             due_at: rfc3339(book.due_at()),
             kind: "schedule",

@@ -3,16 +3,15 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::{Overview, ends_at, rhythm, state};
+use super::{Overview, state};
 use crate::lock::{Holder, Key, Kind, Logbook, State};
-use crate::output::diagnosis::at_host;
 use crate::output::screen::{Screen, Tone};
-use crate::output::sentences::has_no_end;
-use crate::output::table::{Column, Table, WHOLE, column};
+use crate::output::sentences::{at_host, end_of, rhythm};
+use crate::output::table::{self, WHOLE, column};
 use crate::output::text::{moment_in_zone, rough};
 
 /// The rows of a key in the same state, or its schedule, or neither if it is free.
-pub(super) struct Line<'a> {
+pub(super) struct LockLine<'a> {
     pub key: &'a Key,
     state: &'static str,
     rows: Vec<&'a Holder>,
@@ -20,32 +19,18 @@ pub(super) struct Line<'a> {
     pub trouble: bool,
 }
 
-const COLUMNS: &[Column] = &[
-    column("", 1, 0),
-    column("KEY", WHOLE, 0),
-    column("STATE", 7, 0),
-    column("FOR", 7, 0),
-    column("ALIVE", 7, 0),
-    column("HOLDER", WHOLE, 0),
-    column("WAIT", 4, 2),
-    column("SKIP", 4, 3),
-    column("USUAL", 6, 4),
-    column("COMMAND", 24, 6),
-    column("NOTE", 24, 5),
-];
-
 /// The words for states, the strongest obstacle first.
 const STATES: [&str; 7] = [
     "held", "revoked", "overdue", "expired", "blocked", "closing", "idle",
 ];
 
 /// Returns all lines, those in trouble first.
-pub(super) fn of(seen: &Overview) -> Vec<Line<'_>> {
-    let new = |key, state| Line {
+pub(super) fn of(seen: &Overview) -> Vec<LockLine<'_>> {
+    let new = |key, state, rows, book| LockLine {
         key,
         state,
-        rows: Vec::new(),
-        book: None,
+        rows,
+        book,
         trouble: seen.diagnoses.contains_key(key),
     };
     let mut lines = Vec::new();
@@ -59,23 +44,17 @@ pub(super) fn of(seen: &Overview) -> Vec<Line<'_>> {
         }
         for (state, mut rows) in states {
             rows.sort_by_key(|row| Reverse(row.held));
-            lines.push(Line {
-                rows,
-                ..new(key, state)
-            });
+            lines.push(new(key, state, rows, None));
         }
-        lines.extend(book.map(|own| Line {
-            book,
-            ..new(key, state(own))
-        }));
+        lines.extend(book.map(|own| new(key, state(own), vec![], book)));
     }
-    lines.extend(seen.free.iter().map(|key| new(key, "free")));
+    lines.extend(seen.free.iter().map(|key| new(key, "free", vec![], None)));
     lines.sort_by_key(|line| !line.trouble);
     lines
 }
 
 /// Returns the number of locks in each state: `2 held, 1 idle`.
-pub(super) fn counts(lines: &[Line<'_>]) -> String {
+pub(super) fn counts(lines: &[LockLine<'_>]) -> String {
     let counts = STATES.into_iter().filter_map(|state| {
         let own = lines.iter().filter(|line| line.state == state);
         let count: usize = own.map(|line| line.rows.len().max(1)).sum();
@@ -84,16 +63,34 @@ pub(super) fn counts(lines: &[Line<'_>]) -> String {
     counts.collect::<Vec<_>>().join(", ")
 }
 
-pub(super) fn table(lines: &[Line<'_>], seen: &Overview, screen: Option<Screen>) -> String {
-    let mut table = Table::new(COLUMNS);
-    for line in lines {
+pub(super) fn table(lines: &[LockLine<'_>], seen: &Overview, screen: Option<Screen>) -> String {
+    let columns = [
+        column("", 1, 0),
+        column("KEY", WHOLE, 0),
+        column("STATE", 7, 0),
+        column("FOR", 7, 0),
+        column("ALIVE", 7, 0),
+        column("HOLDER", WHOLE, 0),
+        column("WAIT", 4, 2),
+        column("SKIP", 4, 3),
+        column("USUAL", 6, 4),
+        column("COMMAND", 24, 6),
+        column("NOTE", 24, 5),
+    ];
+    let rows = lines.iter().map(|line| {
+        let mark = if line.trouble { "!" } else { "" };
         let tone = if line.trouble { Tone::Bad } else { Tone::Good };
-        table.push(line.cells(seen), tone);
-    }
-    table.text(screen)
+        let name = match line.rows.first().map_or(0, |row| row.slots) {
+            0 | 1 => line.key.to_string(),
+            slots => format!("{} {}/{slots}", line.key, line.rows.len()),
+        };
+        let cells = [mark.to_owned(), name, line.state.to_owned()];
+        (cells.into_iter().chain(details(line, seen)), tone)
+    });
+    table::table(&columns, rows, screen)
 }
 
-/// Returns when and where a job has succeeded last, and when it is due.
+/// Returns when and where a job last succeeded, and how often it is due.
 pub(crate) fn last_success(book: &Logbook, now: i64) -> String {
     let at = moment_in_zone(book.since(), now);
     let every = rhythm(book);
@@ -103,76 +100,41 @@ pub(crate) fn last_success(book: &Logbook, now: i64) -> String {
     }
 }
 
-impl Line<'_> {
-    /// Returns the cells. If the rows have no living holder, the last cell takes the
-    /// rest of the line.
-    fn cells(&self, seen: &Overview) -> Vec<String> {
-        let Self { key, state, .. } = *self;
-        let mark = if self.trouble { "!" } else { "" };
-        let name = match self.rows.first().map_or(0, |row| row.slots) {
-            0 | 1 => key.to_string(),
-            slots => format!("{key} {}/{slots}", self.rows.len()),
-        };
-        let mut cells = vec![mark.to_owned(), name, state.to_owned()];
-        if let Some(book) = self.book {
-            let age = book.late().unwrap_or(book.schedule.ago);
-            cells.extend([rough(age), last_success(book, seen.now)]);
-            return cells;
-        }
-        let Some(row) = self.rows.first() else {
-            cells.push(String::new());
-            return cells;
-        };
-        let who = at_host(&row.claimant);
-        let until = || format!("until {}", moment_in_zone(ends_at(row, seen.now), seen.now));
-        match row.state {
-            State::Blocked => {
-                let why = row.claimant.note.clone();
-                let why = why.unwrap_or_else(|| format!("by {who}"));
-                cells.push(match has_no_end(row) {
-                    true => why,
-                    false => format!("{}, {why}", until()),
-                });
-                return cells;
-            }
-            State::Closing | State::Done => {
-                cells.push(format!("{}, after a run of {who}", until()));
-                return cells;
-            }
-            State::Held | State::Revoked | State::Expired => {}
-        }
-        let oldest = self.rows.iter().map(|row| row.silent()).max();
-        let alive = match row.state {
-            State::Expired => "silent".to_owned(),
-            _ if row.kind == Kind::Acquire => "by hand".to_owned(),
-            _ => format!("{} ago", rough(oldest.unwrap_or_default())),
-        };
-        let others = match self.rows.len() {
-            1 => who,
-            count => format!("{who} +{}", count - 1),
-        };
-        let count = |count: u64| match count {
-            0 => String::new(),
-            count => count.to_string(),
-        };
-        let waiting = seen.waiters.get(key).map_or(0, Vec::len);
-        cells.extend([
-            rough(row.held),
-            alive,
-            others,
-            count(waiting as u64),
-            count(seen.skips.get(key).copied().unwrap_or(0)),
-            seen.facts(key).usual().map(rough).unwrap_or_default(),
-            match row.kind {
-                Kind::Run => row.claimant.command.clone(),
-                Kind::Acquire | Kind::Block => String::new(),
-            },
-            // A revocation matters more than the holder's note.
-            match &row.revocation {
-                Some(revocation) => revocation.to_string(),
-                None => row.claimant.note.clone().unwrap_or_default(),
-            },
-        ]);
-        cells
+/// Returns the cells after the state. Without a holder, the last one takes the rest of the line.
+fn details(line: &LockLine<'_>, seen: &Overview) -> Vec<String> {
+    if let Some(book) = line.book {
+        let age = book.late().unwrap_or(book.schedule.ago);
+        return vec![rough(age), last_success(book, seen.now)];
     }
+    let [row, others @ ..] = &line.rows[..] else {
+        return vec![String::new()];
+    };
+    let (who, note) = (at_host(&row.claimant), row.claimant.note.clone());
+    let until = |why| vec![format!("until {}, {why}", end_of(row, seen.now))];
+    let silence = line.rows.iter().map(|row| row.silent()).max();
+    let alive = match row.state {
+        State::Blocked if row.has_no_end() => return vec![note.unwrap_or(format!("by {who}"))],
+        State::Blocked => return until(note.unwrap_or(format!("by {who}"))),
+        State::Closing | State::Done => return until(format!("after a run by {who}")),
+        State::Expired => "silent".to_owned(),
+        _ if row.kind == Kind::Acquire => "by hand".to_owned(),
+        _ => format!("{} ago", rough(silence.unwrap_or_default())),
+    };
+    let holders = match others.len() {
+        0 => who,
+        more => format!("{who} +{more}"),
+    };
+    let facts = seen.facts(line.key);
+    let count = |count: u64| (count > 0).then(|| count.to_string());
+    let optional = [
+        count(facts.waiters.len() as u64),
+        seen.skips.get(line.key).copied().and_then(count),
+        facts.usual().map(rough),
+        (row.kind == Kind::Run).then(|| row.claimant.command.clone()),
+        // A revocation matters more than the holder's note.
+        row.revocation.as_ref().map(ToString::to_string).or(note),
+    ];
+    let mut cells = vec![rough(row.held), alive, holders];
+    cells.extend(optional.map(Option::unwrap_or_default));
+    cells
 }
