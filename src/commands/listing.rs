@@ -1,20 +1,29 @@
-//! What `dblock status` knows of the locks, read page by page.
+//! Reads what `dblock status` shows: rows, schedules, waiters, and as much of each key's
+//! history as its diagnosis needs.
 
 use std::collections::{BTreeSet, HashMap};
 
 use anyhow::Error;
 use wildmatch::WildMatch;
 
-use super::pasts;
-use super::session::Session;
+use super::destination::screen;
+use super::session::{Session, last_grant};
 use crate::cli::StatusArgs;
-use crate::lock::{Holder, Key, Logbook, Query, State, Waiter};
-use crate::output::{self, Overview};
+use crate::lock::{self, Cause, Holder, Key, Logbook, Query, Skips, State, Waiter};
+use crate::output::diagnosis::{Past, RUNS};
+use crate::output::{self, Overview, status};
+
+/// Number of keys whose history is in memory at a time.
+const KEYS: u32 = 500;
+/// Number of skip counters to read at a time.
+const COUNTERS: u32 = 10_000;
+/// Number of failed jobs whose output is read.
+const OUTPUTS: usize = 100;
 
 /// Which rows are shown.
 #[derive(Clone, Default)]
 pub(super) struct RowFilter {
-    /// In their order, each once; all of them if there is none.
+    /// Sorted and unique. Empty means all keys.
     pub(super) keys: Vec<Key>,
     pattern: Option<WildMatch>,
     host: Option<String>,
@@ -46,7 +55,7 @@ impl RowFilter {
         }
     }
 
-    pub(super) fn shows_key(&self, key: &Key) -> bool {
+    fn shows_key(&self, key: &Key) -> bool {
         let pattern = self.pattern.as_ref();
         (self.keys.is_empty() || self.keys.contains(key))
             && pattern.is_none_or(|pattern| pattern.matches(key.as_str()))
@@ -70,10 +79,8 @@ impl RowFilter {
 
     /// Applies `--host` and `--expired` to keys that were judged by all of their rows.
     fn narrow(&self, seen: &mut Overview) {
-        let hidden = seen
-            .rows
-            .iter()
-            .filter(|row| row.state.is_live() && !self.shows(row));
+        let live = seen.rows.iter().filter(|row| row.state.is_live());
+        let hidden = live.filter(|row| !self.shows(row));
         seen.held_elsewhere = hidden.map(|row| row.grant.key.clone()).collect();
         seen.rows.retain(|row| self.shows(row));
         seen.schedules.retain(|book| self.shows_schedule(book));
@@ -88,18 +95,22 @@ impl RowFilter {
         (seen.pasts, seen.diagnoses, seen.is_filtered) = (pasts, diagnoses, true);
     }
 
-    /// Returns the key whose card is shown, if it is a single one.
-    pub(super) fn single(&self) -> Option<&Key> {
-        match &self.keys[..] {
-            [key] if self.host.is_none() && !self.expired => Some(key),
-            _ => None,
-        }
+    fn only_key(&self) -> Option<&Key> {
+        self.keys.first().filter(|_| self.keys.len() == 1)
+    }
+
+    /// Returns the key whose card is shown instead of a list.
+    pub(super) fn card_key(&self) -> Option<&Key> {
+        self.only_key().filter(|_| !self.hides_rows())
+    }
+
+    fn hides_rows(&self) -> bool {
+        self.host.is_some() || self.expired
     }
 }
 
-/// Reads rows and gives those that are wanted to `each`, a page at a time.
-/// Returns whether every named key is held.
-pub(super) fn read(
+/// Passes the wanted rows to `each`, a page at a time. Returns whether every named key is held.
+pub(super) fn each_page(
     session: &mut Session,
     wanted: &RowFilter,
     mut each: impl FnMut(Vec<Holder>) -> Result<(), Error>,
@@ -120,7 +131,18 @@ pub(super) fn read(
     Ok(all_held)
 }
 
-/// Returns those who wait, by key.
+/// Like [`each_page`], a row at a time.
+pub(super) fn each_row(
+    session: &mut Session,
+    wanted: &RowFilter,
+    mut each: impl FnMut(Holder),
+) -> Result<bool, Error> {
+    each_page(session, wanted, |rows| {
+        rows.into_iter().for_each(&mut each);
+        Ok(())
+    })
+}
+
 pub(super) fn waiters(
     session: &mut Session,
     wanted: &RowFilter,
@@ -140,35 +162,25 @@ pub(super) fn waiters(
 
 /// Returns the schedules of the wanted keys.
 pub(super) fn schedules(session: &mut Session, wanted: &RowFilter) -> Result<Vec<Logbook>, Error> {
-    let key = match &wanted.keys[..] {
-        [key] => Some(key),
-        _ => None,
-    };
-    let mut schedules = session.logbooks(key)?;
+    let mut schedules = session.logbooks(wanted.only_key())?;
     schedules.retain(|book| wanted.shows_schedule(book));
     Ok(schedules)
 }
 
-/// Reads what is known of the wanted keys, and judges each of them.
+/// Reads the state of the wanted keys, and diagnoses each of them.
 pub(super) fn survey(session: &mut Session, wanted: &RowFilter) -> Result<Overview, Error> {
     let mut seen = Overview {
         now: output::now(),
         is_filtered: wanted.pattern.is_some(),
         ..Overview::default()
     };
-    let whole_keys = RowFilter {
-        host: None,
-        expired: false,
-        ..wanted.clone()
-    };
-    read(session, &whole_keys, |rows| {
-        seen.rows.extend(rows);
-        Ok(())
-    })?;
+    let mut whole_keys = wanted.clone();
+    (whole_keys.host, whole_keys.expired) = (None, false);
+    each_row(session, &whole_keys, |row| seen.rows.push(row))?;
     // A server may sort by other rules.
     seen.rows
         .sort_unstable_by(|a, b| (&a.grant.key, a.grant.slot).cmp(&(&b.grant.key, b.grant.slot)));
-    let mut books = session.ask(|store| store.logbooks(whole_keys.single()))?;
+    let mut books = session.ask(|store| store.logbooks(wanted.only_key()))?;
     books.retain(|book| wanted.shows_key(&book.schedule.key));
     books.sort_unstable_by(|a, b| a.schedule.key.cmp(&b.schedule.key));
     for book in &mut books {
@@ -177,37 +189,123 @@ pub(super) fn survey(session: &mut Session, wanted: &RowFilter) -> Result<Overvi
     }
     seen.schedules = books;
     // The locks and the alarm do not depend on the other tables.
-    let rest = waiters(session, wanted).and_then(|waiters| {
-        seen.waiters = waiters;
-        pasts::read(session, wanted, &mut seen)
-    });
+    let rest = read_background(session, wanted, &mut seen);
     seen.gap = rest.err().map(|error| format!("earlier runs ({error:#})"));
     seen.judge();
-    if wanted.host.is_some() || wanted.expired {
+    if wanted.hides_rows() {
         wanted.narrow(&mut seen);
     } else {
-        seen.free = wanted
-            .keys
-            .iter()
-            .filter(|key| !seen.has(key))
-            .cloned()
-            .collect();
+        let free = wanted.keys.iter().filter(|key| !seen.has(key));
+        seen.free = free.cloned().collect();
+    }
+    Ok(seen)
+}
+
+/// Adds the waiters, the earlier runs and the skips.
+fn read_background(
+    session: &mut Session,
+    wanted: &RowFilter,
+    seen: &mut Overview,
+) -> Result<(), Error> {
+    seen.waiters = waiters(session, wanted)?;
+    if !wanted.keys.is_empty() {
+        return read_runs(session, &wanted.keys, seen);
+    }
+    let (urgent, mut quiet): (Vec<_>, Vec<_>) = seen.keys().into_iter().cloned().partition(|key| {
+        seen.rows_of(key).iter().any(|row| row.state.takes_slot())
+            || seen.book_of(key).is_some_and(Logbook::is_overdue)
+    });
+    read_runs(session, &urgent, seen)?;
+    let (mut has_more, mut after) = (!wanted.skips_former_keys, None);
+    while has_more {
+        let mut keys = session.see(|store| store.known_keys(after.as_ref(), KEYS))?;
+        after = keys.get(KEYS as usize - 1).cloned();
+        has_more = after.is_some();
+        keys.retain(|key| wanted.shows_key(key) && !seen.has(key));
+        quiet.extend(keys);
+    }
+    // One entry is enough for a quiet key, if it is a success.
+    let mut failed = Vec::new();
+    for keys in quiet.chunks(KEYS as usize) {
+        for (key, recent) in session.see(|store| store.recent(keys, 1))? {
+            if recent.entries.iter().all(|entry| entry.succeeded()) {
+                seen.pasts.insert(key, Past::of(&[], &recent.successes));
+            } else {
+                failed.push(key);
+            }
+        }
+    }
+    read_runs(session, &failed, seen)
+}
+
+/// Adds the last runs and the skips of each key.
+pub(super) fn read_runs(
+    session: &mut Session,
+    keys: &[Key],
+    seen: &mut Overview,
+) -> Result<(), Error> {
+    for keys in keys.chunks(KEYS as usize) {
+        let recent = session.see(|store| store.recent(keys, RUNS))?;
+        for (key, recent) in &recent {
+            let past = Past::of(&recent.entries, &recent.successes);
+            seen.pasts.insert(key.clone(), past);
+        }
+        for (key, counters) in counters(session, keys)? {
+            let ended = recent.get(&key).map_or(&[][..], |recent| &recent.entries);
+            let skipped = lock::skipped_in_a_row(&counters, last_grant(seen.rows_of(&key), ended));
+            seen.skips.insert(key.clone(), skipped);
+            let refusals = counters.iter().filter(|skips| skips.cause != Cause::Done);
+            seen.pasts.entry(key).or_default().refused_at = refusals.map(|one| one.last_at).max();
+        }
+    }
+    Ok(())
+}
+
+/// Returns the skip counters by key. If they hit the limit, the keys are split in half, so
+/// that a frequent job cannot crowd out another.
+fn counters(session: &mut Session, keys: &[Key]) -> Result<HashMap<Key, Vec<Skips>>, Error> {
+    let found = session.see(|store| store.skips(keys, None, COUNTERS))?;
+    let mut by_key: HashMap<Key, Vec<Skips>> = HashMap::new();
+    if found.len() == COUNTERS as usize && keys.len() > 1 {
+        for half in keys.chunks(keys.len().div_ceil(2)) {
+            by_key.extend(counters(session, half)?);
+        }
+    } else {
+        for skips in found {
+            by_key.entry(skips.key.clone()).or_default().push(skips);
+        }
+    }
+    Ok(by_key)
+}
+
+/// Like [`survey`], with the output of jobs whose last run failed. Keys in trouble come first.
+pub(super) fn survey_with_output(
+    session: &mut Session,
+    wanted: &RowFilter,
+) -> Result<Overview, Error> {
+    let mut seen = survey(session, wanted)?;
+    let failed = seen.pasts.values().filter(|past| past.failures > 0);
+    let runs = failed.filter_map(|past| past.last.as_ref());
+    let mut grants: Vec<_> = runs.map(|run| run.grant.clone()).collect();
+    grants.sort_by_key(|grant| !seen.diagnoses.contains_key(&grant.key));
+    grants.truncate(OUTPUTS);
+    if !grants.is_empty() && seen.gap.is_none() {
+        let outputs = session.see(|store| store.outputs(&grants))?.into_iter();
+        seen.outputs = outputs.map(|(grant, text)| (grant.key, text)).collect();
     }
     Ok(seen)
 }
 
 /// Returns the text of `status`, and whether every named key is held.
 pub(super) fn text(session: &mut Session, wanted: &RowFilter) -> Result<(String, bool), Error> {
-    let mut seen = survey(session, wanted)?;
-    pasts::read_outputs(session, &mut seen)?;
-    let screen = super::screen();
-    let text = match wanted.single() {
-        Some(key) => {
-            let is_new = seen.keys().is_empty() && seen.gap.is_none();
-            let similar = if is_new { similar(session, key)? } else { None };
-            output::card(key, &seen, similar.as_deref(), screen)
+    let seen = survey_with_output(session, wanted)?;
+    let is_new = seen.keys().is_empty() && seen.gap.is_none();
+    let text = match wanted.card_key() {
+        Some(key) if is_new => {
+            status::card(key, &seen, similar(session, key)?.as_deref(), screen())
         }
-        None => output::overview(&seen, screen, wanted.all || !wanted.keys.is_empty()),
+        Some(key) => status::card(key, &seen, None, screen()),
+        None => status::overview(&seen, screen(), wanted.all || !wanted.keys.is_empty()),
     };
     let is_held = |key| {
         seen.held_elsewhere.contains(key) || seen.rows_of(key).iter().any(|row| row.state.is_live())
@@ -215,14 +313,7 @@ pub(super) fn text(session: &mut Session, wanted: &RowFilter) -> Result<(String,
     Ok((text, wanted.keys.iter().all(is_held)))
 }
 
-/// Returns the card of a key, without colours and with lines of any length.
-pub(super) fn card(session: &mut Session, key: &Key) -> Result<String, Error> {
-    let mut seen = survey(session, &RowFilter::of_keys(vec![key.clone()]))?;
-    pasts::read_outputs(session, &mut seen)?;
-    Ok(output::card(key, &seen, None, None))
-}
-
-/// Returns a key that somebody has used lately and that reads nearly like this one.
+/// Returns a recently used key with a similar name.
 fn similar(session: &mut Session, key: &Key) -> Result<Option<String>, Error> {
     let recent = Query {
         limit: 10_000,
@@ -230,9 +321,8 @@ fn similar(session: &mut Session, key: &Key) -> Result<Option<String>, Error> {
     };
     let ended = session.see(|store| store.history(&recent))?;
     let mut keys: BTreeSet<Key> = ended.into_iter().map(|entry| entry.grant.key).collect();
-    session.each_page(|rows| {
-        keys.extend(rows.into_iter().map(|row| row.grant.key));
-        Ok(())
+    each_row(session, &RowFilter::default(), |row| {
+        keys.insert(row.grant.key);
     })?;
     let likeness = |other: &Key| strsim::jaro_winkler(key.as_str(), other.as_str());
     let keys = keys.iter().map(|other| (likeness(other), other));

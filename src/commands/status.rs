@@ -1,18 +1,20 @@
 //! `dblock status`: locks and their holders. Read-only.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use anyhow::Error;
 
-use super::listing::{self, RowFilter, read, schedules, waiters};
+use super::listing::{self, RowFilter, each_page, each_row, schedules, waiters};
 use super::session::Session;
-use super::{versions, watch};
+use super::watch::watch;
 use crate::cli::StatusArgs;
 use crate::config;
 use crate::exit::{Exit, Status};
-use crate::lock::{Ends, Key, Query, State, foremost};
-use crate::output::alarm::{Level, Obstacle, Success, Verdict};
-use crate::output::{self, ScheduleRow, StatusRow};
+use crate::lock::{Claimant, Ends, Grant, Key, Query, State, foremost};
+use crate::output::alarm::{LastSuccess, Level, Verdict};
+use crate::output::status::ScheduleRow;
+use crate::output::{self, StatusRow, sentences};
 
 pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Error> {
     let wanted = RowFilter::of(args);
@@ -20,7 +22,7 @@ pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Er
         return check(session, args, &wanted);
     }
     if args.watch {
-        return watch::watch(session, &wanted);
+        return watch(session, &wanted);
     }
     let all_held = if args.only_keys {
         print_keys(&mut session, &wanted)?
@@ -32,24 +34,22 @@ pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Er
         all_held
     };
     if session.console.verbose {
-        versions::log(&mut session, &wanted)?;
+        log_versions(&mut session, &wanted)?;
     }
-    Ok(if all_held {
-        Exit::SUCCESS
-    } else {
-        Status::NotHeld.into()
-    })
+    match all_held {
+        true => Ok(Exit::SUCCESS),
+        false => Ok(Status::NotHeld.into()),
+    }
 }
 
-/// Prints the array as it comes, so that it may be of any length.
+/// Streams the array, so that it may be of any length.
 fn print_json(session: &mut Session, wanted: &RowFilter) -> Result<bool, Error> {
     let waiters = waiters(session, wanted)?;
-    let none = Vec::new();
     let mut array = output::JsonArray::default();
-    let all_held = read(session, wanted, |rows| {
+    let all_held = each_page(session, wanted, |rows| {
         let mut text = String::new();
         for row in &rows {
-            let waiters = waiters.get(&row.grant.key).unwrap_or(&none);
+            let waiters = waiters.get(&row.grant.key).map_or(&[][..], Vec::as_slice);
             text += &array.element(&StatusRow::new(row, waiters))?;
         }
         Ok(output::print(&text)?)
@@ -62,13 +62,10 @@ fn print_json(session: &mut Session, wanted: &RowFilter) -> Result<bool, Error> 
     Ok(all_held)
 }
 
-/// Prints the keys, also those that only have a schedule.
+/// Prints the keys, including those that only have a schedule.
 fn print_keys(session: &mut Session, wanted: &RowFilter) -> Result<bool, Error> {
     let mut keys = BTreeSet::new();
-    let all_held = read(session, wanted, |rows| {
-        keys.extend(rows.into_iter().map(|row| row.grant.key));
-        Ok(())
-    })?;
+    let all_held = each_row(session, wanted, |row| keys.extend([row.grant.key]))?;
     let schedules = schedules(session, wanted)?;
     keys.extend(schedules.into_iter().map(|book| book.schedule.key));
     let lines = keys.iter().map(|key| format!("{key}\n"));
@@ -76,8 +73,39 @@ fn print_keys(session: &mut Session, wanted: &RowFilter) -> Result<bool, Error> 
     Ok(all_held)
 }
 
-/// Prints the line of a monitoring plug-in. Whatever goes wrong is unknown to
-/// it, and said where it looks.
+/// Logs each version of dblock, with the hosts that used it for their latest lease.
+fn log_versions(session: &mut Session, wanted: &RowFilter) -> Result<(), Error> {
+    let mut latest = BTreeMap::new();
+    let mut note = |who: Claimant, grant: Grant, acquired_at: Option<i64>| {
+        if let Some(version) = grant.owner.dblock_version() {
+            let known = latest.entry(who.host).or_insert((acquired_at, version));
+            *known = (acquired_at, version).max(*known);
+        }
+    };
+    let recent = Query {
+        keys: wanted.keys.clone(),
+        limit: 1000,
+        ..Query::default()
+    };
+    for entry in session.see(|store| store.history(&recent))? {
+        note(entry.claimant, entry.grant, entry.acquired_at);
+    }
+    each_row(session, wanted, |row| {
+        note(row.claimant, row.grant, row.acquired_at)
+    })?;
+    let mut hosts: BTreeMap<[u8; 3], Vec<String>> = BTreeMap::new();
+    for (host, (_, version)) in latest {
+        hosts.entry(version).or_default().push(host);
+    }
+    for ([major, minor, patch], hosts) in hosts {
+        let line = format!("version {major}.{minor}.{patch} on {}", hosts.join(", "));
+        session.console.tell(&line);
+    }
+    Ok(())
+}
+
+/// Acts as a monitoring plug-in. Errors become UNKNOWN on standard output, because that is
+/// all a monitoring system reads.
 fn check(session: Session, args: &StatusArgs, wanted: &RowFilter) -> Result<Exit, Error> {
     let verdict =
         judge(session, args, wanted).unwrap_or_else(|error| Verdict::unknown(format!("{error:#}")));
@@ -90,67 +118,55 @@ fn check(session: Session, args: &StatusArgs, wanted: &RowFilter) -> Result<Exit
     Ok(Exit::after_alarm(verdict.level()))
 }
 
-/// Returns what keeps the job of a key from running, if anything does.
-fn why(session: &mut Session, key: &Key) -> Result<Option<Obstacle>, Error> {
-    let mut rows = session.rows(key)?;
-    rows.retain(|row| row.state != State::Done);
-    let Some(row) = foremost(&rows).cloned() else {
-        return Ok(None);
-    };
-    let skipped = session.skipped_in_a_row(key)?;
-    Ok(Some(Obstacle { row, skipped }))
-}
-
 fn judge(mut session: Session, args: &StatusArgs, wanted: &RowFilter) -> Result<Verdict, Error> {
     let mut verdict = Verdict::default();
     let seen = listing::survey(&mut session, wanted)?;
     verdict.add_rows(&seen, args.max_held);
-    // A check that runs as a scheduled job fails with each alarm, and would then keep
-    // reporting itself.
-    let own = config::surrounding_lease()
-        .ok()
-        .map(|(key, _)| key)
-        .filter(|_| wanted.keys.is_empty());
-    for (key, diagnosis) in seen.troubles() {
-        // With a limit of its own, the key is judged below.
-        if Some(key) == own.as_ref() || args.max_age.is_some() {
-            continue;
-        }
-        match seen.book_of(key).filter(|book| book.is_overdue()) {
-            Some(book) => verdict.add_overdue(book, diagnosis),
-            None => verdict.mention(key, diagnosis),
-        }
-    }
     if let Some(max_age) = args.max_age {
         for key in &wanted.keys {
-            let mut last = |since| {
-                let query = Query {
-                    since,
-                    ..Query::last(key, Ends::Succeeded)
-                };
-                session.ask(|store| store.history(&query))
+            let last = last_success(&mut session, key, max_age)?;
+            let obstacle = match last {
+                LastSuccess::Recent(_) => None,
+                _ => obstacle(&mut session, key)?,
             };
-            let mut found = last(Some(max_age))?;
-            let recent = !found.is_empty();
-            if !recent {
-                found = last(None)?;
-            }
-            let success = found.first().map(|entry| Success {
-                recent,
-                ended_at: entry.ended_at,
-            });
-            let why = match recent {
-                true => None,
-                false => why(&mut session, key)?,
-            };
-            verdict.add_success(key, success, max_age, why, seen.diagnoses.get(key));
+            verdict.add_success(key, last, obstacle, seen.diagnoses.get(key));
         }
+    } else {
+        // A check that runs as a scheduled job fails with each alarm, and would then keep
+        // reporting itself.
+        let own = config::surrounding_lease().ok().map(|(key, _)| key);
+        verdict.add_troubles(&seen, own.as_ref().filter(|_| wanted.keys.is_empty()));
     }
-    if let Some(most) = args.max_skips {
+    if let Some(limit) = args.max_skips {
         for key in &wanted.keys {
-            let in_a_row = session.skipped_in_a_row(key)?;
-            verdict.add_skips(key, in_a_row, most);
+            verdict.add_skips(key, session.skipped_in_a_row(key)?, limit);
         }
     }
     Ok(verdict)
+}
+
+fn last_success(session: &mut Session, key: &Key, max_age: Duration) -> Result<LastSuccess, Error> {
+    let mut query = Query::last(key, Ends::Succeeded);
+    query.since = Some(max_age);
+    if let Some(run) = session.ask(|store| store.history(&query))?.first() {
+        return Ok(LastSuccess::Recent(run.ended_at));
+    }
+    query.since = None;
+    Ok(match session.ask(|store| store.history(&query))?.first() {
+        Some(run) => LastSuccess::OlderThan(max_age, run.ended_at),
+        None => LastSuccess::Never,
+    })
+}
+
+/// Describes what keeps a job from running, if anything does.
+fn obstacle(session: &mut Session, key: &Key) -> Result<Option<String>, Error> {
+    let mut rows = session.rows(key)?;
+    rows.retain(|row| row.state != State::Done);
+    let Some(text) = foremost(&rows).map(sentences::obstacle) else {
+        return Ok(None);
+    };
+    Ok(Some(match session.skipped_in_a_row(key)? {
+        0 => text,
+        skipped => format!("{text}, {skipped} skipped"),
+    }))
 }

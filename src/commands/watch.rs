@@ -1,5 +1,4 @@
-//! `dblock status --watch`: a screen with keys, or the same text again and again. It only
-//! reads.
+//! `dblock status --watch`: an interactive screen, or the same text every second. Read-only.
 
 use std::io::{self, ErrorKind};
 use std::os::fd::AsFd as _;
@@ -12,13 +11,14 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::unistd::{getpgrp, tcgetpgrp};
 
+use super::destination::screen;
 use super::listing::{self, RowFilter};
 use super::session::Session;
 use crate::config;
 use crate::exit::Exit;
 use crate::lock::{Ends, Key, Query};
-use crate::output::watch::{ENTER, LEAVE, Reading, View, changes};
-use crate::output::{self, Screen};
+use crate::output::watch::{ENTER, LEAVE, Reading, View, changes, redrawn};
+use crate::output::{self, Screen, status};
 use crate::system::clock::{self, Tick};
 use crate::system::keyboard::Keyboard;
 use crate::system::signals::{self, Interrupt, Relay, Sig};
@@ -44,31 +44,25 @@ fn is_in_foreground() -> bool {
     tcgetpgrp(io::stdout()) == Ok(getpgrp())
 }
 
-/// Prints the text every second, on a terminal in the place of the last one. An error
-/// is shown above it, because somebody who watches wants to see the database come
-/// back.
+/// Prints the text every second, in place on a terminal. An error is shown above the last
+/// text and is not fatal, because the user wants to see the database come back.
 fn repeat(mut session: Session, wanted: &RowFilter) -> Result<Exit, Error> {
     let interrupt = Interrupt::install().context("cannot install a signal handler")?;
     let mut last = String::new();
     loop {
-        let text = match listing::text(&mut session, wanted) {
-            Ok((text, _)) => {
-                last.clone_from(&text);
-                text
-            }
-            Err(error) => format!("{error:#}\n{last}"),
-        };
-        let text = match super::screen() {
-            Some(screen) => output::redrawn(&text, screen),
-            None => text,
-        };
-        match output::deliver(&text) {
-            Ok(()) => {}
-            Err(error) if error.kind() == ErrorKind::BrokenPipe => return Ok(Exit::SUCCESS),
-            Err(error) => return Err(error.into()),
+        let mut text = String::new();
+        match listing::text(&mut session, wanted) {
+            Ok((fresh, _)) => last = fresh,
+            Err(error) => text = format!("{error:#}\n"),
         }
-        if interrupt.wait(EVERY) {
-            return Ok(Exit::SUCCESS);
+        text += &last;
+        if let Some(screen) = screen() {
+            text = redrawn(&text, screen);
+        }
+        match output::deliver(&text) {
+            Err(error) if error.kind() != ErrorKind::BrokenPipe => return Err(error.into()),
+            Ok(()) if !interrupt.wait(EVERY) => {}
+            _ => return Ok(Exit::SUCCESS),
         }
     }
 }
@@ -76,34 +70,36 @@ fn repeat(mut session: Session, wanted: &RowFilter) -> Result<Exit, Error> {
 /// Shows the screen until the user quits, a signal ends it, or the terminal is gone.
 fn interact(session: Session, wanted: &RowFilter) -> Result<Exit, Error> {
     let mut relay = Relay::install().context("cannot install signal handlers")?;
-    let mut reader = Reader::start(session, wanted.clone()).context("cannot start a thread")?;
-    let mut view = View::new(wanted.single().cloned());
-    let mut stage: Option<Stage> = None;
-    while let Some(screen) = super::screen() {
+    let mut poller = Poller::start(session, wanted.clone()).context("cannot start a thread")?;
+    let mut view = View::new(wanted.card_key().cloned());
+    let mut terminal: Option<FullScreen> = None;
+    while let Some(screen) = screen() {
         if !is_in_foreground() {
-            stage = None;
-        } else if stage.is_none() {
-            stage = Some(Stage::enter().context("cannot use the terminal")?);
+            terminal = None;
+        } else if terminal.is_none() {
+            terminal = Some(FullScreen::enter().context("cannot use the terminal")?);
         }
-        if let Some(stage) = &mut stage {
-            let presses = stage.keyboard.presses()?;
+        if let Some(terminal) = &mut terminal {
+            let presses = terminal.keyboard.presses()?;
             if !presses.into_iter().all(|press| view.press(press)) {
                 break;
             }
-            reader.refresh(&mut view, screen)?;
-            stage.draw(view.frame(screen, clock::now()))?;
+            poller.refresh(&mut view, screen)?;
+            let frame = view.frame(screen, clock::now());
+            output::deliver(&changes(&terminal.drawn, &frame))?;
+            terminal.drawn = frame;
         }
-        wait(&relay, stage.as_ref())?;
+        wait(&relay, terminal.as_ref())?;
         for sig in relay.pending() {
-            match (sig, &mut stage) {
+            match (sig, &mut terminal) {
                 (Sig::Int, _) => return Ok(Exit::SUCCESS),
                 (Sig::Tstp, _) => {
-                    stage = None;
+                    terminal = None;
                     signals::stop_self(sig.number());
                 }
                 // Somebody else may have used the terminal in the meantime.
-                (Sig::Cont, _) => stage = None,
-                (Sig::Winch, Some(stage)) => stage.drawn.clear(),
+                (Sig::Cont, _) => terminal = None,
+                (Sig::Winch, Some(terminal)) => terminal.drawn.clear(),
                 _ if sig.ends_by_default() => return Ok(Exit::Signal(sig.number())),
                 _ => {}
             }
@@ -113,9 +109,9 @@ fn interact(session: Session, wanted: &RowFilter) -> Result<Exit, Error> {
 }
 
 /// Waits for a signal, a key, or the next turn.
-fn wait(relay: &Relay, stage: Option<&Stage>) -> nix::Result<()> {
+fn wait(relay: &Relay, terminal: Option<&FullScreen>) -> nix::Result<()> {
     let mut fds = vec![PollFd::new(relay.as_fd(), PollFlags::POLLIN)];
-    fds.extend(stage.map(|stage| PollFd::new(stage.keyboard.as_fd(), PollFlags::POLLIN)));
+    fds.extend(terminal.map(|terminal| PollFd::new(terminal.keyboard.as_fd(), PollFlags::POLLIN)));
     match poll(&mut fds, TURN) {
         Ok(_) | Err(Errno::EINTR) => Ok(()),
         Err(error) => Err(error),
@@ -123,62 +119,52 @@ fn wait(relay: &Relay, stage: Option<&Stage>) -> nix::Result<()> {
 }
 
 /// The terminal while it shows the screen. Dropping this restores it.
-struct Stage {
+struct FullScreen {
     keyboard: Keyboard,
     drawn: Vec<String>,
 }
 
-impl Stage {
+impl FullScreen {
     fn enter() -> io::Result<Self> {
-        let keyboard = Keyboard::take()?;
+        let (keyboard, drawn) = (Keyboard::take()?, Vec::new());
         output::deliver(ENTER)?;
-        Ok(Self {
-            keyboard,
-            drawn: Vec::new(),
-        })
-    }
-
-    fn draw(&mut self, frame: Vec<String>) -> io::Result<()> {
-        output::deliver(&changes(&self.drawn, &frame))?;
-        self.drawn = frame;
-        Ok(())
+        Ok(Self { keyboard, drawn })
     }
 }
 
-impl Drop for Stage {
+impl Drop for FullScreen {
     fn drop(&mut self) {
         output::deliver(LEAVE).ok();
     }
 }
 
-/// The card of a key, or else the list, for a terminal.
-type Question = (Option<Key>, Screen);
+/// What to read (a key's card, or else the list), and the screen to lay it out for.
+type Subject = (Option<Key>, Screen);
 
 /// A thread that reads the store, so that keys work while the store hangs.
-struct Reader {
-    questions: Sender<Question>,
+struct Poller {
+    requests: Sender<Subject>,
     answers: Receiver<(Tick, Result<Reading, String>)>,
-    asked: Option<Question>,
-    /// When to ask the same again; `None` while an answer is outstanding.
+    asked: Option<Subject>,
+    /// When to repeat the request; `None` while an answer is outstanding.
     again_at: Option<Tick>,
 }
 
-impl Reader {
+impl Poller {
     fn start(mut session: Session, wanted: RowFilter) -> io::Result<Self> {
-        let (questions, inbox) = mpsc::channel();
+        let (requests, inbox) = mpsc::channel();
         let (outbox, answers) = mpsc::channel();
         thread::Builder::new().name("store".into()).spawn(move || {
             signals::leave_to_other_threads();
-            for question in inbox {
+            for subject in inbox {
                 let began = clock::now();
-                let reading = read(&mut session, &wanted, question);
-                outbox
-                    .send((began, reading.map_err(|error| format!("{error:#}"))))
-                    .ok();
+                let reading = read(&mut session, &wanted, subject);
+                let reading = reading.map_err(|error| format!("{error:#}"));
+                outbox.send((began, reading)).ok();
             }
         })?;
         Ok(Self {
-            questions,
+            requests,
             answers,
             asked: None,
             again_at: Some(clock::now()),
@@ -195,30 +181,27 @@ impl Reader {
             Err(TryRecvError::Empty) => {}
             Err(TryRecvError::Disconnected) => bail!("the thread that reads the store has died"),
         }
-        let question = (view.opened().cloned(), screen);
-        let is_new = self.asked.as_ref() != Some(&question);
+        let subject = (view.opened().cloned(), screen);
+        let is_new = self.asked.as_ref() != Some(&subject);
         if self.again_at.is_some_and(|at| is_new || clock::now() >= at) {
-            self.questions.send(question.clone())?;
-            (self.asked, self.again_at) = (Some(question), None);
+            self.requests.send(subject.clone())?;
+            (self.asked, self.again_at) = (Some(subject), None);
         }
         Ok(())
     }
 }
 
-fn read(
-    session: &mut Session,
-    wanted: &RowFilter,
-    (key, screen): Question,
-) -> Result<Reading, Error> {
+fn read(session: &mut Session, wanted: &RowFilter, subject: Subject) -> Result<Reading, Error> {
+    let (key, screen) = subject;
     let Some(key) = key else {
         let seen = listing::survey(session, wanted)?;
-        return Ok(Reading::List(output::lines(&seen, Some(screen))));
+        return Ok(Reading::List(status::lines(&seen, Some(screen))));
     };
-    let mut text = listing::card(session, &key)?;
-    let query = Query {
-        limit: RUNS,
-        ..Query::last(&key, Ends::All)
-    };
+    let seen = listing::survey_with_output(session, &RowFilter::of_keys(vec![key.clone()]))?;
+    // The view wraps the card itself.
+    let mut text = status::card(&key, &seen, None, None);
+    let mut query = Query::last(&key, Ends::All);
+    query.limit = RUNS;
     let mut runs = session.see(|store| store.history(&query))?;
     if !runs.is_empty() {
         runs.reverse();

@@ -6,7 +6,8 @@ use anstyle::Style;
 
 use super::diagnosis::is_command;
 use super::screen::{Screen, Tone, shortened, width, without_colors, wrapped};
-use super::{plain, rough};
+use super::status::{INDENT, KeyedLine};
+use super::text::{plain, rough};
 use crate::lock::Key;
 use crate::system::clock::Tick;
 use crate::system::keyboard::Press;
@@ -16,21 +17,16 @@ pub(crate) const ENTER: &str = "\x1b[?1049h\x1b[?25l";
 /// Undoes [`ENTER`]. The line end is for terminals without an alternate screen.
 pub(crate) const LEAVE: &str = "\n\x1b[?25h\x1b[?1049l";
 
-/// The age from which the screen says that it is out of date.
+/// The age at which a reading is marked as out of date.
 const STALE: Duration = Duration::from_secs(3);
 /// Lines that stay on top of a scrolled list: the summary and the table's header.
 const PINNED: usize = 2;
-/// The column in which the values of a card begin.
-const VALUES: usize = 12;
-/// Begins a line into which the terminal wraps the one above. The sequence has no effect.
+/// Marks a line that continues the one above by wrapping. The sequence has no effect.
 const CONTINUED: &str = "\x1b[m";
-
-/// A line of the list, and the key that it is about.
-type Line = (Option<Key>, String);
 
 /// What was read from the store.
 pub(crate) enum Reading {
-    List(Vec<Line>),
+    List(Vec<KeyedLine>),
     Card(Key, String),
 }
 
@@ -39,7 +35,7 @@ pub(crate) enum Reading {
 pub(crate) struct View {
     list: List,
     /// Covers the list while it is open.
-    card: Option<Card>,
+    card: Option<OpenCard>,
     /// Whether letters go to the filter.
     typing: bool,
     /// Why the last reading failed.
@@ -52,7 +48,7 @@ impl View {
     /// Returns a screen that begins with the list, or with the card of a key.
     pub(crate) fn new(key: Option<Key>) -> Self {
         Self {
-            card: key.map(Card::new),
+            card: key.map(OpenCard::new),
             ..Self::default()
         }
     }
@@ -91,7 +87,9 @@ impl View {
                 self.typing = false;
                 list.edit(String::clear);
             }
-            (Enter | Right, None) => self.card = list.key(list.selected).cloned().map(Card::new),
+            (Enter | Right, None) => {
+                self.card = list.key(list.selected).cloned().map(OpenCard::new)
+            }
             (_, Some(card)) => card.top = moved(card.top, press, self.page),
             (_, None) => list.select(moved(list.selected, press, self.page)),
         }
@@ -111,10 +109,12 @@ impl View {
         lines.extend(warnings);
         lines.push(self.footer(below, screen));
         lines.truncate(screen.height);
-        lines
-            .iter()
-            .map(|line| clipped(line, screen.width))
-            .collect()
+        // A line may have been laid out for a wider terminal.
+        let clipped = |line: String| match without_colors(&line) {
+            bare if width(&bare) > screen.width => shortened(&bare, screen.width),
+            _ => line,
+        };
+        lines.into_iter().map(clipped).collect()
     }
 
     /// Returns why the screen is out of date, and by how much.
@@ -123,11 +123,9 @@ impl View {
             Some(card) => ("card", card.read_at),
             None => ("list", self.list.read_at),
         };
-        let fault = self
-            .fault
-            .iter()
-            .flat_map(|fault| wrapped(fault, screen.width, 0));
-        let mut lines: Vec<String> = fault.take(screen.height / 4).collect();
+        let wrap = |fault| wrapped(fault, screen.width, 0);
+        let mut lines = self.fault.as_deref().map(wrap).unwrap_or_default();
+        lines.truncate(screen.height / 4);
         match read_at.map(|at| now - at) {
             None => lines.push("Waiting for the store".to_owned()),
             Some(age) if age >= STALE => {
@@ -155,7 +153,7 @@ impl View {
     }
 }
 
-/// Returns the place to which a key leads. The letters are those of less(1).
+/// Returns the position after a key press. The letters are those of less(1).
 fn moved(place: usize, press: Press, page: usize) -> usize {
     match press {
         Press::Up | Press::Letter('k') => place.saturating_sub(1),
@@ -168,38 +166,33 @@ fn moved(place: usize, press: Press, page: usize) -> usize {
     }
 }
 
-/// Cuts a line that was laid out for a wider terminal.
-fn clipped(line: &str, columns: usize) -> String {
-    let bare = without_colors(line);
-    if width(&bare) > columns {
-        return shortened(&bare, columns);
-    }
-    line.to_owned()
-}
-
-/// Returns what turns one frame into the next (ECMA-48: CUP and EL). Lines that stay are
+/// Returns the output that turns one frame into the next (ECMA-48: CUP, EL). Unchanged lines are
 /// not written again, so that the mouse can select a command.
 pub(crate) fn changes(before: &[String], after: &[String]) -> String {
     let (mut text, mut rows) = (String::new(), 0..0);
     for lines in after.chunk_by(|_, next| next.starts_with(CONTINUED)) {
         rows = rows.end..rows.end + lines.len();
         if before.get(rows.clone()) != Some(lines) {
-            text.extend(
-                rows.clone()
-                    .rev()
-                    .map(|row| format!("\x1b[{}H\x1b[K", row + 1)),
-            );
+            let erase = |row| format!("\x1b[{}H\x1b[K", row + 1);
+            text.extend(rows.clone().rev().map(erase));
             text += &lines.concat();
         }
     }
     text
 }
 
+/// Returns the output that replaces the whole screen with a text (ECMA-48: CUP, EL, ED).
+pub(crate) fn redrawn(text: &str, screen: Screen) -> String {
+    let lines = text.lines().take(screen.height - 1);
+    let lines: String = lines.map(|line| format!("{line}\x1b[K\n")).collect();
+    format!("\x1b[H{lines}\x1b[J")
+}
+
 /// Breaks a line of a card. A command breaks where the terminal wraps it, because a copy
 /// with a line end in it would run half of the command.
 fn folded(line: &str, columns: usize) -> Vec<String> {
-    if !line.get(VALUES..).is_some_and(is_command) {
-        return wrapped(line, columns, VALUES);
+    if !line.get(INDENT..).is_some_and(is_command) {
+        return wrapped(line, columns, INDENT);
     }
     let (mut lines, mut last, mut used) = (Vec::new(), String::new(), 0);
     for letter in line.split_inclusive(|_| true) {
@@ -216,11 +209,11 @@ fn folded(line: &str, columns: usize) -> Vec<String> {
 
 #[derive(Default)]
 struct List {
-    lines: Vec<Line>,
+    lines: Vec<KeyedLine>,
     read_at: Option<Tick>,
     filter: String,
-    /// The lines that pass the filter, as indexes of `lines`.
-    shown: Vec<usize>,
+    /// The lines that pass the filter.
+    shown: Vec<KeyedLine>,
     /// Those of them that have a key, as indexes of `shown`.
     rows: Vec<usize>,
     /// An index of `rows`.
@@ -230,12 +223,8 @@ struct List {
 }
 
 impl List {
-    fn line(&self, place: usize) -> &Line {
-        &self.lines[self.shown[place]]
-    }
-
     fn key(&self, row: usize) -> Option<&Key> {
-        self.line(*self.rows.get(row)?).0.as_ref()
+        self.shown[*self.rows.get(row)?].0.as_ref()
     }
 
     fn select(&mut self, row: usize) {
@@ -244,7 +233,7 @@ impl List {
 
     /// Replaces the lines. The selection follows its key, except from the first row: a
     /// screen that nobody touches has to stay where new trouble appears.
-    fn update(&mut self, lines: Vec<Line>, at: Tick) {
+    fn update(&mut self, lines: Vec<KeyedLine>, at: Tick) {
         let before = self.selected;
         let key = self.key(before).filter(|_| before > 0).cloned();
         (self.lines, self.read_at) = (lines, Some(at));
@@ -263,29 +252,23 @@ impl List {
     /// Applies the filter. A table without a match loses its header, too.
     fn sift(&mut self) {
         let filter = self.filter.to_lowercase();
-        let mut is_wanted = true;
-        self.shown.clear();
-        for (number, (key, _)) in self.lines.iter().enumerate().rev() {
-            let shows = match key {
-                None => is_wanted || number == 0,
-                Some(key) => {
-                    let matches = key.as_str().to_lowercase().contains(&filter);
-                    let next = self.lines.get(number + 1);
-                    let table_goes_on = next.is_some_and(|(key, _)| key.is_some());
-                    is_wanted = matches || (is_wanted && table_goes_on);
-                    matches
+        let matches = |key: &Key| key.as_str().to_lowercase().contains(&filter);
+        let is_match = |line: &KeyedLine| line.0.as_ref().is_some_and(matches);
+        let same_table = |line: &KeyedLine, next: &KeyedLine| line.0.is_none() || next.0.is_some();
+        (self.shown, self.rows) = (Vec::new(), Vec::new());
+        for (number, table) in self.lines.chunk_by(same_table).enumerate() {
+            let stays = table.iter().any(is_match) || table.iter().all(|line| line.0.is_none());
+            for (place, line) in table.iter().enumerate() {
+                let is_summary = (number, place) == (0, 0);
+                if line.0.as_ref().map_or(stays || is_summary, matches) {
+                    self.rows.extend(line.0.as_ref().map(|_| self.shown.len()));
+                    self.shown.push(line.clone());
                 }
-            };
-            self.shown.extend(shows.then_some(number));
+            }
         }
-        self.shown.reverse();
-        let places = 0..self.shown.len();
-        self.rows = places
-            .filter(|place| self.line(*place).0.is_some())
-            .collect();
     }
 
-    /// Scrolls to the selection. Returns the lines in sight, and the number of rows below.
+    /// Scrolls to the selection. Returns the visible lines, and the number of rows below.
     fn window(&mut self, room: usize, columns: usize) -> (Vec<String>, usize) {
         let selected = self.rows.get(self.selected).copied();
         let pinned = if room > PINNED { PINNED } else { 0 };
@@ -296,28 +279,24 @@ impl List {
             _ => self.top.min(last_top),
         };
         let place = selected.unwrap_or(0);
-        self.top = top.clamp(
-            (place + 1).saturating_sub(room),
-            place.saturating_sub(pinned),
-        );
+        let first_top = (place + 1).saturating_sub(room);
+        self.top = top.clamp(first_top, place.saturating_sub(pinned));
         let end = self.shown.len().min(self.top + room);
         let mut places: Vec<usize> = (self.top..end).collect();
         if self.top > 0 && pinned > 0 {
-            let header = (1..=places[1]).rfind(|place| self.line(*place).0.is_none());
+            let header = (1..=places[1]).rfind(|place| self.shown[*place].0.is_none());
             (places[0], places[1]) = (0, header.unwrap_or(places[1]));
         }
-        let text = |place| match Some(place) == selected {
-            true => highlighted(&self.line(place).1, columns),
-            false => self.line(place).1.clone(),
+        let text = |place: usize| match Some(place) == selected {
+            true => highlighted(&self.shown[place].1, columns),
+            false => self.shown[place].1.clone(),
         };
         let mut lines: Vec<String> = places.into_iter().map(text).collect();
         if selected.is_none() && !self.filter.is_empty() {
             lines.push(format!("No key contains \"{}\".", plain(&self.filter)));
         }
-        (
-            lines,
-            self.rows.len() - self.rows.partition_point(|place| *place < end),
-        )
+        let below = self.rows.iter().filter(|place| **place >= end);
+        (lines, below.count())
     }
 }
 
@@ -329,14 +308,14 @@ fn highlighted(line: &str, columns: usize) -> String {
     format!("{style}{line}{rest}{style:#}")
 }
 
-struct Card {
+struct OpenCard {
     key: Key,
     text: String,
     read_at: Option<Tick>,
     top: usize,
 }
 
-impl Card {
+impl OpenCard {
     fn new(key: Key) -> Self {
         Self {
             text: plain(key.as_str()),
@@ -346,16 +325,14 @@ impl Card {
         }
     }
 
-    /// Returns the lines in sight, and the number of lines below.
+    /// Returns the visible lines, and the number of lines below.
     fn window(&mut self, room: usize, columns: usize) -> (Vec<String>, usize) {
         let lines = self.text.lines().flat_map(|line| folded(line, columns));
         let lines: Vec<String> = lines.collect();
         let hidden = lines.len().saturating_sub(room);
         self.top = self.top.min(hidden);
-        (
-            lines.into_iter().skip(self.top).take(room).collect(),
-            hidden - self.top,
-        )
+        let visible = lines.into_iter().skip(self.top).take(room);
+        (visible.collect(), hidden - self.top)
     }
 }
 
