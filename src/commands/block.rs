@@ -1,38 +1,75 @@
-//! `dblock block` and `unblock`: prevent new grants of a key, for maintenance.
+//! Maintenance of a key: `dblock block` and `unblock` stop and resume its grants, and
+//! `retire` drops its schedule.
+
+use std::io::{self, IsTerminal};
 
 use anyhow::Error;
 
+use super::force_release::confirm;
 use super::session::Session;
-use crate::cli::{BlockArgs, KeyArgs, KeyOnlyArgs};
+use crate::cli::{BlockArgs, KeyArgs, KeyOnlyArgs, RetireArgs};
 use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
 use crate::lock::{Key, Kind};
-use crate::output;
-use crate::system::shell::quote;
+use crate::output::{self, diagnosis::on_key};
 
 pub(super) fn block(mut session: Session, args: &BlockArgs) -> Result<Exit, Error> {
-    let key = key(&args.key)?;
+    let (key, console) = (key(&args.key)?, session.console);
     let claimant = config::claimant(&[], args.reason.clone());
     session.ask(|store| store.block(key, args.length, &claimant))?;
-    let until = match args.length {
-        Some(length) => output::after(length),
-        None => format!("'dblock unblock {}'", quote(key.as_str())),
-    };
+    let unblock = format!("'{}'", on_key("unblock", key));
+    let until = args.length.map_or(unblock, output::after);
     let others = others(&mut session, key);
-    session
-        .console
-        .busy(&format_args!("\"{key}\" is blocked until {until}{others}"));
+    console.busy(&format_args!("\"{key}\" is blocked until {until}{others}"));
     Ok(Exit::SUCCESS)
 }
 
-/// Describes the holders of a key, whom a block does not stop, and its waiters. What was
-/// done is done, whether they can be read or not.
+pub(super) fn unblock(mut session: Session, args: &KeyOnlyArgs) -> Result<Exit, Error> {
+    let (key, console) = (key(&args.key)?, session.console);
+    // An earlier attempt whose outcome is unknown may have removed the block.
+    if !session.ask_again(|store, doubtful| Ok(store.unblock(key)? || doubtful))? {
+        console.say(&format_args!("\"{key}\" was not blocked"));
+        return Ok(Status::NotHeld.into());
+    }
+    let others = others(&mut session, key);
+    console.busy(&format_args!("\"{key}\" is no longer blocked{others}"));
+    Ok(Exit::SUCCESS)
+}
+
+pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Error> {
+    let (key, console) = (key(&args.key)?, session.console);
+    // A question that nobody sees would look like a hang.
+    let is_attended = output::can_ask() && io::stderr().is_terminal();
+    if is_attended && !args.yes && !session.ask(|store| store.logbooks(Some(key)))?.is_empty() {
+        let question = format!(
+            "This switches off the alarm for \"{key}\". It does not stop or repair the job.\n\
+             Is the job gone for good?"
+        );
+        if !confirm(&question)? {
+            console.say(&"nothing was retired: the answer was not yes");
+            return Ok(Status::Usage.into());
+        }
+    }
+    // An earlier attempt whose outcome is unknown may have removed the schedule.
+    if !session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))? {
+        console.say(&format_args!("\"{key}\" has no schedule"));
+        return Ok(Status::NotHeld.into());
+    }
+    let text = format_args!("no alarm will come for \"{key}\" any more");
+    match is_attended {
+        true => console.busy(&text),
+        false => console.tell(&text),
+    }
+    Ok(Exit::SUCCESS)
+}
+
+/// Describes a key's holders, which a block does not stop, and its waiters. Read errors are
+/// ignored, because the command itself has succeeded.
 fn others(session: &mut Session, key: &Key) -> String {
     let mut holders = session.rows(key).unwrap_or_default();
     holders.retain(|row| row.state.is_live());
     let waiters = session.see(|store| store.waiters(Some(key)));
-    let waiting = waiters.map_or(0, |waiters| waiters.len());
-    let mut text = match &holders[..] {
+    let text = match &holders[..] {
         [] => String::new(),
         [row] if row.kind == Kind::Run => {
             format!("; {} keeps it until its job ends", row.claimant.host)
@@ -40,37 +77,13 @@ fn others(session: &mut Session, key: &Key) -> String {
         [row] => format!("; {} keeps it until it is released", row.claimant.host),
         _ => format!("; {} holders keep it until they end", holders.len()),
     };
-    match waiting {
-        0 => {}
-        1 => text += "; 1 waits",
-        many => text += &format!("; {many} wait"),
+    match waiters.map_or(0, |waiters| waiters.len()) {
+        0 => text,
+        count => format!("{text}; {count} waiting"),
     }
-    text
 }
 
-pub(super) fn unblock(mut session: Session, args: &KeyOnlyArgs) -> Result<Exit, Error> {
-    let key = key(&args.key)?;
-    let was_blocked = session.ask_again(|store, doubtful| {
-        // After an attempt of unknown outcome it may be gone by that.
-        store
-            .unblock(key)
-            .map(|was_blocked| was_blocked || doubtful)
-    })?;
-    if !was_blocked {
-        session
-            .console
-            .say(&format_args!("\"{key}\" was not blocked"));
-        return Ok(Status::NotHeld.into());
-    }
-    let others = others(&mut session, key);
-    session
-        .console
-        .busy(&format_args!("\"{key}\" is no longer blocked{others}"));
-    Ok(Exit::SUCCESS)
-}
-
-/// Returns the key of a command that takes one.
-pub(super) fn key(args: &KeyArgs) -> Result<&Key, Error> {
+fn key(args: &KeyArgs) -> Result<&Key, Error> {
     let missing = || ConfigError::Usage("a key is required".to_owned());
     Ok(args.get().ok_or_else(missing)?)
 }
