@@ -35,8 +35,8 @@ complete -c dblock -n "__fish_dblock_needs_command" -f -a "status" -d 'Show lock
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "history" -d 'Show past leases and how they ended'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "metrics" -d 'Print metrics for Prometheus'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "force-release" -d 'Take a lock away from its holder'
-complete -c dblock -n "__fish_dblock_needs_command" -f -a "block" -d 'Refuse new grants of a key, for maintenance'
-complete -c dblock -n "__fish_dblock_needs_command" -f -a "unblock" -d 'Allow grants of a blocked key again'
+complete -c dblock -n "__fish_dblock_needs_command" -f -a "block" -d 'Stop granting a key, for maintenance'
+complete -c dblock -n "__fish_dblock_needs_command" -f -a "unblock" -d 'Resume granting a blocked key'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "retire" -d 'Stop expecting runs of a job'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "gc" -d 'Delete expired leases and old history'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "init" -d 'Create the tables, or check existing ones'
@@ -48,18 +48,18 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -s k -l key -d 'Key o
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s w -l wait -d 'Wait up to D for a busy key; without D, wait forever' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s E -l busy-exit -d 'Exit status if the key is busy' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l slots -d 'Let N holders have the key at once; all users of the key must give the same N' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l slots -d 'Allow N holders at once; all users of the key must pass the same N' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l slot-by -d 'With --slots, use only the slot that VALUE hashes to' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l at-least -d 'Keep the key closed for at least D after the grant, even if the job ends sooner' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l once-per -d 'Skip the run if an earlier one with this option succeeded and was granted less than D ago' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l lock-delay -d 'If the lease is lost, keep the key closed for a further D' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l wake -d 'How to wait for a busy key' -r -f -a "auto\t'Sleep in a queue on the server, if it has one'
-poll\t'Check at intervals whether it is free'"
+poll\t'Check periodically whether the key is free'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l note -d 'Text to show in \'dblock status\', such as the URL of a CI job' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l every -d 'Run the job once for each time it is due, on the first host that comes: the five fields of its crontab line in quotes, or an interval' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l tries -d 'With --every, let at most N runs fail for one due time; default: every host tries' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l every -d 'Run the job once per due time, on whichever host is first; WHEN is five crontab fields in quotes, or an interval' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l tries -d 'With --every, give up after N failed runs per due time; default: every host tries' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l success-exit -d 'Exit statuses that count as a success besides 0, such as 1,24' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l kill-after -d 'Time the job has to stop before it is killed; default: a quarter of the TTL, at most 10s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l kill-after -d 'Time the job gets to exit before it is killed; default: a quarter of the TTL, at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l timeout -d 'Stop the job if it takes longer than D, and exit with status 124' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l leftovers -d 'What to do with processes left in the job\'s process group when its first process ends' -r -f -a "wait\t'Keep the lock until they end'
 kill\t'Terminate them'
@@ -68,31 +68,31 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l on-busy -d 'Run CM
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l on-lost -d 'Run CMD with /bin/sh after the lease was lost or revoked, for at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l on-failure -d 'Run CMD with /bin/sh after the job has failed or could not be run, for at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l report -d 'Write a report about the run to FILE, as a JSON object' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s n -l no-wait -d 'Give up at once if the key is busy (the default)'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l reentrant -d 'If the enclosing job holds the key, run the command under that lease'
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l keep-output -d 'If the job fails, keep the last 4 KiB of its output in the history, for all its readers to see'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l keep-output -d 'If the job fails, keep the last 4 KiB of its output in the history, where other users can read it'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l output-on-failure -d 'Hold the job\'s output back, and print it only if the job fails'
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l pass-credentials -d 'Keep the variables with dblock\'s credentials in the job\'s environment'
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l pass-credentials -d 'Keep dblock\'s credentials in the job\'s environment'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -100,386 +100,386 @@ complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s k -l key -d 'K
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s w -l wait -d 'Wait up to D for a busy key; without D, wait forever' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s E -l busy-exit -d 'Exit status if the key is busy' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l slots -d 'Let N holders have the key at once; all users of the key must give the same N' -r
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l slots -d 'Allow N holders at once; all users of the key must pass the same N' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l slot-by -d 'With --slots, use only the slot that VALUE hashes to' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l at-least -d 'Keep the key closed for at least D after the grant, even if the job ends sooner' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l once-per -d 'Skip the run if an earlier one with this option succeeded and was granted less than D ago' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l lock-delay -d 'If the lease is lost, keep the key closed for a further D' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l wake -d 'How to wait for a busy key' -r -f -a "auto\t'Sleep in a queue on the server, if it has one'
-poll\t'Check at intervals whether it is free'"
+poll\t'Check periodically whether the key is free'"
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l note -d 'Text to show in \'dblock status\', such as the URL of a CI job' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s n -l no-wait -d 'Give up at once if the key is busy (the default)'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l json -d 'Print a JSON object instead of the owner id'
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s k -l key -d 'Key of the lock, as an option' -r
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s o -l owner -d 'Owner id, as printed by \'dblock acquire\'' -r
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s t -l ttl -d 'New length of the lease, counted from now, 1s to 30d; default: its previous length' -r
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand release" -s k -l key -d 'Key of the lock, as an option' -r
 complete -c dblock -n "__fish_dblock_using_subcommand release" -s o -l owner -d 'Owner id, as printed by \'dblock acquire\'' -r
-complete -c dblock -n "__fish_dblock_using_subcommand release" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand release" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand release" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand release" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand release" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand release" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand release" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand release" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand release" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand release" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand release" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand release" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand release" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s k -l key -d 'Key of the lock, as an option' -r
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s o -l owner -d 'Owner id; default: that of the enclosing job' -r
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l min-left -d 'Fail if less than D of the lease is left' -r
-complete -c dblock -n "__fish_dblock_using_subcommand check" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand check" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand check" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand check" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand check" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand check" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand check" -l print-sql -d 'If the lease is held, print a SQL statement that fails in a transaction once it is not'
-complete -c dblock -n "__fish_dblock_using_subcommand check" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand check" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand check" -l print-sql -d 'If the lease is held, print a SQL statement that fails once the lease is lost'
+complete -c dblock -n "__fish_dblock_using_subcommand check" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand check" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s k -l key -d 'Key to show; may be repeated' -r
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l match -d 'Show only keys that match; * stands for any text, and ? for any character' -r
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l match -d 'Show only keys that match; * matches any text, and ? any character' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l host -d 'Show only locks held by this host' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-age -d 'CRITICAL unless a run of each KEY has ended with status 0 in the last D' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-skips -d 'WARNING if the last N attempts at a KEY gave up because it was busy' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-held -d 'WARNING if a lease has been held for longer than D' -r
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l expired -d 'Show only expired leases'
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l all -d 'List every key, also if they do not fit on the screen'
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l all -d 'List every key, even if the list does not fit on the screen'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l json -d 'Print a JSON array'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l keys -d 'Print only the keys, one per line'
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l watch -d 'Keep it up to date; on a terminal, Enter shows a key, / filters, q quits'
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l watch -d 'Refresh continuously; on a terminal, Enter shows a key, / filters, q quits'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l check -d 'Print one line for a monitoring system; status 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN'
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s k -l key -d 'Key to show; may be repeated' -r
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l since -d 'Show only leases that ended since then: 7d, monday, 02:00, 2026-12-24' -r
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l since -d 'Show only leases that ended since WHEN: 7d, monday, 02:00, 2026-12-24' -r
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l host -d 'Show only leases held by this host' -r
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l timeline -d 'Draw a timeline with a lane for each key or host' -r -f -a "key\t'A lane for each key'
 host\t'A lane for each host'"
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l html -d 'Write an HTML page to FILE, with the timeline, durations and failures' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l limit -d 'Show only the last N; default: 100, 1000 with --timeline, all with --since, 5000 with --html' -r
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l failed -d 'Show only leases that did not end well'
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l failed -d 'Show only leases that ended in failure'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l skips -d 'Show how many attempts gave up because a key was busy, by hour'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l json -d 'Print JSON'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s f -l follow -d 'Keep printing leases as they end, until Ctrl-C'
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s k -l key -d 'Key to show; may be repeated' -r
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l output -d 'Write to FILE, replaced atomically, for the node exporter\'s textfile collector' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s k -l key -d 'Key of the lock, as an option' -r
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l slot -d 'Release only this slot' -r
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s o -l owner -d 'Release only the lease of this owner, never a newer one' -r
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l host -d 'Release only locks held by HOST, as named in \'dblock status\'; without KEY, of all keys' -r
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l host -d 'Release only locks held by HOST, as named in \'dblock status\'; without KEY, all of them' -r
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l reason -d 'Reason, shown to the holder and to others who find the key busy' -r
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l now -d 'Free the lock at once, although the old job may still be running'
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l now -d 'Free the lock at once, even though the old job may still be running'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s y -l yes -d 'Do not ask for confirmation'
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s k -l key -d 'Key of the lock, as an option' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l for -d 'End the block after D; default: when \'dblock unblock\' is run' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l reason -d 'Reason, shown to those who find the key busy' -r
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s k -l key -d 'Key of the lock, as an option' -r
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s k -l key -d 'Key of the lock, as an option' -r
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s y -l yes -d 'Do not ask for confirmation in a terminal'
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l keep -d 'How long to keep the history, such as 30d or forever; default: history-keep, or 90d' -r
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand init" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand init" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand init" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand init" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand init" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand init" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand init" -l print-sql -d 'Print the SQL statements and the minimal grants instead of running anything'
-complete -c dblock -n "__fish_dblock_using_subcommand init" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand init" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand init" -l print-sql -d 'Print the SQL statements and the minimal grants instead of running them'
+complete -c dblock -n "__fish_dblock_using_subcommand init" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand init" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s t -l ttl -d 'TTL of your jobs, to check whether the server is fast enough for it' -r
-complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l json -d 'Print a JSON array'
-complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -487,27 +487,27 @@ complete -c dblock -n "__fish_dblock_using_subcommand config; and not __fish_see
 complete -c dblock -n "__fish_dblock_using_subcommand config; and not __fish_seen_subcommand_from show help" -f -a "show" -d 'Show the settings in force and their sources'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and not __fish_seen_subcommand_from show help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s k -l key -d 'Show the settings for this key' -r
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l url -d 'Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l defaults-file -d 'Read MySQL options from this file only' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l defaults-extra-file -d 'Read this option file after those of the system' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, else preferred' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
-verify-ca\t'TLS, with a server certificate issued by the authority'
-verify-identity\t'As verify-ca, and the certificate must be for the host in the URL'
-verify-password\t'TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)'"
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l ssl-ca -d 'Certificate of the authority that must have issued the server\'s certificate' -r -F
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l ssl-cert -d 'Client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l ssl-key -d 'Private key of the client certificate' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l connect-timeout -d 'Time limit for connecting, login included, while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l json -d 'Print a JSON array'
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l local -d 'Use a SQLite file of the current user, for locks among this user\'s processes on this host'
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l no-defaults -d 'Read no MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -523,8 +523,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "history" -d 'Show past leases and how they ended'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "metrics" -d 'Print metrics for Prometheus'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "force-release" -d 'Take a lock away from its holder'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "block" -d 'Refuse new grants of a key, for maintenance'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "unblock" -d 'Allow grants of a blocked key again'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "block" -d 'Stop granting a key, for maintenance'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "unblock" -d 'Resume granting a blocked key'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "retire" -d 'Stop expecting runs of a job'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "gc" -d 'Delete expired leases and old history'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "init" -d 'Create the tables, or check existing ones'
@@ -532,7 +532,6 @@ complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "config" -d 'Show the configuration'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "completions" -d 'Print a completion script for a shell'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and __fish_seen_subcommand_from config" -f -a "show" -d 'Show the settings in force and their sources'
 
 # Completes keys from the store.
 function __fish_dblock_keys

@@ -4,13 +4,12 @@
 
 use crate::system::signals;
 
-/// How dblock ends.
+/// How dblock exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
     /// With one of its own statuses.
     Own(Status),
-    /// With a status that is not from the table: the job's own, or the one
-    /// given with `--busy-exit`.
+    /// With the job's status, or that of `--busy-exit`.
     Code(u8),
     /// By the signal with this number, as its job did.
     Signal(i32),
@@ -21,17 +20,17 @@ pub enum Exit {
 pub enum Status {
     /// It worked.
     Success,
-    /// A monitoring system is told to have a look.
+    /// WARNING, for a monitoring system.
     Warning,
-    /// A monitoring system is told that something does not happen.
+    /// CRITICAL, for a monitoring system.
     Critical,
-    /// A monitoring system is told that nobody knows.
+    /// UNKNOWN, for a monitoring system.
     Unknown,
     /// Bad usage, found before any connection.
     Usage,
     /// The database cannot be reached or used now.
     Unavailable,
-    /// A fault of dblock itself.
+    /// An internal error.
     Internal,
     /// The key is busy.
     Busy,
@@ -39,7 +38,7 @@ pub enum Status {
     Lost,
     /// Not held by that owner.
     NotHeld,
-    /// The configuration makes no sense, or the database refuses.
+    /// The configuration is invalid, or the database denies access.
     Config,
     /// `--timeout` ended the job.
     Timeout,
@@ -118,7 +117,7 @@ impl Status {
     /// Returns the status's number.
     #[must_use]
     pub fn code(self) -> u8 {
-        // A test holds that each status is in the table.
+        // A test checks that each status is in the table.
         TABLE
             .iter()
             .find(|row| row.status == self)
@@ -130,9 +129,8 @@ impl Exit {
     /// Success.
     pub const SUCCESS: Self = Self::Own(Status::Success);
 
-    /// Returns the number that the process is to exit with. Ends it by the
-    /// signal instead, if there is one; the first process of a container
-    /// cannot die of a signal, and exits with 128 + n as a shell would.
+    /// Returns the exit status, or dies of the signal. The first process of a container
+    /// cannot do that, and exits with 128 + n as a shell would.
     #[must_use]
     pub fn end(self) -> u8 {
         match self {
@@ -145,7 +143,7 @@ impl Exit {
         }
     }
 
-    /// Returns the number to exit with; `None` for a death by a signal.
+    /// Returns the exit status, or `None` for a signal.
     #[must_use]
     pub fn status(self) -> Option<u8> {
         match self {

@@ -2,11 +2,11 @@
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
-/// What people call commands in other programs, and the commands that they mean.
+/// Command names from other programs, and dblock's equivalents.
 const MEANT: &[(&[&str], &str)] = &[
     (
         &["unlock", "free", "kill", "steal"],
-        "'force-release KEY' takes a lock from its holder, 'unblock KEY' ends a block",
+        "'force-release KEY' takes a lock from its holder, 'unblock KEY' lifts a block",
     ),
     (
         &["lock", "exec", "start", "with"],
@@ -48,10 +48,10 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
             format!("put -- before the command: --wait -- {value}")
         }
         (ErrorKind::UnknownArgument, "acquire") if !argument.starts_with('-') => {
-            "the key goes behind --key: dblock acquire --key KEY".to_owned()
+            "the key goes after --key: dblock acquire --key KEY".to_owned()
         }
         (ErrorKind::MissingRequiredArgument, "run") if lacks("--key") => {
-            "the key goes behind --key: dblock run --key KEY -- COMMAND".to_owned()
+            "the key goes after --key: dblock run --key KEY -- COMMAND".to_owned()
         }
         (ErrorKind::MissingRequiredArgument, "check") if lacks("--owner") => {
             "'dblock status KEY' shows who holds a key".to_owned()

@@ -11,11 +11,11 @@ use crate::lock::Key;
 
 /// Run a job on one host at a time.
 ///
-/// dblock acquires a lock in a database, runs a command, renews the lease while
+/// dblock acquires a lock, runs a command, renews the lease while
 /// the command runs, stops the command if the lease is lost, and releases the
 /// lock when the last process of the command has ended.
 ///
-/// The database is set with --local, --url, the variable DBLOCK_URL or a
+/// Choose the store with --local, --url, DBLOCK_URL or a
 /// configuration file; see 'dblock help connection'.
 #[derive(Debug, Parser)]
 #[command(
@@ -30,34 +30,32 @@ pub struct Cli {
     pub command: Command,
 }
 
+// Defining the options of every command would take longer than parsing the command line.
 #[derive(Debug, Subcommand)]
+#[command(defer = true)]
 #[expect(clippy::large_enum_variant, reason = "a process has one")]
 pub enum Command {
     /// Run a command while holding a lock
     Run(RunArgs),
     /// Acquire a lock and print its owner id
     ///
-    /// The lease ends after its TTL, unless 'dblock renew' extends it or
-    /// 'dblock release' ends it earlier. Nothing renews it automatically.
-    /// Standard output contains the owner id and nothing else.
+    /// The lease is not renewed automatically: it expires after its TTL, unless you extend it
+    /// with 'dblock renew' or end it with 'dblock release'.
     Acquire(AcquireArgs),
     /// Extend a lease
     ///
-    /// An expired lease cannot be renewed, even if nobody else has acquired the
-    /// lock.
+    /// An expired lease cannot be renewed, even if the lock is still free.
     Renew(RenewArgs),
     /// Release a lease
     Release(ReleaseArgs),
     /// Check whether a lease is still held
     ///
-    /// Without --key and --owner it checks the lease of the enclosing 'dblock
-    /// run', in the record that this dblock keeps, without using the network.
+    /// Without --key and --owner it checks the lease of the enclosing 'dblock run' locally.
     /// With them, or with --url or --local, it asks the store.
     Check(CheckArgs),
     /// Show locks and their holders
     ///
-    /// With keys, the exit status is 0 if all of them are held, and 77 if one is
-    /// free.
+    /// With keys, the exit status is 0 if all are held, and 77 if any is free.
     Status(StatusArgs),
     /// Show past leases and how they ended
     ///
@@ -68,40 +66,37 @@ pub enum Command {
     ///
     /// Prints the number of locks in each state and the number of waiting
     /// processes, for all keys together. For each KEY it also prints the leases,
-    /// and the times when the last lease and the last successful run ended.
+    /// and when the last lease and the last successful run ended.
     Metrics(MetricsArgs),
     /// Take a lock away from its holder
     ///
-    /// Shows the holder and asks for confirmation. A lease that a running dblock
-    /// renews is revoked: that dblock notices at its next renewal, stops the job,
-    /// and releases the lock. dblock force-release waits for this, at most until
-    /// the lease expires, so that nobody else is granted the lock while the old
-    /// job runs. A lease that nobody renews is removed at once.
+    /// Shows the holder and asks for confirmation. If a job is running, revokes its lease and
+    /// waits until the job has stopped or the lease has expired, so that two jobs never overlap.
+    /// A lease that is not being renewed is removed at once.
     ForceRelease(ForceReleaseArgs),
-    /// Refuse new grants of a key, for maintenance
+    /// Stop granting a key, for maintenance
     ///
-    /// The current holder keeps the key. Everybody else finds it busy, with the
+    /// The current holder keeps the key. Everyone else finds it busy, with the
     /// reason, until 'dblock unblock' or the end of --for. Run it again to change
-    /// the reason and the end.
+    /// the reason or the duration.
     Block(BlockArgs),
-    /// Allow grants of a blocked key again
+    /// Resume granting a blocked key
     Unblock(KeyOnlyArgs),
     /// Stop expecting runs of a job
     ///
-    /// The first run with --every makes dblock expect a success whenever one is due:
-    /// without one, the key is overdue in 'dblock status', its --check, and
-    /// 'dblock metrics'. Retire a key when its job is gone. The next run with --every
-    /// starts anew. In a terminal, dblock asks for confirmation.
+    /// After a run with --every, 'dblock status' and 'dblock metrics' report the key as overdue
+    /// whenever its job misses a due time. Retire the key when the job is gone. The next run with
+    /// --every starts over.
     Retire(RetireArgs),
     /// Delete expired leases and old history
     ///
     /// Deletes and lists the leases of holders that never came back. Also deletes
-    /// what --at-least and --once-per no longer keep closed, and history older than
+    /// obsolete records of --at-least and --once-per, and history older than
     /// --keep. It is safe to run at any time, on any number of hosts at once.
     Gc(GcArgs),
     /// Create the tables, or check existing ones
     ///
-    /// It is safe to repeat, also on several hosts at once.
+    /// It is safe to repeat, even on several hosts at once.
     Init(InitArgs),
     /// Check the server and its configuration for problems
     ///
@@ -146,8 +141,8 @@ impl Command {
     }
 }
 
-/// Returns the definition of the command line, for man pages, completions and
-/// errors.
+/// Returns the definition of the command line. Call [`clap::Command::build`] before
+/// inspecting the options of its subcommands.
 #[must_use]
 pub fn command() -> clap::Command {
     Cli::command()
@@ -160,6 +155,19 @@ mod tests {
     #[test]
     fn the_command_line_is_sound() {
         command().debug_assert();
+    }
+
+    /// A doc comment on a struct of arguments would replace it.
+    #[test]
+    fn deferred_options_leave_the_description_alone() {
+        let descriptions = |command: &clap::Command| {
+            let all = command.get_subcommands();
+            all.map(|it| format!("{:?} {:?}", it.get_about(), it.get_long_about()))
+                .collect::<Vec<_>>()
+        };
+        let mut built = command().disable_help_subcommand(true);
+        built.build();
+        assert_eq!(descriptions(&built), descriptions(&command()));
     }
 
     #[test]

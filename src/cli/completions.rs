@@ -1,5 +1,4 @@
-//! Completion scripts: those that the definition of the command line yields, with keys from
-//! the store.
+//! Completion scripts: clap's, extended to complete keys from the store.
 
 use clap_complete::Shell;
 

@@ -1,6 +1,6 @@
 //! What the help shows besides the options: examples, and the topic `connection`.
 
-use clap::{Args as _, Command};
+use clap::{Arg, Args as _, Command};
 
 use super::StoreArgs;
 
@@ -34,10 +34,9 @@ const TEMPLATE: &str = "\
 
 {all-args}{after-help}";
 
-const CONNECTION: &str =
-    "Connection: --url URL or --local, and others; see 'dblock help connection'";
+const CONNECTION: &str = "Connection: --url URL or --local; for more, see 'dblock help connection'";
 
-/// The answer to `dblock` alone.
+/// Returns the output of `dblock` without arguments.
 #[must_use]
 pub fn first_steps() -> String {
     format!(
@@ -47,18 +46,24 @@ pub fn first_steps() -> String {
 }
 
 const FIRST_STEPS: &str = "  \
-  dblock run --key report -- ./report.sh   run a job, unless it already runs
+  dblock run --key report -- ./report.sh   run a job, unless it is already running
   dblock status                            show who holds which lock
   dblock force-release report              stop a job and free its lock";
 
-/// Adds the examples to the help of all commands, and replaces the options for the
-/// connection by a line. Man pages show these, so they take the command as it was.
+/// Returns whether an option belongs to the topic `connection`.
+pub(crate) fn is_connection(option: &Arg) -> bool {
+    matches!(option.get_help_heading(), Some("Store" | "MySQL" | "TLS"))
+}
+
+/// Adds examples to the help of all commands, and replaces the connection options with one
+/// line. The man pages list those options, so they use the plain definition.
 #[must_use]
 pub fn with_help(mut command: Command) -> Command {
+    command.build();
     for (name, text) in EXAMPLES {
         command = command.mut_subcommand(*name, |sub| {
             let sub = sub.mut_args(|arg| {
-                let is_hidden = matches!(arg.get_help_heading(), Some("Store" | "MySQL"));
+                let is_hidden = is_connection(&arg);
                 arg.hide_short_help(is_hidden).hide_long_help(is_hidden)
             });
             sub.help_template(TEMPLATE)
@@ -86,15 +91,15 @@ fn examples(text: &str) -> String {
 /// Returns the text of `dblock help connection`.
 #[must_use]
 pub fn connection() -> String {
-    let topic = StoreArgs::augment_args(Command::new("connection"))
+    let mut topic = StoreArgs::augment_args(Command::new("connection"))
         .about(
-            "Options of all commands that use locks. Instead of options, DBLOCK_URL or a \
-             configuration file can name the database; see dblock(1).",
+            "Options for all commands that use locks. The store can also be set with DBLOCK_URL \
+             or a configuration file; see dblock(1).",
         )
         .max_term_width(100)
         .disable_help_flag(true)
         .help_template("{about-with-newline}\n{all-args}\n");
-    topic.clone().render_help().to_string()
+    topic.render_help().to_string()
 }
 
 #[cfg(test)]
@@ -103,7 +108,9 @@ mod tests {
 
     #[test]
     fn each_command_with_a_connection_has_examples() {
-        for command in crate::cli::command().get_subcommands() {
+        let mut all = crate::cli::command();
+        all.build();
+        for command in all.get_subcommands() {
             let connects = command.get_arguments().any(|arg| arg.get_id() == "url");
             let text = EXAMPLES
                 .iter()

@@ -13,7 +13,6 @@ use super::{KeyArgs, StoreArgs};
 use crate::exit::Status;
 use crate::lock::{Every, Key, Owner, Ttl};
 
-/// The lock, and how to wait for it.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Lock")]
 pub struct LockArgs {
@@ -32,7 +31,7 @@ pub struct LockArgs {
     /// Exit status if the key is busy
     #[arg(short = 'E', long, value_name = "N", default_value_t = Status::Busy.code(), value_parser = exit_status)]
     pub busy_exit: u8,
-    /// Let N holders have the key at once; all users of the key must give the same N
+    /// Allow N holders at once; all users of the key must pass the same N
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = slots)]
     pub slots: u16,
     /// With --slots, use only the slot that VALUE hashes to
@@ -59,7 +58,7 @@ pub struct LockArgs {
 pub enum WakeArg {
     /// Sleep in a queue on the server, if it has one
     Auto,
-    /// Check at intervals whether it is free
+    /// Check periodically whether the key is free
     Poll,
 }
 
@@ -67,17 +66,17 @@ pub enum WakeArg {
 pub struct RunArgs {
     #[command(flatten)]
     pub lock: LockArgs,
-    /// Run the job once for each time it is due, on the first host that comes: the five fields of its crontab line in quotes, or an interval
+    /// Run the job once per due time, on whichever host is first; WHEN is five crontab fields in quotes, or an interval
     #[arg(long, value_name = "WHEN", value_parser = every, help_heading = "Lock",
         conflicts_with_all = ["once_per", "wait", "no_wait", "slots", "slot_by", "reentrant"])]
     pub every: Option<Every>,
-    /// With --every, let at most N runs fail for one due time; default: every host tries
+    /// With --every, give up after N failed runs per due time; default: every host tries
     #[arg(long, value_name = "N", value_parser = slots, help_heading = "Lock")]
     pub tries: Option<u16>,
     /// Exit statuses that count as a success besides 0, such as 1,24
     #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = exit_status, help_heading = "Job")]
     pub success_exit: Vec<u8>,
-    /// Time the job has to stop before it is killed; default: a quarter of the TTL, at most 10s
+    /// Time the job gets to exit before it is killed; default: a quarter of the TTL, at most 10s
     #[arg(long, value_name = "D", value_parser = duration, help_heading = "Job")]
     pub kill_after: Option<Duration>,
     /// Stop the job if it takes longer than D, and exit with status 124
@@ -98,7 +97,7 @@ pub struct RunArgs {
     /// Run CMD with /bin/sh after the job has failed or could not be run, for at most 10s
     #[arg(long, value_name = "CMD", help_heading = "Job")]
     pub on_failure: Option<OsString>,
-    /// If the job fails, keep the last 4 KiB of its output in the history, for all its readers to see
+    /// If the job fails, keep the last 4 KiB of its output in the history, where other users can read it
     #[arg(long, help_heading = "Job")]
     pub keep_output: bool,
     /// Hold the job's output back, and print it only if the job fails
@@ -107,7 +106,7 @@ pub struct RunArgs {
     /// Write a report about the run to FILE, as a JSON object
     #[arg(long, value_name = "FILE", help_heading = "Job")]
     pub report: Option<PathBuf>,
-    /// Keep the variables with dblock's credentials in the job's environment
+    /// Keep dblock's credentials in the job's environment
     #[arg(long, help_heading = "Job")]
     pub pass_credentials: bool,
     #[command(flatten)]
@@ -143,7 +142,6 @@ pub struct AcquireArgs {
     pub store: StoreArgs,
 }
 
-/// A lease, by its key and owner.
 #[derive(Debug, Args)]
 pub struct LeaseArgs {
     #[command(flatten)]
@@ -187,7 +185,7 @@ pub struct CheckArgs {
     /// Fail if less than D of the lease is left
     #[arg(long, value_name = "D", value_parser = duration)]
     pub min_left: Option<Duration>,
-    /// If the lease is held, print a SQL statement that fails in a transaction once it is not
+    /// If the lease is held, print a SQL statement that fails once the lease is lost
     #[arg(long)]
     pub print_sql: bool,
     #[command(flatten)]

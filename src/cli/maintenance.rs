@@ -22,13 +22,13 @@ pub struct ForceReleaseArgs {
     /// Release only the lease of this owner, never a newer one
     #[arg(short, long, value_name = "ID")]
     pub owner: Option<Owner>,
-    /// Release only locks held by HOST, as named in 'dblock status'; without KEY, of all keys
+    /// Release only locks held by HOST, as named in 'dblock status'; without KEY, all of them
     #[arg(long, value_name = "HOST")]
     pub host: Option<String>,
     /// Reason, shown to the holder and to others who find the key busy
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
-    /// Free the lock at once, although the old job may still be running
+    /// Free the lock at once, even though the old job may still be running
     #[arg(long)]
     pub now: bool,
     /// Do not ask for confirmation
@@ -71,7 +71,6 @@ pub struct RetireArgs {
     pub store: StoreArgs,
 }
 
-/// The arguments of `unblock`.
 #[derive(Debug, Args)]
 pub struct KeyOnlyArgs {
     #[command(flatten)]
@@ -80,7 +79,6 @@ pub struct KeyOnlyArgs {
     pub store: StoreArgs,
 }
 
-/// One key, as an argument or an option.
 #[derive(Debug, Args)]
 pub struct KeyArgs {
     /// Key of the lock
@@ -110,7 +108,7 @@ pub struct GcArgs {
 
 #[derive(Debug, Args)]
 pub struct InitArgs {
-    /// Print the SQL statements and the minimal grants instead of running anything
+    /// Print the SQL statements and the minimal grants instead of running them
     #[arg(long)]
     pub print_sql: bool,
     #[command(flatten)]
@@ -130,6 +128,7 @@ pub struct DoctorArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(arg_required_else_help = false)]
 pub struct ConfigArgs {
     #[command(subcommand)]
     pub command: ConfigCommand,
@@ -157,7 +156,7 @@ pub struct ConfigShowArgs {
 
 #[derive(Debug, Args)]
 pub struct CompletionsArgs {
-    /// Shell to complete for
+    /// Shell to generate the script for
     #[arg(value_name = "SHELL")]
     pub shell: clap_complete::Shell,
 }

@@ -1,16 +1,16 @@
 //! The command line: clap's types and nothing else.
 //!
 //! The comments on fields, variants and commands are the help texts; the man pages
-//! and completions are generated from them. This module must not know stores, files
+//! and completions are generated from them. This module must not know about stores, files
 //! or the environment.
 
 #![expect(
     missing_docs,
-    reason = "clap prints a comment on a flattened group as the help of the whole command"
+    reason = "a doc comment on a struct of arguments would replace its command's help"
 )]
 #![expect(
     rustdoc::broken_intra_doc_links,
-    reason = "the comments are help texts, in which [:PORT] is no link"
+    reason = "the comments are help texts, in which [:PORT] is not a link"
 )]
 
 mod advice;
@@ -29,6 +29,7 @@ mod values;
 pub use advice::advice;
 pub use command::{Cli, Command, command};
 pub use completions::completions;
+pub(crate) use help::is_connection;
 pub use help::{connection, first_steps, with_help};
 pub use lease::{
     AcquireArgs, CheckArgs, LeaseArgs, LeftoversArg, LockArgs, ReleaseArgs, RenewArgs, RunArgs,

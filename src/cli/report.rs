@@ -13,7 +13,7 @@ use crate::lock::Key;
 pub struct StatusArgs {
     #[command(flatten)]
     pub keys: KeysArgs,
-    /// Show only keys that match; * stands for any text, and ? for any character
+    /// Show only keys that match; * matches any text, and ? any character
     #[arg(long, value_name = "PATTERN", conflicts_with = "which")]
     pub r#match: Option<String>,
     /// Show only locks held by this host
@@ -22,7 +22,7 @@ pub struct StatusArgs {
     /// Show only expired leases
     #[arg(long)]
     pub expired: bool,
-    /// List every key, also if they do not fit on the screen
+    /// List every key, even if the list does not fit on the screen
     #[arg(long)]
     pub all: bool,
     /// Print a JSON array
@@ -31,7 +31,7 @@ pub struct StatusArgs {
     /// Print only the keys, one per line
     #[arg(long = "keys", conflicts_with_all = ["json", "watch", "check"])]
     pub only_keys: bool,
-    /// Keep it up to date; on a terminal, Enter shows a key, / filters, q quits
+    /// Refresh continuously; on a terminal, Enter shows a key, / filters, q quits
     #[arg(long, conflicts_with = "json")]
     pub watch: bool,
     /// Print one line for a monitoring system; status 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN
@@ -50,7 +50,6 @@ pub struct StatusArgs {
     pub store: StoreArgs,
 }
 
-/// Any number of keys, as arguments or options.
 #[derive(Debug, Args)]
 #[group(id = "which")]
 pub struct KeysArgs {
@@ -77,13 +76,13 @@ impl KeysArgs {
 pub struct HistoryArgs {
     #[command(flatten)]
     pub keys: KeysArgs,
-    /// Show only leases that ended since then: 7d, monday, 02:00, 2026-12-24
+    /// Show only leases that ended since WHEN: 7d, monday, 02:00, 2026-12-24
     #[arg(long, value_name = "WHEN")]
     pub since: Option<Since>,
     /// Show only leases held by this host
     #[arg(long, value_name = "HOST")]
     pub host: Option<String>,
-    /// Show only leases that did not end well
+    /// Show only leases that ended in failure
     #[arg(long)]
     pub failed: bool,
     /// Show how many attempts gave up because a key was busy, by hour

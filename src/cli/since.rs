@@ -26,7 +26,7 @@ pub enum Since {
     Exactly(i64),
     On(Date, Time),
     DaysAgo(usize, Time),
-    /// The last time that the clock showed this, on any day or so many days after a Monday.
+    /// The latest occurrence of this time, on any day or on a weekday (0 is Monday).
     Last(Option<i8>, Time),
 }
 
@@ -58,7 +58,7 @@ impl Since {
         if let Some(time) = clock(text) {
             return Some(Self::Last(None, time));
         }
-        // Eight digits that begin otherwise are seconds.
+        // Any other eight digits are seconds.
         let is_date = text.starts_with("20") || text.contains('-');
         let parts = text.split_once(|c| c == ' ' || (is_date && c == 't'));
         let (day, time) = parts.unwrap_or((text, "00:00"));
@@ -75,7 +75,7 @@ impl Since {
         })
     }
 
-    /// Returns the moment that is meant at `now`, in milliseconds since 1970 UTC.
+    /// Resolves the value relative to `now`, in milliseconds since 1970 UTC.
     pub(crate) fn moment(self, now: &ZonedDateTime) -> Option<i64> {
         let millis = |at: &ZonedDateTime| at.timestamp().as_millisecond();
         let mut days = std::iter::successors(Some(now.date()), |day| day.yesterday().ok());

@@ -11,10 +11,11 @@ use super::values::positive_duration;
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Store")]
 pub struct StoreArgs {
-    /// Database for the lock: mysql://USER@HOST[:PORT]/DATABASE or sqlite:PATH
+    /// Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT],
+    /// etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH
     #[arg(long, value_name = "URL", conflicts_with = "local")]
     pub url: Option<OsString>,
-    /// Use a SQLite file of the current user, for locks among this user's processes on this host
+    /// Use a per-user SQLite file, which locks only among your own processes on this host
     #[arg(long)]
     pub local: bool,
     /// Read this configuration file instead of the default ones
@@ -23,37 +24,31 @@ pub struct StoreArgs {
     /// Read MySQL options from this file only
     #[arg(long, value_name = "FILE", conflicts_with_all = ["defaults_extra_file", "no_defaults"], help_heading = "MySQL")]
     pub defaults_file: Option<PathBuf>,
-    /// Read this option file after those of the system
+    /// Read this option file after the system-wide ones
     #[arg(long, value_name = "FILE", help_heading = "MySQL")]
     pub defaults_extra_file: Option<PathBuf>,
     /// Also read option groups with this suffix, such as [clientTEXT]
     #[arg(long, value_name = "TEXT", help_heading = "MySQL")]
     pub defaults_group_suffix: Option<String>,
-    /// Read no MySQL option files
+    /// Do not read MySQL option files
     #[arg(long, conflicts_with = "defaults_extra_file", help_heading = "MySQL")]
     pub no_defaults: bool,
-    /// TLS mode; default: verify-identity with --ssl-ca, else preferred
-    #[arg(
-        long,
-        value_name = "MODE",
-        value_enum,
-        ignore_case = true,
-        help_heading = "MySQL"
-    )]
+    /// TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL
+    #[arg(long, value_name = "MODE", ignore_case = true, help_heading = "TLS")]
     pub ssl_mode: Option<SslModeArg>,
-    /// Certificate of the authority that must have issued the server's certificate
-    #[arg(long, value_name = "FILE", help_heading = "MySQL")]
+    /// CA certificate to verify the server with
+    #[arg(long, value_name = "FILE", help_heading = "TLS")]
     pub ssl_ca: Option<PathBuf>,
     /// Client certificate
-    #[arg(long, value_name = "FILE", help_heading = "MySQL")]
+    #[arg(long, value_name = "FILE", help_heading = "TLS")]
     pub ssl_cert: Option<PathBuf>,
     /// Private key of the client certificate
-    #[arg(long, value_name = "FILE", help_heading = "MySQL")]
+    #[arg(long, value_name = "FILE", help_heading = "TLS")]
     pub ssl_key: Option<PathBuf>,
     /// Public key of the server, to encrypt the password if there is no TLS
     #[arg(long, value_name = "FILE", help_heading = "MySQL")]
     pub server_public_key_path: Option<PathBuf>,
-    /// Time limit for connecting, login included, while no lease is held; default: 5s
+    /// Time limit for connecting and logging in while no lease is held; default: 5s
     #[arg(long, value_name = "D", value_parser = positive_duration)]
     pub connect_timeout: Option<Duration>,
     /// Print nothing about a busy key, or about a check that is OK
@@ -76,13 +71,13 @@ pub enum SslModeArg {
     Preferred,
     /// TLS, without checking the server's identity
     Required,
-    /// TLS, with a server certificate issued by the authority
+    /// TLS, with a server certificate issued by the CA
     #[value(alias = "verify_ca")]
     VerifyCa,
-    /// As verify-ca, and the certificate must be for the host in the URL
+    /// Like verify-ca, and the certificate must match the host in the URL
     #[value(alias = "verify_identity")]
     VerifyIdentity,
-    /// TLS, with a server that proves that it knows the password (MariaDB 11.4 or newer)
+    /// TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)
     #[value(alias = "verify_password")]
     VerifyPassword,
 }

@@ -61,10 +61,6 @@ pub(super) fn ttl(text: &str) -> Result<Ttl, String> {
 }
 
 /// Parses a duration as [`duration`] does, and refuses zero.
-///
-/// # Errors
-///
-/// Returns an error that shows what a valid value looks like.
 pub fn positive_duration(text: &str) -> Result<Duration, String> {
     let length = duration(text)?;
     if length.is_zero() {
@@ -76,8 +72,8 @@ pub fn positive_duration(text: &str) -> Result<Duration, String> {
 /// A time that no history reaches, and that stores can still subtract from their clocks.
 pub(crate) const FOREVER: Duration = Duration::from_secs(365_000 * 86_400);
 
-/// Parses how long to keep the history. Whoever writes `90` means days, so a bare number
-/// passes only if it looks like seconds: whole hours, or a day and more.
+/// Parses how long to keep the history. Someone who writes `90` means days, so a bare number
+/// passes only if it looks like seconds: whole hours, or at least a day.
 pub(crate) fn retention(text: &str) -> Result<Duration, String> {
     let text = text.trim();
     if text.eq_ignore_ascii_case("forever") {
@@ -95,17 +91,13 @@ pub(crate) fn retention(text: &str) -> Result<Duration, String> {
 /// Parses a duration such as `10s`, `1m 30s` or `500ms`. A bare number is
 /// seconds, as for `flock -w`. One number may have a fraction, as for
 /// `timeout`: `.5`, `1.5m`.
-///
-/// # Errors
-///
-/// Returns an error that shows what a valid value looks like.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    // Only M differs from its small letter: it is months.
+    // Case matters only for M, which means months.
     let has_months = text
         .split(|c: char| !c.is_alphabetic())
         .any(|unit| unit == "M");
-    let small = text.to_ascii_lowercase();
-    let text = if has_months { text } else { &small }.trim();
+    let lowercase = text.to_ascii_lowercase();
+    let text = if has_months { text } else { &lowercase }.trim();
     let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let unit = match &text[number.len()..] {
         "" | "s" => Some(1.0),

@@ -11,7 +11,7 @@ use crate::store::{self, Feature, Initialized};
 
 pub(super) fn init(mut session: Session, args: &InitArgs) -> Result<Exit, Error> {
     if args.print_sql {
-        // That of the store that is configured, if it has tables.
+        // Prefer the schema of the configured store, if it has tables.
         let own = session.settings_if_any()?;
         let own = own.and_then(|settings| settings.endpoint.schema());
         let any = || store::offers().into_iter().find_map(|offers| offers.schema);
@@ -22,8 +22,7 @@ pub(super) fn init(mut session: Session, args: &InitArgs) -> Result<Exit, Error>
         output::print(&schema)?;
         return Ok(Exit::SUCCESS);
     }
-    // Many may do this at once, and the server may find that they block each
-    // other; repeating it is harmless.
+    // Concurrent calls may deadlock on the server; a retry is harmless.
     let state = session.ask(|store| store.init())?;
     session.console.say(&match state {
         Initialized::Created => "the tables were created",
