@@ -10,17 +10,16 @@
 //! # let url = format!("sqlite:{}", folder.path().join("locks.db").display());
 //! let locks = dblock::client::Client::open(&url)?;
 //! if let Some(lease) = locks.lock("nightly-report")?.acquire()?.held() {
-//!     lease.check()?; // before each step: ends here if the lease is lost
+//!     lease.check()?; // before each step: fails if the lease is lost
 //!     lease.release()?;
 //! }
 //! # Ok(())
 //! # }
 //! ```
 //!
-//! The other modules are what the command is made of. They are public so that
-//! programs and tests can use them, and may change with each version, except
-//! for the words of [`lock`] and the contract of [`store`] as far as [`client`]
-//! uses them. ARCHITECTURE.md tells the way of a run through the modules.
+//! The other modules implement the command. They are public for programs and tests, and may
+//! change with any version, except for the types of [`lock`] and [`store`] that [`client`] uses.
+//! ARCHITECTURE.md follows a run through them.
 
 pub mod cli;
 pub mod client;
@@ -50,95 +49,82 @@ pub use {
 use std::ffi::OsString;
 use std::panic;
 
+use clap::FromArgMatches as _;
 use clap::error::ErrorKind;
-use clap::{ArgMatches, FromArgMatches as _, Parser as _};
 
-use cli::Cli;
+use cli::{Cli, Command, StoreArgs};
 use exit::{Exit, Status};
 use output::Console;
 
-/// Does what the command line says and returns how the process is to end.
+/// Runs a command line, and returns how the process should exit.
 pub fn run(args: impl IntoIterator<Item = OsString>) -> Exit {
     signals::outlive_full_files();
-    let console = Console::default();
-    panic::set_hook(Box::new(move |fault| {
-        console.say(&format_args!("internal error: {fault}"));
+    panic::set_hook(Box::new(|fault| {
+        Console::default().say(&format_args!("internal error: {fault}"));
     }));
     let outcome = panic::catch_unwind(panic::AssertUnwindSafe(|| {
         let args: Vec<OsString> = args.into_iter().collect();
         config::protect(&args);
-        if args
-            .get(1..)
-            .is_some_and(|words| words == ["help", "connection"])
-        {
-            return shown(&cli::connection());
-        }
-        match cli::with_help(cli::command()).try_get_matches_from(&args) {
-            Ok(given) => understood(&args, &given),
-            Err(error) => usage(&error, &args),
-        }
+        parse_and_run(&args).unwrap_or_else(|error| usage(error, &args))
     }));
     outcome.unwrap_or(Status::Internal.into())
 }
 
-/// Carries out a command line that makes sense, with the defaults of the
-/// configuration file.
-fn understood(args: &[OsString], given: &ArgMatches) -> Exit {
-    let cli = match Cli::from_arg_matches(given) {
-        Ok(cli) => cli,
-        Err(error) => return usage(&error, args),
-    };
-    match config::with_defaults(args, &cli, given) {
-        Ok(None) => commands::carry_out(&cli),
-        Ok(Some(args)) => match Cli::try_parse_from(&args) {
-            Ok(cli) => commands::carry_out(&cli),
-            Err(error) => usage(&error, &args),
-        },
-        Err(error) => commands::failed(&error.into()),
+fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
+    let mut definition = cli::command();
+    let given = definition.try_get_matches_from_mut(args)?;
+    let mut cli = Cli::from_arg_matches(&given)?;
+    let (store, key) = cli.command.common();
+    let sources = config::Sources::new(store.unwrap_or(&StoreArgs::default()));
+    if let Command::Run(_) | Command::Acquire(_) = cli.command {
+        let with_defaults = |file| config::with_defaults(args, &given, file, key);
+        match sources.file().and_then(with_defaults) {
+            Ok(Some(args)) => cli = Cli::from_arg_matches(&definition.try_get_matches_from(args)?)?,
+            Ok(None) => {}
+            Err(error) => return Ok(commands::failed(&error.into())),
+        }
     }
+    Ok(commands::carry_out(&cli, sources))
 }
 
-/// Shows help that was asked for.
-fn shown(text: &str) -> Exit {
-    match output::print(text) {
-        Ok(()) => Exit::SUCCESS,
-        Err(_) => Status::Internal.into(),
+/// Prints the requested help, or one line about what is wrong with the command line.
+fn usage(error: clap::Error, args: &[OsString]) -> Exit {
+    let print = |text: &str| output::print(text).map_or(Status::Internal, |()| Status::Success);
+    if args.iter().skip(1).eq(["help", "connection"]) {
+        return print(&cli::connection()).into();
     }
-}
-
-/// Shows help that was asked for, or says in one line what is wrong with the
-/// command line.
-fn usage(error: &clap::Error, args: &[OsString]) -> Exit {
-    let text = error.render().to_string();
     if !error.use_stderr() {
-        return shown(&text);
+        // Only now, because adding the examples defines every command.
+        let help = cli::with_help(cli::command()).try_get_matches_from(args);
+        return print(&help.err().unwrap_or(error).to_string()).into();
     }
     let command = subcommand(args);
     if command.is_empty() && error.kind() == ErrorKind::MissingSubcommand {
         output::explain(&cli::first_steps());
         return Status::Usage.into();
     }
-    let paragraphs: Vec<String> = text
+    let paragraphs: Vec<String> = error
+        .to_string()
         .split("\n\n")
         .map(|part| part.split_whitespace().collect::<Vec<_>>().join(" "))
         .collect();
     let wrong = paragraphs[0].trim_start_matches("error: ");
-    // Of several tips the first is the likeliest; how to pass an option as a
-    // value is none for a program whose values are commands to run.
+    // The first tip is the likeliest. The one about passing an option as a value would
+    // mislead, because values are commands to run.
     let tip = paragraphs
         .iter()
         .filter_map(|part| part.strip_prefix("tip: "))
         .filter_map(|tips| tips.split(" tip: ").next())
         .find(|tip| !tip.contains("as a value"))
         .map(str::to_owned);
-    let tip = cli::advice(error, command.trim_end()).or(tip);
+    let tip = cli::advice(&error, command.trim_end()).or(tip);
     let tip = tip.map_or(String::new(), |tip| format!(" ({tip})"));
     let line = format!("{wrong}{tip}; see 'dblock {command}--help'");
     Console::default().say(&redacted(&config::without_passwords(&line)));
     Status::Usage.into()
 }
 
-/// Returns the subcommand of a command line, with a blank, or nothing if it has none.
+/// Returns the subcommand of a command line with a trailing space, or an empty string.
 fn subcommand(args: &[OsString]) -> String {
     let mut words = args.iter().skip(1).filter_map(|word| word.to_str());
     let name = words.find(|word| !word.starts_with('-'));
@@ -146,8 +132,8 @@ fn subcommand(args: &[OsString]) -> String {
     name.map_or(String::new(), |name| format!("{name} "))
 }
 
-/// Hides what stands between `://` and `@`: a URL in the wrong place may have
-/// a password in it, and errors repeat what they did not understand.
+/// Masks the text between `://` and `@`: clap quotes unexpected arguments, and a misplaced
+/// URL may contain a password.
 fn redacted(line: &str) -> String {
     let mut shown = String::new();
     let mut rest = line;

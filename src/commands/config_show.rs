@@ -2,6 +2,7 @@
 
 use anyhow::Error;
 
+use super::destination::screen;
 use crate::cli::{ConfigArgs, ConfigCommand};
 use crate::config;
 use crate::exit::Exit;
@@ -13,7 +14,7 @@ pub(super) fn config(args: &ConfigArgs) -> Result<Exit, Error> {
     let text = if args.json {
         output::json(&settings)?
     } else {
-        output::config_table(&settings, super::screen())
+        output::config_table(&settings, screen())
     };
     output::print(&text)?;
     Ok(Exit::SUCCESS)

@@ -1,30 +1,25 @@
 //! The caller: this process as others see it, and the jobs around it.
 
 use std::ffi::OsString;
+use std::fmt::Display;
 
-use super::ConfigError;
-use super::environment::{not_utf8, variable};
+use super::environment::variable;
 use super::secret::without_passwords;
+use super::sourced::{ConfigError, not_utf8};
 use crate::job::nesting::{self, Outer};
 use crate::lock::{Claimant, Key, Owner};
 use crate::system::shell;
 
 /// Describes this process for people who read the lock table. `command` is the job's,
 /// or empty without a job.
-#[must_use]
 pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
     let uid = nix::unistd::geteuid();
-    let user = nix::unistd::User::from_uid(uid)
-        .ok()
-        .flatten()
-        .map_or_else(|| uid.to_string(), |user| user.name);
-    let host = nix::unistd::gethostname()
-        .map(|name| name.to_string_lossy().into_owned())
-        .unwrap_or_default();
+    let user = nix::unistd::User::from_uid(uid).ok().flatten();
+    let host = nix::unistd::gethostname().unwrap_or_default();
     Claimant {
-        host,
+        host: host.to_string_lossy().into_owned(),
         pid: std::process::id(),
-        user,
+        user: user.map_or_else(|| uid.to_string(), |user| user.name),
         command: quote(command),
         note,
     }
@@ -33,50 +28,28 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
 
 /// Returns a command line that a shell splits into these words.
 fn quote(words: &[OsString]) -> String {
-    let shown = |word: &OsString| without_passwords(&word.to_string_lossy());
-    let quoted: Vec<String> = words
-        .iter()
-        .map(|word| shell::quote(&shown(word)))
-        .collect();
-    quoted.join(" ")
+    let quote = |word: &OsString| shell::quote(&without_passwords(&word.to_string_lossy()));
+    words.iter().map(quote).collect::<Vec<_>>().join(" ")
 }
 
 /// Returns the key and owner of the job that this process runs in.
-///
-/// # Errors
-///
-/// Returns an error if there is no such job, or its variables are invalid.
 pub(crate) fn surrounding_lease() -> Result<(Key, Owner), ConfigError> {
-    let missing = || {
-        ConfigError::Usage(
-            "not inside a job of 'dblock run' (DBLOCK_KEY and DBLOCK_OWNER are not set): \
-             give --key and --owner"
-                .to_owned(),
-        )
-    };
-    let text = |name| {
-        variable(name)
-            .ok_or_else(missing)?
-            .into_string()
-            .map_err(|_| not_utf8(name))
-    };
-    let wrong = |name: &str, why: &dyn std::fmt::Display| {
-        ConfigError::Config(format!("{name} is invalid: {why}"))
-    };
-    let key = Key::new(text("DBLOCK_KEY")?).map_err(|error| wrong("DBLOCK_KEY", &error))?;
-    let owner = text("DBLOCK_OWNER")?
-        .parse()
-        .map_err(|error| wrong("DBLOCK_OWNER", &error))?;
-    Ok((key, owner))
+    let key = job_variable("DBLOCK_KEY", |text| Key::new(text))?;
+    Ok((key, job_variable("DBLOCK_OWNER", str::parse)?))
 }
 
-/// Returns the leases that jobs around this process hold or have held, the outermost
-/// first.
-///
-/// # Errors
-///
-/// Returns an error if their variable is invalid, or if there are too many for one
-/// message to the guard.
+fn job_variable<T, E: Display>(
+    name: &str,
+    parse: fn(&str) -> Result<T, E>,
+) -> Result<T, ConfigError> {
+    let missing = "not inside a job of 'dblock run' (DBLOCK_KEY and DBLOCK_OWNER are not set): \
+                   give --key and --owner";
+    let value = variable(name).ok_or_else(|| ConfigError::Usage(missing.to_owned()))?;
+    let parsed = parse(value.to_str().ok_or_else(|| not_utf8(name))?);
+    parsed.map_err(|why| ConfigError::Config(format!("{name} is invalid: {why}")))
+}
+
+/// Returns the leases that the enclosing jobs hold or have held, the outermost first.
 pub(crate) fn outer_leases() -> Result<Vec<Outer>, ConfigError> {
     let mut outers = match variable("DBLOCK_HELD") {
         None => Vec::new(),
@@ -100,7 +73,7 @@ pub(crate) fn outer_leases() -> Result<Vec<Outer>, ConfigError> {
     Ok(outers)
 }
 
-/// Longest `DBLOCK_HELD`, in bytes: enough for some seventy leases.
+/// Longest `DBLOCK_HELD`, in bytes: about seventy leases. It must fit in one message to the guard.
 const HELD_MAX: usize = 8 << 10;
 
 #[cfg(test)]

@@ -1,185 +1,168 @@
-//! The configuration file: its names, and the line of each value. Errors name the
-//! line, and never contain a value that may be secret.
+//! The configuration file. Errors name the line, but never a value, which may be a password.
+//! For the same reason the types have no `Debug`.
 
-mod access;
-
-use std::fs;
-use std::io;
+use std::fmt::Display;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use toml::Spanned;
-use toml::de::{DeTable, DeValue};
+use toml::de::{DeString, DeTable, DeValue};
 
-use super::ConfigError;
+use super::access::why_unreadable;
+use super::environment::Environment;
+use super::layer::Layer;
+use super::sourced::{ConfigError, Sourced, invalid, unknown};
+use crate::cli::{self, StoreArgs};
+use crate::store::Field;
 use crate::system::files::{expand_home, read_string};
 
-pub(super) use access::why_unreadable;
+/// The names before the first section. A number is a duration, and may also be a string.
+const NAMES: &[(&str, ValueType)] = &[
+    ("url", ValueType::Text),
+    ("user", ValueType::Text),
+    ("password", ValueType::Text),
+    ("password-file", ValueType::Text),
+    ("ssl-mode", ValueType::Text),
+    ("ssl-ca", ValueType::Text),
+    ("ssl-cert", ValueType::Text),
+    ("ssl-key", ValueType::Text),
+    ("server-public-key-path", ValueType::Text),
+    ("get-server-public-key", ValueType::Flag),
+    ("connect-timeout", ValueType::Number),
+    ("history", ValueType::Flag),
+    ("history-keep", ValueType::Number),
+];
 
-/// A configuration file.
-#[derive(Debug)]
-pub(super) struct ConfigFile {
+const NOT_SECTIONS: &str = "key must be a list of sections: [[key]]";
+
+/// The contents of the file; empty if there is none.
+#[derive(Clone, Default)]
+pub(crate) struct ConfigFile {
     pub(super) path: PathBuf,
+    /// Where the path comes from.
+    origin: Option<&'static str>,
     /// The values before the first section.
-    pub(super) entries: Vec<FileEntry>,
-    /// The sections with defaults for options. Later ones override earlier ones.
+    entries: Vec<FileEntry>,
+    /// Later sections override earlier ones.
     pub(super) sections: Vec<Section>,
 }
 
-/// A value in the file.
-#[derive(Clone, Debug)]
-pub(super) struct FileEntry {
-    pub(super) name: String,
-    pub(super) value: Scalar,
-    /// The line number, from 1.
-    pub(super) line: usize,
-}
-
-/// A value as text. Its `Debug` form hides it, because it may be a password.
-#[derive(Clone, PartialEq, Eq)]
-pub(super) enum Scalar {
-    Text(String),
-    Number(String),
-    Flag(bool),
-}
-
-impl std::fmt::Debug for Scalar {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("***")
-    }
-}
-
-impl Scalar {
-    /// Returns the value as it is in the file.
-    pub(super) fn shown(&self) -> String {
-        match self {
-            Self::Text(text) | Self::Number(text) => text.clone(),
-            Self::Flag(flag) => flag.to_string(),
-        }
-    }
-}
-
-/// Defaults for options.
-#[derive(Clone, Debug)]
+/// Defaults for options: `[run]`, or `[[key]]` with its pattern.
+#[derive(Clone)]
 pub(super) struct Section {
-    /// The keys that they are for; without a pattern, all keys.
     pub(super) pattern: Option<String>,
     pub(super) entries: Vec<FileEntry>,
 }
 
-/// The type that a value must have.
-#[derive(Clone, Copy)]
-enum ValueKind {
+#[derive(Clone)]
+pub(super) struct FileEntry {
+    pub(super) name: String,
+    pub(super) text: String,
+    pub(super) kind: ValueType,
+    /// The file and the line.
+    pub(super) origin: String,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ValueType {
     Text,
-    Length,
+    Number,
     Flag,
 }
 
-/// The names before the first section.
-const NAMES: &[(&str, ValueKind)] = &[
-    ("url", ValueKind::Text),
-    ("user", ValueKind::Text),
-    ("password", ValueKind::Text),
-    ("password-file", ValueKind::Text),
-    ("ssl-mode", ValueKind::Text),
-    ("ssl-ca", ValueKind::Text),
-    ("ssl-cert", ValueKind::Text),
-    ("ssl-key", ValueKind::Text),
-    ("server-public-key-path", ValueKind::Text),
-    ("get-server-public-key", ValueKind::Flag),
-    ("connect-timeout", ValueKind::Length),
-    ("history", ValueKind::Flag),
-    ("history-keep", ValueKind::Length),
-];
-
-/// The sections.
-const RUN: &str = "run";
-const KEY: &str = "key";
-const MATCH: &str = "match";
-
-impl ConfigFile {
-    /// Reads a file that the user named, which must exist.
-    pub(super) fn read_named(path: &Path) -> Result<Self, ConfigError> {
-        let path = &expand_home(path);
-        let text = read_string(path).map_err(|error| unreadable(path, &error))?;
-        Self::parse(path, &text)
+impl FileEntry {
+    pub(super) fn is_true(&self) -> bool {
+        self.text == "true"
     }
 
-    /// Reads the first default file that exists. If it cannot be read, that is an
-    /// error, because the next one may have other contents. If a closed directory
-    /// hides whether there is one, that is an error only if the file `decides` where
-    /// the lock lives.
-    pub(super) fn read_usual(
-        paths: &[PathBuf],
-        decides: bool,
-    ) -> Result<Option<Self>, ConfigError> {
-        for path in paths {
-            match read_string(path) {
-                Ok(text) => return Self::parse(path, &text).map(Some),
-                Err(error)
-                    if matches!(
-                        error.kind(),
-                        io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
-                    ) => {}
-                Err(error)
-                    if !decides
-                        && error.kind() == io::ErrorKind::PermissionDenied
-                        && fs::metadata(path).is_err() => {}
-                Err(error) => return Err(unreadable(path, &error)),
+    pub(super) fn duration(&self) -> Result<Duration, ConfigError> {
+        cli::positive_duration(&self.text).map_err(|why| self.invalid(why))
+    }
+
+    pub(super) fn invalid(&self, why: impl Display) -> ConfigError {
+        invalid(&self.origin, format!("{}: {why}", self.name))
+    }
+
+    /// Checks the name and type of a value before the first section.
+    fn checked(self) -> Result<Self, ConfigError> {
+        let name = &self.name;
+        let why = match NAMES.iter().find(|(known, _)| known == name) {
+            Some((_, kind)) if *kind == self.kind => return Ok(self),
+            Some((_, ValueType::Number)) if self.kind == ValueType::Text => return Ok(self),
+            Some((_, ValueType::Number)) => {
+                format!("{name} must be a string such as \"10s\", or a number of seconds")
+            }
+            Some((_, ValueType::Text)) => format!("{name} must be a string in quotes"),
+            Some((_, ValueType::Flag)) => format!("{name} must be true or false"),
+            None => {
+                let known = NAMES.iter().map(|(known, _)| *known).chain(["run", "key"]);
+                unknown(name, &known.collect::<Vec<_>>())
+            }
+        };
+        Err(invalid(&self.origin, why))
+    }
+}
+
+impl ConfigFile {
+    /// Reads the file that the user named, or else the first default file that exists. An
+    /// unreadable one is an error, because the next one may have other contents.
+    pub(super) fn find(args: &StoreArgs, environment: &Environment) -> Result<Self, ConfigError> {
+        let load = |path: &Path, text: io::Result<String>, origin| {
+            let text = text.map_err(|error| {
+                let what = format!("cannot read the configuration file {}", path.display());
+                invalid(&what, why_unreadable(path, &error))
+            })?;
+            let origin = Some(origin);
+            Self::parse(path, &text).map(|file| Self { origin, ..file })
+        };
+        let option = args.config.as_deref().zip(Some("--config"));
+        let variable = || environment.file("DBLOCK_CONFIG").zip(Some("DBLOCK_CONFIG"));
+        if let Some((path, origin)) = option.or_else(variable) {
+            let path = expand_home(path);
+            return load(&path, read_string(&path), origin);
+        }
+        let has_store = args.local || args.url.is_some() || environment.get("DBLOCK_URL").is_some();
+        let own = environment.within("XDG_CONFIG_HOME", "dblock/config.toml");
+        let own = own.or_else(|| environment.within("HOME", ".config/dblock/config.toml"));
+        for path in own.into_iter().chain(["/etc/dblock/config.toml".into()]) {
+            let text = read_string(&path);
+            match text.as_ref().map_err(io::Error::kind) {
+                Err(ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
+                // An inaccessible directory may hide a file. That matters only if the file
+                // would choose the store.
+                Err(ErrorKind::PermissionDenied) if has_store && !path.exists() => {}
+                _ => return load(&path, text, "usual place"),
             }
         }
-        Ok(None)
+        Ok(Self::default())
     }
 
     pub(super) fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
-        let reader = Reader { path, text };
-        let table = DeTable::parse(text).map_err(|error| {
-            let line = error.span().map_or(1, |span| reader.line(span.start));
-            // Only the first line of the error, because the others quote the file.
-            let said = error.message().lines().next();
-            let said = said.filter(|said| !said.contains("invalid "));
-            let is_pasted = text
-                .lines()
-                .nth(line - 1)
-                .is_some_and(|it| it.contains('\u{a0}'));
-            let said = is_pasted
-                .then_some("replace the no-break space with a blank")
-                .or(said);
-            reader.wrong(
-                line,
-                said.unwrap_or("this is not TOML: strings need quotes"),
-            )
-        })?;
+        let source = TomlSource { path, text };
+        let table = DeTable::parse(text).map_err(|error| source.syntax_error(&error))?;
         let mut file = Self {
             path: path.to_owned(),
-            entries: Vec::new(),
-            sections: Vec::new(),
+            ..Self::default()
         };
-        let mut for_keys = Vec::new();
         for (name, value) in table.get_ref() {
-            let line = reader.line(name.span().start);
+            let wrong = |why| Err(invalid(&source.origin(name.span().start), why));
             match (&**name.get_ref(), value.get_ref()) {
-                (RUN, DeValue::Table(options)) => file.sections.push(Section {
-                    pattern: None,
-                    entries: reader.scalars(options)?,
-                }),
-                (KEY, DeValue::Array(sections)) => {
+                ("run", DeValue::Table(table)) => {
+                    let (pattern, entries) = (None, source.entries(table)?);
+                    // First, so that settings for some keys override those for all keys.
+                    file.sections.insert(0, Section { pattern, entries });
+                }
+                ("run", _) => return wrong("run must be a section: [run]"),
+                ("key", DeValue::Array(sections)) => {
                     for section in sections {
-                        for_keys.push(reader.section(section)?);
+                        file.sections.push(source.key_section(section)?);
                     }
                 }
-                (RUN, _) => return Err(reader.wrong(line, "run must be a section: [run]")),
-                (KEY, _) => {
-                    return Err(reader.wrong(line, "key must be a list of sections: [[key]]"));
-                }
-                (name, _) => {
-                    let entry = reader.scalar(name, value, line)?;
-                    reader.check(&entry)?;
-                    file.entries.push(entry);
-                }
+                ("key", _) => return wrong(NOT_SECTIONS),
+                _ => file.entries.push(source.entry((name, value))?.checked()?),
             }
         }
-        // Settings for some keys override those for all keys.
-        file.sections.extend(for_keys);
         Ok(file)
     }
 
@@ -188,131 +171,107 @@ impl ConfigFile {
         self.entries.iter().find(|entry| entry.name == name)
     }
 
-    /// Returns a text before the first section.
-    pub(super) fn text(&self, name: &str) -> Option<&str> {
-        match &self.get(name)?.value {
-            Scalar::Text(text) | Scalar::Number(text) => Some(text),
-            Scalar::Flag(_) => None,
+    /// Returns the layer of all values but the URL.
+    pub(super) fn layer(&self, has_login: bool) -> Result<Layer, ConfigError> {
+        let mut layer = Layer {
+            files: Vec::from_iter(self.origin.map(|by| Sourced::new(self.path.clone(), by))),
+            password_file: Some(self.path.clone()),
+            ..Layer::default()
+        };
+        for entry in self.entries.iter().filter(|_| has_login) {
+            let text = match entry.kind {
+                ValueType::Flag if entry.is_true() => "1",
+                ValueType::Flag => "0",
+                _ => &entry.text,
+            };
+            if let Some(field) = Field::named(&entry.name) {
+                layer.fields.set(field, text, &entry.origin);
+            }
         }
+        if has_login && let Some(entry) = self.get("password-file") {
+            if self.get("password").is_some() {
+                let path = self.path.display();
+                let why = format!("{path} has both 'password' and 'password-file'; keep one");
+                return Err(ConfigError::Config(why));
+            }
+            layer.load_password(Path::new(&entry.text), &entry.origin)?;
+        }
+        if let Some(entry) = self.get("connect-timeout") {
+            layer.connect_timeout = Some(Sourced::new(entry.duration()?, &entry.origin));
+        }
+        Ok(layer)
     }
-
-    /// Returns the file and line of a value, for people.
-    pub(super) fn place(&self, entry: &FileEntry) -> String {
-        format!("{}, line {}", self.path.display(), entry.line)
-    }
 }
 
-fn unreadable(path: &Path, error: &io::Error) -> ConfigError {
-    ConfigError::Config(format!(
-        "cannot read the configuration file {}: {}",
-        path.display(),
-        why_unreadable(path, error)
-    ))
+/// The text of a file, which turns the parser's offsets into lines.
+struct TomlSource<'a> {
+    path: &'a Path,
+    text: &'a str,
 }
 
-struct Reader<'text> {
-    path: &'text Path,
-    text: &'text str,
-}
+type Pair<'a> = (&'a Spanned<DeString<'a>>, &'a Spanned<DeValue<'a>>);
 
-impl Reader<'_> {
-    fn line(&self, offset: usize) -> usize {
+impl TomlSource<'_> {
+    fn lines_before(&self, offset: usize) -> usize {
         let before = self.text.bytes().take(offset);
-        before.filter(|&byte| byte == b'\n').count() + 1
+        before.filter(|&byte| byte == b'\n').count()
     }
 
-    fn wrong(&self, line: usize, why: &str) -> ConfigError {
-        ConfigError::Config(format!("{}, line {line}: {why}", self.path.display()))
+    fn origin(&self, offset: usize) -> String {
+        let line = self.lines_before(offset) + 1;
+        format!("{}, line {line}", self.path.display())
     }
 
-    fn scalar(
-        &self,
-        name: &str,
-        value: &Spanned<DeValue<'_>>,
-        line: usize,
-    ) -> Result<FileEntry, ConfigError> {
-        let value = match value.get_ref() {
-            DeValue::String(text) => Scalar::Text(text.clone().into_owned()),
-            DeValue::Integer(number) => Scalar::Number(number.to_string()),
-            DeValue::Float(number) => Scalar::Number(number.to_string()),
-            DeValue::Boolean(flag) => Scalar::Flag(*flag),
+    fn syntax_error(&self, error: &toml::de::Error) -> ConfigError {
+        let offset = error.span().map_or(0, |span| span.start);
+        let line = self.text.lines().nth(self.lines_before(offset));
+        // Only the first line of the message, because the others quote the file.
+        let why = match (line, error.message().lines().next()) {
+            (Some(line), _) if line.contains('\u{a0}') => "replace the no-break space with a space",
+            (_, Some(message)) if !message.contains("invalid ") => message,
+            _ => "this is not TOML: strings need quotes",
+        };
+        invalid(&self.origin(offset), why)
+    }
+
+    fn entry(&self, (name, value): Pair<'_>) -> Result<FileEntry, ConfigError> {
+        let (origin, name) = (self.origin(name.span().start), name.get_ref().to_string());
+        let (kind, text) = match value.get_ref() {
+            DeValue::String(text) => (ValueType::Text, text.to_string()),
+            DeValue::Integer(number) => (ValueType::Number, number.to_string()),
+            DeValue::Float(number) => (ValueType::Number, number.to_string()),
+            DeValue::Boolean(flag) => (ValueType::Flag, flag.to_string()),
             DeValue::Datetime(_) | DeValue::Array(_) | DeValue::Table(_) => {
                 let why = format!("{name} must be a string, a number, true or false");
-                return Err(self.wrong(line, &why));
+                return Err(invalid(&origin, why));
             }
         };
         Ok(FileEntry {
-            name: name.to_owned(),
-            value,
-            line,
+            name,
+            text,
+            kind,
+            origin,
         })
     }
 
-    fn scalars(&self, table: &DeTable<'_>) -> Result<Vec<FileEntry>, ConfigError> {
-        let entries = table.iter().map(|(name, value)| {
-            let line = self.line(name.span().start);
-            self.scalar(name.get_ref(), value, line)
-        });
-        let mut entries: Vec<_> = entries.collect::<Result<_, _>>()?;
-        entries.sort_by_key(|entry| entry.line);
-        Ok(entries)
+    fn entries(&self, table: &DeTable<'_>) -> Result<Vec<FileEntry>, ConfigError> {
+        let mut pairs: Vec<_> = table.iter().collect();
+        pairs.sort_by_cached_key(|(name, _)| self.lines_before(name.span().start));
+        pairs.into_iter().map(|pair| self.entry(pair)).collect()
     }
 
-    fn section(&self, section: &Spanned<DeValue<'_>>) -> Result<Section, ConfigError> {
-        let line = self.line(section.span().start);
+    fn key_section(&self, section: &Spanned<DeValue<'_>>) -> Result<Section, ConfigError> {
+        let wrong = |why| Err(invalid(&self.origin(section.span().start), why));
         let DeValue::Table(table) = section.get_ref() else {
-            return Err(self.wrong(line, "key must be a list of sections: [[key]]"));
+            return wrong(NOT_SECTIONS);
         };
-        let mut entries = self.scalars(table)?;
-        let place = entries.iter().position(|entry| entry.name == MATCH);
-        let Some(place) = place else {
-            let why = "a section [[key]] needs 'match', such as match = \"backup-*\"";
-            return Err(self.wrong(line, why));
+        let mut entries = self.entries(table)?;
+        let pattern = match entries.extract_if(.., |it| it.name == "match").next() {
+            Some(entry) if entry.kind == ValueType::Text => Some(entry.text),
+            Some(entry) => return Err(invalid(&entry.origin, "match must be a string in quotes")),
+            None => return wrong("a [[key]] section needs 'match', such as match = \"backup-*\""),
         };
-        let found = entries.remove(place);
-        match found.value {
-            Scalar::Text(pattern) => Ok(Section {
-                pattern: Some(pattern),
-                entries,
-            }),
-            _ => Err(self.wrong(found.line, "match must be a string in quotes")),
-        }
-    }
-
-    fn check(&self, entry: &FileEntry) -> Result<(), ConfigError> {
-        let name = entry.name.as_str();
-        let Some((_, kind)) = NAMES.iter().find(|(known, _)| *known == name) else {
-            let known = NAMES.iter().map(|(known, _)| *known);
-            let why = unknown(name, known.chain([RUN, KEY]));
-            return Err(self.wrong(entry.line, &why));
-        };
-        let expected = match (kind, &entry.value) {
-            (ValueKind::Text | ValueKind::Length, Scalar::Text(_))
-            | (ValueKind::Length, Scalar::Number(_))
-            | (ValueKind::Flag, Scalar::Flag(_)) => return Ok(()),
-            (ValueKind::Text, _) => "a string in quotes",
-            (ValueKind::Length, _) => "a string such as \"10s\", or a number of seconds",
-            (ValueKind::Flag, _) => "true or false",
-        };
-        Err(self.wrong(entry.line, &format!("{name} must be {expected}")))
-    }
-}
-
-/// Returns the error for an unknown name.
-pub(super) fn unknown<'names>(
-    name: &str,
-    known: impl Iterator<Item = &'names str> + Clone,
-) -> String {
-    let likeness = |known: &&str| strsim::normalized_damerau_levenshtein(known, name);
-    let nearest = known
-        .clone()
-        .max_by(|a, b| likeness(a).total_cmp(&likeness(b)));
-    match nearest.filter(|nearest| likeness(nearest) > 0.4) {
-        Some(nearest) => format!("unknown name '{name}'; did you mean '{nearest}'?"),
-        None => {
-            let known: Vec<_> = known.collect();
-            format!("unknown name '{name}'; supported are {}", known.join(", "))
-        }
+        Ok(Section { pattern, entries })
     }
 }
 
@@ -322,7 +281,8 @@ mod tests {
 
     fn refused(text: &str) -> String {
         ConfigFile::parse(Path::new("c.toml"), text)
-            .expect_err(text)
+            .err()
+            .expect(text)
             .to_string()
     }
 
@@ -330,11 +290,12 @@ mod tests {
     fn sections_for_keys_come_last() {
         let text = "url = 'sqlite:x'\n[[key]]\nmatch = 'a*'\nttl = '1m'\n[run]\nttl = 5\n";
         let file = ConfigFile::parse(Path::new("c.toml"), text).expect("a file");
-        assert_eq!(file.text("url"), Some("sqlite:x"));
+        assert_eq!(file.get("url").expect("a URL").text, "sqlite:x");
         let patterns: Vec<_> = file.sections.iter().map(|s| s.pattern.as_deref()).collect();
         assert_eq!(patterns, [None, Some("a*")]);
-        assert_eq!(file.sections[0].entries[0].line, 6);
-        assert!(file.sections[0].entries[0].value == Scalar::Number("5".into()));
+        let ttl = &file.sections[0].entries[0];
+        assert_eq!(ttl.origin, "c.toml, line 6");
+        assert!(ttl.kind == ValueType::Number && ttl.text == "5");
     }
 
     #[test]

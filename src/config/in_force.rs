@@ -2,114 +2,78 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
-
-use super::environment::Environment;
-use super::settings::{DEFAULT, Resolved, find};
-use super::sources::config_file;
-use super::{ConfigError, defaults};
+use super::defaults::{RUN, defaults, options};
+use super::file::ConfigFile;
+use super::{ConfigError, Settings, Sources};
 use crate::cli::{FOREVER, StoreArgs};
 use crate::lock::Key;
 use crate::store::Field;
 
-/// A setting in force.
-#[derive(Clone, Debug, Serialize)]
+const DEFAULT: &str = "default";
+
+/// A setting and its source, with secrets masked.
+#[derive(Clone, Debug, serde::Serialize)]
 pub(crate) struct InForce {
     pub name: String,
-    /// Its value, without secrets.
     pub value: String,
-    /// Its source.
     pub from: String,
 }
 
-/// Returns the settings in force for `dblock run`, with those for `key` if given.
+fn row(name: &str, value: impl ToString, from: &str) -> InForce {
+    let (name, value, from) = (name.to_owned(), value.to_string(), from.to_owned());
+    InForce { name, value, from }
+}
+
+/// Returns the settings of `dblock run`, including those for `key`.
 pub(crate) fn in_force(args: &StoreArgs, key: Option<&Key>) -> Result<Vec<InForce>, ConfigError> {
-    let environment = Environment::of_process();
-    let mut shown = match find(args, &environment)? {
-        Some(found) => {
-            // Invalid settings are an error.
-            found.settings()?;
-            found.shown()
+    let sources = Sources::new(args);
+    let file = sources.file()?;
+    let mut rows = match sources.settings()? {
+        Some(settings) => of_store(&settings, file),
+        None => vec![row("url", "(no store is configured)", "")],
+    };
+    let defaults = defaults(file, &RUN, key)?;
+    for (name, option) in options(&RUN) {
+        if let Some(default) = defaults.iter().find(|default| default.entry.name == name) {
+            rows.push(row(name, &default.entry.text, &default.entry.origin));
+        } else if let [value] = option.get_default_values() {
+            rows.push(row(name, value.display(), DEFAULT));
         }
-        None => vec![shown("url", "(no store is configured)", "")],
-    };
-    let file = config_file(args, &environment)?;
-    let chosen = match &file {
-        Some((file, _)) => defaults::chosen(file, "run", key)?,
-        None => Vec::new(),
-    };
-    for option in defaults::options() {
-        let chosen = chosen
-            .iter()
-            .find(|chosen| chosen.entry.name == option.name);
-        shown.push(match (chosen, &file) {
-            (Some(chosen), Some((file, _))) => InForce {
-                name: option.name,
-                value: chosen.entry.value.shown(),
-                from: file.place(chosen.entry),
-            },
-            _ if option.value.is_empty() => continue,
-            _ => InForce {
-                name: option.name,
-                value: option.value,
-                from: DEFAULT.to_owned(),
-            },
-        });
     }
-    Ok(shown)
+    Ok(rows)
 }
 
-fn shown(name: &str, value: &str, from: &str) -> InForce {
-    InForce {
-        name: name.to_owned(),
-        value: value.to_owned(),
-        from: from.to_owned(),
+fn of_store(settings: &Settings, file: &ConfigFile) -> Vec<InForce> {
+    let (address, merged) = (&settings.address, &settings.merged);
+    let mut rows = Vec::new();
+    for path in &merged.files {
+        rows.push(row("file", path.value.display(), &path.origin));
     }
+    rows.push(row("store", address.scheme(), ""));
+    for field in Field::ALL {
+        if let Some((value, origin)) = merged.fields.get(field).zip(merged.fields.origin(field)) {
+            let mask = (field == address.secret_field()).then_some("***");
+            rows.push(row(field.name(), mask.unwrap_or(value), origin));
+        }
+    }
+    let limit = merged.connect_timeout.as_ref();
+    let from = limit.map_or(DEFAULT, |limit| &limit.origin);
+    rows.push(row("connect-timeout", days(settings.connect_timeout), from));
+    let keep = match settings.history_keep.for_gc() {
+        Ok(FOREVER) => "forever".to_owned(),
+        Ok(keep) => days(keep),
+        Err(_) => "(needs a unit)".to_owned(),
+    };
+    let origin = |name| file.get(name).map_or(DEFAULT, |entry| &entry.origin);
+    rows.push(row("history-keep", keep, origin("history-keep")));
+    rows.push(row("history", settings.history, origin("history")));
+    rows
 }
 
-/// Returns a duration in the form that a user would write. The library would use
-/// months.
+/// Formats a duration as a user would write it: humantime would use months.
 fn days(length: Duration) -> String {
-    let day = 86_400;
     match (length.as_secs(), length.subsec_nanos()) {
-        (seconds, 0) if seconds > 0 && seconds % day == 0 => format!("{}d", seconds / day),
+        (seconds @ 1.., 0) if seconds % 86_400 == 0 => format!("{}d", seconds / 86_400),
         _ => humantime::format_duration(length).to_string(),
-    }
-}
-
-impl Resolved {
-    fn shown(&self) -> Vec<InForce> {
-        let fields = &self.address.fields;
-        let mut all: Vec<_> = self
-            .files
-            .iter()
-            .map(|file| shown("file", &file.value.display().to_string(), &file.origin))
-            .collect();
-        all.push(shown("store", self.address.scheme(), ""));
-        for field in Field::ALL {
-            if let (Some(value), Some(origin)) = (fields.get(field), fields.origin(field)) {
-                let value = if field == self.address.secret_field() {
-                    "***"
-                } else {
-                    value
-                };
-                all.push(shown(field.name(), value, origin));
-            }
-        }
-        let limit = &self.connect_timeout;
-        all.push(shown("connect-timeout", &days(limit.value), &limit.origin));
-        let keep = match self.history_keep.value.for_gc() {
-            Ok(FOREVER) => "forever".to_owned(),
-            Ok(keep) => days(keep),
-            Err(_) => "(needs a unit)".to_owned(),
-        };
-        all.push(shown("history-keep", &keep, &self.history_keep.origin));
-        let history = &self.history;
-        all.push(shown(
-            "history",
-            &history.value.to_string(),
-            &history.origin,
-        ));
-        all
     }
 }

@@ -8,22 +8,19 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::ConfigError;
-use super::file::why_unreadable;
+use super::access::why_unreadable;
+use super::sourced::{ConfigError, invalid};
 use crate::store::{Address, Secret};
 use crate::system::files::{expand_home, read_string};
 use crate::system::origin;
 
-/// Variables that may contain credentials. The last one is also for other programs.
+/// Variables that may contain credentials. The last one is shared with other programs.
 static CREDENTIALS: [&str; 4] = [
     "DBLOCK_URL",
     "DBLOCK_PASSWORD",
     "DBLOCK_PASSWORD_FILE",
-    MYSQL_PWD,
+    "MYSQL_PWD",
 ];
-
-/// The password variable of MySQL's clients.
-pub(super) const MYSQL_PWD: &str = "MYSQL_PWD";
 
 /// Whether this process logs in with the password in `MYSQL_PWD`.
 static USES_MYSQL_PWD: AtomicBool = AtomicBool::new(false);
@@ -31,7 +28,6 @@ static USES_MYSQL_PWD: AtomicBool = AtomicBool::new(false);
 /// Returns the variables that may contain dblock's credentials, which the job must
 /// not get. `MYSQL_PWD` is one of them only if dblock uses its password. Otherwise it
 /// is meant for the job.
-#[must_use]
 pub(crate) fn credentials() -> &'static [&'static str] {
     match USES_MYSQL_PWD.load(Ordering::Relaxed) {
         true => &CREDENTIALS,
@@ -41,7 +37,7 @@ pub(crate) fn credentials() -> &'static [&'static str] {
 
 /// Notes the source of the password in use.
 pub(super) fn set_password_origin(origin: Option<&str>) {
-    USES_MYSQL_PWD.store(origin == Some(MYSQL_PWD), Ordering::Relaxed);
+    USES_MYSQL_PWD.store(origin == Some("MYSQL_PWD"), Ordering::Relaxed);
 }
 
 /// Hides the password of a URL on the command line from ps(1), as MySQL's clients do,
@@ -66,32 +62,32 @@ fn mask(line: &mut [u8]) {
 fn password(argument: &[u8]) -> Option<Range<usize>> {
     let scheme = argument.windows(3).position(|part| part == b"://")?;
     let (front, rest) = argument.split_at(scheme + 3);
-    // In an argument of the job such a text may be anything.
+    // In an argument of the job such text could be anything.
     let front = str::from_utf8(front).ok().filter(|front| is_url(front))?;
-    let place = password_behind(front, rest)?;
+    let place = password_after(front, rest)?;
     Some(front.len() + place.start..front.len() + place.end)
 }
 
-/// Returns whether an argument that begins so, up to its `://`, is a URL and nothing else.
+/// Returns whether an argument is a URL and nothing else, judging by the part up to `://`.
 fn is_url(front: &str) -> bool {
     let front = front
         .trim_end_matches("://")
-        .trim_end_matches(|c| is_of_scheme(c) || c == ':');
+        .trim_end_matches(|c| is_scheme_char(c) || c == ':');
     ["", "--url=", "DBLOCK_URL="].contains(&front.trim_end_matches(Address::is_padding))
 }
 
 /// Returns where a password may be in the `rest` of a URL, whose `front` ends with `://`.
-fn password_behind(front: &str, rest: &[u8]) -> Option<Range<usize>> {
+fn password_after(front: &str, rest: &[u8]) -> Option<Range<usize>> {
     let scheme = front
         .trim_end_matches("://")
-        .rsplit(|c| !is_of_scheme(c))
+        .rsplit(|c| !is_scheme_char(c))
         .next()?;
     let login = rest.iter().rposition(|&byte| byte == b'@').and_then(|end| {
         let colon = rest[..end].iter().position(|&byte| byte == b':');
         let alone = Address::takes_password_alone(scheme).then_some(0);
         Some(colon.map(|colon| colon + 1).or(alone)?..end)
     });
-    // Nothing tells where a password ends that is not encoded.
+    // There is no telling where an unencoded password ends.
     let parameter = Secret::in_parameter(rest).map(|start| start..rest.len());
     let places = login
         .into_iter()
@@ -101,39 +97,32 @@ fn password_behind(front: &str, rest: &[u8]) -> Option<Range<usize>> {
 }
 
 /// Returns whether a URL's scheme may contain the character (RFC 3986, 3.1).
-fn is_of_scheme(letter: char) -> bool {
+fn is_scheme_char(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || "+-.".contains(letter)
 }
 
-/// Reads a password from a file, without the line end that editors and `echo` add.
+/// Reads a password from a file, without the newline that editors and `echo` add.
 pub(super) fn read_password(path: &Path, source: &str) -> Result<Secret, ConfigError> {
     let path = &expand_home(path);
     let text = read_string(path).map_err(|error| {
-        ConfigError::Config(format!(
-            "cannot read the password from {} ({source}): {}",
-            path.display(),
-            why_unreadable(path, &error)
-        ))
-    })?;
-    Ok(Secret::new(
-        text.strip_suffix('\n').unwrap_or(&text).to_owned(),
-    ))
-}
-
-/// Returns a warning if every user of this host may read the file, which contains a
-/// password.
-pub(super) fn warning(path: &Path) -> Option<String> {
-    is_open_to_all(&expand_home(path)).then(|| {
-        format!(
-            "every user of this host can read the password in {}; chmod o-r it",
+        let what = format!(
+            "cannot read the password from {} ({source})",
             path.display()
-        )
-    })
+        );
+        invalid(&what, why_unreadable(path, &error))
+    })?;
+    Ok(Secret::new(text.strip_suffix('\n').unwrap_or(&text).into()))
 }
 
-/// Returns whether everybody may read a file. This also requires access to all of its
-/// directories.
-fn is_open_to_all(path: &Path) -> bool {
+/// Returns a warning if a file that contains a password is world-readable.
+pub(super) fn warning(path: &Path) -> Option<String> {
+    let shown = path.display();
+    is_world_readable(&expand_home(path))
+        .then(|| format!("every user of this host can read the password in {shown}; chmod o-r it"))
+}
+
+/// Returns whether everyone may read a file and enter all of its directories.
+fn is_world_readable(path: &Path) -> bool {
     let Ok(path) = fs::canonicalize(path) else {
         return false;
     };
@@ -166,12 +155,12 @@ fn without_logins(argument: &str) -> String {
     let mut rest = argument;
     while let Some(scheme) = rest.find("://") {
         let (before, url) = rest.split_at(scheme + 3);
-        // A password may contain blanks if the URL is the whole argument.
+        // A password may contain spaces if the URL is the whole argument.
         let is_whole = shown.is_empty() && is_url(before);
         shown.push_str(before);
         let ends = |c: char| !is_whole && (c.is_whitespace() || "'\"".contains(c));
         let (url, behind) = url.split_at(url.find(ends).unwrap_or(url.len()));
-        match password_behind(before, url.as_bytes()) {
+        match password_after(before, url.as_bytes()) {
             Some(place) => shown.extend([&url[..place.start], "***", &url[place.end..]]),
             None => shown.push_str(url),
         }
@@ -241,7 +230,7 @@ mod tests {
                 let facts = fs::metadata(folder).expect("a folder");
                 facts.permissions().mode() & 0o001 != 0
             });
-            assert_eq!(is_open_to_all(&file), open && reachable);
+            assert_eq!(is_world_readable(&file), open && reachable);
         }
     }
 

@@ -1,10 +1,10 @@
-//! Input that is valid, but hardly what was meant. It keeps its meaning, because other hosts
+//! Input that is valid, but probably a mistake. It keeps its meaning, because other hosts
 //! and earlier versions read it the same way, and gets a warning.
 
 use std::path::Path;
 
-use super::defaults;
-use super::environment::own_variables;
+use super::defaults::RUN;
+use super::environment::Environment;
 use crate::cli::Command;
 use crate::store::{Address, Field, Login, Secret};
 
@@ -13,9 +13,10 @@ pub(crate) fn slips(command: &Command) -> Vec<String> {
     let (Some(store), key) = command.common() else {
         return Vec::new();
     };
-    let is_placed = store.local || store.url.is_some();
-    let mut slips: Vec<_> = own_variables()
-        .filter_map(|(name, is_empty)| variable(&name, is_empty && !is_placed))
+    let has_store = store.local || store.url.is_some();
+    let variables = Environment::of_process().variables.into_iter();
+    let mut slips: Vec<_> = variables
+        .filter_map(|(name, value)| variable(name.to_str()?, value.is_empty() && !has_store))
         .collect();
     let (name, limits) = (key.map(|key| key.as_str()), [None; 2]);
     let (name, limits) = match command {
@@ -34,18 +35,23 @@ pub(crate) fn slips(command: &Command) -> Vec<String> {
     slips
 }
 
-/// Judges a variable with dblock's prefix. Names that resemble no setting, such as
+/// Checks a variable with dblock's prefix. Names that resemble no setting, such as
 /// `DBLOCK_BIN`, belong to the user's scripts, or to jobs and hooks.
 fn variable(name: &str, is_empty: bool) -> Option<String> {
     const READ: [&str; 4] = ["URL", "PASSWORD_FILE", "PASSWORD", "CONFIG"];
-    let rest = name.split_once('_')?.1.to_ascii_uppercase();
-    let resembles = |known: &&str| match rest.as_str() {
+    let rest = name.to_ascii_uppercase();
+    let rest = rest.strip_prefix("DBLOCK_")?;
+    let resembles = |known: &&str| match rest {
         "DSN" | "DB_URL" | "DATABASE_URL" => *known == "URL",
         "PASS" | "PWD" => *known == "PASSWORD",
         "CONF" | "CONFIG_FILE" | "CONFIG_PATH" => *known == "CONFIG",
-        _ => strsim::damerau_levenshtein(known, &rest) <= 1 + known.len() / 8,
+        _ => strsim::damerau_levenshtein(known, rest) <= 1 + known.len() / 8,
     };
     let setting = rest.to_ascii_lowercase().replace('_', "-");
+    let is_option = || {
+        RUN.get_arguments()
+            .any(|it| it.get_long() == Some(&setting))
+    };
     let advice = match READ.into_iter().find(resembles) {
         Some(known) if name != format!("DBLOCK_{known}") => format!("did you mean DBLOCK_{known}?"),
         Some("URL" | "CONFIG") if is_empty => {
@@ -55,13 +61,14 @@ fn variable(name: &str, is_empty: bool) -> Option<String> {
         None if Field::named(&setting).is_some_and(|field| field != Field::Path) => {
             format!("put the {setting} into the URL")
         }
-        None if defaults::is_option(&setting) => format!("use --{setting}"),
+        // Jobs find their key in DBLOCK_KEY.
+        None if setting != "key" && is_option() => format!("use --{setting}"),
         None => return None,
     };
     Some(format!("the variable {name} is ignored: {advice}"))
 }
 
-/// Judges a key or a pattern that may differ from what it looks like.
+/// Checks a key or a pattern that may differ from what it looks like.
 pub(super) fn lookalike(text: &str) -> Option<String> {
     // Emoji and some scripts need joiners.
     let is_joiner = |c| matches!(c, '\u{200c}' | '\u{200d}' | '\u{fe0f}');
@@ -98,7 +105,7 @@ fn is_quoted(text: &str) -> bool {
         .is_some_and(|rest| rest.ends_with(QUOTES))
 }
 
-/// Judges a password. MySQL's store does that itself when a login fails.
+/// Checks a password. MySQL's store does that itself when a login fails.
 pub(super) fn password(address: &Address) -> Option<String> {
     let text = address.fields.get(Field::Password)?;
     let origin = address.fields.origin(Field::Password)?;
@@ -107,11 +114,11 @@ pub(super) fn password(address: &Address) -> Option<String> {
     (address.login() == Login::Password).then(|| format!("the password ({origin}) {oddity}"))
 }
 
-/// Judges the path of a lock file. `config` is the configuration file, if that names it.
+/// Checks the path of a lock file. `config` is the configuration file, if that names it.
 ///
 /// # Errors
 ///
-/// Refuses to start a new file where each directory would get its own. A file that exists
+/// Refuses to create a new file where each directory would get its own. A file that exists
 /// may hold the locks of an earlier version, and stays in use.
 pub(super) fn lock_file(
     text: &str,
@@ -123,7 +130,7 @@ pub(super) fn lock_file(
         let folder = file.with_file_name(".").canonicalize();
         folder.ok() == std::env::current_dir().ok()
     };
-    let is_astray = text.starts_with(['$', '~', ':', ' ', '"', '\''])
+    let is_suspect = text.starts_with(['$', '~', ':', ' ', '"', '\''])
         || text.starts_with("file:")
         || config.is_some_and(|file| !is_here(file));
     let why = format!(
@@ -131,10 +138,10 @@ pub(super) fn lock_file(
          write an absolute path, or use --local"
     );
     match path.is_relative() {
-        true if is_astray && !path.exists() => Err(why),
-        true if is_astray || (is_variable && !path.exists()) => Ok(Some(why)),
+        true if is_suspect && !path.exists() => Err(why),
+        true if is_suspect || (is_variable && !path.exists()) => Ok(Some(why)),
         _ => Ok((text.contains('?') || text.trim_end() != text).then(|| {
-            "a '?' or a trailing blank is part of the lock file's name; remove it for all jobs at once".to_owned()
+            "a '?' or a trailing space is part of the lock file's name; remove it for all jobs at once".to_owned()
         })),
     }
 }

@@ -1,293 +1,298 @@
-//! The settings of each source.
+//! The sources of settings and their precedence, as dblock(1) lists it under "WHERE THE LOCK
+//! LIVES" and "LOGIN".
 
 use std::ffi::OsStr;
-use std::path::Path;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::ValueEnum as _;
 
-use super::ConfigError;
-use super::client::{ClientOptions, client};
-use super::environment::{Environment, not_utf8};
-use super::file::{ConfigFile, FileEntry, Scalar};
-use super::secret::read_password;
-use super::settings::{DEFAULT, Settings, Sourced};
-use crate::cli::{self, StoreArgs};
-use crate::store::{Address, Field, Fields, Limits, Login, Store};
+use super::environment::Environment;
+use super::file::ConfigFile;
+use super::layer::Layer;
+use super::mysql_options::MysqlOptions;
+use super::settings::{HistoryKeep, Settings};
+use super::sourced::{ConfigError, Sourced, invalid, not_utf8};
+use super::{secret, slips};
+use crate::cli::StoreArgs;
+use crate::store::{self, Address, Field, Login};
 
-/// The setting `history-keep`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum HistoryKeep {
-    Unset,
-    For(Duration),
-    /// A number that lacks its unit, with the message about it. That is no reason to fail
-    /// a job, and none to delete anything.
-    Unclear(String),
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Reads all sources afresh, and requires a store.
+pub(crate) fn settings(args: &StoreArgs) -> Result<Settings, ConfigError> {
+    let settings = Sources::new(args).settings()?;
+    settings.ok_or_else(nothing_configured)
 }
 
-impl HistoryKeep {
-    /// Returns the age from which runs delete entries. The default is long because a host
-    /// cannot know what `dblock gc` is told to keep on another.
-    pub(crate) fn for_runs(&self) -> Duration {
-        match self {
-            Self::Unset => Duration::from_secs(731 * 86_400),
-            Self::For(keep) => *keep,
-            Self::Unclear(_) => cli::FOREVER,
+/// Returns the error for a command that needs a store.
+pub(crate) fn nothing_configured() -> ConfigError {
+    let stores = store::offers();
+    let names: Vec<_> = stores.iter().map(|store| store.names.join(", ")).collect();
+    ConfigError::Config(format!(
+        "no store is configured: put url = \"mysql://USER@HOST/DATABASE\" in \
+         /etc/dblock/config.toml (or set DBLOCK_URL or --url), or use --local to lock on this \
+         host only; 'dblock help connection' has the URLs for {}",
+        names.join(", ")
+    ))
+}
+
+/// The command line, the environment and the configuration file of one command.
+#[derive(Clone)]
+pub(crate) struct Sources {
+    args: StoreArgs,
+    environment: Environment,
+    /// Read on first use: `dblock check` in a job must work without access to it.
+    file: OnceLock<Result<ConfigFile, ConfigError>>,
+}
+
+impl Sources {
+    pub(crate) fn new(args: &StoreArgs) -> Self {
+        Self {
+            args: args.clone(),
+            environment: Environment::of_process(),
+            file: OnceLock::new(),
         }
     }
 
-    /// Returns the age from which `dblock gc` deletes entries.
-    pub(crate) fn for_gc(&self) -> Result<Duration, ConfigError> {
-        match self {
-            Self::Unset => Ok(Duration::from_secs(90 * 86_400)),
-            Self::For(keep) => Ok(*keep),
-            Self::Unclear(why) => Err(ConfigError::Config(why.clone())),
-        }
+    pub(crate) fn file(&self) -> Result<&ConfigFile, ConfigError> {
+        let find = || ConfigFile::find(&self.args, &self.environment);
+        self.file.get_or_init(find).as_ref().map_err(Clone::clone)
     }
-}
 
-impl Settings {
-    /// Returns a store that keeps its history within `history-keep`.
-    pub(crate) fn open(&self, limits: Limits) -> Box<dyn Store> {
-        let mut store = self.endpoint.open(limits);
-        store.set_retention(self.history_keep.for_runs());
-        store
-    }
-}
+    /// Merges all sources. Returns `None` if none of them names a store.
+    pub(crate) fn settings(&self) -> Result<Option<Settings>, ConfigError> {
+        let (args, environment, file) = (&self.args, &self.environment, self.file()?);
+        let mut url = Layer::default();
+        let named = self.address(&mut url)?;
+        let mysql = MysqlOptions::read(args, environment, named.as_ref().map(|it| &it.value))?;
+        let Some(Sourced { value, origin }) = named.or(mysql.address) else {
+            return Ok(None);
+        };
+        let mut address = value;
+        let has_login = address.login() != Login::None;
+        let merged = command_line(args, has_login)?
+            .or(url)
+            .or(environment.layer(has_login)?)
+            .or(file.layer(has_login)?)
+            .or(mysql.layer);
+        address.fields = merged.fields.clone();
+        secret::set_password_origin(merged.fields.origin(Field::Password));
 
-/// All sources, read once.
-#[derive(Debug)]
-pub(super) struct Sources<'a> {
-    args: &'a StoreArgs,
-    environment: &'a Environment,
-    /// The configuration file, and the source of its path.
-    pub(super) file: Option<(ConfigFile, &'static str)>,
-    /// The settings of MySQL's clients. Empty if the lock lives elsewhere.
-    pub(super) client: ClientOptions,
-}
-
-impl<'a> Sources<'a> {
-    /// Reads the sources. Returns them with the address from the strongest one and
-    /// its name, or with `None` if no source says where the lock lives.
-    pub(super) fn read(
-        args: &'a StoreArgs,
-        environment: &'a Environment,
-    ) -> Result<Option<(Self, Address, String)>, ConfigError> {
-        let file = config_file(args, environment)?;
-        let found = place(args, environment, file.as_ref().map(|(file, _)| file))?;
-        let has_options = |(address, _): &(Address, _)| address.login() == Login::OptionFiles;
-        let uses_options = found.as_ref().is_none_or(has_options);
-        // A file that the user named must exist in any case.
-        let names_options = args.defaults_file.is_some() || args.defaults_extra_file.is_some();
-        let mut known = ClientOptions::default();
-        if uses_options || names_options {
-            let read = client(args, environment)?;
-            if uses_options {
-                known = read;
-            }
-        }
-        let found = found.or_else(|| {
-            let server = Address::of_option_files().filter(|_| known.is_place);
-            server.map(|address| (address, "option files".to_owned()))
-        });
-        Ok(found.map(|(address, source)| {
-            let sources = Self {
-                args,
-                environment,
-                file,
-                client: known,
-            };
-            (sources, address, source)
+        let patterns = file.sections.iter().filter_map(|it| it.pattern.as_deref());
+        let warnings = patterns
+            .filter_map(slips::lookalike)
+            .chain(merged.warnings.clone())
+            .chain(slips::password(&address))
+            .chain(merged.password_file.as_deref().and_then(secret::warning));
+        let connect_timeout = merged.connect_timeout.as_ref();
+        Ok(Some(Settings {
+            warnings: warnings.collect(),
+            connect_timeout: connect_timeout.map_or(CONNECT_TIMEOUT, |limit| limit.value),
+            history: file.get("history").is_none_or(|entry| entry.is_true()),
+            history_keep: HistoryKeep::of(file)?,
+            endpoint: address.endpoint().map_err(|why| match why.is_located() {
+                true => ConfigError::Config(why.to_string()),
+                false => invalid(&origin, why),
+            })?,
+            address,
+            merged,
         }))
     }
 
-    /// Fills the gaps of an address that needs a login.
-    pub(super) fn complete(&self, address: &mut Address) -> Result<(), ConfigError> {
-        let fields = &mut address.fields;
-        fields.overrule(&given(self.args)?);
-        if let Some((password, by)) = self.environment.password()? {
-            let mut known = Fields::default();
-            known.set(Field::Password, password.reveal(), by);
-            fields.fill(&known);
+    /// Returns the store that `--local` or the strongest URL names, and fills in its layer.
+    fn address(&self, layer: &mut Layer) -> Result<Option<Sourced<Address>>, ConfigError> {
+        if self.args.local {
+            let path = self.environment.local_file()?;
+            let address = Address::embedded(&path, "--local");
+            let address = address.ok_or_else(|| not_utf8(path.display()))?;
+            layer.fields = address.fields.clone();
+            return Ok(Some(Sourced::new(address, "--local")));
         }
-        if let Some((file, _)) = &self.file {
-            fields.fill(&from_file(file)?);
-        }
-        fields.fill(&self.client.fields);
-        Ok(())
-    }
-
-    /// Returns a value of the configuration file, and its place there.
-    pub(super) fn entry(&self, name: &str) -> Option<(&FileEntry, String)> {
-        let (file, _) = self.file.as_ref()?;
-        let entry = file.get(name)?;
-        Some((entry, file.place(entry)))
-    }
-
-    /// Returns a duration from the configuration file.
-    pub(super) fn length(&self, name: &str) -> Result<Option<Sourced<Duration>>, ConfigError> {
-        let Some((entry, place)) = self.entry(name) else {
-            return Ok(None);
-        };
-        let length = cli::positive_duration(&entry.value.shown())
-            .map_err(|why| ConfigError::Config(format!("{place}: {name}: {why}")))?;
-        Ok(Some(Sourced::new(length, place)))
-    }
-
-    pub(super) fn history_keep(&self) -> Result<Sourced<HistoryKeep>, ConfigError> {
-        const NAME: &str = "history-keep";
-        let Some((entry, place)) = self.entry(NAME) else {
-            return Ok(Sourced::new(HistoryKeep::Unset, DEFAULT));
-        };
-        let keep = match cli::retention(&entry.value.shown()) {
-            Ok(keep) => HistoryKeep::For(keep),
-            Err(why) => {
-                // What is no duration at all is an error for every command.
-                self.length(NAME)?;
-                HistoryKeep::Unclear(format!("{place}: {NAME}: {why}"))
+        let (variable, file) = (self.environment.get("DBLOCK_URL"), self.file()?);
+        let (url, origin, in_file) = match (self.args.url.as_deref(), variable, file.get("url")) {
+            (Some(url), ..) => (url, "--url".to_owned(), None),
+            (_, Some(url), _) => (url, "DBLOCK_URL".to_owned(), None),
+            (.., Some(entry)) => {
+                let origin = format!("{}: url", entry.origin);
+                (OsStr::new(&entry.text), origin, Some(&*file.path))
             }
+            (None, None, None) => return Ok(None),
         };
-        Ok(Sourced::new(keep, place))
-    }
-
-    /// Returns the file that contains the current password, if there is one.
-    pub(super) fn password_file(&self, address: &Address) -> Option<&Path> {
-        let origin = address.fields.origin(Field::Password)?;
-        if origin == "DBLOCK_PASSWORD_FILE" {
-            return self.environment.password_file.as_ref().map(Path::new);
+        let url = url
+            .to_str()
+            .ok_or_else(|| invalid(&origin, "it is not UTF-8"))?;
+        let address = Address::read(url, &origin).map_err(|why| invalid(&origin, why))?;
+        if let Some(path) = address.fields.get(Field::Path) {
+            let slip = slips::lock_file(path, origin == "DBLOCK_URL", in_file);
+            let slip = slip.map_err(|why| invalid(&origin, why))?;
+            layer.warnings.extend(slip);
         }
-        if Some(origin) == self.client.fields.origin(Field::Password) {
-            return self.client.password_file.as_deref();
+        let password = address.fields.get(Field::Password).unwrap_or_default();
+        if self.args.url.is_some() && !password.is_empty() {
+            let warning = "other users can see a password on the command line; use \
+                           DBLOCK_PASSWORD_FILE or the configuration file";
+            layer.warnings.push(warning.to_owned());
         }
-        let (file, _) = self.file.as_ref()?;
-        // The password is part of the URL there, or on a line of its own.
-        let is_source = |entry: &&FileEntry| {
-            let place = file.place(entry);
-            origin == place || origin == format!("{place}: url")
-        };
-        let entry = file.entries.iter().find(is_source)?;
-        match &entry.value {
-            Scalar::Text(path) if entry.name == PASSWORD_FILE => Some(Path::new(path)),
-            _ => Some(&file.path),
-        }
+        layer.fields = address.fields.clone();
+        layer.password_file = in_file.map(Into::into);
+        Ok(Some(Sourced::new(address, origin)))
     }
 }
 
-/// Finds the configuration file to use, and the source of its path.
-pub(super) fn config_file(
-    args: &StoreArgs,
-    environment: &Environment,
-) -> Result<Option<(ConfigFile, &'static str)>, ConfigError> {
-    let named = match (&args.config, &environment.config) {
-        (Some(path), _) => Some((path.as_path(), "--config")),
-        (None, Some(path)) => Some((Path::new(path), "DBLOCK_CONFIG")),
-        (None, None) => None,
-    };
-    if let Some((path, by)) = named {
-        return ConfigFile::read_named(path).map(|file| Some((file, by)));
+/// Returns the layer of all options but `--url`.
+fn command_line(args: &StoreArgs, has_login: bool) -> Result<Layer, ConfigError> {
+    let mut layer = Layer::default();
+    if let Some(limit) = args.connect_timeout {
+        layer.connect_timeout = Some(Sourced::new(limit, "--connect-timeout"));
     }
-    let decides = !args.local && args.url.is_none() && environment.url.is_none();
-    let file = ConfigFile::read_usual(&environment.usual_files(), decides)?;
-    Ok(file.map(|file| (file, "usual place")))
-}
-
-/// Returns the address from the strongest source, without the values of weaker ones,
-/// and the name of that source.
-fn place(
-    args: &StoreArgs,
-    environment: &Environment,
-    file: Option<&ConfigFile>,
-) -> Result<Option<(Address, String)>, ConfigError> {
-    if args.local {
-        let path = environment.local_file()?;
-        let source = "--local";
-        return match Address::embedded(&path, source) {
-            Some(address) => Ok(Some((address, source.to_owned()))),
-            None => Err(not_utf8(&path.display().to_string())),
-        };
-    }
-    let (url, source) = if let Some(url) = &args.url {
-        (url.as_os_str(), URL_OPTION.to_owned())
-    } else if let Some(url) = &environment.url {
-        (url.as_os_str(), "DBLOCK_URL".to_owned())
-    } else if let Some(file) = file
-        && let Some((url, entry)) = file.text("url").zip(file.get("url"))
-    {
-        (OsStr::new(url), format!("{}: url", file.place(entry)))
-    } else {
-        return Ok(None);
-    };
-    let url = url
-        .to_str()
-        .ok_or_else(|| wrong_url(&source, &"it is not UTF-8"))?;
-    match Address::read(url, &source) {
-        Ok(address) => Ok(Some((address, source))),
-        Err(error) => Err(wrong_url(&source, &error)),
-    }
-}
-
-const URL_OPTION: &str = "--url";
-
-/// Returns the error for an invalid URL.
-pub(super) fn wrong_url(source: &str, why: &dyn std::fmt::Display) -> ConfigError {
-    let text = format!("{source}: {why}");
-    if source == URL_OPTION {
-        ConfigError::Usage(text)
-    } else {
-        ConfigError::Config(text)
-    }
-}
-
-/// Returns the connection settings on the command line.
-fn given(args: &StoreArgs) -> Result<Fields, ConfigError> {
-    let mut fields = Fields::default();
-    if let Some(mode) = args.ssl_mode.and_then(|mode| mode.to_possible_value()) {
-        fields.set(Field::SslMode, mode.get_name(), "--ssl-mode");
-    }
-    for (field, path, option) in [
-        (Field::SslCa, &args.ssl_ca, "--ssl-ca"),
-        (Field::SslCert, &args.ssl_cert, "--ssl-cert"),
-        (Field::SslKey, &args.ssl_key, "--ssl-key"),
-        (
-            Field::ServerPublicKeyPath,
-            &args.server_public_key_path,
-            "--server-public-key-path",
-        ),
+    let mode = args.ssl_mode.and_then(|mode| mode.to_possible_value());
+    for (field, value) in [
+        (Field::SslMode, &mode.map(|mode| mode.get_name().into())),
+        (Field::SslCa, &args.ssl_ca),
+        (Field::SslCert, &args.ssl_cert),
+        (Field::SslKey, &args.ssl_key),
+        (Field::ServerPublicKeyPath, &args.server_public_key_path),
     ] {
-        if let Some(path) = path {
-            let text = path
-                .to_str()
-                .ok_or_else(|| ConfigError::Usage(format!("{option} is not UTF-8")))?;
-            fields.set(field, text, option);
+        if has_login && let Some(value) = value {
+            let option = format!("--{}", field.name());
+            let not_utf8 = || ConfigError::Usage(format!("{option} is not UTF-8"));
+            let text = value.to_str().ok_or_else(not_utf8)?;
+            layer.fields.set(field, text, &option);
         }
     }
-    Ok(fields)
+    Ok(layer)
 }
 
-/// Returns the connection settings of a configuration file, except the URL.
-fn from_file(file: &ConfigFile) -> Result<Fields, ConfigError> {
-    let mut fields = Fields::default();
-    for entry in &file.entries {
-        let place = file.place(entry);
-        match (Field::named(&entry.name), &entry.value) {
-            (Some(field), Scalar::Text(text)) => fields.set(field, text, &place),
-            (Some(field), Scalar::Flag(on)) => {
-                fields.set(field, if *on { "1" } else { "0" }, &place)
-            }
-            (None, Scalar::Text(path)) if entry.name == PASSWORD_FILE => {
-                if file.get(Field::Password.name()).is_some() {
-                    return Err(ConfigError::Config(format!(
-                        "{} has both 'password' and '{PASSWORD_FILE}'; keep one",
-                        file.path.display()
-                    )));
-                }
-                let password = read_password(Path::new(path), &place)?;
-                fields.set(Field::Password, password.reveal(), &place);
-            }
-            _ => {}
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    fn args() -> StoreArgs {
+        StoreArgs {
+            no_defaults: true,
+            ..StoreArgs::default()
         }
     }
-    Ok(fields)
-}
 
-const PASSWORD_FILE: &str = "password-file";
+    fn resolve(args: &StoreArgs, environment: &Environment) -> Result<Settings, ConfigError> {
+        let sources = Sources {
+            environment: environment.clone(),
+            ..Sources::new(args)
+        };
+        sources.settings()?.ok_or_else(nothing_configured)
+    }
+
+    fn refused(args: &StoreArgs, environment: &Environment) -> ConfigError {
+        resolve(args, environment).expect_err("no settings")
+    }
+
+    #[cfg(all(feature = "mysql", feature = "sqlite"))]
+    #[test]
+    fn the_first_that_is_given_wins() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let file = folder.path().join("c.toml");
+        fs::write(
+            &file,
+            "url = 'mysql://u@in-file/d'\nconnect-timeout = '2s'\n",
+        )
+        .expect("a file");
+        let mut environment = Environment::default()
+            .with("DBLOCK_URL", "mysql://u@in-env/d")
+            .with("DBLOCK_CONFIG", &file);
+        let shown = |args: &StoreArgs, environment: &Environment| {
+            let settings = resolve(args, environment).expect("settings");
+            format!("{:?} {:?}", settings.endpoint, settings.connect_timeout)
+        };
+        let url = StoreArgs {
+            url: Some("mysql://u@in-args/d".into()),
+            connect_timeout: Some(Duration::from_secs(1)),
+            ..args()
+        };
+        assert_eq!(shown(&url, &environment), "mysql at in-args:3306 1s");
+        assert_eq!(shown(&args(), &environment), "mysql at in-env:3306 2s");
+        environment = Environment::default().with("DBLOCK_CONFIG", &file);
+        assert_eq!(shown(&args(), &environment), "mysql at in-file:3306 2s");
+        environment.is_root = true;
+        let local = StoreArgs {
+            local: true,
+            ..args()
+        };
+        assert!(shown(&local, &environment).contains("/var/lib/dblock/locks.db"));
+    }
+
+    #[test]
+    fn the_history_is_set_in_a_file() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let file = folder.path().join("c.toml");
+        let read = |text: &str| {
+            fs::write(&file, text).expect("a file");
+            let environment = Environment::default()
+                .with("DBLOCK_URL", "mysql://u@in-env/d")
+                .with("DBLOCK_CONFIG", &file);
+            resolve(&args(), &environment)
+        };
+        let settings = |text| read(text).expect("settings");
+        let kept = settings("");
+        assert_eq!(
+            (kept.history, kept.history_keep),
+            (true, HistoryKeep::Unset)
+        );
+        let kept = settings("history = false\nhistory-keep = '2d'\n");
+        let two_days = Duration::from_secs(2 * 86_400);
+        assert_eq!(
+            (kept.history, kept.history_keep),
+            (false, HistoryKeep::For(two_days))
+        );
+        for text in ["history = 1\n", "history-keep = '0s'\n"] {
+            let error = read(text).expect_err("nonsense").to_string();
+            assert!(error.contains("c.toml"), "{error}");
+        }
+    }
+
+    #[test]
+    fn nothing_configured_says_both_ways() {
+        let text = refused(&args(), &Environment::default()).to_string();
+        assert!(
+            text.contains("--local") && text.contains("DBLOCK_URL"),
+            "{text}"
+        );
+    }
+
+    /// `cli` lies below `store`, so its help cannot read the table of stores.
+    #[test]
+    fn the_help_has_the_url_of_every_store() {
+        let error = Address::read("", "").expect_err("no URL").to_string();
+        let (_, forms) = error.split_once("expected ").expect("a list of URLs");
+        let help = crate::cli::connection();
+        for form in forms.split([' ', ',']) {
+            assert!(help.contains(form), "{form}");
+        }
+    }
+
+    #[test]
+    fn the_file_is_read_once() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        fs::write(&file, "url = 'mysql://u@in-file/d'\nhistory = false\n").expect("a file");
+        let environment = Environment::default().with("DBLOCK_CONFIG", file.path());
+        let sources = Sources {
+            environment,
+            ..Sources::new(&args())
+        };
+        sources.file().expect("a file");
+        file.close().expect("it is deleted");
+        let settings = sources.settings().expect("settings").expect("a store");
+        assert!(!settings.history);
+    }
+
+    #[test]
+    fn a_file_that_was_named_must_be_there() {
+        let environment = Environment::default()
+            .with("DBLOCK_CONFIG", "/nonexistent/c.toml")
+            .with("DBLOCK_URL", "sqlite:/tmp/x");
+        let text = refused(&args(), &environment).to_string();
+        assert!(text.contains("/nonexistent/c.toml"), "{text}");
+    }
+}

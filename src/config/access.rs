@@ -1,4 +1,4 @@
-//! What to tell a user who may not read a file of the configuration.
+//! Advice for a user who may not read a configuration or password file.
 
 use std::fs;
 use std::io;
@@ -7,16 +7,16 @@ use std::path::Path;
 
 use nix::unistd::{Group, User, geteuid};
 
-/// Returns why a file cannot be read and, if it is somebody else's, who can read it.
-pub(in crate::config) fn why_unreadable(path: &Path, error: &io::Error) -> String {
+/// Returns why a file cannot be read and, if it belongs to someone else, who can read it.
+pub(super) fn why_unreadable(path: &Path, error: &io::Error) -> String {
     let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
     let advice = is_denied.then(|| readers(path)).flatten();
     advice.unwrap_or_else(|| error.to_string())
 }
 
 fn readers(path: &Path) -> Option<String> {
-    // A closed directory hides the file, and is the obstacle then.
-    let (obstacle, facts) = path
+    // If a directory hides the file, that directory is the obstacle.
+    let (obstacle, metadata) = path
         .ancestors()
         .find_map(|path| Some((path, fs::metadata(path).ok()?)))?;
     let (act, bit) = match obstacle == path {
@@ -24,16 +24,16 @@ fn readers(path: &Path) -> Option<String> {
         false => (format!("enter {}", obstacle.display()), 0o1),
     };
     // Something else forbids it, such as a security module.
-    if facts.mode() & bit != 0 || facts.uid() == geteuid().as_raw() {
+    if metadata.mode() & bit != 0 || metadata.uid() == geteuid().as_raw() {
         return None;
     }
-    let user = User::from_uid(facts.uid().into()).ok().flatten();
-    let user = user.map_or_else(|| format!("'#{}'", facts.uid()), |user| user.name);
+    let user = User::from_uid(metadata.uid().into()).ok().flatten();
+    let user = user.map_or_else(|| format!("'#{}'", metadata.uid()), |user| user.name);
     let mut who = user.clone();
-    if facts.mode() & (bit << 3) != 0 {
-        let group = Group::from_gid(facts.gid().into()).ok().flatten();
+    if metadata.mode() & (bit << 3) != 0 {
+        let group = Group::from_gid(metadata.gid().into()).ok().flatten();
         who += " and the group ";
-        who += &group.map_or_else(|| facts.gid().to_string(), |group| group.name);
+        who += &group.map_or_else(|| metadata.gid().to_string(), |group| group.name);
     }
     Some(format!(
         "only {who} may {act}; run dblock as that user, as in: sudo -u {user} dblock status"

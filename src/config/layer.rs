@@ -1,0 +1,41 @@
+//! The common form of all sources of connection settings.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use super::secret::read_password;
+use super::sourced::{ConfigError, Sourced};
+use crate::store::{Field, Fields};
+
+/// The connection settings of one source, or of several merged ones.
+#[derive(Debug, Default)]
+pub(super) struct Layer {
+    pub(super) fields: Fields,
+    pub(super) connect_timeout: Option<Sourced<Duration>>,
+    /// The file that contains the password, if `fields` has one from a file.
+    pub(super) password_file: Option<PathBuf>,
+    /// The files that were read.
+    pub(super) files: Vec<Sourced<PathBuf>>,
+    pub(super) warnings: Vec<String>,
+}
+
+impl Layer {
+    /// Fills the gaps from a weaker source.
+    pub(super) fn or(mut self, weaker: Self) -> Self {
+        if self.fields.get(Field::Password).is_none() {
+            self.password_file = weaker.fields.get(Field::Password).and(weaker.password_file);
+        }
+        self.fields.fill(&weaker.fields);
+        self.connect_timeout = self.connect_timeout.or(weaker.connect_timeout);
+        self.files.extend(weaker.files);
+        self.warnings.extend(weaker.warnings);
+        self
+    }
+
+    pub(super) fn load_password(&mut self, path: &Path, origin: &str) -> Result<(), ConfigError> {
+        let password = read_password(path, origin)?;
+        self.fields.set(Field::Password, password.reveal(), origin);
+        self.password_file = Some(path.to_owned());
+        Ok(())
+    }
+}

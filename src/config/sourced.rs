@@ -1,0 +1,53 @@
+//! Values and errors that name their source.
+
+use std::fmt::Display;
+
+/// Why the settings cannot be used. The texts contain no secret.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum ConfigError {
+    /// The command line is invalid.
+    #[error("{0}")]
+    Usage(String),
+    /// No store is configured, or a variable or file is invalid.
+    #[error("{0}")]
+    Config(String),
+}
+
+/// Returns the error for an invalid value from `origin`.
+pub(super) fn invalid(origin: &str, why: impl Display) -> ConfigError {
+    match origin {
+        "--url" => ConfigError::Usage(format!("{origin}: {why}")),
+        _ => ConfigError::Config(format!("{origin}: {why}")),
+    }
+}
+
+pub(super) fn not_utf8(name: impl Display) -> ConfigError {
+    ConfigError::Config(format!("{name} is not UTF-8"))
+}
+
+/// Returns the message for a name that is not among the `known` ones.
+pub(super) fn unknown(name: &str, known: &[&str]) -> String {
+    let likeness = |known: &str| strsim::normalized_damerau_levenshtein(known, name);
+    let similar = known.iter().filter(|known| likeness(known) > 0.4);
+    match similar.max_by(|a, b| likeness(a).total_cmp(&likeness(b))) {
+        Some(nearest) => format!("unknown name '{name}'; did you mean '{nearest}'?"),
+        None => format!(
+            "unknown name '{name}'; the names supported are {}",
+            known.join(", ")
+        ),
+    }
+}
+
+/// A value, and the option, variable or line that it comes from.
+#[derive(Clone, Debug)]
+pub(super) struct Sourced<T> {
+    pub(super) value: T,
+    pub(super) origin: String,
+}
+
+impl<T> Sourced<T> {
+    pub(super) fn new(value: T, origin: impl Into<String>) -> Self {
+        let origin = origin.into();
+        Self { value, origin }
+    }
+}
