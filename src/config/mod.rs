@@ -34,7 +34,7 @@ pub(crate) use caller::{claimant, outer_leases, surrounding_lease};
 pub(crate) use defaults::with_defaults;
 pub(crate) use environment::{cron_zones, has_screen, search_path, wants_colors};
 pub(crate) use in_force::{InForce, in_force};
-pub(crate) use secret::{credentials, protect, without_passwords};
+pub(crate) use secret::{protect, without_passwords};
 pub(crate) use settings::{Settings, credential_variables};
 pub(crate) use slips::slips;
 pub use sourced::ConfigError;

@@ -6,39 +6,12 @@ use std::ops::Range;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::access::why_unreadable;
 use super::sourced::{ConfigError, invalid};
 use crate::store::{Address, Secret};
 use crate::system::files::{expand_home, read_string};
 use crate::system::origin;
-
-/// Variables that may contain credentials. The last one is shared with other programs.
-static CREDENTIALS: [&str; 4] = [
-    "DBLOCK_URL",
-    "DBLOCK_PASSWORD",
-    "DBLOCK_PASSWORD_FILE",
-    "MYSQL_PWD",
-];
-
-/// Whether this process logs in with the password in `MYSQL_PWD`.
-static USES_MYSQL_PWD: AtomicBool = AtomicBool::new(false);
-
-/// Returns the variables that may contain dblock's credentials, which the job must
-/// not get. `MYSQL_PWD` is one of them only if dblock uses its password. Otherwise it
-/// is meant for the job.
-pub(crate) fn credentials() -> &'static [&'static str] {
-    match USES_MYSQL_PWD.load(Ordering::Relaxed) {
-        true => &CREDENTIALS,
-        false => &CREDENTIALS[..3],
-    }
-}
-
-/// Notes the source of the password in use.
-pub(super) fn set_password_origin(origin: Option<&str>) {
-    USES_MYSQL_PWD.store(origin == Some("MYSQL_PWD"), Ordering::Relaxed);
-}
 
 /// Hides the password of a URL on the command line from ps(1), as MySQL's clients do,
 /// and keeps all passwords out of core files.

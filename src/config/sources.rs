@@ -77,7 +77,6 @@ impl Sources {
             .or(file.layer(has_login)?)
             .or(mysql.layer);
         address.fields = merged.fields.clone();
-        secret::set_password_origin(merged.fields.origin(Field::Password));
 
         let patterns = file.sections.iter().filter_map(|it| it.pattern.as_deref());
         let warnings = patterns

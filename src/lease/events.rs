@@ -125,11 +125,6 @@ impl Events {
         }
     }
 
-    /// Lets the store's thread finish its calls and disconnect, without waiting for it.
-    pub(crate) fn close_store(&mut self) {
-        self.store = None;
-    }
-
     /// Closes the store, and waits briefly for its thread. Signals keep arriving.
     pub(crate) fn dismiss_store(&mut self) {
         self.dismiss_store_within(GOODBYE);
@@ -138,7 +133,7 @@ impl Events {
     /// The same with another limit. Returns what has happened meanwhile.
     pub(crate) fn dismiss_store_within(&mut self, limit: Duration) -> Vec<Incoming> {
         let mut happened = Vec::new();
-        self.close_store();
+        self.store = None;
         if std::mem::replace(&mut self.is_dismissed, true) {
             return happened;
         }

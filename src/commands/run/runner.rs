@@ -94,10 +94,8 @@ impl<'a> Runner<'a> {
         if self.spec.keep_output && !succeeded {
             delivery.keep(grant, console, events);
         }
-        // The store disconnects while the guard exits.
-        events.close_store();
-        self.kit.guard.dismiss();
         events.dismiss_store();
+        self.kit.guard.dismiss();
 
         if let Some(reason) = &reason {
             console.say(reason);

@@ -10,8 +10,8 @@ use crate::commands::claim::Claim;
 use crate::job::child::JobSpec;
 use crate::job::outcome::Accepted;
 use crate::job::supervisor::{Leftovers, RunPlan};
+use crate::lease::Timeline;
 use crate::lease::hold::LeasePlan;
-use crate::lease::{GraceError, Timeline};
 use crate::lock::{Due, Every, Kind};
 use crate::system::signals::Inherited;
 use crate::system::terminal;
@@ -32,7 +32,7 @@ pub(super) struct RunSpec {
 }
 
 impl RunSpec {
-    pub(super) fn new(args: &RunArgs) -> Result<Self, GraceError> {
+    pub(super) fn new(args: &RunArgs, line: Timeline, settings: Option<&config::Settings>) -> Self {
         let need_own_lease = [
             args.timeout.map(|_| "--timeout"),
             args.kill_after.map(|_| "--kill-after"),
@@ -40,11 +40,11 @@ impl RunSpec {
             args.on_lost.as_ref().map(|_| "--on-lost"),
             args.on_failure.as_ref().map(|_| "--on-failure"),
         ];
-        Ok(Self {
+        Self {
             claim: Claim::new(&args.lock, Kind::Run),
             plan: RunPlan {
                 lease: LeasePlan {
-                    line: Timeline::new(args.lock.ttl, args.kill_after)?,
+                    line,
                     delays_after_loss: !args.lock.lock_delay.is_zero(),
                 },
                 timeout: args.timeout,
@@ -64,7 +64,7 @@ impl RunSpec {
                 on_failure: args.on_failure.clone(),
                 hidden: match args.pass_credentials {
                     true => &[],
-                    false => config::credentials(),
+                    false => config::credential_variables(settings),
                 },
             },
             command: args.command.clone(),
@@ -74,7 +74,7 @@ impl RunSpec {
             need_own_lease: need_own_lease.into_iter().flatten().collect(),
             every: args.every.clone(),
             tries: args.tries,
-        })
+        }
     }
 
     /// Returns the due time that this start belongs to, if the job is a scheduled one.
