@@ -2,7 +2,7 @@
 //!
 //! It receives events, each with its moment on the boot-time clock, and returns the
 //! actions to carry out. It does no I/O, starts nothing and reads no clock;
-//! `commands/run.rs` carries out the actions. Whatever the events and their order:
+//! `commands/run/runner.rs` carries out the actions. Whatever the events and their order:
 //!
 //! - The job starts only on a lease with more than half of its TTL left.
 //! - The job is terminated, and then killed, at the moments of

@@ -64,21 +64,6 @@ pub(crate) struct Events {
     is_dismissed: bool,
 }
 
-/// Where the store's thread sends its answers.
-#[derive(Debug)]
-pub(super) struct AnswerSender {
-    sender: mpsc::Sender<Answer>,
-    bell: Arc<EventFd>,
-}
-
-impl AnswerSender {
-    /// Sends an answer. Nothing happens if nobody reads any more.
-    pub(super) fn send(&self, answer: Answer) {
-        self.sender.send(answer).ok();
-        self.bell.write(1).ok();
-    }
-}
-
 /// How long dblock waits for the store's thread to say goodbye to the server.
 const GOODBYE: Duration = Duration::from_millis(200);
 
@@ -89,16 +74,13 @@ impl Events {
         let (sender, answers) = mpsc::channel();
         let bell = Arc::new(bell()?);
         let timer = Timer::new()?;
-        let sender = AnswerSender {
-            sender,
-            bell: Arc::clone(&bell),
-        };
+        let store = Some(StoreThread::start(store, sender, Arc::clone(&bell))?);
         Ok(Self {
             relay,
             answers,
             bell,
             timer,
-            store: Some(StoreThread::start(store, sender)?),
+            store,
             is_dismissed: false,
         })
     }

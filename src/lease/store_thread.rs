@@ -1,23 +1,19 @@
-//! The store thread: makes all calls to the store during a run.
-//!
-//! It makes one call after another and sends each answer back with the moment
-//! when the call was made. It decides nothing: when to renew, when to
-//! try again and when all is lost is the state machines' affair, which never
-//! wait for this thread.
-//!
-//! This module must not know processes, signals or exit codes.
+//! The thread that makes a run's calls to the store, one after another. It decides nothing,
+//! and the state machines never wait for it.
 
-use std::io;
-use std::sync::mpsc;
-use std::thread;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
+use std::{io, thread};
 
-use super::events::AnswerSender;
+use nix::sys::eventfd::EventFd;
+
 use crate::store::{Answer, Call, Canceller, Reply, Store};
 use crate::system::clock;
 
-/// The handle of the thread. Dropping it lets the thread end when it has
-/// finished the calls that it was given.
+/// How long a store waits for another call before it rests.
+const REST_AFTER: Duration = Duration::from_millis(30);
+
+/// The thread's handle. Once it is dropped, the thread finishes its calls and ends.
 #[derive(Debug)]
 pub(super) struct StoreThread {
     calls: mpsc::Sender<Call>,
@@ -25,23 +21,21 @@ pub(super) struct StoreThread {
 }
 
 impl StoreThread {
-    /// Starts the thread.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if the system has no thread to give.
-    pub(super) fn start(store: Box<dyn Store>, answers: AnswerSender) -> io::Result<Self> {
+    /// Starts the thread, which writes to `bell` after each answer.
+    pub(super) fn start(
+        store: Box<dyn Store>,
+        sender: mpsc::Sender<Answer>,
+        bell: Arc<EventFd>,
+    ) -> io::Result<Self> {
         let (calls, receiver) = mpsc::channel();
         let canceller = store.canceller();
         thread::Builder::new()
             .name("store".into())
-            .spawn(move || work(store, &receiver, answers))?;
+            .spawn(move || work(store, &receiver, &AnswerSender { sender, bell }))?;
         Ok(Self { calls, canceller })
     }
 
-    /// Has the call that is under way dropped by the server, on a thread that
-    /// lives as long as that takes. If there is no thread to be had, the call
-    /// takes its time.
+    /// Asks the server to abort the current call, if a thread can be started for that.
     pub(super) fn cancel(&mut self) {
         if let Some(canceller) = self.canceller.take() {
             let thread = thread::Builder::new().name("canceller".into());
@@ -49,50 +43,50 @@ impl StoreThread {
         }
     }
 
-    /// Gives the thread a call to carry out. If the thread is gone,
-    /// [`Reply::Gone`] has been sent.
+    /// Queues a call. If the thread is gone, it has sent [`Reply::Gone`].
     pub(super) fn ask(&self, call: Call) {
         self.calls.send(call).ok();
     }
 }
 
-/// How long a store waits for another call before it rests.
-const REST_AFTER: Duration = Duration::from_millis(30);
-
-/// Returns the next call, or `None` if there will be none.
-fn next(store: &mut dyn Store, calls: &mpsc::Receiver<Call>) -> Option<Call> {
-    match calls.recv_timeout(REST_AFTER) {
-        Err(mpsc::RecvTimeoutError::Timeout) => {
-            store.rest();
-            calls.recv().ok()
-        }
-        call => call.ok(),
-    }
-}
-
-fn work(mut store: Box<dyn Store>, calls: &mpsc::Receiver<Call>, answers: AnswerSender) {
-    // Tells that the thread is gone also when it panics.
-    let answers = Farewell(answers);
+fn work(mut store: Box<dyn Store>, calls: &mpsc::Receiver<Call>, answers: &AnswerSender) {
     store.prepare();
-    while let Some(call) = next(&mut *store, calls) {
+    loop {
+        let call = match calls.recv_timeout(REST_AFTER) {
+            Err(mpsc::RecvTimeoutError::Timeout) => {
+                store.rest();
+                calls.recv().ok()
+            }
+            call => call.ok(),
+        };
+        let Some(call) = call else { return };
         let sent = clock::now();
         let reply = call.make(&mut *store);
         let connected = store.take_connected();
-        answers.0.send(Answer {
+        answers.send(Answer {
             sent,
             connected,
             reply,
         });
     }
-    // Says goodbye to the server before anybody is told.
-    drop(store);
 }
 
-struct Farewell(AnswerSender);
+/// Sends [`Reply::Gone`] when it is dropped: after the store has disconnected, or after a panic.
+struct AnswerSender {
+    sender: mpsc::Sender<Answer>,
+    bell: Arc<EventFd>,
+}
 
-impl Drop for Farewell {
+impl AnswerSender {
+    fn send(&self, answer: Answer) {
+        self.sender.send(answer).ok();
+        self.bell.write(1).ok();
+    }
+}
+
+impl Drop for AnswerSender {
     fn drop(&mut self) {
-        self.0.send(Answer {
+        self.send(Answer {
             sent: clock::now(),
             connected: None,
             reply: Reply::Gone,

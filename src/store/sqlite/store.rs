@@ -20,8 +20,7 @@ use crate::lock::{
 use crate::store::sql::{Result, Tables};
 use crate::store::{
     Acquired, Canceller, End, Finding, HistoryPage, Initialized, Limits, Page, Place, Recent,
-    Released, Renewed, Revive, Span, Store, StoreError, Swept, Turn, WAITER_FORGOTTEN, WRITABLE,
-    Waited,
+    Released, Renewed, Revive, Span, Store, Swept, Turn, WAITER_FORGOTTEN, WRITABLE, Waited,
 };
 use crate::system::clock::{self, Tick};
 
