@@ -1,4 +1,4 @@
-//! The commands, one file each. This file dispatches to them, and turns errors into
+//! The commands. This file dispatches to them, and turns errors into
 //! a message and an exit status.
 
 mod block;
