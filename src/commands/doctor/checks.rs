@@ -1,0 +1,270 @@
+//! The checks of `dblock doctor` that apply to every store: clocks, latency,
+//! writable hosts, jobs. Pure functions.
+//!
+//! This module must not know stores, the command line or the time of day.
+
+use std::time::Duration;
+
+use crate::lease::Timeline;
+use crate::lock::{Key, Ttl};
+use crate::output::Diagnosis;
+use crate::store::Finding;
+
+/// How far a server's clock is ahead of this host's, in milliseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Offset {
+    /// Negative if the server's clock is behind.
+    pub(super) ahead: i64,
+    /// The largest possible error.
+    pub(super) uncertainty: i64,
+}
+
+impl Offset {
+    /// Returns the offset of a clock that was read at some time between two
+    /// readings of the host's.
+    pub(super) fn between(before: i64, server: i64, after: i64) -> Self {
+        Self {
+            ahead: server - (before + (after - before) / 2),
+            // The readings are rounded to milliseconds.
+            uncertainty: (after - before) / 2 + 1,
+        }
+    }
+}
+
+/// Checks that the writable hosts, each given with its cluster, form one cluster.
+pub(super) fn writers(hosts: &[(String, String)]) -> Option<Finding> {
+    let (_, first) = hosts.first()?;
+    if hosts.iter().all(|(_, cluster)| cluster == first) {
+        return None;
+    }
+    let names: Vec<_> = hosts.iter().map(|(host, _)| host.as_str()).collect();
+    Some(Finding::failure(
+        "writers",
+        format!(
+            "{} all accept writes, but are not one cluster",
+            names.join(", ")
+        ),
+        "two jobs that use different hosts can hold the same lock at the same time",
+        "make all but the primary read-only, or name only the primary in the URL",
+    ))
+}
+
+/// The largest harmless clock offset, in milliseconds.
+const OFFSET: i64 = 1000;
+
+/// Compares a server's clock with this host's.
+pub(super) fn clock(offset: Offset, ttl: Ttl) -> Finding {
+    let Offset { ahead, uncertainty } = offset;
+    let seen = format!(
+        "the server's clock is {} ms {} this host's (± {uncertainty} ms)",
+        ahead.abs(),
+        if ahead < 0 { "behind" } else { "ahead of" },
+    );
+    let tenth = i64::try_from(ttl.get().as_millis() / 10).unwrap_or(i64::MAX);
+    if ahead.abs() - uncertainty > OFFSET.min(tenth) {
+        Finding::warning(
+            "clock",
+            seen,
+            "leases are not affected, because only the server's clock counts; but jobs started by \
+             this host's clock start early or late, and times in tables are off",
+            "synchronize both hosts with the same time servers (chrony, ntpd)",
+        )
+    } else {
+        Finding::fine("clock", seen)
+    }
+}
+
+/// Compares the clocks of hosts that may take over from each other.
+pub(super) fn clocks(offsets: &[Offset]) -> Option<Finding> {
+    let ahead = || offsets.iter().map(|offset| offset.ahead);
+    let apart = ahead().max()? - ahead().min()?;
+    let doubt = offsets.iter().map(|offset| offset.uncertainty).max()? * 2;
+    (apart - doubt > OFFSET).then(|| {
+        Finding::warning(
+            "clocks",
+            format!("the clocks of the hosts differ by {apart} ms (± {doubt} ms)"),
+            "after a failover to a host whose clock is ahead, leases expire that much sooner than \
+             their holders expect",
+            "synchronize all hosts with the same time servers, and slew the clocks instead of stepping them",
+        )
+    })
+}
+
+/// How long each call for the doctor's own lease took.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Trial {
+    /// Includes the login.
+    pub(super) acquire: Duration,
+    pub(super) renew: Duration,
+    pub(super) release: Duration,
+}
+
+/// Checks that the server is fast enough for this TTL.
+pub(super) fn latency(trial: Trial, ttl: Ttl, line: &Timeline) -> Finding {
+    let millis = |length: Duration| format!("{:.1} ms", length.as_secs_f64() * 1000.0);
+    let limit = line.call_limit();
+    let slowest = trial.acquire.max(trial.renew).max(trial.release);
+    let seen = format!(
+        "acquired in {}, renewed in {}, released in {}; with a TTL of {} each may take {}",
+        millis(trial.acquire),
+        millis(trial.renew),
+        millis(trial.release),
+        humantime::format_duration(ttl.get()),
+        millis(limit),
+    );
+    let remedy = "use a longer --ttl: at least ten times the duration of a call";
+    if slowest >= limit {
+        let why = "a renewal that takes longer fails, and the job is stopped";
+        Finding::failure("latency", seen, why, remedy)
+    } else if slowest * 2 >= limit {
+        let why = "under load a renewal may exceed this limit, and the job is stopped";
+        Finding::warning("latency", seen, why, remedy)
+    } else {
+        Finding::fine("latency", seen)
+    }
+}
+
+/// Explains a slow trial. `failure` ends the sentence if the search for blockers failed.
+pub(super) fn slowness(blockers: &[String], failure: &str, has_tables: bool) -> Finding {
+    let seen = match blockers {
+        [] if !has_tables => {
+            let why = "if leases are not renewed in time, jobs are stopped";
+            let remedy = "check its load, its disk, and the network on the way to it";
+            return Finding::failure("blocked", "the store answers slowly", why, remedy);
+        }
+        [] => format!("the server answers slowly, and no blocking session was found{failure}"),
+        _ => blockers.join("; "),
+    };
+    let why = "it locks rows of dblock's tables, or whole tables, so leases cannot be renewed and \
+               jobs are stopped";
+    let remedy = "end that transaction, or KILL its thread; exclude dblock's tables from backups \
+                  and migrations that lock them";
+    Finding::failure("blocked", seen, why, remedy)
+}
+
+pub(super) fn encryption(to: &str, encrypted: bool) -> Finding {
+    // A path, or an address of this host.
+    let is_local = to.starts_with('/') || to.starts_with("127.") || to.starts_with("[::1]");
+    match (encrypted, is_local) {
+        (true, _) => Finding::fine("encryption", format!("TLS to {to}")),
+        (false, true) => Finding::fine("encryption", format!("none to {to}, on this host")),
+        (false, false) => Finding::warning(
+            "encryption",
+            format!("none to {to}"),
+            "others on the network can read and change the traffic",
+            "install a certificate on the server, and give its authority to dblock (--ssl-ca)",
+        ),
+    }
+}
+
+/// Number of keys in trouble that get a finding of their own.
+const LISTED: usize = 5;
+
+/// Reports keys in trouble. They are warnings, because the locks work.
+pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
+    let why = "the locks work, but a job does not get done";
+    let mut findings = Vec::new();
+    for (key, found) in troubles.iter().take(LISTED) {
+        let mut steps = vec![found.step.clone()];
+        steps.extend(found.effect.iter().chain(&found.then).cloned());
+        let seen = format!("{key}: {found}");
+        findings.push(Finding::warning("jobs", seen, why, steps.join("\n")));
+    }
+    if troubles.len() > LISTED {
+        let seen = format!("{} more in trouble", troubles.len() - LISTED);
+        findings.push(Finding::warning("jobs", seen, why, "dblock status"));
+    }
+    findings
+}
+
+/// Completes the advice for missing tables: the account of a job is rarely allowed to
+/// create them.
+pub(super) fn name_the_administrator(finding: &mut Finding) {
+    if finding.remedy.starts_with("run 'dblock init'")
+        && finding.seen.contains("tables are missing")
+    {
+        finding.remedy += "\nif this account may not create tables, ask an administrator\n\
+                           to run the statements of 'dblock init --print-sql'";
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::Severity;
+
+    fn ttl(seconds: u64) -> Ttl {
+        Ttl::new(Duration::from_secs(seconds)).expect("a TTL")
+    }
+
+    #[test]
+    fn a_clock_is_judged_by_what_is_certain() {
+        let severity = |ahead, uncertainty, seconds| {
+            clock(Offset { ahead, uncertainty }, ttl(seconds)).severity
+        };
+        assert_eq!(severity(900, 5, 30), Severity::Ok);
+        assert_eq!(severity(1200, 5, 30), Severity::Warning);
+        assert_eq!(severity(-1200, 5, 30), Severity::Warning);
+        assert_eq!(severity(1200, 500, 30), Severity::Ok);
+        assert_eq!(severity(500, 5, 3), Severity::Warning);
+        let offset = Offset::between(1000, 1600, 1100);
+        assert_eq!((offset.ahead, offset.uncertainty), (550, 51));
+    }
+
+    #[test]
+    fn clocks_of_hosts_are_compared() {
+        let at = |ahead| Offset {
+            ahead,
+            uncertainty: 10,
+        };
+        assert_eq!(clocks(&[at(5000)]), None);
+        assert_eq!(clocks(&[at(5000), at(5900)]), None);
+        assert!(clocks(&[at(-600), at(0), at(600)]).is_some());
+        assert_eq!(clocks(&[]), None);
+    }
+
+    #[test]
+    fn only_a_cluster_may_have_several_writers() {
+        let hosts = |clusters: &[&str]| -> Vec<(String, String)> {
+            let hosts = clusters.iter().zip(["db1", "db2"]);
+            hosts
+                .map(|(cluster, host)| (host.into(), (*cluster).into()))
+                .collect()
+        };
+        assert_eq!(writers(&[]), None);
+        assert_eq!(writers(&hosts(&["a"])), None);
+        assert_eq!(writers(&hosts(&["a", "a"])), None);
+        let found = writers(&hosts(&["a", "b"])).expect("two servers");
+        assert_eq!(found.severity, Severity::Failure);
+        assert!(found.seen.contains("db1, db2"), "{}", found.seen);
+    }
+
+    #[test]
+    fn slow_answers_need_long_leases() {
+        let severity = |millis, seconds| {
+            let long = Duration::from_millis(millis);
+            let trial = Trial {
+                acquire: long,
+                renew: Duration::ZERO,
+                release: Duration::ZERO,
+            };
+            let line = Timeline::new(ttl(seconds), None).expect("it fits");
+            latency(trial, ttl(seconds), &line).severity
+        };
+        assert_eq!(severity(100, 2), Severity::Ok);
+        assert_eq!(severity(400, 2), Severity::Warning);
+        assert_eq!(severity(700, 2), Severity::Failure);
+        assert_eq!(severity(700, 30), Severity::Ok);
+    }
+
+    #[test]
+    fn plain_text_is_fine_at_home() {
+        assert_eq!(encryption("/run/s", false).severity, Severity::Ok);
+        assert_eq!(encryption("127.0.0.1:3306", false).severity, Severity::Ok);
+        assert_eq!(
+            encryption("10.0.0.1:3306", false).severity,
+            Severity::Warning
+        );
+        assert_eq!(encryption("10.0.0.1:3306", true).severity, Severity::Ok);
+    }
+}
