@@ -68,12 +68,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l on-busy -d 'Run CM
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l on-lost -d 'Run CMD with /bin/sh after the lease was lost or revoked, for at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l on-failure -d 'Run CMD with /bin/sh after the job has failed or could not be run, for at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l report -d 'Write a report about the run to FILE, as a JSON object' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -108,12 +108,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l lock-delay -d 
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l wake -d 'How to wait for a busy key' -r -f -a "auto\t'Sleep in a queue on the server, if it has one'
 poll\t'Check periodically whether the key is free'"
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l note -d 'Text to show in \'dblock status\', such as the URL of a CI job' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -136,12 +136,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s h -l help -d '
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s k -l key -d 'Key of the lock, as an option' -r
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s o -l owner -d 'Owner id, as printed by \'dblock acquire\'' -r
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s t -l ttl -d 'New length of the lease, counted from now, 1s to 30d; default: its previous length' -r
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -161,12 +161,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand renew" -s v -l verbose -d 
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand release" -s k -l key -d 'Key of the lock, as an option' -r
 complete -c dblock -n "__fish_dblock_using_subcommand release" -s o -l owner -d 'Owner id, as printed by \'dblock acquire\'' -r
-complete -c dblock -n "__fish_dblock_using_subcommand release" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand release" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand release" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -187,12 +187,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand release" -s h -l help -d '
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s k -l key -d 'Key of the lock, as an option' -r
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s o -l owner -d 'Owner id; default: that of the enclosing job' -r
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l min-left -d 'Fail if less than D of the lease is left' -r
-complete -c dblock -n "__fish_dblock_using_subcommand check" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand check" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand check" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -217,12 +217,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand status" -l host -d 'Show o
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-age -d 'CRITICAL unless a run of each KEY has ended with status 0 in the last D' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-skips -d 'WARNING if the last N attempts at a KEY gave up because it was busy' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-held -d 'WARNING if a lease has been held for longer than D' -r
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -253,12 +253,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand history" -l timeline -d 'D
 host\t'A lane for each host'"
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l html -d 'Write an HTML page to FILE, with the timeline, durations and failures' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l limit -d 'Show only the last N; default: 100, 1000 with --timeline, all with --since, 5000 with --html' -r
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -282,12 +282,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand history" -s v -l verbose -
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s k -l key -d 'Key to show; may be repeated' -r
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l output -d 'Write to FILE, replaced atomically, for the node exporter\'s textfile collector' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -310,12 +310,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l slot -d 
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s o -l owner -d 'Release only the lease of this owner, never a newer one' -r
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l host -d 'Release only locks held by HOST, as named in \'dblock status\'; without KEY, all of them' -r
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l reason -d 'Reason, shown to the holder and to others who find the key busy' -r
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -338,12 +338,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s h -l hel
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s k -l key -d 'Key of the lock, as an option' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l for -d 'End the block after D; default: when \'dblock unblock\' is run' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l reason -d 'Reason, shown to those who find the key busy' -r
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -362,12 +362,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand block" -s q -l quiet -d 'P
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s k -l key -d 'Key of the lock, as an option' -r
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -386,12 +386,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s q -l quiet -d 
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s k -l key -d 'Key of the lock, as an option' -r
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -411,12 +411,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand retire" -s q -l quiet -d '
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l keep -d 'How long to keep the history, such as 30d or forever; default: history-keep, or 90d' -r
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -434,12 +434,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand gc" -l no-defaults -d 'Do 
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand init" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand init" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand init" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -459,12 +459,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand init" -s q -l quiet -d 'Pr
 complete -c dblock -n "__fish_dblock_using_subcommand init" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s t -l ttl -d 'TTL of your jobs, to check whether the server is fast enough for it' -r
-complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'
@@ -487,12 +487,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand config; and not __fish_see
 complete -c dblock -n "__fish_dblock_using_subcommand config; and not __fish_seen_subcommand_from show help" -f -a "show" -d 'Show the settings in force and their sources'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and not __fish_seen_subcommand_from show help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s k -l key -d 'Show the settings for this key' -r
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL' -r -f -a "disabled\t'No TLS'
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
 preferred\t'TLS if the server offers it'
 required\t'TLS, without checking the server\'s identity'
 verify-ca\t'TLS, with a server certificate issued by the CA'

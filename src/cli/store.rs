@@ -11,8 +11,8 @@ use super::values::positive_duration;
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Store")]
 pub struct StoreArgs {
-    /// Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT],
-    /// etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH
+    /// Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE,
+    /// redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH
     #[arg(long, value_name = "URL", conflicts_with = "local")]
     pub url: Option<OsString>,
     /// Use a per-user SQLite file, which locks only among your own processes on this host
@@ -33,7 +33,8 @@ pub struct StoreArgs {
     /// Do not read MySQL option files
     #[arg(long, conflicts_with = "defaults_extra_file", help_heading = "MySQL")]
     pub no_defaults: bool,
-    /// TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL
+    /// TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and
+    /// PostgreSQL
     #[arg(long, value_name = "MODE", ignore_case = true, help_heading = "TLS")]
     pub ssl_mode: Option<SslModeArg>,
     /// CA certificate to verify the server with
@@ -66,16 +67,19 @@ pub struct StoreArgs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum SslModeArg {
     /// No TLS
+    #[value(alias = "disable")]
     Disabled,
     /// TLS if the server offers it
+    #[value(alias = "prefer")]
     Preferred,
     /// TLS, without checking the server's identity
+    #[value(alias = "require")]
     Required,
     /// TLS, with a server certificate issued by the CA
     #[value(alias = "verify_ca")]
     VerifyCa,
     /// Like verify-ca, and the certificate must match the host in the URL
-    #[value(alias = "verify_identity")]
+    #[value(alias = "verify_identity", alias = "verify-full")]
     VerifyIdentity,
     /// TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)
     #[value(alias = "verify_password")]

@@ -52,6 +52,18 @@ impl Environment {
         directory.is_absolute().then(|| directory.join(path))
     }
 
+    /// Returns the home directory, also for a service, which has no `HOME`.
+    pub(super) fn home(&self) -> Option<PathBuf> {
+        let of_user = || {
+            Some(
+                nix::unistd::User::from_uid(nix::unistd::geteuid())
+                    .ok()??
+                    .dir,
+            )
+        };
+        self.within("HOME", "").or_else(of_user)
+    }
+
     /// Returns the lock file of `--local`.
     pub(super) fn local_file(&self) -> Result<PathBuf, ConfigError> {
         if self.is_root {

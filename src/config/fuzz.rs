@@ -4,6 +4,7 @@ use std::fs;
 
 use super::option_file::Found;
 use crate::fuzz;
+use crate::store::Passwords;
 use crate::system::files::as_text;
 
 #[test]
@@ -15,6 +16,7 @@ fn urls() {
     let samples = [
         "mysql://me:p%40ss@a.example:3306,[::1]:1/ops?ssl-mode=required&lock=row",
         "mysql://me@localhost/ops?socket=/a/b&get-server-public-key",
+        "postgresql://me:p@%2Fa:1/ops?host=a,b&port=1,2&sslmode=require&application_name=a",
         "rediss://:pass@a,b,c/2?quorum",
         "etcd://me:pass@a:2379,b?ssl-ca=/ca.pem",
         "zookeeper://a:2181/ops",
@@ -25,8 +27,10 @@ fn urls() {
         let encoded = utf8_percent_encode(url, NON_ALPHANUMERIC);
         let login = Address::read(&format!("mysql://me:p{encoded}@a/ops"), "").expect("a URL");
         assert_eq!(login.fields.get(Field::Password), Some(&*format!("p{url}")));
-        if let Err(error) = Address::read(&format!("mysql://me:SECRET{url}SECRET@a/ops"), "") {
-            assert!(!error.to_string().contains("SECRET"), "{error}");
+        for scheme in ["mysql", "postgres"] {
+            if let Err(error) = Address::read(&format!("{scheme}://me:SECRET{url}SECRET@a/o"), "") {
+                assert!(!error.to_string().contains("SECRET"), "{error}");
+            }
         }
         // No endpoint: it would open whichever files the URL names.
         Address::read(url, "").is_ok()
@@ -56,6 +60,21 @@ fn option_files() {
         // Truncating a file would make some file systems wait for the disk.
         fs::remove_file(file).expect("a file");
         read.is_ok() && !found.settings.is_empty()
+    });
+}
+
+#[test]
+fn password_files() {
+    let samples = ["# a\nb:1:d:u:no\r\n\\:\\:1:1:d:u:p\\:\\\\\n", "*:*:*:*:p:q"];
+    fuzz::text(4000, &samples, ":|*|#|\\:", |text| {
+        let word = format!("a{}", text.replace(['\r', '\n'], ""));
+        let escaped = word.replace('\\', "\\\\").replace(':', "\\:");
+        let written = Passwords(format!("{escaped}:*:d:u:{escaped}"));
+        assert_eq!(written.find(["b", "1", "d", "u"]), None);
+        assert_eq!(written.find([&word, "1", "d", "u"]), Some(word));
+        Passwords(text.into())
+            .find(["::1", "1", "d", "u"])
+            .is_some()
     });
 }
 

@@ -7,7 +7,7 @@ use super::file::ConfigFile;
 use super::{ConfigError, Settings, Sources};
 use crate::cli::{FOREVER, StoreArgs};
 use crate::lock::Key;
-use crate::store::Field;
+use crate::store::{Extra, Field};
 
 const DEFAULT: &str = "default";
 
@@ -54,6 +54,13 @@ fn of_store(settings: &Settings, file: &ConfigFile) -> Vec<InForce> {
         if let Some((value, origin)) = merged.fields.get(field).zip(merged.fields.origin(field)) {
             let mask = (field == address.secret_field()).then_some("***");
             rows.push(row(field.name(), mask.unwrap_or(value), origin));
+        }
+    }
+    for extra in Extra::ALL {
+        if let Some((value, origin)) = merged.fields.extra(extra)
+            && extra != Extra::ConnectTimeout
+        {
+            rows.push(row(extra.name(), value, origin));
         }
     }
     let limit = merged.connect_timeout.as_ref();

@@ -4,8 +4,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::secret::read_password;
-use super::sourced::{ConfigError, Sourced};
-use crate::store::{Field, Fields};
+use super::sourced::{ConfigError, Sourced, invalid};
+use crate::cli;
+use crate::store::{Extra, Field, Fields};
 
 /// The connection settings of one source, or of several merged ones.
 #[derive(Debug, Default)]
@@ -30,6 +31,17 @@ impl Layer {
         self.files.extend(weaker.files);
         self.warnings.extend(weaker.warnings);
         self
+    }
+
+    /// Takes the time limit from libpq's setting. Its 0, for no limit, selects dblock's default.
+    pub(super) fn read_timeout(&mut self) -> Result<(), ConfigError> {
+        let given = self.fields.extra(Extra::ConnectTimeout);
+        if let Some((text, origin)) = given.filter(|(text, _)| *text != "0") {
+            let why = "connect_timeout must be a number of seconds";
+            let limit = cli::positive_duration(text).map_err(|_| invalid(origin, why))?;
+            self.connect_timeout = Some(Sourced::new(limit, origin));
+        }
+        Ok(())
     }
 
     pub(super) fn load_password(&mut self, path: &Path, origin: &str) -> Result<(), ConfigError> {

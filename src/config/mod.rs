@@ -8,6 +8,7 @@
 //! | `environment.rs` | variables, and the default paths of files |
 //! | `file.rs`, `defaults.rs` | the configuration file, and its defaults for options |
 //! | `mysql_options.rs`, `option_file.rs` | the settings of MySQL's own clients |
+//! | `postgres_options.rs` | those of PostgreSQL's |
 //! | `in_force.rs` | `dblock config show` |
 //! | `caller.rs` | this process, and the jobs around it |
 //! | `slips.rs` | warnings about likely mistakes |
@@ -24,6 +25,7 @@ mod in_force;
 mod layer;
 mod mysql_options;
 pub mod option_file;
+mod postgres_options;
 mod secret;
 mod settings;
 mod slips;

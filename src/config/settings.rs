@@ -33,17 +33,19 @@ impl Settings {
 }
 
 /// Returns the variables that may contain dblock's credentials, which the job must not get.
-/// `MYSQL_PWD` is one of them only if dblock uses it; otherwise it is meant for the job.
+/// That of a database's own clients counts only if dblock uses it; otherwise it is for the job.
 pub(crate) fn credential_variables(settings: Option<&Settings>) -> &'static [&'static str] {
     let all = &[
         "MYSQL_PWD",
         "DBLOCK_URL",
         "DBLOCK_PASSWORD",
         "DBLOCK_PASSWORD_FILE",
+        "PGPASSWORD",
     ];
     match settings.and_then(|settings| settings.merged.fields.origin(Field::Password)) {
-        Some("MYSQL_PWD") => all,
-        _ => &all[1..],
+        Some("MYSQL_PWD") => &all[..4],
+        Some("PGPASSWORD") => &all[1..],
+        _ => &all[1..4],
     }
 }
 

@@ -13,7 +13,7 @@ use super::layer::Layer;
 use super::mysql_options::MysqlOptions;
 use super::settings::{HistoryKeep, Settings};
 use super::sourced::{ConfigError, Sourced, invalid, not_utf8};
-use super::{secret, slips};
+use super::{postgres_options, secret, slips};
 use crate::cli::StoreArgs;
 use crate::store::{self, Address, Field, Login};
 
@@ -71,11 +71,14 @@ impl Sources {
         };
         let mut address = value;
         let has_login = address.login() != Login::None;
-        let merged = command_line(args, has_login)?
+        let mut merged = command_line(args, has_login)?
             .or(url)
             .or(environment.layer(has_login)?)
             .or(file.layer(has_login)?)
             .or(mysql.layer);
+        if address.scheme() == "postgres" {
+            merged = postgres_options::complete(merged, environment)?;
+        }
         address.fields = merged.fields.clone();
 
         let patterns = file.sections.iter().filter_map(|it| it.pattern.as_deref());
@@ -134,6 +137,7 @@ impl Sources {
             layer.warnings.push(warning.to_owned());
         }
         layer.fields = address.fields.clone();
+        layer.read_timeout()?;
         layer.password_file = in_file.map(Into::into);
         Ok(Some(Sourced::new(address, origin)))
     }

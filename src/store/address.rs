@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use percent_encoding::percent_decode_str;
+
 use super::backends::{BACKENDS, Backend, Login, own_scheme};
 use super::endpoint::Endpoint;
 use super::fields::{Field, Fields, Secret, UrlError};
@@ -53,10 +55,32 @@ impl Address {
             Login::None => rest,
             _ => rest.trim_end(),
         };
-        for (field, text) in (address.backend.driver()?.read_url)(rest)? {
+        let rest = address.take_extras(rest, origin)?;
+        for (field, text) in (address.backend.driver()?.read_url)(&rest)? {
             address.fields.set(field, text, origin);
         }
         Ok(address)
+    }
+
+    /// Reads the parameters that are no [`Field`], and returns the URL without them.
+    fn take_extras(&mut self, url: &str, origin: &str) -> Result<String, UrlError> {
+        let Some((place, query)) = url.split_once('?') else {
+            return Ok(url.to_owned());
+        };
+        let plain = |name: &str| name.to_ascii_lowercase().replace(['-', '_'], "");
+        let mut others = Vec::new();
+        for pair in query.split('&') {
+            let (name, value) = pair.split_once('=').unwrap_or_default();
+            let mut known = self.backend.extras.iter();
+            if let Some(extra) = known.find(|extra| plain(extra.name()) == plain(name)) {
+                let value = percent_decode_str(value).decode_utf8_lossy();
+                Secret::rule_out(&value).map_err(UrlError::new)?;
+                self.fields.set_extra(*extra, &value, origin);
+            } else {
+                others.push(pair);
+            }
+        }
+        Ok(format!("{place}?{}", others.join("&")))
     }
 
     /// Returns whether a character is ignored in front of a URL.

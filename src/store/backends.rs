@@ -1,7 +1,7 @@
 //! The table of stores. Its rows are all that the rest of dblock knows of a store.
 
 use super::endpoint::{Driver, Endpoint};
-use super::fields::UrlError;
+use super::fields::{Extra, UrlError};
 use super::offers::{Need, Offers};
 use crate::lock::Grant;
 
@@ -11,7 +11,8 @@ use crate::lock::Grant;
 pub enum Login {
     /// No login, because it is a file.
     None,
-    /// A name and a password, from dblock's own sources.
+    /// A name and a password, from dblock's own sources. For PostgreSQL, the program also
+    /// reads those of libpq.
     Password,
     /// The same, and also from the option files and variables of MySQL's clients,
     /// whose contents no other store may receive.
@@ -28,6 +29,8 @@ pub(super) struct Backend {
     /// The form of its URLs.
     pub(super) form: &'static str,
     pub(super) login: Login,
+    /// The parameters of its URLs that the driver's parser does not get.
+    pub(super) extras: &'static [Extra],
     /// `None` if it is not in this build.
     driver: Option<Driver>,
 }
@@ -39,6 +42,14 @@ pub(super) const BACKENDS: &[Backend] = &[
         login: Login::OptionFiles,
         #[cfg(feature = "mysql")]
         driver: Some(super::mysql::DRIVER),
+        ..Backend::DEFAULT
+    },
+    Backend {
+        scheme: "postgres",
+        form: "postgres://USER@HOST[:PORT]/DATABASE",
+        extras: &Extra::ALL,
+        #[cfg(feature = "postgres")]
+        driver: Some(super::postgres::DRIVER),
         ..Backend::DEFAULT
     },
     Backend {
@@ -77,12 +88,14 @@ pub(super) const BACKENDS: &[Backend] = &[
 /// Returns dblock's name for a scheme of other clients. Only drivers may follow a `+`:
 /// `+srv`, `+sentinel` or `+ssl` would change the meaning.
 pub(super) fn own_scheme(scheme: &str) -> String {
-    const DRIVERS: &str = "pymysql mysqldb mysqlconnector mariadbconnector aiomysql asyncmy";
+    const DRIVERS: &str = "pymysql mysqldb mysqlconnector mariadbconnector aiomysql asyncmy \
+                           psycopg psycopg2 asyncpg pg8000";
     let scheme = scheme.to_ascii_lowercase();
     let parts = scheme.split_once('+');
     let parts = parts.filter(|(_, driver)| DRIVERS.split(' ').any(|known| known == *driver));
     let own = match parts.map_or(&*scheme, |(name, _)| name) {
         "mariadb" | "mysql2" | "trilogy" => "mysql",
+        "postgresql" | "pgsql" | "postgis" => "postgres",
         "sqlite3" => "sqlite",
         "valkey" => "redis",
         "valkeys" => "rediss",
@@ -98,6 +111,7 @@ impl Backend {
         tls_scheme: None,
         form: "",
         login: Login::Password,
+        extras: &[],
         driver: None,
     };
 

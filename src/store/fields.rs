@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
+use super::passwords::Passwords;
+
 pub(super) type UrlFields = Vec<(Field, String)>;
 
 /// A password: never shown, not even by `{:?}`.
@@ -41,6 +43,12 @@ impl Secret {
         }
     }
 
+    /// Refuses a part of a URL that has swallowed a password, because messages may show it.
+    pub(super) fn rule_out(text: &str) -> Result<(), &'static str> {
+        let advice = "write '?' before the first parameter, and '&' before the others";
+        Self::in_parameter(text.as_bytes()).map_or(Ok(()), |_| Err(advice))
+    }
+
     /// Returns the offset of a password that follows its name, as in `?password=`.
     pub(crate) fn in_parameter(text: &[u8]) -> Option<usize> {
         let text = text.to_ascii_lowercase();
@@ -71,6 +79,12 @@ impl UrlError {
             text: text.into(),
             is_located: false,
         }
+    }
+
+    /// For a text that names the source of the wrong value.
+    pub(super) fn located(text: String) -> Self {
+        let is_located = true;
+        Self { text, is_located }
     }
 
     /// Returns whether the text names the source of the wrong value. Otherwise it is
@@ -167,6 +181,36 @@ impl Field {
     }
 }
 
+/// A setting beyond [`Field`], which is public and cannot grow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Extra {
+    ApplicationName,
+    ChannelBinding,
+    ConnectTimeout,
+    Options,
+    Passfile,
+}
+
+impl Extra {
+    pub(crate) const ALL: [Self; 5] = [
+        Self::ApplicationName,
+        Self::ChannelBinding,
+        Self::ConnectTimeout,
+        Self::Options,
+        Self::Passfile,
+    ];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::ApplicationName => "application-name",
+            Self::ChannelBinding => "channel-binding",
+            Self::ConnectTimeout => "connect-timeout",
+            Self::Options => "options",
+            Self::Passfile => "passfile",
+        }
+    }
+}
+
 #[derive(Clone)]
 struct FieldValue {
     text: String,
@@ -175,12 +219,17 @@ struct FieldValue {
 
 /// Values from one or several sources.
 #[derive(Clone, Default)]
-pub struct Fields(BTreeMap<Field, FieldValue>);
+pub struct Fields {
+    values: BTreeMap<Field, FieldValue>,
+    extras: BTreeMap<Extra, FieldValue>,
+    /// For the hosts of a login without a password. Set after the sources are merged.
+    pub(crate) passwords: Passwords,
+}
 
 /// Shows the names, but no values, because some are secrets.
 impl fmt::Debug for Fields {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names = self.0.keys().map(|field| field.name());
+        let names = self.values.keys().map(|field| field.name());
         f.debug_set().entries(names).finish()
     }
 }
@@ -189,18 +238,28 @@ impl Fields {
     /// Sets a field. `origin` names the value's source in messages.
     pub fn set(&mut self, field: Field, text: impl Into<String>, origin: &str) {
         let (text, origin) = (text.into(), origin.into());
-        self.0.insert(field, FieldValue { text, origin });
+        self.values.insert(field, FieldValue { text, origin });
+    }
+
+    pub(crate) fn set_extra(&mut self, extra: Extra, text: &str, origin: &str) {
+        let (text, origin) = (text.into(), origin.into());
+        self.extras.insert(extra, FieldValue { text, origin });
+    }
+
+    /// Returns a value and its source.
+    pub(crate) fn extra(&self, extra: Extra) -> Option<(&str, &str)> {
+        self.extras.get(&extra).map(|it| (&*it.text, &*it.origin))
     }
 
     /// Removes the value of a field.
     pub fn unset(&mut self, field: Field) {
-        self.0.remove(&field);
+        self.values.remove(&field);
     }
 
     /// Returns the value of a field.
     #[must_use]
     pub fn get(&self, field: Field) -> Option<&str> {
-        self.0.get(&field).map(|value| &*value.text)
+        self.values.get(&field).map(|value| &*value.text)
     }
 
     /// Returns the value of a field, unless it is empty.
@@ -211,7 +270,7 @@ impl Fields {
     /// Returns the source of a field's value.
     #[must_use]
     pub fn origin(&self, field: Field) -> Option<&str> {
-        self.0.get(&field).map(|value| &*value.origin)
+        self.values.get(&field).map(|value| &*value.origin)
     }
 
     /// Returns whether a field is 1.
@@ -226,11 +285,10 @@ impl Fields {
     /// Returns the error for an invalid value.
     pub(super) fn wrong(&self, field: Field, why: &dyn fmt::Display) -> UrlError {
         let name = field.name();
-        let (text, is_located) = match self.origin(field) {
-            Some(origin) => (format!("{name} ({origin}): {why}"), true),
-            None => (format!("{name}: {why}"), false),
-        };
-        UrlError { text, is_located }
+        match self.origin(field) {
+            Some(origin) => UrlError::located(format!("{name} ({origin}): {why}")),
+            None => UrlError::new(format!("{name}: {why}")),
+        }
     }
 
     /// Fills the gaps from a weaker source. Only one source identifies the server,
@@ -242,16 +300,20 @@ impl Fields {
             (None, None) | (Some("localhost"), None) => &[],
             _ => &[Host, Port, Socket, Protocol],
         };
-        for (&field, value) in &weaker.0 {
+        for (&extra, value) in &weaker.extras {
+            self.extras.entry(extra).or_insert_with(|| value.clone());
+        }
+        for (&field, value) in &weaker.values {
             if !settled.contains(&field) {
-                self.0.entry(field).or_insert_with(|| value.clone());
+                self.values.entry(field).or_insert_with(|| value.clone());
             }
         }
     }
 
     /// Takes over the values of a stronger source.
     pub fn overrule(&mut self, stronger: &Self) {
-        self.0.extend(stronger.0.clone());
+        self.values.extend(stronger.values.clone());
+        self.extras.extend(stronger.extras.clone());
     }
 }
 

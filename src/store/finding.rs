@@ -34,6 +34,9 @@ pub const WRITABLE: &str = "writable";
 /// The name of the check that a host is connected to its cluster, if it has one.
 pub const CLUSTER: &str = "cluster";
 
+/// The name of the check that says where a host's data comes from. All hosts must agree.
+pub(crate) const ORIGIN: &str = "origin";
+
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {

@@ -10,7 +10,7 @@
 //! | `answers.rs`, `error.rs` | the results of calls |
 //! | `endpoint.rs`, `offers.rs` | what is known about a store before a connection |
 //! | `backends.rs` | the table of stores |
-//! | `address.rs`, `fields.rs` | from a URL and other sources to an endpoint |
+//! | `address.rs`, `fields.rs`, `passwords.rs` | from a URL and other sources to an endpoint |
 //! | `sql/` | what the stores with tables share |
 //! | `cells/` | locks on servers that have no tables |
 //! | `net/` | connections to servers |
@@ -49,10 +49,13 @@ mod mysql;
 #[cfg(feature = "net")]
 mod net;
 mod offers;
+mod passwords;
+#[cfg(feature = "postgres")]
+mod postgres;
 #[cfg(feature = "redis")]
 mod redis;
 pub mod retry;
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
+#[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
 mod sql;
 #[cfg(feature = "sqlite")]
 mod sqlite;
@@ -73,6 +76,7 @@ pub use history::{HistoryPage, Recent, Span};
 pub use offers::{Feature, Need, Offers};
 
 use {answers::SWEEP, fields::UrlFields};
+pub(crate) use {fields::Extra, finding::ORIGIN, passwords::Passwords};
 
 /// The statements that create the tables in MySQL.
 #[deprecated(since = "0.2.0", note = "use `Endpoint::schema`")]

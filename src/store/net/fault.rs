@@ -9,6 +9,9 @@ use super::site::Site;
 use crate::store::StoreError::{self, Denied, Unavailable, Unreachable};
 use crate::system::errors;
 
+/// Longest quotation, in characters.
+const LONGEST: usize = 300;
+
 /// Why there is no connection.
 pub(crate) struct Failure {
     pub(crate) error: StoreError,
@@ -22,7 +25,7 @@ pub(crate) enum FailureKind {
     Forgotten,
     /// The server accepts nobody now, usually because of a connection limit.
     Full,
-    /// The server and dblock cannot agree on TLS. Another host may do.
+    /// The server and dblock cannot agree on TLS, or it is a standby. Another host may do.
     Mismatch,
     Other,
 }
@@ -42,6 +45,17 @@ impl From<StoreError> for Failure {
         let cause = FailureKind::Other;
         Self { error, cause }
     }
+}
+
+/// Returns a server's text as part of one line.
+pub(crate) fn quote(text: &str) -> String {
+    let words = text.split(|c: char| c.is_whitespace() || c.is_control());
+    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+    let mut line = words.join(" ");
+    if let Some((end, _)) = line.char_indices().nth(LONGEST) {
+        line.replace_range(end.., "...");
+    }
+    line
 }
 
 /// A read from a socket that times out returns EAGAIN (socket(7), SO_RCVTIMEO).
@@ -286,5 +300,11 @@ mod tests {
             assert_eq!(error.may_pass(), may_pass, "{error}");
             assert!(error.to_string().contains(words), "{error}");
         }
+    }
+
+    #[test]
+    fn a_quotation_is_one_short_line() {
+        assert_eq!(quote(" UPDATE t\r\n\tSET\x1b a\n"), "UPDATE t SET a");
+        assert_eq!(quote(&"ä".repeat(999)), "ä".repeat(LONGEST) + "...");
     }
 }

@@ -25,9 +25,11 @@ mod url;
 
 pub(super) use certificate::{Certificate, element};
 pub(super) use dialer::{Dial, Dialer, has_room};
-pub(super) use fault::{Failure, FailureKind, TlsFault, at_login, explain, is_timeout, lost};
+pub(super) use fault::{
+    Failure, FailureKind, TlsFault, at_login, explain, is_timeout, lost, quote,
+};
 pub(super) use server::{Server, ServerEndpoint, SqlAccess};
 pub(super) use site::{Peer, Site};
 pub(super) use stream::Stream;
 pub(super) use trust::KeyFile;
-pub(super) use url::{TLS_PARAMETERS, UrlSyntax};
+pub(super) use url::{TLS_PARAMETERS, UrlSyntax, decode, parse_pair, parse_port, split};

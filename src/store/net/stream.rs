@@ -75,9 +75,17 @@ impl Stream {
 
     /// Returns whether the peer has closed the connection.
     pub(crate) fn is_closed(&self) -> bool {
+        !matches!(self.peek(), Ok(1..) | Err(Errno::EAGAIN))
+    }
+
+    /// Returns whether the peer has sent something or closed the connection.
+    pub(crate) fn has_input(&self) -> bool {
+        self.peek() != Err(Errno::EAGAIN)
+    }
+
+    fn peek(&self) -> nix::Result<usize> {
         let flags = MsgFlags::MSG_PEEK | MsgFlags::MSG_DONTWAIT;
-        let read = recv(self.socket.inner.as_raw_fd(), &mut [0], flags);
-        !matches!(read, Ok(1..) | Err(Errno::EAGAIN))
+        recv(self.socket.inner.as_raw_fd(), &mut [0], flags)
     }
 
     /// Returns another handle of the socket, with which a thread can close it.

@@ -15,6 +15,8 @@ use crate::store::{Field, Fields, UrlError};
 #[derive(Clone)]
 pub(crate) struct Tls {
     mode: TlsMode,
+    /// The mode of the handshake, which may check more.
+    checks: TlsMode,
     /// Whether the login may vouch for a self-signed certificate.
     pub(crate) allows_trial: bool,
     has_identity: bool,
@@ -51,10 +53,23 @@ impl Tls {
         let config = config.map_err(|(field, why)| fields.wrong(field, &why))?;
         Ok(Self {
             mode,
+            checks: mode,
             allows_trial,
             has_identity: files.identity.is_some(),
             current: Arc::new(Mutex::new((files, Arc::new(config)))),
         })
+    }
+
+    /// Makes the server prove that it has its certificate's key, even if any certificate passes.
+    /// A login that is bound to the certificate needs this, because anybody can show a copy.
+    pub(crate) fn check_key(&mut self) -> Result<(), UrlError> {
+        if matches!(self.mode, TlsMode::Preferred | TlsMode::Required) {
+            self.checks = TlsMode::VerifyKey;
+            let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+            let config = trust::config(self.checks, &current.0);
+            current.1 = Arc::new(config.map_err(|(_, why)| UrlError::new(why))?);
+        }
+        Ok(())
     }
 
     /// Returns whether there is a client certificate.
@@ -96,7 +111,7 @@ impl Tls {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         if let Ok(files) = current.0.read_again()
             && files != current.0
-            && let Ok(config) = trust::config(self.mode, &files)
+            && let Ok(config) = trust::config(self.checks, &files)
         {
             *current = (files, Arc::new(config));
         }

@@ -33,6 +33,8 @@ pub(crate) enum TlsMode {
     Preferred,
     /// TLS, without checking the server's identity.
     Required,
+    /// Any certificate passes, but the server must have its key.
+    VerifyKey,
     /// The authority must have issued the server's certificate.
     VerifyCa,
     /// The certificate must also be for the host's name.
@@ -60,7 +62,10 @@ impl TlsMode {
 
     /// Returns whether an authority must have issued the server's certificate.
     fn verifies(self) -> bool {
-        !matches!(self, Self::Disabled | Self::Preferred | Self::Required)
+        !matches!(
+            self,
+            Self::Disabled | Self::Preferred | Self::Required | Self::VerifyKey
+        )
     }
 }
 
@@ -249,7 +254,7 @@ impl Verifier {
         der: &[u8],
         signed: &DigitallySignedStruct,
     ) -> Option<Result<HandshakeSignatureValid, Error>> {
-        if self.mode.verifies() {
+        if self.mode.verifies() || self.mode == TlsMode::VerifyKey {
             let key = Certificate::new(der).filter(|read| read.is_version_1)?.key;
             let mut schemes = self.algorithms.mapping.iter();
             let (_, all) = schemes.find(|(scheme, _)| *scheme == signed.scheme)?;

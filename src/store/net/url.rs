@@ -76,9 +76,7 @@ impl UrlSyntax {
         }
         // All other fields appear in messages.
         let mut shown = found.iter().filter(|(field, _)| *field != Field::Password);
-        if shown.any(|(_, text)| Secret::in_parameter(text.as_bytes()).is_some()) {
-            return Err("write '?' before the first parameter, and '&' before the others".into());
-        }
+        shown.try_for_each(|(_, text)| Secret::rule_out(text))?;
         Ok(found)
     }
 
@@ -114,7 +112,7 @@ impl UrlSyntax {
 
 /// Splits a URL into login, hosts, path and query. An ambiguous one is refused: hosts that are
 /// meant to share a lock would silently each get their own.
-fn split(rest: &str) -> Result<[&str; 4], String> {
+pub(crate) fn split(rest: &str) -> Result<[&str; 4], String> {
     let rest = rest
         .strip_prefix("//")
         .ok_or("'//' is missing after the scheme: expected //USER@HOST[:PORT]/DATABASE")?;
@@ -146,7 +144,7 @@ fn split(rest: &str) -> Result<[&str; 4], String> {
     Err(why.to_owned())
 }
 
-fn parse_pair(pair: &str) -> Result<(String, String), String> {
+pub(crate) fn parse_pair(pair: &str) -> Result<(String, String), String> {
     let (name, value) = match pair.split_once('=') {
         Some(parts) => parts,
         None if Field::named(pair).is_some_and(Field::is_switch) => (pair, "1"),
@@ -214,7 +212,7 @@ pub(super) fn parse_hosts(list: &str, default_port: u16) -> Result<Vec<Host>, St
     hosts.map(|host| Host::parse(host, default_port)).collect()
 }
 
-pub(super) fn parse_port(digits: &str) -> Option<u16> {
+pub(crate) fn parse_port(digits: &str) -> Option<u16> {
     let port = digits.parse().ok()?;
     (port != 0 && !digits.starts_with('+')).then_some(port)
 }
@@ -225,7 +223,7 @@ fn split_off(text: &str, separator: char) -> (&str, Option<&str>) {
 }
 
 /// Decodes `%XX`. Any other `%` stands for itself, as in the URLs of other MySQL programs.
-fn decode(text: &str) -> Result<String, &'static str> {
+pub(crate) fn decode(text: &str) -> Result<String, &'static str> {
     String::from_utf8(percent_decode_str(text).collect())
         .map_err(|_| "the percent-encoded bytes are not UTF-8")
 }

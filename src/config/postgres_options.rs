@@ -1,0 +1,111 @@
+//! The layer of PostgreSQL's own clients: their variables, password file and certificates.
+
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::{fs, io};
+
+use super::access::why_unreadable;
+use super::environment::Environment;
+use super::layer::Layer;
+use super::sourced::{ConfigError, Sourced, invalid};
+use crate::store::{Extra, Field, Passwords};
+use crate::system::files::{expand_home, read_text};
+
+const VARIABLES: [(&str, Field); 9] = [
+    ("PGHOST", Field::Host),
+    ("PGPORT", Field::Port),
+    ("PGDATABASE", Field::Database),
+    ("PGUSER", Field::User),
+    ("PGPASSWORD", Field::Password),
+    ("PGSSLMODE", Field::SslMode),
+    ("PGSSLROOTCERT", Field::SslCa),
+    ("PGSSLCERT", Field::SslCert),
+    ("PGSSLKEY", Field::SslKey),
+];
+
+const EXTRAS: [(&str, Extra); 4] = [
+    ("PGAPPNAME", Extra::ApplicationName),
+    ("PGCHANNELBINDING", Extra::ChannelBinding),
+    ("PGCONNECT_TIMEOUT", Extra::ConnectTimeout),
+    ("PGPASSFILE", Extra::Passfile),
+];
+
+/// Fills the gaps in dblock's own settings for PostgreSQL.
+pub(super) fn complete(own: Layer, environment: &Environment) -> Result<Layer, ConfigError> {
+    for name in ["PGSERVICE", "PGHOSTADDR"] {
+        // The locks would silently be on another server than the one that psql shows.
+        if own.fields.get(Field::Host).is_none() && environment.get(name).is_some() {
+            return Err(invalid(
+                name,
+                "dblock does not read it; name the host in the URL",
+            ));
+        }
+    }
+    let mut variables = Layer::default();
+    for (name, field) in VARIABLES {
+        if let Some(text) = environment.text(name)? {
+            variables.fields.set(field, text, name);
+        }
+    }
+    for (name, extra) in EXTRAS {
+        if let Some(text) = environment.text(name)? {
+            variables.fields.set_extra(extra, text, name);
+        }
+    }
+    variables.read_timeout()?;
+    let mut layer = own.or(variables);
+    add_certificates(&mut layer, environment);
+    if layer.fields.get(Field::Password).is_none_or(str::is_empty) {
+        add_passwords(&mut layer, environment);
+    }
+    Ok(layer)
+}
+
+fn add_certificates(Layer { fields, .. }: &mut Layer, environment: &Environment) {
+    let home = environment.home();
+    let has_identity = fields.get(Field::SslCert).is_some();
+    for (field, name, is_wanted) in [
+        // Without a mode, an authority would turn on verification, which it does not for psql.
+        (
+            Field::SslCa,
+            "root.crt",
+            fields.get(Field::SslMode).is_some(),
+        ),
+        (Field::SslCert, "postgresql.crt", !has_identity),
+        (Field::SslKey, "postgresql.key", !has_identity),
+    ] {
+        let path = home
+            .as_ref()
+            .map(|home| home.join(".postgresql").join(name));
+        let path = path.filter(|path| is_wanted && path.with_extension("crt").exists());
+        if let (Some(path), None) = (path, fields.get(field)) {
+            fields.set(field, path.to_string_lossy(), "default");
+        }
+    }
+}
+
+fn add_passwords(layer: &mut Layer, environment: &Environment) {
+    let named = layer.fields.extra(Extra::Passfile);
+    let named = named.map(|(path, _)| expand_home(Path::new(path)));
+    let usual = || Some(environment.home()?.join(".pgpass")).filter(|path| path.exists());
+    let Some(path) = named.or_else(usual) else {
+        return;
+    };
+    let text = fs::metadata(&path).and_then(|file| match (file.is_file(), file.mode() & 0o077) {
+        (true, 0) => read_text(&path),
+        (true, _) => Err(io::Error::other("others have access to it; chmod 600 it")),
+        (false, _) => Err(io::Error::other("it is not a regular file")),
+    });
+    match text {
+        Ok(text) => {
+            layer.fields.passwords = Passwords(String::from_utf8_lossy(&text).into_owned());
+            layer.files.push(Sourced::new(path, "password file"));
+        }
+        Err(error) => {
+            let (shown, why) = (path.display(), why_unreadable(&path, &error));
+            layer
+                .warnings
+                .push(format!("the password file {shown} is ignored: {why}"));
+        }
+    }
+}

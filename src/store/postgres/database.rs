@@ -1,0 +1,293 @@
+//! The settings of a database in PostgreSQL, with the meaning that libpq gives them.
+
+use std::path::Path;
+
+use nix::unistd::{User, geteuid};
+
+use super::url::URL;
+use crate::store::Field::{self, Host, Port, SslCa, SslCert, SslKey, SslMode};
+use crate::store::net::{Peer, Server, parse_port};
+use crate::store::{Extra, Fields, UrlError};
+
+/// Where the packages of Debian and Red Hat put the socket. Not /tmp, where anybody can listen.
+const SOCKETS: &str = "/var/run/postgresql";
+const SOCKET_NAME: &str = "/.s.PGSQL.";
+
+/// The system's authorities on Debian and Red Hat.
+const BUNDLES: [&str; 2] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+];
+
+/// Whether the proof of the password covers the server's certificate: `channel_binding`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Binding {
+    Disable,
+    Prefer,
+    Require,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Database {
+    pub(super) server: Server,
+    pub(super) name: String,
+    /// Whether an advisory lock protects each lease.
+    pub(super) locks_session: bool,
+    pub(super) binding: Binding,
+    fields: Fields,
+}
+
+impl Database {
+    pub(super) fn new(fields: &Fields) -> Result<Self, UrlError> {
+        // libpq's default, the user's name, would give each user their own locks.
+        let name = fields.filled(Field::Database);
+        let name = name.ok_or_else(|| URL.missing(Field::Database))?.to_owned();
+        let locks_session = match fields.get(Field::Lock) {
+            None => false,
+            Some("session" | "row") => true,
+            Some(_) => Err(fields.wrong(Field::Lock, &"must be 'session', if it is given"))?,
+        };
+        let binding = match fields.extra(Extra::ChannelBinding) {
+            None | Some(("prefer", _)) => Binding::Prefer,
+            Some(("disable", _)) => Binding::Disable,
+            Some(("require", _)) => Binding::Require,
+            Some((_, origin)) => Err(UrlError::located(format!(
+                "channel_binding ({origin}): must be disable, prefer or require"
+            )))?,
+        };
+        let mut fields = fields.clone();
+        translate_tls(&mut fields)?;
+        translate_place(&mut fields)?;
+        let mut server = Server::new(&fields, &URL, false)?;
+        server.tls.check_key()?;
+        let own_name = || Some(User::from_uid(geteuid()).ok()??.name);
+        let user = server
+            .user
+            .filter(|user| !user.is_empty())
+            .or_else(own_name);
+        server.user = Some(user.ok_or_else(|| URL.missing(Field::User))?);
+        Ok(Self {
+            server,
+            name,
+            locks_session,
+            binding,
+            fields,
+        })
+    }
+
+    pub(super) fn user(&self) -> &str {
+        self.server.user.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the given password, or else the one that the password file has for this peer.
+    pub(super) fn password(&self, peer: &Peer) -> Option<String> {
+        let (host, port) = match peer {
+            Peer::Address(host, address) => (&**host, address.port().to_string()),
+            Peer::Socket(path) => match path.rsplit_once(SOCKET_NAME)? {
+                (SOCKETS, port) => ("localhost", port.to_owned()),
+                (folder, port) => (folder, port.to_owned()),
+            },
+        };
+        let given = self.server.password().filter(|text| !text.is_empty());
+        let stored = || {
+            self.fields
+                .passwords
+                .find([host, &port, &self.name, self.user()])
+        };
+        given.map(str::to_owned).or_else(stored)
+    }
+
+    /// Returns the parameters that open a session.
+    pub(super) fn startup(&self) -> impl Iterator<Item = (&str, &str)> {
+        let extra = |which| self.fields.extra(which).map(|(text, _)| text);
+        let always = [
+            ("user", self.user()),
+            ("database", &self.name),
+            ("client_encoding", "UTF8"),
+            (
+                "application_name",
+                extra(Extra::ApplicationName).unwrap_or("dblock"),
+            ),
+        ];
+        always
+            .into_iter()
+            .chain(Some("options").zip(extra(Extra::Options)))
+    }
+}
+
+/// Sets a field to a value that follows from `source`.
+fn derive(fields: &mut Fields, field: Field, text: &str, source: Field) {
+    let origin = fields.origin(source).unwrap_or("default").to_owned();
+    fields.set(field, text, &origin);
+}
+
+fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
+    let authority = fields.filled(SslCa);
+    let given = fields
+        .get(SslMode)
+        .map(|name| name.to_ascii_lowercase().replace('_', "-"));
+    let mode = match (given.as_deref(), authority) {
+        (Some("verify-full" | "verify-identity"), _) | (None, Some(_)) => "verify-identity",
+        // Anybody can get some certificate from a public authority.
+        (_, Some("system")) => Err(fields.wrong(SslMode, &"sslrootcert=system needs verify-full"))?,
+        (Some("disable" | "disabled"), _) => "disabled",
+        (Some("allow" | "prefer" | "preferred") | None, _) => "preferred",
+        (Some("require" | "required"), None) | (Some("no-verify"), _) => "required",
+        (Some("require" | "required" | "verify-ca"), _) => "verify-ca",
+        _ => {
+            let why = "must be disable, allow, prefer, require, verify-ca or verify-full";
+            return Err(fields.wrong(SslMode, &why));
+        }
+    };
+    if authority == Some("system") {
+        // Without one, the built-in authorities count.
+        let bundle = BUNDLES.into_iter().find(|path| Path::new(path).exists());
+        derive(fields, SslCa, bundle.unwrap_or_default(), SslCa);
+    }
+    derive(fields, SslMode, mode, SslMode);
+    Ok(())
+}
+
+/// A host may be the directory of a socket, and there may be a port for each host.
+fn translate_place(fields: &mut Fields) -> Result<(), UrlError> {
+    let hosts = fields.filled(Host).unwrap_or(SOCKETS);
+    let hosts = Vec::from_iter(hosts.split(','));
+    let ports = fields.filled(Port).unwrap_or("5432").split(',');
+    let ports: Option<Vec<_>> = ports.map(parse_port).collect();
+    let ports = ports.ok_or_else(|| fields.wrong(Port, &"not a number from 1 to 65535"))?;
+    match (&hosts[..], &ports[..]) {
+        ([folder], [port]) if folder.starts_with('/') => {
+            let path = format!("{folder}{SOCKET_NAME}{port}");
+            derive(fields, Field::Socket, &path, Host);
+            // PostgreSQL has no TLS on a socket, and libpq ignores the settings there.
+            for field in [Host, SslMode, SslCa, SslCert, SslKey] {
+                fields.unset(field);
+            }
+        }
+        _ if ports.len() > 1 && ports.len() != hosts.len() => {
+            return Err(fields.wrong(Port, &"give one port, or one for each host"));
+        }
+        _ if hosts.iter().any(|host| host.starts_with('/')) => {
+            return Err(fields.wrong(Host, &"a socket must be the only host; remove the others"));
+        }
+        (_, [_]) => {}
+        _ => {
+            let pairs = hosts
+                .iter()
+                .zip(ports)
+                .map(|(host, port)| format!("{host}:{port}"));
+            let list = Vec::from_iter(pairs).join(",");
+            derive(fields, Host, &list, Host);
+            fields.unset(Port);
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::Address;
+
+    fn read(url: &str) -> Result<Database, UrlError> {
+        Database::new(&Address::read(url, "the URL")?.fields)
+    }
+
+    #[test]
+    fn urls_mean_what_they_mean_to_other_clients() {
+        for (url, place, needs_tls) in [
+            (
+                "postgres://u@/d",
+                "/var/run/postgresql/.s.PGSQL.5432",
+                false,
+            ),
+            ("postgres://u@:7/d", "/var/run/postgresql/.s.PGSQL.7", false),
+            (
+                "postgres://u@%2Fa%2Fb:7/d?sslmode=require",
+                "/a/b/.s.PGSQL.7",
+                false,
+            ),
+            (
+                "postgres://u@localhost:7/d?host=/sql/p:r:i",
+                "/sql/p:r:i/.s.PGSQL.7",
+                false,
+            ),
+            (
+                "postgres://u@localhost/d?ssl=true&sslmode=allow",
+                "localhost:5432",
+                false,
+            ),
+            (
+                "postgresql://u@a,[::1]:7/d?target_session_attrs=primary",
+                "a:5432, [::1]:7",
+                false,
+            ),
+            ("postgresql://u@[::1]/d?port=7", "[::1]:7", false),
+            (
+                "postgresql://?host=a,b&port=1,2&user=u&dbname=d",
+                "a:1, b:2",
+                false,
+            ),
+            (
+                "postgresql+psycopg2://u@/d?host=a:1&host=b:2",
+                "a:1, b:2",
+                false,
+            ),
+            ("postgresql+asyncpg://u@a/d?ssl=require", "a:5432", true),
+            (
+                "jdbc:postgresql://a/d?user=u&ssl=true&ApplicationName=x",
+                "a:5432",
+                true,
+            ),
+            (
+                "postgresql://u:p@a/d?sslmode=require&channel_binding=require",
+                "a:5432",
+                true,
+            ),
+            (
+                "postgres://u@a:7/d?pgbouncer=true&schema=public&connect_timeout=9",
+                "a:7",
+                false,
+            ),
+            (
+                "postgres://u@a/d?sslrootcert=system&options=endpoint%3De",
+                "a:5432",
+                true,
+            ),
+        ] {
+            let database = read(url).expect(url);
+            let shown = database.server.to_string().replace("the socket ", "");
+            let found = (&*shown, database.server.tls.is_required());
+            assert_eq!(found, (place, needs_tls), "{url}");
+            assert_eq!((database.user(), &*database.name), ("u", "d"), "{url}");
+        }
+    }
+
+    #[test]
+    fn an_unclear_url_is_refused_without_its_password() {
+        for (rest, advice) in [
+            ("u@a", "database is missing"),
+            ("u:SECRET/d", "port"),
+            (":SECRET/d", "port"),
+            ("u:SECRET?application_name=SECRET@a/d", "port"),
+            ("a/d?target_session_attrs=standby", "primary"),
+            ("a/d?sslmode=require&sslrootcert=system", "verify-full"),
+            ("a/d?sslmode=SECRET", "verify-full"),
+            ("a/d?channel_binding=SECRET", "prefer or require"),
+            ("a/d?gssencmode=require", "unknown parameter"),
+            ("a/d?host=b;password=SECRET", "'&'"),
+            ("a/d?application_name=b;password=SECRET", "'&'"),
+            ("a,b,c/d?port=1,2", "each host"),
+            ("a,%2Fb/d", "only host"),
+            ("a/d?lock=table", "session"),
+        ] {
+            let error = read(&format!("postgres://{rest}"))
+                .expect_err(rest)
+                .to_string();
+            assert!(
+                error.contains(advice) && !error.contains("SECRET"),
+                "{error}"
+            );
+        }
+    }
+}

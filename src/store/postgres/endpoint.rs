@@ -1,0 +1,35 @@
+//! What is known about PostgreSQL before there is a connection.
+
+use super::database::Database;
+use super::store::PostgresStore;
+use super::{locks, schema, url};
+use crate::store::endpoint::Driver;
+use crate::store::net::{ServerEndpoint, SqlAccess};
+use crate::store::{Endpoint, Fields, Offers, UrlError};
+
+pub(in crate::store) const DRIVER: Driver = Driver {
+    offers: Offers {
+        schema: Some(schema::SCHEMA),
+        ..Offers::everything(&["PostgreSQL"])
+    },
+    read_url: url::read,
+    endpoint,
+};
+
+fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
+    let database = Database::new(fields)?;
+    let sql = SqlAccess {
+        database: database.name.clone(),
+        table: "dblock.lock".to_owned(),
+        schema: |server, database| schema::script(database, server.user.as_deref()),
+        fence: locks::fence,
+    };
+    let (all, offers) = (database.server.clone(), DRIVER.offers);
+    let mut endpoint = ServerEndpoint::new("postgres", all, offers, move |server, limits| {
+        let mut database = database.clone();
+        database.server = server;
+        Box::new(PostgresStore::new(database, limits))
+    });
+    endpoint.sql = Some(sql);
+    Ok(endpoint)
+}

@@ -1,0 +1,184 @@
+//! The meaning of errors, and what to do about them. Pure.
+
+use std::io;
+
+use fallible_iterator::FallibleIterator as _;
+use postgres_protocol::message::backend::ErrorFields;
+
+use crate::store::StoreError::{
+    self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
+};
+use crate::store::net::{self, Failure, FailureKind, Server, quote};
+
+#[derive(Debug)]
+pub(super) enum Fault {
+    Io(io::Error),
+    /// A message is malformed or out of place.
+    Invalid,
+    Sent(ServerError),
+    /// A COMMIT succeeded with a warning, as after a cancelled wait for a synchronous standby.
+    Unconfirmed(ServerError),
+    /// Why dblock does not go on. The text follows the server's name.
+    Unsuitable(String),
+}
+
+impl From<io::Error> for Fault {
+    fn from(error: io::Error) -> Self {
+        Self::Io(error)
+    }
+}
+
+/// Tells the errors of the library's parsers from those of the network.
+pub(super) fn invalid(_: io::Error) -> Fault {
+    Fault::Invalid
+}
+
+/// An error or notice of the server.
+#[derive(Debug, Default)]
+pub(super) struct ServerError {
+    /// The SQLSTATE.
+    pub(super) code: String,
+    message: String,
+    /// Whether it ends the session.
+    pub(super) is_fatal: bool,
+    pub(super) is_warning: bool,
+}
+
+impl ServerError {
+    pub(super) fn read(mut fields: ErrorFields<'_>) -> Result<Self, Fault> {
+        let mut error = Self::default();
+        while let Some(field) = fields.next().map_err(invalid)? {
+            let text = quote(&String::from_utf8_lossy(field.value_bytes()));
+            match field.type_() {
+                b'C' => error.code = text,
+                b'M' => error.message = text,
+                // The first may be translated, and pools omit the second.
+                b'S' | b'V' => {
+                    error.is_fatal |= text == "FATAL" || text == "PANIC";
+                    error.is_warning |= text == "WARNING";
+                }
+                _ => {}
+            }
+        }
+        Ok(error)
+    }
+
+    fn look_up(&self) -> (Meaning, &'static str) {
+        let found = STATES.iter().find(|(codes, words, ..)| {
+            codes.split(' ').any(|code| self.code.starts_with(code)) && self.message.contains(words)
+        });
+        found.map_or((Meaning::Again, SEE_LOG), |row| (row.2, row.3))
+    }
+
+    fn explain(&self, server: &Server) -> StoreError {
+        let (meaning, advice) = self.look_up();
+        let text = format!("{} ({}); {advice}", self.message, self.code);
+        match meaning {
+            Meaning::Again => Transient(format!("{server} reports a temporary error: {text}")),
+            Meaning::Full => Transient(format!("{server} has no connection left: {text}")),
+            Meaning::Gone => Unavailable(format!("{server} is unavailable: {text}")),
+            Meaning::ReadOnly => ReadOnly(format!("{server} is read-only: {text}")),
+            Meaning::Denied => Denied(format!("{server} refuses: {text}")),
+            Meaning::Missing => Schema(format!("the tables are missing on {server}: {text}")),
+            Meaning::Unfit => Schema(format!(
+                "the tables on {server} do not fit dblock's schema: {text}"
+            )),
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Meaning {
+    Again,
+    Full,
+    Gone,
+    ReadOnly,
+    Denied,
+    Missing,
+    Unfit,
+}
+
+const SEE_LOG: &str = "see the server's log";
+const LOGIN: &str = "check the user and the password";
+
+/// SQLSTATEs or their classes, words of the message, meaning and advice. The first match counts.
+/// pgbouncer has one code for all its errors, and does not translate them.
+#[rustfmt::skip]
+const STATES: &[(&str, &str, Meaning, &str)] = &[
+    ("08P01", "no more connections", Meaning::Full, "raise the pool's max_client_conn"),
+    ("08P01", "authentication failed", Meaning::Denied, LOGIN),
+    ("08P01", "no such", Meaning::Denied, "check the URL, and the pool's users and databases"),
+    ("08P01", "SSL required", Meaning::Denied, "set sslmode=require"),
+    ("08P01", "startup parameter", Meaning::Denied, "remove it from the URL"),
+    ("08", "", Meaning::Gone, "check the server, and any pool in between"),
+    ("25006", "", Meaning::ReadOnly, "name the primary in the URL, or list all hosts"),
+    ("28P01", "", Meaning::Denied, LOGIN),
+    ("28", "role \"", Meaning::Denied, "name another user, or see 'dblock init --print-sql'"),
+    ("28", "Peer", Meaning::Denied, "run dblock as that user, or name a host to use a password"),
+    ("28", "certificate", Meaning::Denied, "set sslcert and sslkey to those of this user"),
+    ("28", "", Meaning::Denied, "check the user, sslmode, and the server's pg_hba.conf"),
+    ("3D000", "", Meaning::Denied, "check its name in the URL, or create it"),
+    ("3F000 42P01", "", Meaning::Missing, "run 'dblock init'"),
+    ("40", "", Meaning::Again, "try again"),
+    ("42501", "row-level", Meaning::Unfit, "disable row-level security on them"),
+    ("42501", "", Meaning::Denied, "have an administrator run what 'dblock init --print-sql' prints"),
+    ("42703", "", Meaning::Unfit, "run 'dblock init' to upgrade them"),
+    ("53100", "", Meaning::Again, "free some space on the server's disk"),
+    ("53300", "", Meaning::Full, "raise max_connections or the CONNECTION LIMIT, or use a pool"),
+    ("55P03 57014", "", Meaning::Again, "'dblock doctor' shows who blocks the tables"),
+    ("55000", "replica identity", Meaning::Unfit, "restore their primary keys"),
+    ("57P", "", Meaning::Gone, "try again, or list all hosts in the URL"),
+    ("0A 21 22 23 42 P0", "", Meaning::Unfit, "run 'dblock doctor'"),
+];
+
+impl Fault {
+    pub(super) fn code(&self) -> Option<&str> {
+        match self {
+            Self::Sent(error) => Some(&error.code),
+            _ => None,
+        }
+    }
+
+    /// Explains a failed packet. Only an ordinary error `before_commit` proves a rollback: a
+    /// session that ends may take unsent results with it.
+    pub(super) fn in_exchange(&self, server: &Server, before_commit: bool) -> StoreError {
+        match self {
+            Self::Io(error) => net::lost(server, error),
+            Self::Invalid => Unavailable(format!(
+                "{server} sent an invalid response; check any proxy in between"
+            )),
+            Self::Sent(error) if before_commit && !error.is_fatal => error.explain(server),
+            Self::Sent(error) => Unavailable(error.explain(server).to_string()),
+            Self::Unconfirmed(ServerError { message, code, .. }) => Unavailable(format!(
+                "{server} has not confirmed a commit: {message} ({code}); check its synchronous \
+                 standbys"
+            )),
+            Self::Unsuitable(why) => Denied(format!("{server} {why}")),
+        }
+    }
+
+    /// Explains a failed login. Whatever the error is, nothing was changed.
+    pub(super) fn at_login(&self, server: &Server) -> Failure {
+        let error = match self {
+            Self::Io(error) => net::at_login(server, error),
+            Self::Invalid | Self::Unconfirmed(_) => Unreachable(format!(
+                "the service at {server} does not speak the PostgreSQL protocol, whose port is \
+                 usually 5432"
+            )),
+            Self::Sent(error @ ServerError { message, code, .. }) => match error.explain(server) {
+                Unavailable(text) => Unreachable(text),
+                Schema(_) => Denied(format!(
+                    "{server} refuses: {message} ({code}); check the URL"
+                )),
+                other => other,
+            },
+            Self::Unsuitable(why) => Denied(format!("{server} {why}")),
+        };
+        let cause = match self {
+            Self::Io(error) => FailureKind::of(error),
+            Self::Sent(error) if error.look_up().0 == Meaning::Full => FailureKind::Full,
+            _ => FailureKind::Other,
+        };
+        Failure { error, cause }
+    }
+}

@@ -1,0 +1,321 @@
+//! A connection that reconnects by itself. All statements go through it.
+
+use std::fmt;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use super::database::Database;
+use super::fault::Fault;
+use super::login;
+use super::packet::{Exchange, Packet, Progress, StatementResult};
+use super::protocol::{Connection, SessionKey};
+use crate::store::StoreError::{self, Denied, ReadOnly, Schema, Transient, Unavailable};
+use crate::store::net::{self, Dial, Dialer, Server};
+use crate::store::sql::Result;
+use crate::store::{Canceller, Connected, Limits};
+use crate::system::clock;
+
+/// The connections in use and their limit, for the server, the database and the role. Needs no
+/// privilege.
+const ROOM: &str = "\
+    SELECT sum(numbackends) AS used, current_setting('max_connections')::int AS most \
+    FROM pg_stat_database \
+    UNION ALL SELECT pg_stat_get_db_numbackends(oid), datconnlimit FROM pg_database \
+    WHERE datname=current_database() AND datconnlimit>=0 \
+    UNION ALL SELECT (SELECT count(*) FROM pg_stat_activity WHERE usename=rolname), rolconnlimit \
+    FROM pg_roles WHERE rolname=session_user AND rolconnlimit>=0";
+
+/// Why a sleep has ended.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Woken {
+    Notified,
+    TimedOut,
+    Cancelled,
+}
+
+#[derive(Debug)]
+pub(super) struct Link {
+    database: Database,
+    dialer: Dialer,
+    open: Option<Connection>,
+    /// Why [`Self::prepare`] failed, until a call has returned it.
+    early_error: Option<StoreError>,
+    /// Known from the first packet on a connection.
+    is_pooled: Option<bool>,
+    shared: Arc<SharedActivity>,
+}
+
+impl fmt::Display for Link {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.database.server.fmt(f)
+    }
+}
+
+impl Link {
+    pub(super) fn new(database: Database, limits: Limits) -> Self {
+        Self {
+            dialer: Dialer::new(database.server.clone(), limits),
+            database,
+            open: None,
+            early_error: None,
+            is_pooled: None,
+            shared: Arc::default(),
+        }
+    }
+
+    pub(super) fn database(&self) -> &Database {
+        &self.database
+    }
+
+    pub(super) fn canceller(&self) -> Box<dyn Canceller> {
+        Box::new(LinkCanceller {
+            server: self.database.server.clone(),
+            limit: self.dialer.limits.connect,
+            sleep: self.dialer.canceller(),
+            shared: Arc::clone(&self.shared),
+        })
+    }
+
+    pub(super) fn take_connected(&mut self) -> Option<Connected> {
+        self.dialer.take_connected()
+    }
+
+    pub(super) fn set_holding(&mut self, is_holding: bool) {
+        self.dialer.is_holding = is_holding;
+    }
+
+    /// Connects ahead of the first call. That call returns any error, so that a wrong password
+    /// is not tried twice and a silent server is not waited for twice.
+    pub(super) fn prepare(&mut self) {
+        match self.take_connection() {
+            Ok(open) => self.open = Some(open),
+            Err(error) => self.early_error = Some(error),
+        }
+    }
+
+    /// Returns whether a pool is in between, so that nothing may rely on the session. A pool
+    /// invents the process id that it reports at the login.
+    pub(super) fn is_pooled(&mut self) -> Result<bool> {
+        if self.is_pooled.is_none() {
+            self.ask("SELECT 1")?;
+        }
+        Ok(self.is_pooled != Some(false))
+    }
+
+    /// Returns whether an idle connection is in nobody's way. Behind a pool the server's numbers
+    /// do not tell.
+    pub(super) fn has_room(&mut self) -> Result<bool> {
+        let limits = self.ask_if_possible(ROOM)?.unwrap_or_default();
+        let rooms = limits.read(|row| Ok(net::has_room(row.number("used")?, row.number("most")?)));
+        Ok(!rooms?.contains(&false) || self.is_pooled()?)
+    }
+
+    /// Closes a lease's connection until its next renewal if the server has little room. This is
+    /// decided once: a server that fills up is the worst moment to give up a connection.
+    pub(super) fn rest(&mut self) {
+        if self.open.is_none() || !self.dialer.may_part() {
+            return;
+        }
+        if self.dialer.stays_connected.is_none() {
+            self.dialer.stays_connected = self.has_room().ok();
+        }
+        if self.dialer.stays_connected == Some(false) {
+            self.part();
+        }
+    }
+
+    /// Closes the connection until the next statement.
+    pub(super) fn part(&mut self) {
+        self.open = None;
+    }
+
+    pub(super) fn exchange(&mut self, packet: &Packet) -> Exchange {
+        let mut open = match self.take_connection() {
+            Ok(open) => open,
+            Err(error) => return Exchange::failed(error),
+        };
+        let (limit, mut results) = (open.call, Vec::new());
+        open.stream.set_deadline(clock::now() + limit);
+        self.shared.lock().running = Some(Arc::new(open.key.clone()));
+        let sent = open.query(&packet.text(limit), &mut results);
+        self.shared.lock().running = None;
+
+        let (mut exchange, progress) = packet.sort(results);
+        if let Some(process) = exchange.process {
+            self.is_pooled = Some(process != open.key.process);
+        }
+        self.open = open.is_ready.then_some(open);
+        let incomplete = (progress != Progress::Complete).then_some(Fault::Invalid);
+        match sent.err().or(incomplete) {
+            None => self.dialer.succeeded(),
+            Some(fault) => {
+                exchange.code = fault.code().map(str::to_owned);
+                exchange.error = Some(self.recover(&fault, progress));
+            }
+        }
+        exchange
+    }
+
+    /// Executes statements in one transaction.
+    pub(super) fn exchange_all(&mut self, statements: &[String]) -> Result<Vec<StatementResult>> {
+        let mut packet = Packet::default();
+        packet.extend(statements.iter().cloned());
+        let mut exchange = self.exchange(&packet);
+        let results = exchange.committed.pop().unwrap_or_default();
+        exchange.error.map_or(Ok(results), Err)
+    }
+
+    pub(super) fn ask(&mut self, statement: impl Into<String>) -> Result<StatementResult> {
+        let mut results = self.exchange_all(&[statement.into()])?;
+        Ok(results.pop().unwrap_or_default())
+    }
+
+    /// Sends a query that the role may lack the privilege for, or the server may not support.
+    pub(super) fn ask_if_possible(
+        &mut self,
+        query: impl Into<String>,
+    ) -> Result<Option<StatementResult>> {
+        match self.ask(query) {
+            Err(Denied(_) | Schema(_) | Transient(_)) => Ok(None),
+            other => other.map(Some),
+        }
+    }
+
+    /// Waits for a notification, which may have come during an earlier exchange. Without a
+    /// session of its own, the link merely pauses.
+    pub(super) fn sleep(&mut self, limit: Duration) -> Result<Woken> {
+        let Some(mut open) = self.open.take_if(|_| self.is_pooled == Some(false)) else {
+            return Ok(self.shared.pause(limit));
+        };
+        open.stream.set_deadline(clock::now() + limit);
+        let woken = match self
+            .dialer
+            .sleep(&mut open, |open| Ok(open.notification()))?
+        {
+            None => return Ok(Woken::Cancelled),
+            Some(Ok(())) => Woken::Notified,
+            Some(Err(Fault::Io(error))) if net::is_timeout(&error) => Woken::TimedOut,
+            // idle_session_timeout: the next packet connects again.
+            Some(Err(fault)) if fault.code() == Some("57P05") => return Ok(Woken::TimedOut),
+            Some(Err(fault)) => return Err(self.recover(&fault, Progress::Unknown)),
+        };
+        self.open = Some(open);
+        Ok(woken)
+    }
+
+    fn take_connection(&mut self) -> Result<Connection> {
+        if let Some(mut open) = self.open.take()
+            && open.is_alive()
+        {
+            return Ok(open);
+        }
+        self.early_error.take().map_or(Ok(()), Err)?;
+        self.is_pooled = None;
+        self.dialer.begin(self.dialer.is_holding);
+        let open = self
+            .dialer
+            .connect(|dial| login::connect(&self.database, dial))?;
+        if let Some(report) = &mut self.dialer.report {
+            report.encrypted = open.key.is_encrypted;
+        }
+        Ok(open)
+    }
+
+    /// Gives up the connection and its host if the fault calls for it. A single host's name may
+    /// lead to the new primary next time.
+    fn recover(&mut self, fault: &Fault, progress: Progress) -> StoreError {
+        let host = self.database.server.only(self.dialer.host());
+        match fault.in_exchange(&host, progress == Progress::BeforeCommit) {
+            error @ (ReadOnly(_) | Unavailable(_)) => {
+                self.part();
+                self.dialer.fail_over(error)
+            }
+            error => error,
+        }
+    }
+}
+
+/// What a link shares with its cancellers.
+#[derive(Debug, Default)]
+struct SharedActivity {
+    activity: Mutex<Activity>,
+    cancelled: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct Activity {
+    /// The session that is executing a packet. Each packet has its own allocation.
+    running: Option<Arc<SessionKey>>,
+    /// Permanent, because the cancellation may come before the pause.
+    is_cancelled: bool,
+}
+
+impl SharedActivity {
+    fn lock(&self) -> MutexGuard<'_, Activity> {
+        self.activity.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn pause(&self, limit: Duration) -> Woken {
+        let goes_on = |activity: &mut Activity| !activity.is_cancelled;
+        match self
+            .cancelled
+            .wait_timeout_while(self.lock(), limit, goes_on)
+        {
+            Ok((_, wait)) if wait.timed_out() => Woken::TimedOut,
+            _ => Woken::Cancelled,
+        }
+    }
+}
+
+#[derive(Debug)]
+struct LinkCanceller {
+    server: Server,
+    limit: Duration,
+    sleep: Box<dyn Canceller>,
+    shared: Arc<SharedActivity>,
+}
+
+impl Canceller for LinkCanceller {
+    fn cancel(&self) {
+        let running = self.shared.lock().running.clone();
+        self.shared.lock().is_cancelled = true;
+        self.shared.cancelled.notify_all();
+        self.sleep.cancel();
+        running.and_then(|key| self.interrupt(&key));
+    }
+}
+
+impl LinkCanceller {
+    /// Sends cancel requests: a server ignores one that overtakes its packet. Returns `None` as
+    /// soon as the packet has ended or the server is out of reach.
+    fn interrupt(&self, key: &Arc<SessionKey>) -> Option<()> {
+        let is_same = |running: &Arc<_>| Arc::ptr_eq(running, key);
+        let running = || Some(self.shared.lock()).filter(|it| it.running.iter().any(is_same));
+        let dial = Dial {
+            server: &self.server,
+            peer: key.peer.clone(),
+            host: 0,
+            deadline: clock::now() + self.limit,
+            call: self.limit,
+        };
+        for _ in 0..5 {
+            drop(running()?);
+            let mut second = Connection::new(dial.open_plain().ok()?, &dial);
+            if key.is_encrypted {
+                second
+                    .ask_for_tls(&dial)
+                    .ok()
+                    .filter(|()| second.key.is_encrypted)?;
+            }
+            // While this is held, the link cannot send a next packet for the request to hit.
+            let held = running()?;
+            second
+                .stream
+                .set_deadline(clock::now() + Duration::from_millis(800));
+            second.cancel(key);
+            drop(held);
+            clock::pause(Duration::from_millis(100));
+        }
+        Some(())
+    }
+}

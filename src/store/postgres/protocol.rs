@@ -1,0 +1,235 @@
+//! The messages on a connection: queries in text, their results, and notifications.
+
+use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::mem;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use fallible_iterator::FallibleIterator as _;
+use postgres_protocol::message::backend::{DataRowBody, Header, Message};
+use postgres_protocol::message::frontend;
+
+use super::fault::{Fault, ServerError, invalid};
+use super::packet::{Record, StatementResult};
+use crate::store::net::{Dial, Peer, Stream};
+use crate::system::clock;
+
+/// Longest message in bytes. The text of another protocol reads as a far longer one.
+const LONGEST: usize = 8 << 20;
+/// The time limit for what should need no waiting.
+const MOMENT: Duration = Duration::from_millis(100);
+/// The OID of the type.
+const BOOLEAN: u32 = 16;
+
+/// Identifies a session to its server, for a cancel request.
+#[derive(Clone, Debug)]
+pub(super) struct SessionKey {
+    pub(super) peer: Peer,
+    pub(super) is_encrypted: bool,
+    pub(super) process: i32,
+    pub(super) secret: i32,
+}
+
+#[derive(Debug)]
+pub(super) struct Connection {
+    pub(super) stream: Stream,
+    pub(super) key: SessionKey,
+    /// The time limit of an exchange.
+    pub(super) call: Duration,
+    /// Whether the server awaits a query, outside any transaction.
+    pub(super) is_ready: bool,
+    input: BytesMut,
+    is_notified: bool,
+}
+
+impl Connection {
+    pub(super) fn new(stream: Stream, dial: &Dial<'_>) -> Self {
+        Self {
+            stream,
+            key: SessionKey {
+                peer: dial.peer.clone(),
+                is_encrypted: false,
+                process: 0,
+                secret: 0,
+            },
+            call: dial.call,
+            is_ready: false,
+            input: BytesMut::new(),
+            is_notified: false,
+        }
+    }
+
+    /// Switches to TLS if the server offers it.
+    pub(super) fn ask_for_tls(&mut self, dial: &Dial<'_>) -> Result<(), Fault> {
+        self.send_fixed(frontend::ssl_request)?;
+        // Exactly one byte: more plain text must not be read as if it had come through TLS.
+        let mut answer = [0];
+        self.stream.read_exact(&mut answer)?;
+        match &answer {
+            b"S" => self
+                .stream
+                .set_tls(dial.server.tls.client(&dial.peer, false)?),
+            b"N" => {}
+            b"E" => Err(io::Error::other(
+                "it accepts no connection now; see its log",
+            ))?,
+            _ => return Err(Fault::Invalid),
+        }
+        self.key.is_encrypted = self.stream.is_encrypted();
+        Ok(())
+    }
+
+    pub(super) fn send(
+        &mut self,
+        encode: impl FnOnce(&mut BytesMut) -> io::Result<()>,
+    ) -> Result<(), Fault> {
+        let mut output = BytesMut::new();
+        let why = "accepts no text with a NUL character; remove it";
+        encode(&mut output).map_err(|_| Fault::Unsuitable(why.into()))?;
+        self.is_ready = false;
+        self.stream.write_all(&output)?;
+        Ok(self.stream.flush()?)
+    }
+
+    fn send_fixed(&mut self, encode: impl FnOnce(&mut BytesMut)) -> Result<(), Fault> {
+        self.send(|output| {
+            encode(output);
+            Ok(())
+        })
+    }
+
+    /// Returns the next message, unless it is an error.
+    pub(super) fn receive(&mut self) -> Result<Message, Fault> {
+        let message = loop {
+            // The library would reserve any length that a header names.
+            let header = Header::parse(&self.input).map_err(invalid)?;
+            if header.is_some_and(|header| header.len() as usize > LONGEST) {
+                return Err(Fault::Invalid);
+            }
+            if let Some(message) = Message::parse(&mut self.input).map_err(invalid)? {
+                break message;
+            }
+            let mut chunk = [0; 16 << 10];
+            match self.stream.read(&mut chunk)? {
+                0 => return Err(Fault::Io(ErrorKind::UnexpectedEof.into())),
+                length => self.input.extend_from_slice(&chunk[..length]),
+            }
+        };
+        match &message {
+            Message::ErrorResponse(body) => Err(Fault::Sent(ServerError::read(body.fields())?))?,
+            Message::ReadyForQuery(body) => self.is_ready = body.status() == b'I',
+            Message::NotificationResponse(_) => self.is_notified = true,
+            _ => {}
+        }
+        Ok(message)
+    }
+
+    /// Sends statements, and reads their results up to the first error.
+    pub(super) fn query(
+        &mut self,
+        text: &str,
+        results: &mut Vec<StatementResult>,
+    ) -> Result<(), Fault> {
+        self.send(|output| frontend::query(text, output))?;
+        let read = self.read_results(results);
+        if matches!(&read, Err(Fault::Sent(error)) if !error.is_fatal) {
+            // If this fails, the connection is not ready, and the first error still stands.
+            self.read_results(&mut Vec::new()).ok();
+        }
+        read
+    }
+
+    fn read_results(&mut self, results: &mut Vec<StatementResult>) -> Result<(), Fault> {
+        let (mut names, mut types) = (Arc::default(), Vec::new());
+        let (mut rows, mut warning) = (Vec::new(), None);
+        loop {
+            match self.receive()? {
+                Message::RowDescription(body) => {
+                    let columns = body
+                        .fields()
+                        .map(|it| Ok((it.name().to_owned(), it.type_oid())));
+                    let columns: (Vec<_>, _) = columns.unzip().map_err(invalid)?;
+                    (names, types) = (columns.0.into(), columns.1);
+                }
+                Message::DataRow(body) => rows.push(Record {
+                    names: Arc::clone(&names),
+                    values: values(&body, &types).ok_or(Fault::Invalid)?,
+                }),
+                Message::NoticeResponse(body) => {
+                    let notice = ServerError::read(body.fields())?;
+                    warning = warning.or(notice.is_warning.then_some(notice));
+                }
+                Message::CommandComplete(body) => {
+                    let tag = body.tag().map_err(invalid)?;
+                    if let ("COMMIT", Some(warning)) = (tag, warning.take()) {
+                        return Err(Fault::Unconfirmed(warning));
+                    }
+                    let count = tag.rsplit(' ').next().and_then(|count| count.parse().ok());
+                    let (affected, rows) = (count.unwrap_or(0), mem::take(&mut rows));
+                    results.push(StatementResult { affected, rows });
+                }
+                Message::ReadyForQuery(_) => return Ok(()),
+                Message::NotificationResponse(_)
+                | Message::ParameterStatus(_)
+                | Message::EmptyQueryResponse => {}
+                _ => return Err(Fault::Invalid),
+            }
+        }
+    }
+
+    /// Waits for a notification, unless one has come since the last wait.
+    pub(super) fn notification(&mut self) -> Result<(), Fault> {
+        while !mem::take(&mut self.is_notified) {
+            self.receive()?;
+        }
+        Ok(())
+    }
+
+    /// Reads what has arrived since the last exchange. A server that ends an idle session sends
+    /// an error first, which would otherwise make the outcome of the next packet unknown.
+    pub(super) fn is_alive(&mut self) -> bool {
+        self.stream.set_deadline(clock::now() + MOMENT);
+        while self.stream.has_input() {
+            if self.receive().is_err() {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Sends a cancel request in place of a login. The server hangs up once it has passed it on.
+    pub(super) fn cancel(mut self, key: &SessionKey) {
+        let sent =
+            self.send_fixed(|output| frontend::cancel_request(key.process, key.secret, output));
+        sent.and_then(|()| self.receive()).ok();
+    }
+}
+
+fn values(row: &DataRowBody, types: &[u32]) -> Option<Vec<Option<String>>> {
+    let ranges: Vec<_> = row.ranges().collect().ok()?;
+    let text = |(range, kind): (Option<std::ops::Range<usize>>, &u32)| {
+        let bytes = row.buffer().get(range?)?;
+        Some(match *kind {
+            BOOLEAN => u8::from(bytes == b"t").to_string(),
+            _ => String::from_utf8_lossy(bytes).into_owned(),
+        })
+    };
+    (ranges.len() == types.len()).then(|| ranges.into_iter().zip(types).map(text).collect())
+}
+
+impl AsMut<Stream> for Connection {
+    fn as_mut(&mut self) -> &mut Stream {
+        &mut self.stream
+    }
+}
+
+/// Says goodbye, or the server would log a broken connection.
+impl Drop for Connection {
+    fn drop(&mut self) {
+        if self.is_ready {
+            self.stream.set_deadline(clock::now() + MOMENT);
+            self.send_fixed(frontend::terminate).ok();
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! The URLs of libpq, and what other clients and hosted services add to them. Pure.
+
+use crate::store::Field::{self, Database, Host, Lock, Port, SslCa, SslCert, SslKey, SslMode};
+use crate::store::net::{UrlSyntax, decode, parse_pair, parse_port, split};
+use crate::store::{Secret, UrlError, UrlFields};
+
+pub(super) const URL: UrlSyntax = UrlSyntax {
+    form: "postgres://USER@HOST[:PORT]/DATABASE",
+    port: 5432,
+    parameters: &[Host, Port, SslMode, SslCa, SslCert, SslKey, Lock],
+};
+
+/// Parameters that change neither the server nor the security of a connection.
+const IGNORED: &str = "clientencoding connectionlimit currentschema fallbackapplicationname \
+    keepalives keepalivescount keepalivesidle keepalivesinterval loadbalancehosts pgbouncer pool \
+    poolmaxconns pooltimeout preparethreshold schema searchpath sslnegotiation supa tcpkeepalive \
+    tcpusertimeout timezone uselibpqcompat";
+
+pub(super) fn read(rest: &str) -> Result<UrlFields, UrlError> {
+    parse(rest).map_err(UrlError::new)
+}
+
+/// Reads what is particular to PostgreSQL, and leaves the rest to the common parser. A later
+/// value replaces an earlier one.
+fn parse(rest: &str) -> Result<UrlFields, String> {
+    let [login, hosts, path, query] = split(rest)?;
+    let (mut own, mut others) = (place(hosts)?, Vec::new());
+    let mut named_hosts = Vec::new();
+    for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+        let (name, value) = parse_pair(pair)?;
+        match (&*name.to_ascii_lowercase().replace(['-', '_'], ""), &*value) {
+            ("host", _) => named_hosts.push(value),
+            ("port", _) => own.push((Port, value)),
+            ("dbname", _) => own.push((Database, value)),
+            ("sslmode", _) => own.push((SslMode, value)),
+            // JDBC's meaning is the strictest. It yields to sslmode.
+            ("ssl", "true") => own.insert(0, (SslMode, "verify-full".into())),
+            ("ssl", "false") => own.insert(0, (SslMode, "disable".into())),
+            ("ssl", _) => own.insert(0, (SslMode, value)),
+            ("targetsessionattrs" | "targetservertype", "read-write" | "primary" | "master") => {}
+            ("targetsessionattrs" | "targetservertype", _) => {
+                return Err(format!(
+                    "locks need the primary: set {name}=primary, or remove it"
+                ));
+            }
+            ("gssencmode", "disable" | "prefer") => {}
+            (name, _) if IGNORED.split(' ').any(|ignored| ignored == name) => {}
+            _ => others.push(pair),
+        }
+    }
+    own.push((Host, named_hosts.join(",")));
+    own.retain(|(_, text)| !text.is_empty());
+    own.iter()
+        .try_for_each(|(_, text)| Secret::rule_out(text))?;
+    // The common parser only checks the hosts, and knows no port without one.
+    let stand_in = if hosts.starts_with(':') { "h" } else { "" };
+    let common = format!("//{login}@{stand_in}{hosts}/{path}?{}", others.join("&"));
+    let mut fields = URL.read(&common).map_err(|error| error.to_string())?;
+    fields.retain(|(field, _)| *field != Host);
+    Ok([fields, own].concat())
+}
+
+/// Separates a single host from its port, because a parameter may replace either.
+fn place(hosts: &str) -> Result<Vec<(Field, String)>, String> {
+    let parts = hosts.rsplit_once(':');
+    let parts = parts.filter(|(host, port)| !host.contains(',') && parse_port(port).is_some());
+    let (host, port) = parts.unwrap_or((hosts, ""));
+    Ok(vec![(Host, decode(host)?), (Port, port.to_owned())])
+}

@@ -1,0 +1,133 @@
+//! Something other than a proper PostgreSQL answers on the port.
+
+use std::io::{Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
+use std::thread;
+
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+
+use crate::support::certificates::Authority;
+use crate::support::dblock::{Dblock, Output};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
+
+/// Runs a job against a server that accepts one connection, and returns what that has heard.
+fn answered_by(query: &str, serve: impl FnOnce(TcpStream) -> Vec<u8> + Send) -> (Output, String) {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let address = listener.local_addr().expect("an address");
+    thread::scope(|scope| {
+        let serving = scope.spawn(|| {
+            let (client, _) = listener.accept().expect("a client");
+            client.set_read_timeout(Some(wait::LIMIT)).expect("a limit");
+            serve(client)
+        });
+        let output = Dblock::unconfigured()
+            .env(
+                "DBLOCK_URL",
+                format!("postgres://jobs@{address}/ops?{query}"),
+            )
+            .env(PASSWORD_VARIABLE, PASSWORD)
+            .args(["run", "--key", "k", "--", "true"])
+            .run();
+        // Ends the thread if dblock has not connected.
+        drop(TcpStream::connect(address));
+        let heard = serving.join().expect("a thread");
+        (output, String::from_utf8_lossy(&heard).into_owned())
+    })
+}
+
+fn told(query: &str, script: &[u8]) -> Output {
+    let (output, heard) = answered_by(query, |mut client| {
+        let mut heard = Vec::new();
+        client
+            .write_all(script)
+            .and_then(|()| client.read_to_end(&mut heard))
+            .ok();
+        heard
+    });
+    assert!(
+        !heard.contains(PASSWORD) && !heard.contains("SELECT"),
+        "{heard}"
+    );
+    output
+}
+
+/// Frames messages, each given as its tag and its body.
+fn messages(all: &[&str]) -> Vec<u8> {
+    let frame = |text: &&str| {
+        let (tag, body) = text.as_bytes().split_at(1);
+        [tag, &(body.len() as u32 + 4).to_be_bytes(), body].concat()
+    };
+    all.iter().flat_map(frame).collect()
+}
+
+const OK: &str = "R\0\0\0\0";
+
+#[test]
+fn another_protocol_is_named() {
+    for greeting in [
+        "J\0\0\0\n8.4.0\0abcdefgh",
+        "HTTP/1.1 400 Bad Request\r\n",
+        "-ERR unknown\r\n",
+    ] {
+        for query in ["", "sslmode=disable"] {
+            told(query, greeting.as_bytes())
+                .code(69)
+                .one_line(&["PostgreSQL protocol", "5432"]);
+        }
+    }
+    told("connect_timeout=1", b"")
+        .code(69)
+        .one_line(&["no answer in time", "check the port"]);
+}
+
+#[test]
+fn an_unfit_server_gets_neither_password_nor_statement() {
+    for (script, words) in [
+        (&["R\0\0\0\x03"][..], "plain text"),
+        (&["R\0\0\0\x07"], "GSSAPI"),
+        (&["R\0\0\0\nOAUTHBEARER\0\0"], "OAuth"),
+        (&["R\0\0\0\nSCRAM-SHA-256\0\0", OK, "ZI"], "did not prove"),
+        (&[OK, "Scrdb_version\0v25\0", "ZI"], "CockroachDB"),
+        (
+            &[OK, "Sserver_version\x0015.2-YB-2025\0", "ZI"],
+            "YugabyteDB",
+        ),
+    ] {
+        told("sslmode=disable", &messages(script))
+            .code(78)
+            .one_line(&[words]);
+    }
+    let welcome = |tls: &[u8]| [tls, &messages(&[OK, "ZI"])].concat();
+    told("channel_binding=require", &welcome(b"N"))
+        .code(78)
+        .one_line(&["channel binding"]);
+    told("sslmode=require", &welcome(b"S"))
+        .code(78)
+        .one_line(&["not TLS"]);
+}
+
+/// Channel binding would accept a copy of the real server's certificate.
+#[test]
+fn a_certificate_without_its_key_is_refused_even_if_any_would_do() {
+    let [shown, own] = ["a", "b"].map(|name| Authority::new(name).issue(name, &[]));
+    let chain = CertificateDer::from_pem_slice(shown.chain.as_bytes()).expect("a certificate");
+    let key = PrivateKeyDer::from_pem_slice(own.key.as_bytes()).expect("a key");
+    let key = rustls::crypto::ring::sign::any_supported_type(&key).expect("a key");
+    let pair = SingleCertAndKey::from(CertifiedKey::new(vec![chain], key));
+    let config = rustls::ServerConfig::builder().with_no_client_auth();
+    let config = Arc::new(config.with_cert_resolver(Arc::new(pair)));
+    let (output, heard) = answered_by("sslmode=require&channel_binding=require", |mut client| {
+        client.read_exact(&mut [0; 8]).expect("a request for TLS");
+        client.write_all(b"S").expect("a client");
+        let (tls, mut heard) = (rustls::ServerConnection::new(config), Vec::new());
+        rustls::StreamOwned::new(tls.expect("TLS"), client)
+            .read_to_end(&mut heard)
+            .ok();
+        heard
+    });
+    assert_eq!(heard, "");
+    output.code(78).one_line(&["its certificate"]);
+}
