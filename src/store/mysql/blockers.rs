@@ -1,9 +1,9 @@
 //! The sessions that block dblock's tables.
 
 use super::examine::{SESSIONS, SESSIONS_OF_MYSQL, cell};
-use super::fault::quote;
 use super::link::Link;
 use crate::store::StoreError;
+use crate::store::net::quote;
 
 /// Where a server shows its locks on rows, on tables, and on everything (FLUSH TABLES WITH READ
 /// LOCK). In the SQL, `b` is the blocking transaction, and `p` its session.

@@ -7,7 +7,7 @@ use super::link::Link;
 use super::packet::StatementResult;
 use super::schema::{self, HISTORY, LOCKS};
 use super::sql::NOW;
-use crate::store::{Finding, StoreError};
+use crate::store::{Finding, StoreError, sql};
 
 /// The table of sessions that every server has. MySQL cannot read it (error 3854)
 /// while any session sends a four-byte character.
@@ -40,28 +40,7 @@ pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>, StoreError> {
     }
     let looked = schema::look(link);
     let looked = looked.and_then(|missing| schema::check_tokens(link).map(|()| missing.advice()));
-    findings.push(match looked {
-        Ok(None) => Finding::fine("schema", "the tables are up to date"),
-        Ok(Some(text)) => Finding::warning(
-            "schema",
-            text,
-            "locks work without these columns, but their data is not recorded",
-            "run 'dblock init' with an account that may alter tables",
-        ),
-        Err(StoreError::Schema(text)) => Finding::failure(
-            "schema",
-            text,
-            "dblock refuses all locks, because they might not exclude",
-            "run 'dblock init' with an account that may create and alter tables",
-        ),
-        Err(error) if error.may_pass() => Finding::warning(
-            "schema",
-            error.to_string(),
-            "the tables could not be checked",
-            "see the other findings, and run 'dblock doctor' again",
-        ),
-        Err(error) => return Err(error),
-    });
+    findings.push(sql::schema_finding(looked)?);
     Ok(findings)
 }
 

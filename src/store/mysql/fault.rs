@@ -10,23 +10,9 @@ use super::session::PRESET_CLOCK;
 use crate::store::StoreError::{
     self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
 };
-use crate::store::net::{self, Failure, FailureKind, Server, Site, TlsFault, is_timeout};
+use crate::store::net::{self, Failure, FailureKind, Server, Site, TlsFault, is_timeout, quote};
 
 const ACCESS_DENIED: u16 = 1045;
-
-/// Longest quotation, in characters.
-const LONGEST: usize = 300;
-
-/// Returns a server's text as part of one line.
-pub(super) fn quote(text: &str) -> String {
-    let words = text.split(|c: char| c.is_whitespace() || c.is_control());
-    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
-    let mut line = words.join(" ");
-    if let Some((end, _)) = line.char_indices().nth(LONGEST) {
-        line.replace_range(end.., "...");
-    }
-    line
-}
 
 /// Returns the error if it is the server's own.
 pub(super) fn sent(error: &Error) -> Option<&MySqlError> {
@@ -184,15 +170,4 @@ fn password_advice(server: &Server, encrypted: bool) -> String {
         _ => return "; check the user and the password".to_owned(),
     };
     format!("; if the password is right, the account may require {requirement}")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_quotation_is_one_short_line() {
-        assert_eq!(quote(" UPDATE t\r\n\tSET\x1b a\n"), "UPDATE t SET a");
-        assert_eq!(quote(&"ä".repeat(999)), "ä".repeat(LONGEST) + "...");
-    }
 }

@@ -1,7 +1,5 @@
 //! The statements about the history that are particular to MySQL.
 
-use std::time::Duration;
-
 use super::link::Link;
 use super::packet::Packet;
 use super::schema::{HISTORY, Missing};
@@ -43,10 +41,4 @@ pub(super) fn keep_output(link: &mut Link, grant: &Grant, output: &str) -> Resul
         return Err(StoreError::Schema(text.to_owned()));
     }
     exchange.answer(update).map(drop)
-}
-
-/// Returns `keep` if it is this call's turn to delete old rows. One call in 16 deletes a
-/// batch, which outpaces the growth and costs the others nothing.
-pub(super) fn turn_to_trim(keep: Option<Duration>) -> Option<Duration> {
-    keep.filter(|_| fastrand::u8(..16) == 0)
 }

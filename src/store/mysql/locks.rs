@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
+use super::link::Link;
 use super::packet::StatementResult;
 use super::schema::{LOCKS, Missing};
 use super::sql::{NOW, SQL, assertion, read};
-use crate::lock::{
-    BLOCK_SLOT, Claimant, Grant, Holder, Key, Kind, Now, Owner, Request, Revive, Row, SCHEDULE_SLOT,
-};
-use crate::store::sql::{Assignment, Columns, Result, assign};
+use crate::lock::{Claimant, Grant, Holder, Key, Now, Owner, Request, Revive, Row, SCHEDULE_SLOT};
+use crate::store::sql::{Assignment, Result, Schedules, read_now, read_row};
 
 /// The error number of a counter that has run out: ER_AUTOINC_READ_FAILED. Two
 /// clients that use the counter at the same time may get it as well.
@@ -37,7 +36,7 @@ pub(super) fn take(request: &Request, missing: &Missing) -> [String; 3] {
 }
 
 fn acquired_now() -> Assignment {
-    ("acquired_at", "UTC_TIMESTAMP(3)".to_owned())
+    ("acquired_at", Link::ACQUIRED_NOW.to_owned())
 }
 
 /// Inserts a row unless the slot has one. The form with SELECT raises the server's counter
@@ -50,47 +49,22 @@ fn insert_once(row: Vec<Assignment>) -> String {
 
 /// Inserts or updates the block of a key.
 pub(super) fn block(key: &Key, length: Option<Duration>, by: &Claimant) -> String {
-    let until = length.map(|length| format!("{NOW}+{}", SQL.millis(length)));
-    let mut row = SQL.holder_columns((key, BLOCK_SLOT), &Owner::generate(), Kind::Block, by);
-    row.extend([
-        acquired_now(),
-        ("ttl_ms", "0".to_owned()),
-        ("slots", "0".to_owned()),
-        ("state", "'blocked'".to_owned()),
-        ("expire_at", until.unwrap_or(i64::MAX.to_string())),
-    ]);
-    // Key and slot stay the same.
-    SQL.upsert(LOCKS, "lock_key,slot", &row, &assign(&row[2..]))
+    SQL.block(key, length, by, &[acquired_now()])
 }
 
-/// Writes the row of a schedule, unless somebody has changed it since it was `before`.
-pub(super) fn write_schedule(row: &Row, before: Option<&Row>) -> String {
-    let mut values = SQL.claimant_columns(&row.claimant);
-    values.extend([
-        ("ttl_ms", SQL.millis(row.ttl)),
-        // No version shows or obeys a block that has ended, and no `gc` deletes a row
-        // before `keep_until`, even one that knows no schedules.
-        ("state", "'blocked'".to_owned()),
-        ("expire_at", "0".to_owned()),
-        ("keep_until", i64::MAX.to_string()),
-    ]);
-    if before.is_none_or(|before| before.grant != row.grant) {
-        values.push(("owner_id", SQL.text(row.grant.owner.as_str())));
-        values.push(acquired_now());
+impl Schedules for Link {
+    const ACQUIRED_NOW: &str = "UTC_TIMESTAMP(3)";
+
+    fn schedule(&mut self, key: &Key) -> Result<(Option<Row>, Now)> {
+        let queries = [schedules(Some(key)), format!("SELECT {NOW} AS now_ms")];
+        let answers = self.exchange_all(&queries)?;
+        let row = read_as(&answers[0], |row, _| Some(row))?.pop();
+        Ok((row, read(&answers[1], read_now)?.pop().unwrap_or_default()))
     }
-    let Some(before) = before else {
-        values.extend([
-            ("lock_key", SQL.text(row.grant.key.as_str())),
-            ("slot", SCHEDULE_SLOT.to_string()),
-            ("token", row.grant.token.to_string()),
-            ("slots", "0".to_owned()),
-            ("kind", "'run'".to_owned()),
-        ]);
-        return insert_once(values);
-    };
-    let (changes, which) = (assign(&values), SQL.of_grant(&before.grant));
-    let note = SQL.optional(before.claimant.note.as_deref());
-    format!("UPDATE dblock_lock SET {changes} WHERE {which} AND note<=>{note}")
+
+    fn insert_once(row: Vec<Assignment>) -> String {
+        insert_once(row)
+    }
 }
 
 pub(super) fn delete(which: &str) -> String {
@@ -119,22 +93,7 @@ pub(super) fn schedules(key: Option<&Key>) -> String {
 
 /// Selects the lease of a slot if it expired without a release.
 pub(super) fn expired(key: &Key, slot: u16) -> String {
-    let is_expired = format!("state IN ('held','revoked') AND expire_at<={NOW}");
-    select(&format!("{} AND {is_expired}", SQL.of_slot(key, slot)))
-}
-
-pub(super) fn read_now(columns: &dyn Columns) -> Result<Now> {
-    let clock = columns.number("now_ms")?;
-    Ok(Now { clock, day: clock })
-}
-
-/// Reads a row, which may be obsolete, and the server's time.
-pub(super) fn read_row(columns: &dyn Columns) -> Result<(Row, Now)> {
-    let (now, acquired_at) = (read_now(columns)?, columns.optional("acquired_ms")?);
-    let mut row = columns.lock(acquired_at.unwrap_or(now.clock), acquired_at)?;
-    // Stays in range whatever another program has written.
-    row.expires_at = row.expires_at.max(0);
-    Ok((row, now))
+    select(&SQL.is_expired(key, slot))
 }
 
 /// Reads the rows that `view` accepts.
@@ -165,7 +124,7 @@ pub(in crate::store) fn fence(table: &str, grant: &Grant) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lock::{Terms, Ttl};
+    use crate::lock::{Kind, Terms, Ttl};
 
     /// What an operator reads in the server's log.
     #[test]

@@ -17,7 +17,7 @@ use super::fault;
 use super::protocol::Connection;
 use super::session::ROLLBACK;
 use super::sql::{lock_name, read};
-use crate::lock::{Grant, Holder, Key, State, Ttl};
+use crate::lock::{Grant, Key, Ttl};
 use crate::store::sql::Result;
 use crate::store::{Limits, StoreError};
 
@@ -117,19 +117,6 @@ impl RowLock {
             connection.query(&format!("DO RELEASE_LOCK({name})")).ok();
         }
     }
-}
-
-/// The remaining time reported for an expired lease whose slot is still locked.
-const OVERDUE: Duration = Duration::from_millis(500);
-
-/// Returns the rows of a key to somebody who cannot lock a slot: by the server's
-/// clock, its lease may have expired.
-pub(super) fn held(mut rows: Vec<Holder>, slot: u16) -> Vec<Holder> {
-    let expired = |row: &&mut Holder| row.grant.slot == slot && row.state == State::Expired;
-    if let Some(row) = rows.iter_mut().find(expired) {
-        (row.state, row.remaining) = (State::Held, OVERDUE);
-    }
-    rows
 }
 
 /// Sets up a session, and judges its server. The server ends a session that is silent for

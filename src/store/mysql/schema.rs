@@ -14,7 +14,7 @@ use std::sync::LazyLock;
 
 use super::link::Link;
 use super::packet::{Exchange, Handle, Packet, StatementResult};
-use crate::store::sql::Assignment;
+use crate::store::sql::{Assignment, statements};
 use crate::store::{Initialized, StoreError};
 
 /// The statements that create the tables.
@@ -181,20 +181,6 @@ impl Column {
     fn can_be_left_out(&self) -> bool {
         self.is_nullable() || ["DEFAULT", " AS "].iter().any(|word| self.has(word))
     }
-}
-
-/// Splits a schema file into statements, without comments.
-fn statements(schema: &str) -> Vec<String> {
-    let code: Vec<_> = schema
-        .lines()
-        .map(|line| line.split(" -- ").next().unwrap_or_default().trim_end())
-        .filter(|line| !line.starts_with("--"))
-        .collect();
-    code.join("\n")
-        .split(';')
-        .map(|statement| statement.trim().to_owned())
-        .filter(|statement| !statement.is_empty())
-        .collect()
 }
 
 /// Columns that tables of an earlier version lack, and that locks can do without.

@@ -12,6 +12,7 @@ use crate::store::sql::{Columns, Datum, Dialect, Result, Tables};
 pub(super) const NOW: &str = "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)";
 
 pub(super) const SQL: Dialect = Dialect {
+    prefix: "dblock_",
     now: NOW,
     clock: NOW,
     clock_restarts: false,

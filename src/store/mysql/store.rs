@@ -5,19 +5,19 @@ use std::time::Duration;
 
 use super::database::Database;
 use super::link::Link;
-use super::locks::{self, holders, read_as, read_row};
+use super::locks::{self, holders, read_as};
 use super::packet::{Exchange, Handle, Packet};
 use super::queue::{self, Queue};
-use super::row_lock::{self, RowLock};
+use super::row_lock::RowLock;
 use super::schema::{self, Missing};
 use super::sql::{ASSERTION_FAILED, NOW, SQL, read};
 use super::{blockers, doctor, examine, history};
 use crate::lock::rules::Rows;
 use crate::lock::{
     BLOCK_SLOT, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query,
-    Request, Revocation, Row, SCHEDULE_SLOT, Skip, Skips, State, Ttl, Waiter, logbook, schedule,
+    Request, Revocation, Row, SCHEDULE_SLOT, Skip, Skips, Ttl, Waiter, logbook, schedule,
 };
-use crate::store::sql::{self, Result, Tables};
+use crate::store::sql::{self, Result, Schedules, Tables, read_row};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
     Released, Renewed, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
@@ -216,49 +216,11 @@ impl MysqlStore {
             Err(_) if extended => return Ok(Renewed::Extended),
             Err(error) => return Err(error),
         };
-        // The rows decide: the lease may have been revoked right after it was
-        // extended.
-        let own = rows.iter().find(|row| row.grant == *grant);
-        if let Some(revocation) = own.and_then(|row| row.revocation.clone()) {
-            return Ok(Renewed::Revoked(revocation));
-        }
-        if extended && own.is_some() {
-            return Ok(Renewed::Extended);
-        }
-        // No row was changed, although we have a row that could have been: the
-        // servers that answered the two statements disagree. A released row that
-        // keeps its slot closed could not have been changed.
-        let contradicts = own.is_some_and(|row| match row.state {
-            State::Held => true,
-            State::Expired => revive == Revive::Allowed,
-            State::Revoked | State::Closing | State::Done | State::Blocked => false,
-        });
-        if contradicts {
-            return Err(StoreError::Unavailable(format!(
-                "the answers of {} contradict each other: is it a lagging replica?",
-                self.link
-            )));
-        }
-        Ok(Renewed::Lost(rows))
+        sql::renewed(grant, revive, extended, rows, &self.link)
     }
 
-    /// Applies a rule to the schedule of a key, without keeping a row locked meanwhile.
     fn change_schedule(&mut self, key: &Key, rule: impl FnOnce(&mut Rows, Now)) -> Result<()> {
-        let time = format!("SELECT {NOW} AS now_ms");
-        let queries = [locks::schedules(Some(key)), time];
-        let answers = self.link.exchange_all(&queries)?;
-        let before = read_as(&answers[0], |row, _| Some(row))?.pop();
-        let now = read(&answers[1], locks::read_now)?.pop();
-        let mut rows = Rows::from_iter(before.clone().map(|row| (SCHEDULE_SLOT, row)));
-        rule(&mut rows, now.unwrap_or_default());
-        let before = before.as_ref();
-        if let Some(row) = rows.get(&SCHEDULE_SLOT).filter(|row| Some(*row) != before)
-            && self.link.execute(&locks::write_schedule(row, before))? == 0
-        {
-            return Err(StoreError::Transient(format!(
-                "another host is changing the schedule of \"{key}\""
-            )));
-        }
+        self.link.change_schedule(key, rule)?;
         self.is_scheduled = false;
         Ok(())
     }
@@ -289,7 +251,7 @@ impl Store for MysqlStore {
         };
         if !row_lock.take(&request.key, request.slot, request.ttl)? {
             let rows = self.holders(Some(&request.key))?;
-            return Ok(Acquired::Busy(row_lock::held(rows, request.slot)));
+            return Ok(Acquired::Busy(sql::still_held(rows, request.slot)));
         }
         let answer = self.acquire_lease(request);
         if !matches!(answer, Ok(Acquired::Granted(_) | Acquired::Contested(..)))
@@ -328,7 +290,7 @@ impl Store for MysqlStore {
         }
         // A client that returns a lease that it must not use continues to wait.
         packet.extend(self.queue.forget_shown().filter(|_| end != End::Dropped));
-        let keep = history::turn_to_trim(self.retention).filter(|_| records);
+        let keep = sql::turn_to_trim(self.retention).filter(|_| records);
         let old = keep.map(|keep| packet.push(SQL.oldest(&grant.key, keep)));
         let mut exchange = self.link.exchange(&packet);
 
@@ -478,7 +440,7 @@ impl Store for MysqlStore {
             let mut packet = Packet::default();
             let counted = packet.push(SQL.count_skip(skip));
             let trim = |keep| SQL.trim_skips(Some(&skip.key), keep);
-            packet.extend(history::turn_to_trim(self.retention).map(trim));
+            packet.extend(sql::turn_to_trim(self.retention).map(trim));
             self.link.exchange(&packet).answer(counted)?;
         }
         Ok(())

@@ -9,7 +9,9 @@ use crate::lock::{Grant, Key, Owner, to_millis};
 /// How a database spells what is not portable.
 #[derive(Debug)]
 pub(crate) struct Dialect {
-    /// The time of day in milliseconds since 1970 UTC.
+    /// What the name of each table begins with.
+    pub prefix: &'static str,
+    /// The time of day in milliseconds since 1970 UTC, constant within a statement.
     pub now: &'static str,
     /// The clock of leases and waiters, in milliseconds.
     pub clock: &'static str,
@@ -47,6 +49,10 @@ pub(crate) fn assign(row: &[Assignment]) -> String {
 }
 
 impl Dialect {
+    pub(crate) fn table(&self, name: &str) -> String {
+        format!("{}{name}", self.prefix)
+    }
+
     /// Returns a text as a literal: verbatim if it means the same in every mode and
     /// character set of a server, and in hexadecimal digits otherwise.
     pub(crate) fn text(&self, value: &str) -> String {

@@ -8,13 +8,18 @@
 //! | `dialect.rs` | how the databases differ; literals, conditions and inserts |
 //! | `columns.rs` | the mapping between columns and the types of [`crate::lock`] |
 //! | `statements.rs` | statements about locks, waiters, skips and old history |
+//! | `server.rs` | what only the stores with a server need: schedules, the meaning of answers |
 //! | `tables.rs` | operations that are the same in every store, such as a page of history |
 
 mod columns;
 mod dialect;
+mod server;
 mod statements;
 mod tables;
 
 pub(super) use columns::{Columns, Datum, Result};
-pub(super) use dialect::{Assignment, Dialect, assign, into, join};
+pub(super) use dialect::{Assignment, Dialect, into, join};
+pub(super) use server::{
+    Schedules, read_now, read_row, renewed, schema_finding, statements, still_held, turn_to_trim,
+};
 pub(super) use tables::{LATEST_FIRST, Tables, ended, page};

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use super::dialect::{Assignment, Dialect};
-use crate::lock::{End, Grant, HOUR, Key, Owner, Revive, Revocation, Skip, Ttl, Waiter};
+use super::dialect::{Assignment, Dialect, assign};
+use crate::lock::{
+    BLOCK_SLOT, Claimant, End, Grant, HOUR, Key, Kind, Owner, Revive, Revocation, Skip, Ttl, Waiter,
+};
 use crate::store::{SWEEP, WAITER_FORGOTTEN};
 
 /// Leases, where the server decides. These must agree with [`crate::lock::rules`].
@@ -11,10 +13,15 @@ impl Dialect {
     /// Matches a row that does not prevent a grant. The differences stay in range
     /// whatever another program has written.
     pub(crate) fn is_free(&self, success_counts: bool) -> String {
+        self.is_free_as("", success_counts)
+    }
+
+    /// The same, with a qualifier before each column.
+    pub(crate) fn is_free_as(&self, row: &str, success_counts: bool) -> String {
         let Self { clock, now, .. } = self;
-        let is_open = format!("expire_at<={clock}-delay_ms AND keep_until<={clock}");
+        let is_open = format!("{row}expire_at<={clock}-{row}delay_ms AND {row}keep_until<={clock}");
         match success_counts {
-            true => format!("{is_open} AND (state<>'done' OR done_until<={now})"),
+            true => format!("{is_open} AND ({row}state<>'done' OR {row}done_until<={now})"),
             false => is_open,
         }
     }
@@ -26,6 +33,12 @@ impl Dialect {
             Revive::Allowed => is_held,
             Revive::Refused => format!("{is_held} AND expire_at>{}", self.clock),
         }
+    }
+
+    /// Matches the lease of a slot if it expired without a release.
+    pub(crate) fn is_expired(&self, key: &Key, slot: u16) -> String {
+        let (slot, clock) = (self.of_slot(key, slot), self.clock);
+        format!("{slot} AND state IN ('held','revoked') AND expire_at<={clock}")
     }
 
     /// Matches the row of a grant, unless its terms keep the slot closed after this end
@@ -43,16 +56,18 @@ impl Dialect {
     /// Extends a lease. It always changes `renewals`, so that a matching row counts as
     /// affected, whatever the client flags.
     pub(crate) fn renew(&self, grant: &Grant, ttl: Ttl, revive: Revive) -> String {
+        let table = self.table("lock");
         let (clock, ttl, which) = (self.clock, ttl.as_millis(), self.is_held(grant, revive));
         format!(
-            "UPDATE dblock_lock SET expire_at={clock}+{ttl}, ttl_ms={ttl}, renewals=renewals+1 \
+            "UPDATE {table} SET expire_at={clock}+{ttl}, ttl_ms={ttl}, renewals=renewals+1 \
              WHERE {which}"
         )
     }
 
     pub(crate) fn revoke(&self, grant: &Grant, revocation: &Revocation) -> String {
+        let table = self.table("lock");
         format!(
-            "UPDATE dblock_lock SET state='revoked', revoked_by={}, revoke_reason={} WHERE {}",
+            "UPDATE {table} SET state='revoked', revoked_by={}, revoke_reason={} WHERE {}",
             self.text(&revocation.by),
             self.optional(revocation.reason.as_deref()),
             self.is_held(grant, Revive::Refused)
@@ -61,11 +76,38 @@ impl Dialect {
 
     /// Ends a lease, but leaves its row, whose terms keep the slot closed.
     pub(crate) fn close(&self, grant: &Grant, succeeded: bool) -> String {
+        let table = self.table("lock");
         let state = if succeeded { "done" } else { "released" };
         let (clock, which) = (self.clock, self.is_held(grant, Revive::Allowed));
         format!(
-            "UPDATE dblock_lock SET state='{state}', expire_at=LEAST(expire_at,{clock}), \
+            "UPDATE {table} SET state='{state}', expire_at=LEAST(expire_at,{clock}), \
              delay_ms=0 WHERE {which}"
+        )
+    }
+
+    /// Inserts or updates the block of a key, with columns of the store's own.
+    pub(crate) fn block(
+        &self,
+        key: &Key,
+        length: Option<Duration>,
+        by: &Claimant,
+        own: &[Assignment],
+    ) -> String {
+        let until = length.map(|length| format!("{}+{}", self.clock, self.millis(length)));
+        let mut row = self.holder_columns((key, BLOCK_SLOT), &Owner::generate(), Kind::Block, by);
+        row.extend_from_slice(own);
+        row.extend([
+            ("ttl_ms", "0".to_owned()),
+            ("slots", "0".to_owned()),
+            ("state", "'blocked'".to_owned()),
+            ("expire_at", until.unwrap_or(i64::MAX.to_string())),
+        ]);
+        // Key and slot stay the same.
+        self.upsert(
+            &self.table("lock"),
+            "lock_key,slot",
+            &row,
+            &assign(&row[2..]),
         )
     }
 
@@ -93,7 +135,12 @@ impl Dialect {
             ("user_name", self.text(&waiter.user)),
         ];
         row.extend(own);
-        self.upsert("dblock_waiter", "waiter_id", &row, &format!("seen={clock}"))
+        self.upsert(
+            &self.table("waiter"),
+            "waiter_id",
+            &row,
+            &format!("seen={clock}"),
+        )
     }
 
     /// Matches the current waiters of a key, or of all keys.
@@ -107,31 +154,35 @@ impl Dialect {
     }
 
     pub(crate) fn waiters(&self, key: Option<&Key>) -> String {
+        let table = self.table("waiter");
         let (clock, which) = (self.clock, self.is_waiting(key));
         format!(
-            "SELECT *, {clock}-since AS waiting_ms FROM dblock_waiter WHERE {which} \
+            "SELECT *, {clock}-since AS waiting_ms FROM {table} WHERE {which} \
              ORDER BY lock_key, place"
         )
     }
 
     pub(crate) fn forget_waiters(&self, ids: &[Owner]) -> String {
+        let table = self.table("waiter");
         let ids = self.owners(ids);
-        format!("DELETE FROM dblock_waiter WHERE waiter_id IN ({ids})")
+        format!("DELETE FROM {table} WHERE waiter_id IN ({ids})")
     }
 }
 
 /// The history and the skip counters.
 impl Dialect {
     pub(crate) fn keep_output(&self, grant: &Grant, output: &str) -> String {
+        let table = self.table("history");
         let (output, which) = (self.text(output), self.of_entry(grant));
-        format!("UPDATE dblock_history SET output={output} WHERE {which}")
+        format!("UPDATE {table} SET output={output} WHERE {which}")
     }
 
     /// Selects some entries of a key that are older than `keep`, the oldest first.
     pub(crate) fn oldest(&self, key: &Key, keep: Duration) -> String {
+        let table = self.table("history");
         let (key, before) = (self.of_keys([key]), self.ago(keep));
         format!(
-            "SELECT * FROM dblock_history WHERE {key} AND ended_at<{before} \
+            "SELECT * FROM {table} WHERE {key} AND ended_at<{before} \
              ORDER BY ended_at, token LIMIT {SWEEP}"
         )
     }
@@ -139,11 +190,12 @@ impl Dialect {
     /// Counts a skip, like [`crate::lock::Skips::counted`]. The token changes last, because
     /// in MySQL each assignment sees the results of those to its left.
     pub(crate) fn count_skip(&self, skip: &Skip) -> String {
+        let table = self.table("skip");
         let (token, Self { now, greatest, .. }) = (self.number(skip.token.0), self);
         let changes = format!(
-            "skips=dblock_skip.skips+1, last_at={now}, \
-             in_a_row=CASE WHEN {token}>dblock_skip.token THEN 1 ELSE dblock_skip.in_a_row+1 END, \
-             token={greatest}(dblock_skip.token,{token})"
+            "skips={table}.skips+1, last_at={now}, \
+             in_a_row=CASE WHEN {token}>{table}.token THEN 1 ELSE {table}.in_a_row+1 END, \
+             token={greatest}({table}.token,{token})"
         );
         let row = [
             ("lock_key", self.text(skip.key.as_str())),
@@ -154,14 +206,14 @@ impl Dialect {
             ("in_a_row", "1".to_owned()),
             ("last_at", self.now.to_owned()),
         ];
-        self.upsert("dblock_skip", "lock_key,hour_at,cause", &row, &changes)
+        self.upsert(&table, "lock_key,hour_at,cause", &row, &changes)
     }
 
     /// Deletes some skip counters of a key, or of all keys, that are older than `keep`.
     pub(crate) fn trim_skips(&self, key: Option<&Key>, keep: Duration) -> String {
         let (key, before) = (self.of_keys(key), self.ago(keep));
         let which = format!("{key} AND hour_at<{before}-{HOUR}");
-        self.delete_some("dblock_skip", "lock_key,hour_at,cause", &which, "hour_at")
+        self.delete_some("skip", "lock_key,hour_at,cause", &which, "hour_at")
     }
 
     /// Deletes some waiters that are gone, and entries and counters older than `keep`.
@@ -169,13 +221,14 @@ impl Dialect {
         let is_gone = format!("NOT ({})", self.is_waiting(None));
         let is_old = format!("ended_at<{}", self.ago(keep));
         [
-            self.delete_some("dblock_waiter", "waiter_id", &is_gone, "place"),
-            self.delete_some("dblock_history", "token,owner_id", &is_old, "ended_at"),
+            self.delete_some("waiter", "waiter_id", &is_gone, "place"),
+            self.delete_some("history", "token,owner_id", &is_old, "ended_at"),
             self.trim_skips(None, keep),
         ]
     }
 
     fn delete_some(&self, table: &str, unique: &str, which: &str, order: &str) -> String {
+        let table = self.table(table);
         let which = match self.limits_deletes {
             true => format!("{which} ORDER BY {order} LIMIT {SWEEP}"),
             false => {

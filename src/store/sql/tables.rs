@@ -37,7 +37,8 @@ pub(crate) trait Tables {
 
     /// Returns the FROM and WHERE of a search in the history. A store may steer it to an index.
     fn search(&self, _keys: &[Key], _ends: Ends, which: &str) -> String {
-        format!("FROM dblock_history WHERE {which}")
+        let table = Self::SQL.table("history");
+        format!("FROM {table} WHERE {which}")
     }
 
     /// Reads the latest matching entries of a span, in the order of their ends.
@@ -112,11 +113,12 @@ pub(crate) trait Tables {
     }
 
     fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>> {
+        let table = Self::SQL.table("history");
         let mut found = HashMap::new();
         for grants in grants.chunks(BATCH) {
             let which = join(grants.iter().map(|grant| Self::SQL.of_entry(grant)), " OR ");
             // The table of an earlier version has no column for the output.
-            let query = format!("SELECT * FROM dblock_history WHERE {which}");
+            let query = format!("SELECT * FROM {table} WHERE {which}");
             let read = |row: &dyn Columns| Ok(Some(row.grant()?).zip(row.optional_text("output")?));
             found.extend(self.select(&[query], read)?.into_iter().flatten());
         }
@@ -127,6 +129,7 @@ pub(crate) trait Tables {
     /// that may be the key's last success. It uses the primary key, so that no gap is locked
     /// in which others record.
     fn trim(&mut self, mut old: Vec<Entry>, latest: &Entry) -> Result<()> {
+        let table = Self::SQL.table("history");
         old.retain(|entry| entry.grant != latest.grant);
         if !latest.succeeded()
             && let Some(last_success) = old.iter().rposition(Entry::succeeded)
@@ -135,19 +138,20 @@ pub(crate) trait Tables {
         }
         if !old.is_empty() {
             let which = join(old.iter().map(|old| Self::SQL.of_entry(&old.grant)), " OR ");
-            self.execute(&format!("DELETE FROM dblock_history WHERE {which}"))?;
+            self.execute(&format!("DELETE FROM {table} WHERE {which}"))?;
         }
         Ok(())
     }
 
     fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {
+        let table = Self::SQL.table("skip");
         let mut which = Self::SQL.of_keys(keys);
         if let Some(since) = since.map(|since| Self::SQL.ago(since)) {
             // The hour has an index.
             which += &format!(" AND last_at>={since} AND hour_at>={since}-{HOUR}");
         }
         let query = format!(
-            "SELECT * FROM dblock_skip WHERE {which} \
+            "SELECT * FROM {table} WHERE {which} \
              ORDER BY hour_at DESC, lock_key DESC, cause DESC LIMIT {limit}"
         );
         let mut counters = self.select(&[query], |row| row.skips())?;

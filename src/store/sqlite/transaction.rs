@@ -16,6 +16,7 @@ use crate::system::errors::describe;
 
 /// The clocks are parameters, which the [`Transaction`] binds.
 pub(super) const SQL: Dialect = Dialect {
+    prefix: "dblock_",
     now: ":now",
     clock: ":clock",
     clock_restarts: true,

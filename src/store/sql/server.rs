@@ -1,0 +1,183 @@
+//! What the stores share whose server decides about leases.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use super::columns::{Columns, Result};
+use super::dialect::{Assignment, assign};
+use super::tables::Tables;
+use crate::lock::rules::Rows;
+use crate::lock::{Grant, Holder, Key, Now, Renewed, Revive, Row, SCHEDULE_SLOT, State};
+use crate::store::{Finding, StoreError};
+
+/// Access to the rows of schedules.
+pub(crate) trait Schedules: Tables {
+    /// The current time as a value of `acquired_at`.
+    const ACQUIRED_NOW: &str;
+
+    /// Reads the schedule of a key, and the server's time.
+    fn schedule(&mut self, key: &Key) -> Result<(Option<Row>, Now)>;
+
+    /// Returns the statement that inserts a row unless the slot has one.
+    fn insert_once(row: Vec<Assignment>) -> String;
+
+    /// Applies a rule to the schedule of a key, without keeping a row locked meanwhile.
+    fn change_schedule(&mut self, key: &Key, rule: impl FnOnce(&mut Rows, Now)) -> Result<()> {
+        let (before, now) = self.schedule(key)?;
+        let mut rows = Rows::from_iter(before.clone().map(|row| (SCHEDULE_SLOT, row)));
+        rule(&mut rows, now);
+        let before = before.as_ref();
+        if let Some(row) = rows.get(&SCHEDULE_SLOT).filter(|row| Some(*row) != before)
+            && self.execute(&write_schedule::<Self>(row, before))? == 0
+        {
+            return Err(StoreError::Transient(format!(
+                "another host is changing the schedule of \"{key}\""
+            )));
+        }
+        Ok(())
+    }
+}
+
+/// Writes the row of a schedule, unless somebody has changed it since it was `before`.
+fn write_schedule<T: Schedules + ?Sized>(row: &Row, before: Option<&Row>) -> String {
+    let sql = T::SQL;
+    let mut values = sql.claimant_columns(&row.claimant);
+    values.extend([
+        ("ttl_ms", sql.millis(row.ttl)),
+        // No version shows or obeys a block that has ended, and no `gc` deletes a row
+        // before `keep_until`, even one that knows no schedules.
+        ("state", "'blocked'".to_owned()),
+        ("expire_at", "0".to_owned()),
+        ("keep_until", i64::MAX.to_string()),
+    ]);
+    if before.is_none_or(|before| before.grant != row.grant) {
+        values.push(("owner_id", sql.text(row.grant.owner.as_str())));
+        values.push(("acquired_at", T::ACQUIRED_NOW.to_owned()));
+    }
+    let Some(before) = before else {
+        values.extend([
+            ("lock_key", sql.text(row.grant.key.as_str())),
+            ("slot", SCHEDULE_SLOT.to_string()),
+            ("token", row.grant.token.to_string()),
+            ("slots", "0".to_owned()),
+            ("kind", "'run'".to_owned()),
+        ]);
+        return T::insert_once(values);
+    };
+    let (table, changes, which) = (
+        sql.table("lock"),
+        assign(&values),
+        sql.of_grant(&before.grant),
+    );
+    let same_note = match &before.claimant.note {
+        Some(note) => format!("note={}", sql.text(note)),
+        None => "note IS NULL".to_owned(),
+    };
+    format!("UPDATE {table} SET {changes} WHERE {which} AND {same_note}")
+}
+
+pub(crate) fn read_now(columns: &dyn Columns) -> Result<Now> {
+    let clock = columns.number("now_ms")?;
+    Ok(Now { clock, day: clock })
+}
+
+/// Reads a row, which may be obsolete, and the server's time.
+pub(crate) fn read_row(columns: &dyn Columns) -> Result<(Row, Now)> {
+    let (now, acquired_at) = (read_now(columns)?, columns.optional("acquired_ms")?);
+    let mut row = columns.lock(acquired_at.unwrap_or(now.clock), acquired_at)?;
+    // Stays in range whatever another program has written.
+    row.expires_at = row.expires_at.max(0);
+    Ok((row, now))
+}
+
+/// Judges a renewal by whether it `extended` a row, and by the key's rows after it.
+pub(crate) fn renewed(
+    grant: &Grant,
+    revive: Revive,
+    extended: bool,
+    rows: Vec<Holder>,
+    server: &impl Display,
+) -> Result<Renewed> {
+    // The rows decide: the lease may have been revoked right after it was
+    // extended.
+    let own = rows.iter().find(|row| row.grant == *grant);
+    if let Some(revocation) = own.and_then(|row| row.revocation.clone()) {
+        return Ok(Renewed::Revoked(revocation));
+    }
+    if extended && own.is_some() {
+        return Ok(Renewed::Extended);
+    }
+    // No row was changed, although we have a row that could have been: the
+    // servers that answered the two statements disagree. A released row that
+    // keeps its slot closed could not have been changed.
+    let contradicts = own.is_some_and(|row| match row.state {
+        State::Held => true,
+        State::Expired => revive == Revive::Allowed,
+        State::Revoked | State::Closing | State::Done | State::Blocked => false,
+    });
+    if contradicts {
+        return Err(StoreError::Unavailable(format!(
+            "the answers of {server} contradict each other: is it a lagging replica?"
+        )));
+    }
+    Ok(Renewed::Lost(rows))
+}
+
+/// The remaining time reported for an expired lease whose slot is still locked.
+const OVERDUE: Duration = Duration::from_millis(500);
+
+/// Returns the rows of a key to somebody who cannot lock a slot: by the server's
+/// clock, its lease may have expired.
+pub(crate) fn still_held(mut rows: Vec<Holder>, slot: u16) -> Vec<Holder> {
+    let expired = |row: &&mut Holder| row.grant.slot == slot && row.state == State::Expired;
+    if let Some(row) = rows.iter_mut().find(expired) {
+        (row.state, row.remaining) = (State::Held, OVERDUE);
+    }
+    rows
+}
+
+/// Returns `keep` if it is this call's turn to delete old rows. One call in 16 deletes a
+/// batch, which outpaces the growth and costs the others nothing.
+pub(crate) fn turn_to_trim(keep: Option<Duration>) -> Option<Duration> {
+    keep.filter(|_| fastrand::u8(..16) == 0)
+}
+
+/// Splits a schema file into statements, without comments.
+pub(crate) fn statements(schema: &str) -> Vec<String> {
+    let code: Vec<_> = schema
+        .lines()
+        .map(|line| line.split(" -- ").next().unwrap_or_default().trim_end())
+        .filter(|line| !line.starts_with("--"))
+        .collect();
+    code.join("\n")
+        .split(';')
+        .map(|statement| statement.trim().to_owned())
+        .filter(|statement| !statement.is_empty())
+        .collect()
+}
+
+/// Turns the check of the tables, with its advice about missing columns, into a finding.
+pub(crate) fn schema_finding(looked: Result<Option<String>>) -> Result<Finding> {
+    Ok(match looked {
+        Ok(None) => Finding::fine("schema", "the tables are up to date"),
+        Ok(Some(text)) => Finding::warning(
+            "schema",
+            text,
+            "locks work without these columns, but their data is not recorded",
+            "run 'dblock init' with an account that may alter tables",
+        ),
+        Err(StoreError::Schema(text)) => Finding::failure(
+            "schema",
+            text,
+            "dblock refuses all locks, because they might not exclude",
+            "run 'dblock init' with an account that may create and alter tables",
+        ),
+        Err(error) if error.may_pass() => Finding::warning(
+            "schema",
+            error.to_string(),
+            "the tables could not be checked",
+            "see the other findings, and run 'dblock doctor' again",
+        ),
+        Err(error) => return Err(error),
+    })
+}
