@@ -1,4 +1,5 @@
-//! Distributed locks for Rust programs, in MySQL or MariaDB, SQLite, Redis, etcd or ZooKeeper.
+//! Distributed locks for Rust programs, in MySQL or MariaDB, PostgreSQL, SQLite, Redis, etcd or
+//! ZooKeeper.
 //! [`Client::open`] lists the URLs.
 //!
 //! All calls block. The library installs no signal handlers, starts no processes and prints
@@ -179,13 +180,14 @@ impl Client {
     /// | store | URL |
     /// |---|---|
     /// | MySQL, MariaDB | `mysql://USER@HOST[:PORT]/DATABASE` |
+    /// | PostgreSQL | `postgres://USER@HOST[:PORT]/DATABASE` |
     /// | SQLite, for a single host | `sqlite:PATH` |
     /// | Redis | `redis://HOST[:PORT]`, or `rediss://` for TLS |
     /// | etcd | `etcd://HOST[:PORT]`, or `etcds://` for TLS |
     /// | ZooKeeper | `zookeeper://HOST[:PORT]` |
     ///
-    /// MySQL's tables must exist (`dblock init` or [`Store::init`]); SQLite creates its own
-    /// file.
+    /// The tables in MySQL and PostgreSQL must exist (`dblock init` or [`Store::init`]); SQLite
+    /// creates its own file.
     ///
     /// # Errors
     ///

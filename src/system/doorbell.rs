@@ -24,7 +24,7 @@ impl Doorbell {
     }
 
     /// Rings the first `most` of these that exist on this host. Never waits.
-    #[cfg(feature = "mysql")]
+    #[cfg(any(feature = "mysql", feature = "postgres"))]
     pub(crate) fn ring(names: &[String], most: usize) -> io::Result<usize> {
         let socket = UnixDatagram::unbound()?;
         socket.set_nonblocking(true)?;

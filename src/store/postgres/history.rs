@@ -1,0 +1,31 @@
+//! The statements about the history that are particular to PostgreSQL.
+
+use super::sql::SQL;
+use crate::lock::{Entry, Key};
+use crate::store::sql::{into, join};
+
+const HISTORY: &str = "dblock.history";
+
+/// Records the end of a lease. The holder's report replaces those of others, but not
+/// vice versa.
+pub(super) fn record(entry: &Entry) -> String {
+    let row = SQL.entry_columns(entry);
+    let replace = row
+        .iter()
+        .map(|(name, _)| format!("{name}=excluded.{name}"));
+    match entry.reported_by_others {
+        true => format!("INSERT {} ON CONFLICT DO NOTHING", into(HISTORY, &row)),
+        false => SQL.upsert(HISTORY, "token,owner_id", &row, &join(replace, ",")),
+    }
+}
+
+/// Selects keys by jumping from one to the next in the index. DISTINCT would read every entry.
+pub(super) fn keys(after: Option<&Key>, limit: u32) -> String {
+    let next = |key: &str| format!("SELECT min(lock_key) FROM {HISTORY} WHERE lock_key>{key}");
+    format!(
+        "WITH RECURSIVE known(name) AS ({} UNION ALL SELECT ({}) FROM known WHERE name IS NOT NULL) \
+         SELECT name AS lock_key FROM known WHERE name IS NOT NULL LIMIT {limit}",
+        next(&SQL.text(after.map_or("", Key::as_str))),
+        next("name")
+    )
+}

@@ -1,0 +1,131 @@
+//! The lock table: its statements and rows.
+//!
+//! A slot keeps its row after a release, so that its tokens rise whatever the clock does, and
+//! the table needs little vacuuming. Such a row is *vacant*, and nobody is shown it.
+
+use std::time::Duration;
+
+use super::link::Link;
+use super::packet::StatementResult;
+use super::schema::LOCKS;
+use super::sql::{NOW, SQL};
+use crate::lock::{Claimant, Grant, Holder, Key, Now, Owner, Request, Revive, Row, SCHEDULE_SLOT};
+use crate::store::SWEEP;
+use crate::store::sql::{Assignment, Result, Schedules, into, join, read_now, read_row};
+
+/// The least token of a new grant, so that tokens rise even after a failover that lost commits,
+/// TRUNCATE or an old dump.
+const MICROS: &str = "(date_part('epoch',clock_timestamp())*1000000)::bigint";
+
+const VACATE: &str = "state='released', expire_at=0, delay_ms=0, keep_until=0, done_until=0";
+const IS_VACANT: &str = "(state='released' AND expire_at<=0 AND keep_until<=0)";
+
+/// How long after its grant a vacant row may be deleted, in milliseconds.
+const KEPT: u64 = 86_400_000;
+
+/// Takes a slot if it is free, `unless` a condition holds. The slot is judged twice: the first
+/// time spares a refused client the row lock and the commit, and the second decides under that lock.
+pub(super) fn take(request: &Request, unless: &str) -> String {
+    let (key, slot) = (SQL.of_keys([&request.key]), request.slot);
+    let mut lease = SQL.lease_columns(request);
+    lease.push(("acquired_at", NOW.to_owned()));
+    let (names, values): (Vec<_>, Vec<_>) = lease.into_iter().unzip();
+    let defaults = ["state", "renewals", "revoked_by", "revoke_reason"];
+    let changed = names[2..].iter().chain(&defaults);
+    let changes = join(changed.map(|name| format!("{name}=excluded.{name}")), ",");
+    let (names, values) = (names.join(","), values.join(","));
+    let is_free = SQL.is_free_as("l.", request.terms.once_per.is_some());
+    format!(
+        "INSERT INTO {LOCKS} AS l ({names},state,token) \
+         SELECT {values},'held',GREATEST({MICROS},(SELECT max(token)+1 FROM {LOCKS} WHERE {key})) \
+         WHERE NOT EXISTS (SELECT FROM {LOCKS} AS l WHERE {key} AND slot={slot} AND NOT ({is_free})) \
+         AND NOT {unless} ON CONFLICT (lock_key,slot) \
+         DO UPDATE SET {changes},token=GREATEST(excluded.token,l.token+1) WHERE {is_free}"
+    )
+}
+
+pub(super) fn block(key: &Key, length: Option<Duration>, by: &Claimant) -> String {
+    let own = [("acquired_at", NOW.into()), ("token", MICROS.into())];
+    SQL.block(key, length, by, &own)
+}
+
+pub(super) fn vacate(which: &str) -> String {
+    format!("UPDATE {LOCKS} SET {VACATE} WHERE {which} AND NOT {IS_VACANT}")
+}
+
+/// Vacates the rows that earlier attempts may have left under the key.
+pub(super) fn forget(key: &Key, ids: &[Owner]) -> String {
+    let (key, ids) = (SQL.of_keys([key]), SQL.owners(ids));
+    vacate(&format!("{key} AND owner_id IN ({ids})"))
+}
+
+pub(super) fn delete(key: &Key, slot: u16) -> String {
+    format!("DELETE FROM {LOCKS} WHERE {}", SQL.of_slot(key, slot))
+}
+
+/// Deletes some old vacant rows; then vacates some obsolete ones, and selects them as they were.
+/// Neither statement waits for a row.
+pub(super) fn sweep() -> [String; 2] {
+    let some = format!("LIMIT {SWEEP} FOR UPDATE SKIP LOCKED");
+    let over = select(&format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free(true)));
+    [
+        format!(
+            "DELETE FROM {LOCKS} WHERE (lock_key,slot) IN (SELECT lock_key,slot FROM {LOCKS} \
+             WHERE {IS_VACANT} AND acquired_at<{NOW}-{KEPT} AND token<{MICROS} {some})"
+        ),
+        format!(
+            "WITH was AS ({over} {some}) UPDATE {LOCKS} AS l SET {VACATE} FROM was \
+             WHERE (l.lock_key,l.slot)=(was.lock_key,was.slot) RETURNING was.*"
+        ),
+    ]
+}
+
+/// Selects rows for [`read_row`], without locking any.
+pub(super) fn select(which: &str) -> String {
+    format!(
+        "SELECT *, {NOW} AS now_ms, acquired_at AS acquired_ms FROM {LOCKS} \
+         WHERE {which} AND NOT {IS_VACANT} ORDER BY lock_key, slot"
+    )
+}
+
+/// Selects the schedule of a key, or of all keys.
+pub(super) fn schedules(key: Option<&Key>) -> String {
+    select(&format!("slot={SCHEDULE_SLOT} AND {}", SQL.of_keys(key)))
+}
+
+/// Reads the rows that `view` accepts.
+pub(super) fn read_as<T>(
+    answer: &StatementResult,
+    view: fn(Row, Now) -> Option<T>,
+) -> Result<Vec<T>> {
+    let rows = answer.read(read_row)?.into_iter();
+    Ok(rows.filter_map(|(row, now)| view(row, now)).collect())
+}
+
+pub(super) fn holders(answer: &StatementResult) -> Result<Vec<Holder>> {
+    read_as(answer, Row::holder)
+}
+
+impl Schedules for Link {
+    const ACQUIRED_NOW: &str = NOW;
+
+    fn schedule(&mut self, key: &Key) -> Result<(Option<Row>, Now)> {
+        let queries = [schedules(Some(key)), format!("SELECT {NOW} AS now_ms")];
+        let answers = self.exchange_all(&queries)?;
+        let row = read_as(&answers[0], |row, _| Some(row))?.pop();
+        Ok((row, answers[1].read(read_now)?.pop().unwrap_or_default()))
+    }
+
+    fn insert_once(row: Vec<Assignment>) -> String {
+        format!("INSERT {} ON CONFLICT DO NOTHING", into(LOCKS, &row))
+    }
+}
+
+/// Fails with SQLSTATE 22012 unless the lease is held, and prevents a takeover until the
+/// transaction ends. Renewals and the release pass, because they change no unique key.
+pub(super) fn fence(table: &str, grant: &Grant) -> String {
+    let is_held = SQL.is_held(grant, Revive::Refused);
+    format!(
+        "SELECT 1/count(*) AS held FROM (SELECT FROM {table} WHERE {is_held} FOR KEY SHARE) AS lease"
+    )
+}

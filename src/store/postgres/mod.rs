@@ -1,0 +1,39 @@
+//! Locks in PostgreSQL.
+//!
+//! One row for each slot decides everything. Each operation on a lease is one packet of short
+//! transactions, so no row stays locked for a network trip, and a pool may change connections
+//! between packets.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `store.rs` | the operations: their packets, and the meaning of the answers |
+//! | `locks.rs`, `queue.rs`, `history.rs` | what each table needs beyond `store/sql` |
+//! | `schema.sql`, `schema.rs` | the tables, the check that they exclude, their upgrades |
+//! | `session_lock.rs` | an advisory lock beside the lease, for `lock=session` |
+//! | `examine.rs`, `doctor.rs` | queries about the server, and the judgement of the answers |
+//! | `sql.rs`, `packet.rs` | the dialect, and transactions with their settings |
+//! | `url.rs`, `database.rs`, `endpoint.rs` | the server's address and account |
+//! | `link.rs`, `fault.rs` | connections, and the meaning of errors |
+//! | `login.rs`, `protocol.rs` | the login and the exchange of messages |
+
+mod database;
+mod doctor;
+mod endpoint;
+mod examine;
+mod fault;
+#[cfg(test)]
+mod fuzz;
+mod history;
+mod link;
+mod locks;
+mod login;
+mod packet;
+mod protocol;
+mod queue;
+mod schema;
+mod session_lock;
+mod sql;
+mod store;
+mod url;
+
+pub(super) use endpoint::DRIVER;

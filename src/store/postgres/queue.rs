@@ -1,0 +1,335 @@
+//! Waiting for a key in the order of arrival. Nothing here grants or excludes.
+//!
+//! A waiter commits its row and its LISTEN before it reads the key, and a holder commits its
+//! release before it looks for waiters. So either the waiter sees the free key, or it is notified.
+//! Behind a pool, a notification would reach another client, and waiters poll.
+//!
+//! A waiter is passed over while the session that listened for it is gone, or after it has left
+//! a free slot alone. It keeps its place in case it returns.
+
+use std::time::Duration;
+
+use super::link::{Link, Woken};
+use super::locks;
+use super::packet::{Handle, Packet, StatementResult};
+use super::sql::{NOW, SQL, begin_chores, identifier};
+use crate::lock::{Holder, Key, Owner, Request, State, Terms, Waiter};
+use crate::store::sql::Result;
+use crate::store::{Place, StoreError, Turn, Waited};
+use crate::system::clock::{self, Tick};
+use crate::system::doorbell::Doorbell;
+
+/// How long those ahead have to take a free slot. It is longer than their pauses.
+const GRACE: Duration = Duration::from_secs(2);
+
+/// How many of a key's waiters keep a connection.
+const CONNECTED: u64 = 64;
+
+/// The same behind a pool, where each may occupy one of a few connections to the server.
+const CONNECTED_TO_POOL: u64 = 8;
+
+/// The columns of a statement that wakes the waiters that it finds, and names them for [`ring`].
+const NOTIFY: &str = "waiter_id, pg_notify('dblock_'||waiter_id,'')";
+
+/// A client's knowledge of the queue for its key.
+#[derive(Debug, Default)]
+pub(super) struct Queue {
+    /// Whether waiters keep an order: as configured, and only if the account may use their table.
+    pub(super) is_ordered: bool,
+    terms: Terms,
+    /// The waiter that may have a row in the table.
+    pub(super) shown_as: Option<Owner>,
+    /// Whether it has no connection between its calls.
+    is_far: bool,
+    /// A free slot that nobody has taken, and since when.
+    opening: Option<(Opening, Tick)>,
+    /// The opening that the caller has been told of. It may want another slot.
+    offered: Option<Opening>,
+}
+
+/// Tells one chance of a grant from the next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Opening {
+    /// The key's latest token.
+    token: Option<i64>,
+    free: u64,
+    ahead: u64,
+}
+
+/// The key and its queue as a waiter sees them.
+#[derive(Debug)]
+struct View {
+    place: Place,
+    token: Option<i64>,
+    /// The rows that exclude the waiter.
+    taken: Vec<Holder>,
+}
+
+impl View {
+    fn opening(&self, slots: u16) -> Option<Opening> {
+        let has = |state| self.taken.iter().any(|row| row.state == state);
+        let free = match (has(State::Done), has(State::Blocked)) {
+            // A success concerns every waiter.
+            (true, _) => u64::MAX,
+            (_, true) => 0,
+            _ => u64::from(slots).saturating_sub(self.taken.len() as u64),
+        };
+        let (token, ahead) = (self.token, self.place.ahead);
+        (free > 0).then_some(Opening { token, free, ahead })
+    }
+
+    /// Returns the time until the next look. Even a waiter that listens has to look, because
+    /// nobody announces an expiry, a row deleted by hand, or the death of those ahead.
+    fn pause(&self, listens: bool) -> Duration {
+        let ahead = self.place.ahead;
+        let pause = match (listens, ahead) {
+            (false, _) => Duration::from_millis(250 * (1 + ahead.min(3))),
+            (true, _) => Duration::from_secs(2 * ahead.clamp(1, 10)),
+        };
+        let ends = self.taken.iter().filter(|_| ahead == 0);
+        ends.map(|row| row.remaining).fold(pause, Duration::min)
+    }
+}
+
+/// What a waiter does about what it sees.
+#[derive(Debug, PartialEq, Eq)]
+enum Step {
+    Sleep,
+    Try,
+    /// Pass those ahead, who have left a slot free for so long.
+    Pass(Duration),
+}
+
+impl Queue {
+    pub(super) fn new(is_ordered: bool) -> Self {
+        Self {
+            is_ordered,
+            ..Self::default()
+        }
+    }
+
+    /// Notes the requested lease. If it yields, returns the condition that others wait.
+    pub(super) fn ask_for(&mut self, request: &Request) -> Option<String> {
+        self.terms = request.terms;
+        let exists = || format!("EXISTS (SELECT {})", present(&request.key));
+        (request.yields && self.is_ordered).then(exists)
+    }
+
+    /// Adds the removal of the waiter to a packet, if it may still have a row. The result is
+    /// for [`ring`].
+    pub(super) fn leave(&self, key: &Key, packet: &mut Packet) -> Option<Handle> {
+        let id = self.shown_as.as_ref()?;
+        begin_chores(packet);
+        packet.push(SQL.forget_waiters(self.shown_as.as_slice()));
+        packet.push(format!("UNLISTEN {}", channel(id)));
+        // The next one has to watch the lease, and the one after it has to watch the next.
+        Some(wake(key, 2, packet))
+    }
+
+    /// See [`Store::wait`](crate::store::Store::wait).
+    pub(super) fn wait(
+        &mut self,
+        link: &mut Link,
+        waiter: &Waiter,
+        limit: Duration,
+    ) -> Result<Waited> {
+        match self.wait_in_line(link, waiter, limit) {
+            // An account without the right waits unseen.
+            Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
+                self.shown_as = None;
+                let (turn, place) = (Turn::NoQueue, None);
+                Ok(Waited { turn, place })
+            }
+            answer => answer,
+        }
+    }
+
+    fn wait_in_line(
+        &mut self,
+        link: &mut Link,
+        waiter: &Waiter,
+        limit: Duration,
+    ) -> Result<Waited> {
+        let begun = clock::now();
+        let is_new = self.shown_as.replace(waiter.id.clone()).is_none();
+        let (has_room, is_pooled) = (link.has_room()?, link.is_pooled()?);
+        let front = if is_pooled {
+            CONNECTED_TO_POOL
+        } else {
+            CONNECTED
+        };
+        loop {
+            let listens = self.is_ordered && !is_pooled && !self.is_far;
+            let view = self.show(link, waiter, listens)?;
+            let (place, ahead) = (Some(view.place), view.place.ahead);
+            let answer = |turn| Ok(Waited { turn, place });
+            let is_far = !has_room || ahead >= front;
+            if !self.is_ordered {
+                if is_far {
+                    link.part();
+                }
+                return answer(Turn::NoQueue);
+            }
+            if std::mem::replace(&mut self.is_far, is_far) != is_far {
+                // The row has to say whether a session listens.
+                continue;
+            }
+            match self.decide(view.opening(self.terms.slots), clock::now()) {
+                Step::Pass(idle) if pass(link, waiter, idle)? => continue,
+                Step::Pass(_) | Step::Try => return answer(Turn::Look),
+                Step::Sleep => {}
+            }
+            if is_far {
+                link.part();
+                return answer(Turn::Far);
+            }
+            // A caller that does not know its place yet waits until the lease expires, which is
+            // the moment for the first one alone.
+            let end = begun
+                + if is_new && ahead > 0 {
+                    limit / 2
+                } else {
+                    limit
+                };
+            let left = end - clock::now();
+            if left.is_zero() {
+                // A caller that looks takes what is free, even out of turn.
+                let yields = self.opening.is_some_and(|(it, _)| it.ahead >= it.free);
+                return answer(if yields { Turn::Far } else { Turn::Look });
+            }
+            if let Woken::Cancelled = link.sleep(view.pause(listens).min(left))? {
+                return answer(Turn::NoQueue);
+            }
+        }
+    }
+
+    fn decide(&mut self, opening: Option<Opening>, now: Tick) -> Step {
+        let known = self.opening.filter(|(known, _)| Some(*known) == opening);
+        self.opening = known.or(opening.map(|opening| (opening, now)));
+        let was_offered = self.offered.take() == opening;
+        let step = match self.opening.filter(|_| !was_offered) {
+            Some((it, _)) if it.ahead < it.free => Step::Try,
+            Some((_, since)) if now - since >= GRACE => Step::Pass(now - since),
+            _ => return Step::Sleep,
+        };
+        self.offered = opening;
+        step
+    }
+
+    /// Updates the waiter's row, and then reads its view.
+    fn show(&self, link: &mut Link, waiter: &Waiter, listens: bool) -> Result<View> {
+        let (key, mut packet) = (SQL.of_keys([&waiter.key]), Packet::default());
+        let backend = if listens { "pg_backend_pid()" } else { "NULL" };
+        let show = SQL.show_waiter(waiter, Some(("backend", backend.to_owned())));
+        begin_chores(&mut packet);
+        packet.push(format!("{show},backend=excluded.backend"));
+        packet.extend(listens.then(|| format!("LISTEN {}", channel(&waiter.id))));
+        packet.commit();
+        let line = packet.push(format!(
+            "SELECT count(*) AS waiting, count(*) FILTER (WHERE {}) AS ahead, \
+             (SELECT max(token) FROM dblock.lock WHERE {key}) AS token {}",
+            is_ahead_of(waiter),
+            present(&waiter.key)
+        ));
+        let rows = packet.push(locks::select(&key));
+        let exchange = link.exchange(&packet);
+        let mut taken = locks::holders(exchange.answer(rows)?)?;
+        taken.retain(|row| row.excludes(&self.terms));
+        let mut line = exchange.answer(line)?.read(|row| {
+            Ok((
+                row.number("waiting")?,
+                row.number("ahead")?,
+                row.optional("token")?,
+            ))
+        })?;
+        let (waiting, ahead, token) = line.pop().unwrap_or_default();
+        let place = Place { ahead, waiting };
+        Ok(View {
+            place,
+            token,
+            taken,
+        })
+    }
+}
+
+fn channel(waiter: &Owner) -> String {
+    identifier(&format!("dblock_{waiter}"))
+}
+
+/// Returns the FROM and WHERE of a key's waiters that are not passed over.
+fn present(key: &Key) -> String {
+    format!(
+        "FROM dblock.waiter WHERE {} \
+         AND (backend IS NULL OR EXISTS (SELECT FROM pg_stat_get_activity(backend)))",
+        SQL.is_waiting(Some(key))
+    )
+}
+
+fn is_ahead_of(waiter: &Waiter) -> String {
+    let id = SQL.text(waiter.id.as_str());
+    format!("place<(SELECT place FROM dblock.waiter WHERE waiter_id={id})")
+}
+
+/// Marks the waiters ahead that have not looked for `idle`. Returns whether there were any.
+fn pass(link: &mut Link, waiter: &Waiter, idle: Duration) -> Result<bool> {
+    let mut packet = Packet::default();
+    begin_chores(&mut packet);
+    let passed = packet.push(format!(
+        "UPDATE dblock.waiter SET backend=0 WHERE waiter_id IN (SELECT waiter_id {} AND {} \
+         AND seen<{NOW}-{} FOR UPDATE SKIP LOCKED) RETURNING {NOTIFY}",
+        present(&waiter.key),
+        is_ahead_of(waiter),
+        SQL.millis(idle)
+    ));
+    let woken = wake(&waiter.key, 1, &mut packet);
+    let exchange = link.exchange(&packet);
+    ring(exchange.get(woken));
+    Ok(exchange.answer(passed)?.affected > 0)
+}
+
+/// Commits what a packet has so far, and then wakes the first waiters. The result is for [`ring`].
+pub(super) fn wake(key: &Key, count: u8, packet: &mut Packet) -> Handle {
+    begin_chores(packet);
+    packet.push(format!(
+        "SELECT {NOTIFY} FROM (SELECT waiter_id {} ORDER BY place LIMIT {count}) AS front",
+        present(key)
+    ))
+}
+
+/// Wakes those of the notified waiters that are on this host and have no connection. If that
+/// fails, they come after their pause.
+pub(super) fn ring(woken: Option<&StatementResult>) {
+    if let Some(Ok(ids)) = woken.map(|woken| woken.read(|row| row.text("waiter_id")))
+        && !ids.is_empty()
+    {
+        Doorbell::ring(&ids, ids.len()).ok();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn decide(queue: &mut Queue, token: i64, ahead: u64, second: u64) -> Step {
+        let (token, free) = (Some(token), 1);
+        let now = Tick::from_boot(Duration::from_secs(second));
+        queue.decide(Some(Opening { token, free, ahead }), now)
+    }
+
+    #[test]
+    fn a_slot_that_the_caller_does_not_want_causes_no_busy_loop() {
+        let queue = &mut Queue::new(true);
+        let steps = [1, 1, 1, 2].map(|token| decide(queue, token, 0, 0));
+        assert_eq!(steps, [Step::Try, Step::Sleep, Step::Try, Step::Try]);
+    }
+
+    #[test]
+    fn only_a_queue_that_stands_still_is_passed() {
+        let queue = &mut Queue::new(true);
+        assert_eq!(decide(queue, 1, 2, 0), Step::Sleep);
+        assert_eq!(decide(queue, 2, 2, 5), Step::Sleep, "another grant");
+        assert_eq!(decide(queue, 2, 1, 10), Step::Sleep, "another place");
+        assert_eq!(decide(queue, 2, 1, 11), Step::Sleep);
+        assert_eq!(decide(queue, 2, 1, 12), Step::Pass(GRACE));
+    }
+}

@@ -1,0 +1,302 @@
+//! The tables: the check that they guarantee exclusion, and their upgrades.
+//!
+//! `schema.sql` defines the columns, and the existing columns are the version of a table. A new
+//! column allows NULL or has a default, because older dblocks do not write it.
+
+use std::sync::LazyLock;
+
+use super::link::Link;
+use super::packet::{Packet, Record, StatementResult};
+use super::sql::{IMPATIENT, SQL, identifier};
+use crate::store::sql::{Result, join, statements};
+use crate::store::{Initialized, StoreError};
+
+/// The statements that create the tables.
+pub(super) const SCHEMA: &str = include_str!("schema.sql");
+
+pub(super) const LOCKS: &str = "dblock.lock";
+
+/// A change that older dblocks must not work with puts this and a number above 1 into the
+/// comment of the lock table.
+const VERSION: &str = "dblock schema version ";
+
+/// The unique keys of the lock table, and what fails without each.
+const KEYS: [(&str, &str); 2] = [
+    ("lock_key, slot", "locks do not exclude"),
+    ("lock_key, slot, owner_id", "a fence stops no takeover"),
+];
+
+static STATEMENTS: LazyLock<Vec<String>> = LazyLock::new(|| statements(SCHEMA));
+
+/// Returns a script for psql that creates the database, the tables, and the account of `user`
+/// with its rights. A new account has no password, which belongs in no script.
+pub(super) fn script(database: &str, user: Option<&str>) -> String {
+    let create = |statement: String, catalog: &str, name: &str| {
+        let (statement, name) = (SQL.text(&statement), SQL.text(name));
+        format!("SELECT {statement}\n  WHERE NOT EXISTS (SELECT FROM {catalog}={name}) \\gexec")
+    };
+    let name = identifier(database);
+    let new = format!("CREATE DATABASE {name} ENCODING UTF8 TEMPLATE template0");
+    let new = create(new, "pg_database WHERE datname", database);
+    // psql has its own syntax for arguments, and takes a name with `=` for a list of settings.
+    let connect = match database
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+    {
+        true => format!("\\connect {name}"),
+        false => {
+            let escaped = database.replace('\\', "\\\\").replace('\'', "\\'");
+            let target = SQL.text(&format!("dbname='{escaped}'"));
+            format!("SELECT {target} AS target \\gset\n\\connect -reuse-previous=on :\"target\"")
+        }
+    };
+    let begin = format!("\\set ON_ERROR_STOP on\n{new}\n{connect}\n\n");
+    let parts = SCHEMA.split_once("-- CREATE ROLE \"USER\" LOGIN;");
+    let Some((user, (tables, rights))) = user.zip(parts) else {
+        return begin + SCHEMA;
+    };
+    let role = identifier(user);
+    format!(
+        "{begin}{tables}{}\nGRANT CONNECT ON DATABASE {name} TO {role};{}\n\
+         -- If the account is new and needs a password, set it in psql:\n-- \\password {}\n",
+        create(
+            format!("CREATE ROLE {role} LOGIN"),
+            "pg_roles WHERE rolname",
+            user
+        ),
+        rights.replace("-- ", "").replace("\"USER\"", &role),
+        role.replace(char::is_control, "?"),
+    )
+}
+
+/// A column of `schema.sql`.
+struct Column {
+    table: &'static str,
+    name: &'static str,
+    definition: &'static str,
+}
+
+impl Column {
+    fn all() -> impl Iterator<Item = Self> {
+        STATEMENTS.iter().flat_map(|statement| {
+            statement.lines().filter_map(|line| {
+                let (name, rest) = line.strip_prefix("  ")?.split_once(' ')?;
+                name.starts_with(char::is_lowercase).then(|| Self {
+                    table: created_by(statement),
+                    name,
+                    definition: rest.trim().trim_end_matches(','),
+                })
+            })
+        })
+    }
+
+    fn is_nullable(&self) -> bool {
+        !self.definition.contains("NOT NULL")
+    }
+
+    fn can_be_added(&self) -> bool {
+        self.is_nullable() || self.definition.contains("DEFAULT")
+    }
+
+    /// Returns what is wrong with the column that the server has.
+    fn fault(&self, found: &Record) -> Option<String> {
+        let kind = self.definition.split(' ').next()?;
+        // The server may have quote_all_identifiers.
+        let must = if found.get("type").map(|it| it.trim_matches('"')) != Some(kind) {
+            &format!("be {kind}")
+        } else if self.definition.contains("COLLATE") && !is(found, "is_bytewise") {
+            "have the collation \"C\""
+        } else {
+            match (self.is_nullable(), is(found, "attnotnull")) {
+                (true, true) => "allow NULL",
+                (false, false) => "not allow NULL",
+                _ => return None,
+            }
+        };
+        Some(format!("the column {LOCKS}.{} must {must}", self.name))
+    }
+}
+
+/// Returns the bare name after `CREATE ... IF NOT EXISTS`.
+fn created_by(statement: &str) -> &str {
+    let name = statement.split(' ').nth(5).unwrap_or_default();
+    name.trim_start_matches(SQL.prefix)
+}
+
+fn is(row: &Record, column: &str) -> bool {
+    row.get(column) == Some("1")
+}
+
+/// Returns the queries for [`judge`]. They lock no table of dblock's and need no right. They
+/// avoid joins, which take a new session longer to plan than the whole attempt.
+pub(super) fn describe() -> [String; 3] {
+    let class = "FROM pg_class WHERE relname='lock' AND relnamespace=to_regnamespace('dblock')";
+    [
+        format!(
+            "SELECT relkind, relpersistence, relrowsecurity, (SELECT description FROM pg_description \
+             WHERE objoid=pg_class.oid AND classoid=pg_class.tableoid AND objsubid=0) AS comment {class}"
+        ),
+        format!(
+            "SELECT attnum, attname, atttypid::regtype AS type, attnotnull, atthasdef, attidentity, \
+             attcollation='\"C\"'::regcollation AS is_bytewise FROM pg_attribute \
+             WHERE attrelid=(SELECT oid {class}) AND attnum>0 AND NOT attisdropped"
+        ),
+        format!(
+            "SELECT indkey, indisvalid AND indimmediate AND indpred IS NULL AND indnatts=indnkeyatts \
+             AS is_sound FROM pg_index WHERE indrelid=(SELECT oid {class}) AND indisunique"
+        ),
+    ]
+}
+
+/// Fails if the lock table does not guarantee that locks exclude, or would refuse a lease.
+pub(super) fn judge([table, columns, keys]: [&StatementResult; 3]) -> Result<()> {
+    let refuse = |text| Err(StoreError::Schema(text));
+    let Some(table) = table.rows.first() else {
+        return refuse(format!(
+            "the table {LOCKS} does not exist: run 'dblock init'"
+        ));
+    };
+    let comment = table.get("comment").unwrap_or_default();
+    if let Some(Ok(version @ 2..)) = comment.strip_prefix(VERSION).map(str::parse::<u32>) {
+        return refuse(format!(
+            "the tables have schema version {version}, and this dblock supports versions up to 1: \
+             install a newer dblock"
+        ));
+    }
+    let fault = table_fault(table).or_else(|| column_fault(&columns.rows));
+    match fault.or_else(|| key_fault(&keys.rows, &columns.rows)) {
+        Some(fault) => refuse(format!("{fault}; compare with 'dblock init --print-sql'")),
+        None => Ok(()),
+    }
+}
+
+fn table_fault(table: &Record) -> Option<String> {
+    let fault = match (table.get("relkind"), table.get("relpersistence")) {
+        _ if is(table, "relrowsecurity") => {
+            "has row security, which may hide leases: DISABLE ROW LEVEL SECURITY"
+        }
+        (Some("r"), Some("p")) => return None,
+        (Some("r"), _) => "is UNLOGGED, so a crash would lose all leases: ALTER it with SET LOGGED",
+        _ => "is not an ordinary table",
+    };
+    Some(format!("{LOCKS} {fault}"))
+}
+
+fn column_fault(found: &[Record]) -> Option<String> {
+    let wanted: Vec<_> = Column::all().filter(|it| it.table == "lock").collect();
+    let of_wanted = |want: &Column| {
+        let name = want.name;
+        match found.iter().find(|it| it.get("attname") == Some(name)) {
+            Some(found) => want.fault(found),
+            None if want.can_be_added() => Some(format!(
+                "the table {LOCKS} lacks the column {name}: run 'dblock init'"
+            )),
+            None => Some(format!("the table {LOCKS} has no column {name}")),
+        }
+    };
+    let of_other = |found: &Record| {
+        let name = found.get("attname")?;
+        let has_default = is(found, "atthasdef") || found.get("attidentity") != Some("");
+        let is_needed = is(found, "attnotnull") && !has_default;
+        (is_needed && wanted.iter().all(|want| want.name != name)).then(|| {
+            format!("the column {LOCKS}.{name} does not belong to dblock and needs a default value")
+        })
+    };
+    let fault = wanted.iter().find_map(of_wanted);
+    fault.or_else(|| found.iter().find_map(of_other))
+}
+
+/// Tolerates an invalid copy of a key, which REINDEX CONCURRENTLY has while it runs.
+fn key_fault(found: &[Record], columns: &[Record]) -> Option<String> {
+    let name = |number: &str| {
+        let column = columns.iter().find(|it| it.get("attnum") == Some(number));
+        let name = column.and_then(|it| it.get("attname"));
+        name.unwrap_or("an expression").to_owned()
+    };
+    let names = |key: &Record| join(key.get("indkey").unwrap_or("").split(' ').map(name), ", ");
+    for (key, otherwise) in KEYS {
+        if !found
+            .iter()
+            .any(|it| is(it, "is_sound") && names(it) == key)
+        {
+            return Some(format!(
+                "the table {LOCKS} needs a valid unique key ({key}), or {otherwise}"
+            ));
+        }
+    }
+    let is_other = |found: &String| KEYS.iter().all(|(key, _)| key != found);
+    let other = found.iter().map(names).find(is_other)?;
+    Some(format!(
+        "the table {LOCKS} must not have the unique key ({other})"
+    ))
+}
+
+fn check(link: &mut Link) -> Result<()> {
+    let answers = link.exchange_all(&describe())?;
+    judge([&answers[0], &answers[1], &answers[2]])
+}
+
+/// What a database lacks, each with its name and the statement that adds it.
+struct Missing {
+    objects: Vec<(String, String)>,
+    columns: Vec<(String, String)>,
+}
+
+fn missing(link: &mut Link) -> Result<Missing> {
+    let found = link.ask(
+        "SELECT nspname, relname, attname FROM pg_namespace AS n \
+         LEFT JOIN pg_class AS c ON relnamespace=n.oid LEFT JOIN pg_attribute ON attrelid=c.oid \
+         WHERE nspname='dblock'",
+    )?;
+    let parts = |name: &'static str| {
+        let rows = found.rows.iter();
+        rows.filter(move |row| [row.get("nspname"), row.get("relname")].contains(&Some(name)))
+    };
+    let exists = |name| parts(name).next().is_some();
+    let has = |it: &Column| parts(it.table).any(|row| row.get("attname") == Some(it.name));
+    let objects = STATEMENTS.iter().filter(|&it| !exists(created_by(it)));
+    let columns = Column::all().filter(|it| it.can_be_added() && exists(it.table) && !has(it));
+    let add = |column: Column| {
+        let (table, name, definition) = (SQL.table(column.table), column.name, column.definition);
+        let add = format!("ALTER TABLE {table} ADD COLUMN IF NOT EXISTS {name} {definition}");
+        (format!("{table}.{name}"), add)
+    };
+    Ok(Missing {
+        objects: objects
+            .map(|it| (SQL.table(created_by(it)), it.clone()))
+            .collect(),
+        columns: columns.map(add).collect(),
+    })
+}
+
+/// Judges the lock table, and returns advice if anything else is missing.
+pub(super) fn look(link: &mut Link) -> Result<Option<String>> {
+    check(link)?;
+    let Missing { objects, columns } = missing(link)?;
+    let names = join(objects.into_iter().chain(columns).map(|it| it.0), ", ");
+    Ok((!names.is_empty()).then(|| format!("the schema lacks {names}: run 'dblock init'")))
+}
+
+/// Adds what is missing and touches nothing else, so that an account without the right to
+/// create anything can repeat `dblock init`.
+pub(super) fn init(link: &mut Link) -> Result<Initialized> {
+    let Missing { objects, columns } = missing(link)?;
+    let state = match (objects.len(), columns.len()) {
+        (0, 0) => Initialized::Unchanged,
+        (_, 0) => Initialized::Created,
+        _ => Initialized::Upgraded,
+    };
+    // A transaction for each column, so that no table stays locked while another is awaited.
+    for steps in columns.chunks(1).chain(objects.chunks(usize::MAX)) {
+        let mut packet = Packet::default();
+        // IF NOT EXISTS does not see what others are creating. The number is "dblock" in ASCII.
+        let turn = packet.push("SELECT pg_advisory_xact_lock(110373888811883)");
+        // Locking any table makes the session refresh its cache of the catalog.
+        packet.push("SELECT FROM pg_namespace LIMIT 0");
+        // A session that waits for a table blocks all later ones, including renewals.
+        packet.push(IMPATIENT);
+        packet.extend(steps.iter().map(|(_, statement)| statement.clone()));
+        link.exchange(&packet).answer(turn)?;
+    }
+    check(link).map(|()| state)
+}

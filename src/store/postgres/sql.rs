@@ -1,0 +1,72 @@
+//! PostgreSQL's dialect.
+
+use super::link::Link;
+use super::packet::Packet;
+use crate::store::sql::{Columns, Dialect, Result, Tables};
+
+/// The server's clock: milliseconds since 1970 UTC. Unlike `now()`, it advances while a
+/// transaction waits.
+pub(super) const NOW: &str = "floor(date_part('epoch',clock_timestamp())*1000)::bigint";
+
+pub(super) const SQL: Dialect = Dialect {
+    prefix: "dblock.",
+    // No index can be searched for a time that advances.
+    now: "floor(date_part('epoch',statement_timestamp())*1000)::bigint",
+    clock: NOW,
+    clock_restarts: false,
+    greatest: "GREATEST",
+    max_integer: i64::MAX.unsigned_abs(),
+    limits_deletes: false,
+    unhex,
+    on_conflict: |unique| format!("ON CONFLICT ({unique}) DO UPDATE SET"),
+};
+
+/// A text cannot contain NUL, which becomes the replacement character.
+fn unhex(digits: &str) -> String {
+    let byte = |at| match &digits[at..at + 2] {
+        "00" => "efbfbd",
+        other => other,
+    };
+    let digits: String = (0..digits.len()).step_by(2).map(byte).collect();
+    format!("convert_from(decode('{digits}','hex'),'UTF8')")
+}
+
+pub(super) fn identifier(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+/// Makes a transaction give up soon if what it needs is locked.
+pub(super) const IMPATIENT: &str = "SET LOCAL lock_timeout=200";
+
+/// Lets a commit return before it is on disk.
+pub(super) const UNFLUSHED: &str = "SET LOCAL synchronous_commit=off";
+
+/// Begins a transaction that no lease depends on. The server answers a packet as a whole, so
+/// this one waits neither for the disk nor long for a lock.
+pub(super) fn begin_chores(packet: &mut Packet) {
+    packet.commit();
+    packet.push(IMPATIENT);
+    packet.push(UNFLUSHED);
+}
+
+impl Tables for Link {
+    const SQL: Dialect = SQL;
+
+    const READS_KEY_BY_KEY: bool = true;
+
+    fn execute(&mut self, statement: &str) -> Result<u64> {
+        Ok(self.ask(statement)?.affected)
+    }
+
+    fn select<T>(
+        &mut self,
+        queries: &[String],
+        read: impl Fn(&dyn Columns) -> Result<T>,
+    ) -> Result<Vec<T>> {
+        let mut found = Vec::new();
+        for answer in self.exchange_all(queries)? {
+            found.extend(answer.read(&read)?);
+        }
+        Ok(found)
+    }
+}

@@ -1,0 +1,83 @@
+//! The statement that proves a lease in a job's own transaction.
+
+use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
+
+use super::queue::await_blocked;
+use crate::support::running::Running;
+use crate::support::store::TestStore;
+
+/// Starts a job, and returns the fence that it gets from its lease file.
+fn hold(store: &TestStore<'_>, key: &str) -> (Running, String) {
+    let job = "env -u DBLOCK_URL dblock check --print-sql; exec sleep 60";
+    let mut holder = store.run(key).args(["--ttl", "6s"]).job(job).start();
+    let fence = holder.lines(1).remove(0);
+    (holder, fence)
+}
+
+#[test]
+fn renewals_and_the_release_pass_a_fence_but_no_successor() {
+    let store = TestStore::postgres();
+    let (holder, fence) = hold(&store, "k");
+    let mut job = store.pg().connect_as_user();
+    job.query("BEGIN ISOLATION LEVEL REPEATABLE READ");
+    assert_eq!(job.query(&fence), [["1"]]);
+    store.wait_for_renewal("k");
+    holder.signal(SIGTERM);
+    holder.wait().signal(SIGTERM);
+    store.assert_free("k");
+
+    let next = store.run("k").arg("--wait").job("true").start();
+    await_blocked(&store);
+    job.query("COMMIT");
+    next.wait().code(0);
+    let error = job.try_query(&fence).expect_err("the lease is over");
+    assert!(error.starts_with("22012"), "{error}");
+}
+
+#[test]
+fn the_open_transaction_of_a_killed_job_delays_its_successor() {
+    let store = TestStore::postgres();
+    let (holder, fence) = hold(&store, "k");
+    let (mut job, before) = (store.pg().connect_as_user(), store.row("k"));
+    job.query(&format!("BEGIN; {fence}"));
+    holder.signal(SIGKILL);
+    holder.wait().signal(SIGKILL);
+    store.query("UPDATE dblock.lock SET expire_at=expire_at-60000");
+    // Deleting the row would let a successor in.
+    store.dblock().arg("gc").run().code(0);
+
+    let next = store.run("k").arg("--wait").job("true").start();
+    await_blocked(&store);
+    assert_eq!(store.row("k").token, before.token);
+    drop(job);
+    next.wait().code(0);
+}
+
+#[test]
+fn a_fence_needs_few_rights_and_suits_any_key_and_session() {
+    let store = TestStore::postgres();
+    let acquire = ["acquire", "--key", r"it's \ é", "--ttl", "10m"];
+    store.dblock().args(acquire).run().code(0);
+    let owner = store.query("SELECT owner_id FROM dblock.lock").concat();
+    let check = [
+        "check",
+        "--print-sql",
+        "--key",
+        acquire[2],
+        "--owner",
+        &owner[0],
+    ];
+    let fence = store.dblock().args(check).run().code(0);
+    store.query(&format!(
+        "REVOKE ALL ON dblock.lock FROM {0}; GRANT SELECT, UPDATE (note) ON dblock.lock TO {0}",
+        store.pg().user()
+    ));
+    let mut job = store.pg().connect_as_user();
+    job.query("SET standard_conforming_strings=off; SET client_encoding=LATIN1");
+    assert_eq!(job.query(fence.text()), [["1"]]);
+    for change in ["state='revoked'", "state='held', expire_at=1"] {
+        store.query(&format!("UPDATE dblock.lock SET {change}"));
+        let error = job.try_query(fence.text()).expect_err(change);
+        assert!(error.starts_with("22012"), "{error}");
+    }
+}

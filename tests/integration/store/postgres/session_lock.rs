@@ -1,0 +1,110 @@
+//! An advisory lock beside the lease: `lock=session` in the URL.
+
+use std::time::Duration;
+
+use dblock::lock::Ttl;
+use dblock::store::{Acquired, End, Limits, Revive, Secret, Store, endpoint};
+use dblock::system::clock;
+
+use super::queue::await_count;
+use crate::store::contract::request;
+use crate::support::dblock::Dblock;
+use crate::support::postgres::Mode;
+use crate::support::running::Running;
+use crate::support::store::TestStore;
+use crate::support::{PASSWORD, turns, wait};
+
+/// The lock of slot 0 of `k`. Hosts of all versions have to agree on its number.
+const LOCK: &str = "pg_locks JOIN pg_database AS d ON d.oid=database \
+    WHERE datname=current_database() AND locktype='advisory' \
+    AND int8send(classid::bigint<<32|objid::bigint)=substr(sha256('dblock-slot-0:k'),1,8)";
+
+fn run(store: &TestStore<'_>, lock: &str) -> Dblock {
+    turns::dblock(&format!("{}?lock={lock}", store.url())).args(["run", "--key", "k"])
+}
+
+fn hold(run: Dblock) -> Running {
+    let mut holder = run.job("echo $$; exec sleep 60").start();
+    holder.job();
+    holder
+}
+
+fn open(store: &TestStore<'_>) -> Box<dyn Store> {
+    let url = format!("{}?lock=session", store.url());
+    let endpoint = endpoint(&url, Some(Secret::new(PASSWORD.into()))).expect("a URL");
+    endpoint.open(Limits::for_command(wait::LIMIT))
+}
+
+#[test]
+fn a_clock_that_is_set_forward_gives_no_slot_away() {
+    let store = TestStore::postgres();
+    let run = |lock| run(&store, lock).args(["--slots", "2", "--ttl", "10m"]);
+    let _holders = ["session", "row"].map(|lock| hold(run(lock)));
+    store.query("UPDATE dblock.lock SET expire_at=expire_at-3600000");
+    run("session").job("echo three").run().code(75).stdout("");
+}
+
+#[test]
+fn a_broken_lock_leaves_the_lease_and_is_taken_again() {
+    let store = TestStore::postgres();
+    let holder = hold(run(&store, "session").args(["--ttl", "6s"]));
+    let ended = store.query(&format!(
+        "SELECT pid, pg_terminate_backend(pid) FROM {LOCK}"
+    ));
+    run(&store, "session")
+        .job("echo two")
+        .run()
+        .code(75)
+        .stdout("");
+    await_count(&store, &format!("{LOCK} AND pid<>{}", ended[0][0]), 1);
+    holder.assert_running();
+}
+
+#[test]
+fn a_client_that_stays_connected_unlocks_with_its_lease() {
+    let store = TestStore::postgres();
+    let (mut client, ttl) = (open(&store), Ttl::new(Ttl::MAX).expect("a TTL"));
+    let Ok(Acquired::Granted(grant)) = client.acquire(&request("k", ttl)) else {
+        panic!("the key is free");
+    };
+    client
+        .renew(&grant, ttl, Revive::Allowed)
+        .expect("an answer");
+    await_count(&store, LOCK, 1);
+    client
+        .release(&grant, End::Dropped, None)
+        .expect("an answer");
+    await_count(&store, LOCK, 0);
+
+    let _without_lock = hold(store.run("k"));
+    let refused = client.acquire(&request("k", ttl));
+    assert!(matches!(refused, Ok(Acquired::Busy(_))), "{refused:?}");
+    await_count(&store, LOCK, 0);
+}
+
+/// A host without power closes no connection.
+#[test]
+fn the_slot_of_a_silent_holder_is_free_with_its_lease() {
+    let store = TestStore::postgres();
+    let ttl = Ttl::new(Duration::from_secs(2)).expect("a TTL");
+    let (mut clients, sent) = ([open(&store), open(&store)], clock::now());
+    for client in &mut clients {
+        wait::until("a grant", || match client.acquire(&request("k", ttl)) {
+            Ok(Acquired::Granted(_)) => Ok(()),
+            other => Err(format!("{other:?}")),
+        });
+    }
+    assert!(clock::now() - sent >= ttl.get());
+}
+
+#[test]
+fn it_is_refused_behind_a_pool() {
+    for mode in Mode::ALL {
+        let store = TestStore::pooled(mode);
+        let refused = run(&store, "session").job("echo ran").run();
+        refused
+            .code(78)
+            .stdout("")
+            .one_line(&["pool", "lock=session"]);
+    }
+}
