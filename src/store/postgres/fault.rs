@@ -108,6 +108,7 @@ const STATES: &[(&str, &str, Meaning, &str)] = &[
     ("08P01", "no more connections", Meaning::Full, "raise the pool's max_client_conn"),
     ("08P01", "authentication failed", Meaning::Denied, LOGIN),
     ("08P01", "no such", Meaning::Denied, "check the URL, and the pool's users and databases"),
+    ("08P01", "does not exist", Meaning::Denied, "check its name in the URL, or create it"),
     ("08P01", "SSL required", Meaning::Denied, "set sslmode=require"),
     ("08P01", "startup parameter", Meaning::Denied, "remove it from the URL"),
     ("08", "", Meaning::Gone, "check the server, and any pool in between"),

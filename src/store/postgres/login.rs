@@ -185,12 +185,26 @@ fn mechanism(
 /// Some signatures, such as Ed25519, name none.
 fn fingerprint(der: &[u8]) -> Option<Vec<u8>> {
     const RSA: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x01";
+    const SHA2: &[u8] = b"\x60\x86\x48\x01\x65\x03\x04\x02";
     const ECDSA: &[u8] = b"\x2a\x86\x48\xce\x3d\x04";
-    let (identifier, _) = element(Certificate::new(der)?.algorithm, 6)?;
+    let (identifier, parameters) = element(Certificate::new(der)?.algorithm, 6)?;
     let function = match [RSA, ECDSA].map(|family| identifier.strip_prefix(family)) {
         [Some([4 | 5 | 11]), _] | [_, Some([1] | [3, 2])] => &SHA256,
         [Some([12]), _] | [_, Some([3, 3])] => &SHA384,
         [Some([13]), _] | [_, Some([3, 4])] => &SHA512,
+        // RSA-PSS names the function in its first parameter.
+        [Some([10]), _] => {
+            let inner = |der, tag| Some(element(der, tag)?.0);
+            let named = [0x30, 0xa0, 0x30, 6]
+                .into_iter()
+                .try_fold(parameters, inner)?;
+            match named.strip_prefix(SHA2)? {
+                [1] => &SHA256,
+                [2] => &SHA384,
+                [3] => &SHA512,
+                _ => return None,
+            }
+        }
         _ => return None,
     };
     Some(digest(function, der).as_ref().to_vec())
@@ -211,5 +225,26 @@ fn scram(open: &mut Connection, mechanism: &str, mut scram: ScramSha256) -> Resu
     match step(open)? {
         Message::AuthenticationSaslFinal(proof) if scram.finish(proof.data()).is_ok() => Ok(()),
         _ => Err(unsuitable(unproven)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_rsa_certificate_is_hashed_as_it_was_signed() {
+        let sequence = |content: &[u8]| [&[0x30, content.len() as u8], content].concat();
+        let pss = b"\x0a\x30\x0f\xa0\x0d\x30\x0b\x06\x09\x60\x86\x48\x01\x65\x03\x04\x02\x02";
+        for (end, length) in [(&b"\x05"[..], 32), (b"\x0b", 32), (b"\x0d", 64), (pss, 48)] {
+            let algorithm = [b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01", end].concat();
+            let parts = [
+                sequence(&[0x30, 0].repeat(6)),
+                sequence(&algorithm),
+                vec![3, 1, 0],
+            ];
+            let hash = fingerprint(&sequence(&parts.concat()));
+            assert_eq!(hash.expect("a hash").len(), length);
+        }
     }
 }

@@ -7,8 +7,12 @@ use crate::store::{Secret, UrlError, UrlFields};
 pub(super) const URL: UrlSyntax = UrlSyntax {
     form: "postgres://USER@HOST[:PORT]/DATABASE",
     port: 5432,
-    parameters: &[Host, Port, SslMode, SslCa, SslCert, SslKey, Lock],
+    parameters: &[SslCa, SslCert, SslKey, Lock],
 };
+
+/// Parameters that mean the same for other stores.
+const COMMON: &str =
+    "charset database db encoding lock password sslca sslcert sslkey sslrootcert user username";
 
 /// Parameters that change neither the server nor the security of a connection.
 const IGNORED: &str = "clientencoding connectionlimit currentschema fallbackapplicationname \
@@ -45,7 +49,9 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
             }
             ("gssencmode", "disable" | "prefer") => {}
             (name, _) if IGNORED.split(' ').any(|ignored| ignored == name) => {}
-            _ => others.push(pair),
+            (name, _) if COMMON.split(' ').any(|common| common == name) => others.push(pair),
+            // The name may be part of a password.
+            _ => Err("unknown parameter after '?'; see POSTGRESQL in 'man dblock'")?,
         }
     }
     own.push((Host, named_hosts.join(",")));
