@@ -74,6 +74,7 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
     }));
     findings.extend(checks::clocks(&offsets));
     findings.extend(checks::writers(&writers));
+    findings.extend(checks::origins(&findings));
     findings.iter_mut().for_each(checks::name_the_administrator);
     let works = findings.iter().all(|one| one.severity != Severity::Failure);
     if works {
@@ -247,8 +248,8 @@ fn watched_trial(
             "a lease could not be acquired, renewed and released",
             advice(
                 endpoint,
-                "see the other findings; 'dblock init --print-sql' prints the tables and \
-                 the privileges",
+                "see the other findings;\n\
+                 'dblock init --print-sql' prints the tables and the privileges",
                 "see the other findings; docs/stores.md says what the store needs",
             ),
         )),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::lease::Timeline;
 use crate::lock::{Key, Ttl};
 use crate::output::Diagnosis;
-use crate::store::Finding;
+use crate::store::{Finding, ORIGIN};
 
 /// How far a server's clock is ahead of this host's, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +46,22 @@ pub(super) fn writers(hosts: &[(String, String)]) -> Option<Finding> {
         ),
         "two jobs that use different hosts can hold the same lock at the same time",
         "make all but the primary read-only, or name only the primary in the URL",
+    ))
+}
+
+/// Checks that all hosts, including standbys, are copies of one database.
+pub(super) fn origins(findings: &[Finding]) -> Option<Finding> {
+    let mut origins = findings.iter().filter(|finding| finding.check == ORIGIN);
+    let first = origins.next()?;
+    let stranger = origins.find(|other| other.seen != first.seen)?;
+    Some(Finding::failure(
+        "origins",
+        format!(
+            "{} and {} belong to different clusters",
+            first.host, stranger.host
+        ),
+        "each cluster has its own locks, so two jobs can hold the same one",
+        "list only one primary and its standbys in the URL",
     ))
 }
 
@@ -126,19 +142,25 @@ pub(super) fn latency(trial: Trial, ttl: Ttl, line: &Timeline) -> Finding {
 
 /// Explains a slow trial. `failure` ends the sentence if the search for blockers failed.
 pub(super) fn slowness(blockers: &[String], failure: &str, has_tables: bool) -> Finding {
-    let seen = match blockers {
-        [] if !has_tables => {
-            let why = "if leases are not renewed in time, jobs are stopped";
-            let remedy = "check its load, its disk, and the network on the way to it";
-            return Finding::failure("blocked", "the store answers slowly", why, remedy);
-        }
-        [] => format!("the server answers slowly, and no blocking session was found{failure}"),
-        _ => blockers.join("; "),
+    let late = "if leases are not renewed in time, jobs are stopped";
+    let (seen, why, remedy) = match blockers {
+        [] if !has_tables => (
+            "the store answers slowly".to_owned(),
+            late,
+            "check its load, its disk, and the network on the way to it",
+        ),
+        [] => (
+            format!("the server answers slowly, and no blocking session was found{failure}"),
+            late,
+            "check its locks, replication, load and disk, and the network",
+        ),
+        _ => (
+            blockers.join("; "),
+            "its locks on dblock's tables prevent renewals, so jobs are stopped",
+            "end that transaction, or kill its session;\n\
+             exclude dblock's tables from backups and migrations that lock them",
+        ),
     };
-    let why = "it locks rows of dblock's tables, or whole tables, so leases cannot be renewed and \
-               jobs are stopped";
-    let remedy = "end that transaction, or KILL its thread; exclude dblock's tables from backups \
-                  and migrations that lock them";
     Finding::failure("blocked", seen, why, remedy)
 }
 
@@ -181,7 +203,7 @@ pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
 /// create them.
 pub(super) fn name_the_administrator(finding: &mut Finding) {
     if finding.remedy.starts_with("run 'dblock init'")
-        && finding.seen.contains("tables are missing")
+        && (finding.seen.contains("tables are missing") || finding.seen.contains("does not exist"))
     {
         finding.remedy += "\nif this account may not create tables, ask an administrator\n\
                            to run the statements of 'dblock init --print-sql'";

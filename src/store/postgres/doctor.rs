@@ -1,0 +1,298 @@
+//! The checks of `dblock doctor` for PostgreSQL. Pure.
+
+use crate::store::{Finding, WRITABLE};
+
+/// Facts about a server that every account can read.
+#[derive(Debug)]
+pub(super) struct ServerFacts {
+    pub(super) version: String,
+    /// The name of the product, if it only speaks PostgreSQL's protocol.
+    pub(super) imitation: Option<String>,
+    pub(super) is_standby: bool,
+    pub(super) is_read_only: bool,
+    pub(super) is_pooled: bool,
+    pub(super) has_fsync: bool,
+    pub(super) encoding: String,
+    /// The setting `synchronous_standby_names`.
+    pub(super) synchronous: String,
+    /// The names of the connected standbys, unless they are hidden.
+    pub(super) standbys: Option<Vec<String>>,
+    pub(super) quotas: Vec<Quota>,
+    /// The open transactions that hold back vacuum, oldest first.
+    pub(super) transactions: Vec<Transaction>,
+    /// The transactions for whose row locks somebody is waiting.
+    pub(super) blockers: Vec<Transaction>,
+    /// The names of the triggers on the lock table.
+    pub(super) triggers: Vec<String>,
+    /// The names of the foreign keys from and to the lock table.
+    pub(super) foreign_keys: Vec<String>,
+    pub(super) missing_rights: Vec<MissingRights>,
+}
+
+/// A limit on connections.
+#[derive(Debug)]
+pub(super) struct Quota {
+    /// `server`, `role` or `database`.
+    pub(super) scope: String,
+    pub(super) used: u64,
+    pub(super) limit: u64,
+}
+
+/// Somebody else's open transaction.
+#[derive(Debug)]
+pub(super) struct Transaction {
+    /// Who it is, as far as the account can see.
+    pub(super) description: String,
+    /// The statement that ends it.
+    pub(super) ending: String,
+    /// How long it has been open. For other roles, that takes `pg_read_all_stats`.
+    pub(super) seconds: Option<u64>,
+    /// Number of writing transactions that have begun since.
+    pub(super) age: u64,
+}
+
+/// The privileges that the account lacks on the schema or on a table.
+#[derive(Debug)]
+pub(super) struct MissingRights {
+    pub(super) description: String,
+    pub(super) grant: String,
+    pub(super) prevents_locks: bool,
+}
+
+/// Runs the checks that apply to this server.
+pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
+    type Check = fn(&ServerFacts) -> Finding;
+    let checks: [(Check, bool); _] = [
+        (version, true),
+        (writable, true),
+        (durability, true),
+        (replication, !facts.is_standby),
+        (encoding, true),
+        (pool, facts.is_pooled),
+        (connections, true),
+        (transactions, !facts.is_standby),
+        (contention, !facts.is_standby),
+        (triggers, true),
+        (foreign_keys, !facts.foreign_keys.is_empty()),
+        (rights, true),
+    ];
+    let checks = checks.iter().filter(|(_, applies)| *applies);
+    checks.map(|(check, _)| check(facts)).collect()
+}
+
+fn version(facts: &ServerFacts) -> Finding {
+    judge_version(facts.imitation.as_deref(), &facts.version)
+}
+
+fn judge_version(imitation: Option<&str>, version: &str) -> Finding {
+    let major = version.split(|c: char| !c.is_ascii_digit()).next();
+    let product = imitation.unwrap_or("PostgreSQL");
+    Finding::fine("version", format!("{product} {version}"))
+        .fail_if(
+            imitation.is_some(),
+            "dblock refuses this server, because its locks might not exclude",
+            "keep the locks in PostgreSQL itself, or in another store",
+        )
+        .warn_if(
+            major.and_then(|major| major.parse().ok()) < Some(15_u32),
+            "dblock is not tested with such an old server",
+            "upgrade to PostgreSQL 15 or newer",
+        )
+}
+
+fn writable(facts: &ServerFacts) -> Finding {
+    let (seen, remedy) = match (facts.is_standby, facts.is_read_only) {
+        (false, false) => return Finding::fine(WRITABLE, "the server accepts writes"),
+        (true, _) => (
+            "the server is a standby",
+            "list the primary in the URL, or all hosts that can become the primary",
+        ),
+        (false, true) => (
+            "default_transaction_read_only is on",
+            "find out why, and reset it for the role, the database or the server",
+        ),
+    };
+    Finding::failure(WRITABLE, seen, "no lock can be acquired here", remedy)
+}
+
+/// `synchronous_commit` does not matter, because each of dblock's transactions turns it on.
+fn durability(facts: &ServerFacts) -> Finding {
+    let fsync = if facts.has_fsync { "on" } else { "off" };
+    Finding::fine("durability", format!("fsync={fsync}")).warn_if(
+        !facts.has_fsync,
+        "a power failure loses commits, so a held lock can be granted again",
+        "set fsync=on",
+    )
+}
+
+fn replication(facts: &ServerFacts) -> Finding {
+    let Some(standbys) = &facts.standbys else {
+        return Finding::warning(
+            "replication",
+            "the account cannot see the standbys",
+            "a failover to an asynchronous one can grant a held lock again",
+            "run 'dblock doctor' with an account that may read pg_stat_replication",
+        );
+    };
+    let count = match standbys.len() {
+        0 => "no standbys".to_owned(),
+        1 => "1 standby".to_owned(),
+        count => format!("{count} standbys"),
+    };
+    let (needed, present) = quorum(&facts.synchronous, standbys);
+    let is_asynchronous = needed == 0 && !standbys.is_empty();
+    let seen = match needed {
+        0 if is_asynchronous => format!("{count}, asynchronous"),
+        0 => format!("{count} are connected"),
+        _ => format!("{count}, synchronous_standby_names='{}'", facts.synchronous),
+    };
+    Finding::fine("replication", seen)
+        .fail_if(
+            present < needed,
+            "commits wait for a missing standby, so no lease is granted or renewed",
+            "start the standby, or correct synchronous_standby_names",
+        )
+        .warn_if(
+            is_asynchronous,
+            "a failover can lose commits, so a held lock can be granted again",
+            "set synchronous_standby_names, and promote only a synchronous standby;\n\
+             or let the jobs check their fencing tokens when they write",
+        )
+}
+
+/// Returns how many standbys a commit waits for, and how many of those connected qualify. The
+/// server's own verdict, `sync_state`, is hidden from ordinary accounts.
+fn quorum(setting: &str, standbys: &[String]) -> (usize, usize) {
+    let setting = setting.trim();
+    let counted = setting.strip_suffix(')').and_then(|it| it.split_once('('));
+    let (count, list) = counted.unwrap_or(("", setting));
+    let count = count.trim_matches(|c: char| !c.is_ascii_digit()).parse();
+    let is_listed = |standby: &&String| {
+        let mut names = list.split(',').map(|name| name.trim().trim_matches('"'));
+        names.any(|name| name == "*" || name.eq_ignore_ascii_case(standby))
+    };
+    let needed = count.unwrap_or(usize::from(!list.is_empty()));
+    (needed, standbys.iter().filter(is_listed).count())
+}
+
+fn encoding(facts: &ServerFacts) -> Finding {
+    Finding::fine("encoding", &facts.encoding).fail_if(
+        // The latter stores any bytes as they are.
+        !matches!(&*facts.encoding, "UTF8" | "SQL_ASCII"),
+        "dblock refuses a database that cannot store every key and command",
+        "keep the locks in a database that was created with ENCODING 'UTF8'",
+    )
+}
+
+fn pool(_: &ServerFacts) -> Finding {
+    Finding::fine("pool", "a connection pooler is in between, so waiters poll")
+}
+
+fn connections(facts: &ServerFacts) -> Finding {
+    let percent = |quota: &&Quota| quota.used.saturating_mul(100) / quota.limit.max(1);
+    let Some(quota) = facts.quotas.iter().max_by_key(percent) else {
+        return Finding::fine("connections", "no limit is visible");
+    };
+    let Quota { scope, used, limit } = quota;
+    let seen = format!("{used} of the {scope}'s {limit} in use");
+    Finding::fine("connections", seen).warn_if(
+        percent(&quota) >= 80,
+        "when none is free, no job starts, and running jobs can be stopped",
+        match scope.as_str() {
+            "server" => "raise max_connections, or find out which clients hold so many",
+            _ => "raise its CONNECTION LIMIT, or find out which clients hold so many",
+        },
+    )
+}
+
+fn transactions(facts: &ServerFacts) -> Finding {
+    let old = facts.transactions.iter().find(|open| match open.seconds {
+        Some(seconds) => seconds >= 3600,
+        None => open.age >= 100_000,
+    });
+    let Some(old) = old else {
+        return Finding::fine("transactions", "no old ones are visible");
+    };
+    let seen = format!("{}; {} transactions old", old.description, old.age);
+    let why = "while it is open, the lock table grows and renewals slow down";
+    Finding::warning("transactions", seen, why, end(old))
+}
+
+fn contention(facts: &ServerFacts) -> Finding {
+    let Some(blocker) = facts.blockers.first() else {
+        return Finding::fine("contention", "no waits for locked rows are visible");
+    };
+    let why = "it locks a row that others wait for, so a job is delayed or stopped";
+    Finding::warning("contention", &blocker.description, why, end(blocker))
+}
+
+fn end(transaction: &Transaction) -> String {
+    let statement = &transaction.ending;
+    format!("let that transaction finish, or end it as an administrator:\n{statement}")
+}
+
+fn triggers(facts: &ServerFacts) -> Finding {
+    if facts.triggers.is_empty() {
+        return Finding::fine("triggers", "none on dblock.lock");
+    }
+    let seen = format!("on dblock.lock: {}", facts.triggers.join(", "));
+    let why = "triggers run for every lock, and can delay it or make it fail";
+    Finding::warning("triggers", seen, why, "drop them")
+}
+
+fn foreign_keys(facts: &ServerFacts) -> Finding {
+    let seen = format!("from or to dblock.lock: {}", facts.foreign_keys.join(", "));
+    let why = "foreign keys can prevent locks from being acquired or released";
+    Finding::failure("references", seen, why, "drop them")
+}
+
+fn rights(facts: &ServerFacts) -> Finding {
+    let missing = || facts.missing_rights.iter();
+    if facts.missing_rights.is_empty() {
+        return Finding::fine("rights", "no privileges are missing");
+    }
+    let seen = Vec::from_iter(missing().map(|rights| &*rights.description)).join("; ");
+    let grants = Vec::from_iter(missing().map(|rights| &*rights.grant)).join("\n");
+    let remedy = format!("run as an administrator:\n{grants}");
+    if missing().any(|rights| rights.prevents_locks) {
+        let why = "locks cannot be acquired, released or cleaned up";
+        return Finding::failure("rights", seen, why, remedy);
+    }
+    let why = "locks work, but the order of waiters or the history is not kept";
+    Finding::warning("rights", seen, why, remedy)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::Severity;
+
+    #[test]
+    fn each_form_of_synchronous_standby_names_is_understood() {
+        let standbys = ["db2", "DB-3"].map(String::from);
+        for (setting, expected) in [
+            ("", (0, 0)),
+            ("*", (1, 2)),
+            ("db4", (1, 0)),
+            ("db4, DB2", (1, 1)),
+            ("2(db2,db4)", (2, 1)),
+            ("FIRST 1 (db2, \"db-3\")", (1, 2)),
+            (" any 3 ( * ) ", (3, 2)),
+        ] {
+            assert_eq!(quorum(setting, &standbys), expected, "{setting}");
+        }
+    }
+
+    #[test]
+    fn old_servers_and_imitations_are_named() {
+        for (imitation, version, expected) in [
+            (None, "9.6.24", Severity::Warning),
+            (None, "14.2 (Debian 14.2-1)", Severity::Warning),
+            (None, "15.0", Severity::Ok),
+            (None, "19beta1", Severity::Ok),
+            (Some("YugabyteDB"), "15.2-YB-2.25", Severity::Failure),
+        ] {
+            assert_eq!(judge_version(imitation, version).severity, expected);
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! Collects the facts about a server that [`doctor`] judges. The queries read only catalogs, so
+//! they need no privileges and do not wait for a locked table.
+
+use super::doctor::{self, MissingRights, Quota, ServerFacts, Transaction};
+use super::link::Link;
+use super::schema;
+use super::sql::NOW;
+use crate::store::net::quote;
+use crate::store::sql::{Columns, Result, schema_finding};
+use crate::store::{Finding, ORIGIN, Severity};
+
+const SETTINGS: &str = "SELECT current_setting('server_version') AS version, \
+    substring(replace(version(), '-YB-', 'YugabyteDB'), 'CockroachDB|YugabyteDB') AS imitation, \
+    pg_is_in_recovery() AS standby, current_setting('transaction_read_only')::bool AS read_only, \
+    current_setting('fsync', true)::bool AS fsync, current_setting('server_encoding') AS encoding, \
+    current_setting('synchronous_standby_names', true) AS synchronous";
+
+/// Backups and logical subscribers never take over, so they count only if commits may wait for them.
+const STANDBYS: &str = "SELECT application_name AS name FROM pg_stat_replication r \
+    WHERE application_name<>'pg_basebackup' AND (current_setting('synchronous_standby_names')<>'' \
+    OR application_name<>'pg_receivewal' AND NOT EXISTS \
+    (SELECT FROM pg_replication_slots WHERE active_pid=r.pid AND slot_type='logical'))";
+
+const QUOTAS: &str = "SELECT 'server' AS scope, sum(numbackends) AS used, \
+    current_setting('max_connections')::int-current_setting('superuser_reserved_connections')::int\
+    -COALESCE(current_setting('reserved_connections', true)::int, 0) AS most FROM pg_stat_database \
+    UNION ALL SELECT 'role', (SELECT count(*) FROM pg_stat_activity WHERE usename=rolname), \
+    rolconnlimit FROM pg_roles WHERE rolname=session_user AND rolconnlimit>=0 \
+    UNION ALL SELECT 'database', pg_stat_get_db_numbackends(oid), datconnlimit FROM pg_database \
+    WHERE datname=current_database() AND datconnlimit>=0";
+
+/// dblock's tables. A cast to `regclass` would fail without `USAGE` on the schema.
+const TABLES: &str = "WITH tables AS (SELECT c.oid, relname FROM pg_class c \
+    JOIN pg_namespace n ON n.oid=relnamespace \
+    WHERE nspname='dblock' AND relname IN ('lock','waiter','history','skip'))";
+
+const TRIGGERS: &str = "SELECT tgname AS name FROM pg_trigger JOIN tables t ON t.oid=tgrelid \
+    WHERE relname='lock' AND NOT tgisinternal AND tgenabled<>'D'";
+
+const FOREIGN_KEYS: &str = "SELECT conname AS name FROM pg_constraint \
+    JOIN tables t ON t.oid IN (conrelid, confrelid) WHERE relname='lock' AND contype='f'";
+
+const MISSING_RIGHTS: &str = "SELECT *, quote_ident(current_user) AS account FROM (\
+    SELECT 'USAGE' AS rights, 'SCHEMA dblock' AS object, true AS needed FROM pg_namespace \
+    WHERE nspname='dblock' AND NOT has_schema_privilege(oid, 'USAGE') \
+    UNION ALL SELECT string_agg(name, ', ' ORDER BY n), 'dblock.'||relname, relname='lock' \
+    FROM tables, unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) WITH ORDINALITY AS r(name, n) \
+    WHERE NOT has_table_privilege(oid, name) GROUP BY relname) AS missing ORDER BY object";
+
+/// Other sessions, and prepared transactions, whose process id is 0 as in `pg_blocking_pids`.
+/// Of another role's session, an ordinary account sees neither host, time nor statement.
+const OTHERS: &str = "SELECT *, extract(epoch FROM clock_timestamp()-since)::bigint AS seconds FROM (\
+    SELECT pid, datname, backend_xid AS xid, xact_start AS since, \
+    GREATEST(age(backend_xid), age(backend_xmin), 0) AS age, \
+    concat('process ', pid, ' of '||usename, '@'||host(client_addr), \
+    ' ('||NULLIF(application_name, '')||')') AS who, \
+    CASE WHEN wait_event='SyncRep' THEN 'waiting for a synchronous standby' \
+    WHEN state='active' THEN query ELSE state END AS doing, \
+    format('SELECT pg_terminate_backend(%s);', pid) AS ending \
+    FROM pg_stat_activity WHERE pid<>pg_backend_pid() \
+    UNION ALL SELECT 0, database, transaction, prepared, age(transaction), \
+    format('prepared transaction %L of %s', gid, owner), NULL, format('ROLLBACK PREPARED %L;', gid) \
+    FROM pg_prepared_xacts) AS others";
+
+/// Every snapshot is as old as the oldest writer in any database, so that writer comes first.
+const HOLDING_BACK: &str = "WHERE age>0 AND (datname=current_database() OR xid IS NOT NULL) \
+    AND pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum) \
+    ORDER BY age DESC, age(xid) DESC NULLS LAST LIMIT 100";
+
+/// `ours` are the locks on dblock's tables. `waits` leaves out the short waits of ordinary
+/// handovers; servers before version 14 do not say when a wait began.
+const LOCKS: &str = "locks AS (SELECT * FROM pg_locks), \
+    ours AS (SELECT * FROM locks WHERE relation IN (SELECT oid FROM tables) \
+    AND database=(SELECT oid FROM pg_database WHERE datname=current_database())), \
+    waits AS (SELECT pid, locktype FROM locks WHERE NOT granted AND pid IN (SELECT pid FROM ours) \
+    AND ((to_jsonb(locks)->>'waitstart')::timestamptz>clock_timestamp()-interval '0.2 s') IS NOT TRUE)";
+
+/// Those at the head of a queue for a row.
+const ROW_BLOCKERS: &str = "SELECT unnest(pg_blocking_pids(pid)) FROM waits \
+    WHERE locktype='transactionid' INTERSECT SELECT COALESCE(pid, 0) FROM ours \
+    EXCEPT SELECT pid FROM locks WHERE NOT granted";
+
+/// Whoever holds or wants a table lock that stops writers, and those that it is waiting for.
+const TABLE_BLOCKERS: &str = "SELECT unnest(COALESCE(pid, 0)||pg_blocking_pids(pid)) FROM ours \
+    WHERE locktype='relation' \
+    AND mode IN ('ShareLock','ShareRowExclusiveLock','ExclusiveLock','AccessExclusiveLock')";
+
+/// See [`Store::examine`](crate::store::Store::examine).
+pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>> {
+    let mut findings = doctor::judge(&facts(link)?);
+    let origin = "SELECT 'system identifier '||system_identifier AS name FROM pg_control_system()";
+    let origin = visible(link, origin, name)?.pop();
+    findings.extend(origin.map(|seen| Finding::fine(ORIGIN, seen)));
+    let mut tables = schema_finding(schema::look(link))?;
+    // `dblock init` only adds what is missing.
+    if tables.severity == Severity::Failure && !tables.seen.contains("run 'dblock init'") {
+        tables.remedy = "ask an administrator to correct this; 'dblock init' cannot".into();
+    }
+    findings.push(tables);
+    Ok(findings)
+}
+
+/// Returns the server's clock.
+pub(super) fn time(link: &mut Link) -> Result<Option<i64>> {
+    let answer = link.ask(format!("SELECT {NOW} AS now_ms"))?;
+    Ok(answer.read(|row| row.number("now_ms"))?.pop())
+}
+
+/// Identifies the running server. The system identifier would hide a split brain, because a
+/// promoted standby keeps that of its old primary.
+pub(super) fn cluster_id(link: &mut Link) -> Result<Option<String>> {
+    let id = "current_database()||' '||extract(epoch FROM pg_postmaster_start_time())";
+    Ok(link.ask(format!("SELECT {id} AS name"))?.read(name)?.pop())
+}
+
+/// See [`Store::blockers`](crate::store::Store::blockers).
+pub(super) fn blockers(link: &mut Link) -> Result<Vec<String>> {
+    let answer = link.ask(blocking(&format!("{ROW_BLOCKERS} UNION {TABLE_BLOCKERS}")))?;
+    answer.read(|row| Ok(transaction(row)?.description))
+}
+
+fn blocking(pids: &str) -> String {
+    format!(
+        "{TABLES}, {LOCKS} {OTHERS} WHERE datname=current_database() AND pid IN ({pids}) \
+         ORDER BY since, pid LIMIT 10"
+    )
+}
+
+fn facts(link: &mut Link) -> Result<ServerFacts> {
+    let settings = link.ask(SETTINGS)?;
+    let get = |name| settings.rows.first()?.get(name).map(quote);
+    let is = |name| get(name).is_some_and(|value| value == "1");
+    Ok(ServerFacts {
+        version: get("version").unwrap_or_default(),
+        imitation: get("imitation"),
+        is_standby: is("standby"),
+        is_read_only: is("read_only"),
+        is_pooled: link.is_pooled()?,
+        has_fsync: is("fsync"),
+        encoding: get("encoding").unwrap_or_default(),
+        synchronous: get("synchronous").unwrap_or_default(),
+        standbys: match link.ask_if_possible(STANDBYS)? {
+            Some(answer) => Some(answer.read(name)?),
+            None => None,
+        },
+        quotas: visible(link, QUOTAS, quota)?,
+        transactions: visible(link, &format!("{OTHERS} {HOLDING_BACK}"), transaction)?,
+        blockers: visible(link, &blocking(ROW_BLOCKERS), transaction)?,
+        triggers: link.ask(format!("{TABLES} {TRIGGERS}"))?.read(name)?,
+        foreign_keys: link.ask(format!("{TABLES} {FOREIGN_KEYS}"))?.read(name)?,
+        missing_rights: link
+            .ask(format!("{TABLES} {MISSING_RIGHTS}"))?
+            .read(rights)?,
+    })
+}
+
+/// Reads statistics, which a provider or an administrator may have closed to ordinary accounts.
+fn visible<T>(link: &mut Link, query: &str, read: fn(&dyn Columns) -> Result<T>) -> Result<Vec<T>> {
+    let answer = link.ask_if_possible(query)?;
+    answer.map_or(Ok(Vec::new()), |answer| answer.read(read))
+}
+
+fn name(row: &dyn Columns) -> Result<String> {
+    Ok(quote(&row.text("name")?))
+}
+
+fn quota(row: &dyn Columns) -> Result<Quota> {
+    Ok(Quota {
+        scope: row.text("scope")?,
+        used: row.count("used")?,
+        limit: row.count("most")?,
+    })
+}
+
+fn transaction(row: &dyn Columns) -> Result<Transaction> {
+    let seconds = row.count("seconds").ok();
+    let mut description = row.text("who")?;
+    description.extend(seconds.map(|seconds| format!(", for {seconds} s")));
+    description.extend(row.text("doing").map(|doing| format!(": {doing}")));
+    Ok(Transaction {
+        description: quote(&description),
+        ending: row.text("ending")?,
+        seconds,
+        age: row.count("age")?,
+    })
+}
+
+fn rights(row: &dyn Columns) -> Result<MissingRights> {
+    let (rights, object) = (row.text("rights")?, row.text("object")?);
+    Ok(MissingRights {
+        description: format!("no {rights} on {object}"),
+        grant: format!("GRANT {rights} ON {object} TO {};", row.text("account")?),
+        prevents_locks: row.count("needed")? == 1,
+    })
+}
