@@ -11,6 +11,7 @@ use crate::report::{Goal, Report};
 use crate::setting;
 use crate::support::database::Database;
 use crate::support::dblock::PROGRAM;
+use crate::support::postgres::{self, Mode, Pool, Postgres};
 use crate::support::redis::{Redis, quorum};
 use crate::support::server::Server;
 use crate::support::zookeeper::ZooKeeper;
@@ -72,6 +73,11 @@ fn unpacked(program: &str, variable: &str) -> Command {
 pub(crate) fn measure(report: &mut Report) {
     let files = cleanup::directory();
     let database = Database::new(Server::shared());
+    let postgres = postgres::Database::new(Postgres::shared());
+    // Logins are to cost what they cost a user; the tests have a cheaper hash.
+    let user = postgres.user();
+    postgres.query(&format!("ALTER ROLE {user} PASSWORD '{PASSWORD}'"));
+    let pool = Pool::shared(Mode::Transaction);
     let redis: Vec<Redis> = (0..3).map(|_| Redis::start(&[])).collect();
     // The tests do without it; MariaDB waits for the disk as well.
     let etcd = etcd::Etcd::start(&["--unsafe-no-fsync=false"]);
@@ -104,6 +110,11 @@ pub(crate) fn measure(report: &mut Report) {
         dblock(
             "dblock, MariaDB with lock=row",
             format!("{}&lock=row", database.url()),
+        ),
+        dblock("dblock, PostgreSQL", postgres.url()),
+        dblock(
+            "dblock, PostgreSQL through pgbouncer",
+            postgres.url_at(pool.port()),
         ),
         by("redis-cli in a script", Box::new(script)),
         dblock("dblock, Redis", redis[0].url(0)),

@@ -395,10 +395,9 @@ fn a_lease_by_hand_is_not_revived(store: &TestStore) {
 /// Breaks the network right after a renewal, so that the row has its longest
 /// life, and checks by the server's clock that the loss is told before it
 /// ends.
-fn the_network_is_lost(lose: impl FnOnce(&Proxy)) {
-    let store = TestStore::on_server();
-    let proxy = Proxy::start(store.database().server().port());
-    let client = client_at(&store.database().url_at(proxy.port()));
+fn the_network_is_lost(store: &TestStore<'_>, lose: impl FnOnce(&Proxy)) {
+    let (url, proxy) = store.proxy();
+    let client = client_at(&url);
     let lease = held(client.lock("k").expect("a key").ttl(3 * SECOND).acquire());
     store.wait_for_renewal("k");
     lose(&proxy);
@@ -418,12 +417,14 @@ fn the_network_is_lost(lose: impl FnOnce(&Proxy)) {
 
 #[test]
 fn a_loss_is_told_before_the_lease_ends_when_packets_vanish() {
-    the_network_is_lost(Proxy::hold);
+    the_network_is_lost(&TestStore::on_server(), Proxy::hold);
+    the_network_is_lost(&TestStore::postgres(), Proxy::hold);
 }
 
 #[test]
 fn a_loss_is_told_before_the_lease_ends_when_connections_are_refused() {
-    the_network_is_lost(Proxy::refuse);
+    the_network_is_lost(&TestStore::on_server(), Proxy::refuse);
+    the_network_is_lost(&TestStore::postgres(), Proxy::refuse);
 }
 
 #[test]

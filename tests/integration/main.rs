@@ -3,7 +3,7 @@
 //! The folders are those of `src/`: a test stands where the code that it is most
 //! about stands.
 //!
-//! `tests/run` installs what they need and runs them. They start a MariaDB of
+//! `tests/run` installs what they need and runs them. They start servers of
 //! their own and leave nothing behind, however they end.
 
 // Without all stores there is nothing to compare; the features alone are
@@ -11,6 +11,7 @@
 #![cfg(all(
     feature = "etcd",
     feature = "mysql",
+    feature = "postgres",
     feature = "redis",
     feature = "sqlite",
     feature = "zookeeper"
@@ -61,6 +62,7 @@ mod store {
     mod limits;
     mod lock_file;
     mod logins;
+    mod postgres;
     mod redis;
     mod row_lock;
     mod sessions;

@@ -67,9 +67,10 @@ fn a_failing_job_is_named_everywhere_and_its_step_cures_it(store: &TestStore) {
 /// Makes a lease look like that of a job that has been running for two days.
 fn hang(store: &TestStore, key: &str) {
     dblock(store, &format!("acquire --key {key} --ttl 1h")).code(0);
-    let earlier = match store.url().starts_with("sqlite") {
-        true => "granted_at = granted_at - 173000000",
-        false => "acquired_at = acquired_at - INTERVAL 173000 SECOND",
+    let earlier = match store.url().split(':').next() {
+        Some("sqlite") => "granted_at = granted_at - 173000000",
+        Some("postgres") => "acquired_at = acquired_at - 173000000",
+        _ => "acquired_at = acquired_at - INTERVAL 173000 SECOND",
     };
     store.query(&format!(
         "UPDATE dblock_lock SET kind = 'run', {earlier} WHERE lock_key = '{key}' AND slot = 0"

@@ -11,6 +11,9 @@ use crate::support::server::{free_port, query_on};
 use crate::support::store::TestStore;
 use crate::support::{assert_promise, on_every_store, on_one_store, wait};
 
+/// An age at which `gc` forgets.
+const OLD_MS: u64 = 91 * 86_400_000;
+
 on_every_store!(
     each_end_of_a_run_is_told,
     what_is_held_by_hand_is_told,
@@ -272,9 +275,9 @@ fn gc_forgets_what_is_old(store: &TestStore) {
     for key in ["old", "new"] {
         store.run(key).job("true").run().code(0).quiet();
     }
-    store.query(
-        "UPDATE dblock_history SET ended_at = ended_at - 86400000 * 91 WHERE lock_key = 'old'",
-    );
+    store.query(&format!(
+        "UPDATE dblock_history SET ended_at = ended_at - {OLD_MS} WHERE lock_key = 'old'"
+    ));
     let verbose = store.dblock().args(["gc", "--verbose"]).run().code(0);
     verbose.one_line(&["1 history entries"]);
     assert_eq!(history(store, &[]).len(), 1);
@@ -769,10 +772,10 @@ fn counters_of_skips_are_kept_as_long_as_entries(store: &TestStore) {
         store.dblock().args(["block", key]).run().code(0);
         store.run(key).job("true").run().code(75);
     }
-    store.query(
-        "UPDATE dblock_skip SET hour_at = hour_at - 86400000 * 91, \
-         last_at = last_at - 86400000 * 91 WHERE lock_key = 'old'",
-    );
+    store.query(&format!(
+        "UPDATE dblock_skip SET hour_at = hour_at - {OLD_MS}, \
+         last_at = last_at - {OLD_MS} WHERE lock_key = 'old'"
+    ));
     assert_eq!(skips(store, "old", "blocked"), 1);
     assert_eq!(history(store, &["--skips", "--since", "1h"]).len(), 1);
     let gc = store.dblock().args(["gc", "--verbose"]).run().code(0);
@@ -831,6 +834,8 @@ fn init_makes_a_table_that_is_missing(store: &TestStore) {
     if url.starts_with("mysql:") {
         let (port, name) = (store.database().server().port(), store.database().name());
         url = format!("mysql://admin@127.0.0.1:{port}/{name}");
+    } else if url.starts_with("postgres:") {
+        url = store.pg().admin_url();
     }
     let init = || {
         let init = store.dblock().env("DBLOCK_URL", &url).arg("init");
@@ -843,6 +848,11 @@ fn init_makes_a_table_that_is_missing(store: &TestStore) {
         if url.starts_with("mysql:") {
             gc().code(78).one_line(&[table, "'dblock init'"]);
             init().one_line(&["created"]);
+        } else if url.starts_with("postgres:") {
+            gc().code(78)
+                .one_line(&[&table.replace('_', "."), "'dblock init'"]);
+            init().one_line(&["created"]);
+            store.pg().grant();
         } else {
             gc().code(0).quiet();
         }

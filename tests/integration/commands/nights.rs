@@ -10,6 +10,7 @@ use crate::support::dblock::{Dblock, Output};
 use crate::support::etcd::Etcd;
 use crate::support::faketime::FalseClock;
 use crate::support::jobs::quoted;
+use crate::support::postgres::Postgres;
 use crate::support::proxy::Proxy;
 use crate::support::redis::{Redis, quorum};
 use crate::support::running::Running;
@@ -26,6 +27,7 @@ macro_rules! nights {
             use super::Fleet;
             #[test] fn embedded() { super::$test(&Fleet::embedded()); }
             #[test] fn on_server() { super::$test(&Fleet::on_server()); }
+            #[test] fn postgres() { super::$test(&Fleet::postgres()); }
             #[test] fn etcd() { super::$test(&Fleet::etcd()); }
             #[test] fn redis() { super::$test(&Fleet::redis(1)); }
             #[test] fn redis_quorum() { super::$test(&Fleet::redis(3)); }
@@ -67,6 +69,10 @@ impl<'server> Fleet<'server> {
 
     fn on_server() -> Self {
         Self::on(TestStore::on_server())
+    }
+
+    fn postgres() -> Self {
+        Self::on(TestStore::postgres())
     }
 
     fn at_url(url: String) -> Self {
@@ -297,6 +303,7 @@ fn nothing_piles_up_behind_a_long_run(fleet: &Fleet) {
 fn hosts_wait_for_a_store_that_is_away() {
     for mut fleet in [
         Fleet::on(TestStore::on_one_server()),
+        Fleet::postgres(),
         Fleet::etcd(),
         Fleet::redis(1),
         Fleet::zookeeper(),
@@ -369,11 +376,17 @@ fn a_long_wait_sends_no_mail() {
 fn the_alarm_knows_weekends_and_lost_crontabs() {
     let clock = FalseClock::new();
     let server = Server::start_under(&clock, "UTC");
+    let postgres_clock = FalseClock::new();
+    let postgres = Postgres::start_under(&postgres_clock, "UTC");
     for fleet in [
         Fleet::embedded(),
         Fleet {
             clock,
             ..Fleet::on(TestStore::on(&server))
+        },
+        Fleet {
+            clock: postgres_clock,
+            ..Fleet::on(TestStore::on_postgres(&postgres))
         },
     ] {
         let weekdays = "--every '0 2 * * 1-5'";

@@ -40,7 +40,7 @@ fn fill<'a>(store: &TestStore<'_>, jobs: impl IntoIterator<Item = (&'a str, u8, 
     let now = jiff::Timestamp::now().as_millisecond();
     let rows = (1..).zip(jobs).map(|(token, (key, status, age))| {
         format!(
-            "({token},'o','{key}',0,'run','h',{token},'u','job','exited',{status},{},1,0,0)",
+            "({token},'o','{key}',0,'run','h',{token},'u','job','exited',{status},{},1,0,FALSE)",
             now - age
         )
     });

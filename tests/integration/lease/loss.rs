@@ -171,30 +171,29 @@ fn a_job_that_ends_before_the_loss_is_noticed_keeps_its_status(store: &TestStore
 
 /// Runs a deaf job through a proxy and breaks the network right after a
 /// renewal, so that the row has its longest life.
-fn the_network_is_lost(lose: impl FnOnce(&Proxy)) {
-    let store = TestStore::on_server();
-    let proxy = Proxy::start(store.database().server().port());
-    let run = store
-        .run("k")
-        .env("DBLOCK_URL", store.database().url_at(proxy.port()));
+fn the_network_is_lost(store: &TestStore<'_>, lose: impl FnOnce(&Proxy)) {
+    let (url, proxy) = store.proxy();
+    let run = store.run("k").env("DBLOCK_URL", url);
     let mut running = run.args(["--ttl", "3s"]).job(DEAF_TREE).start();
     let tree = running.processes(2);
     store.wait_for_renewal("k");
     lose(&proxy);
     let before = store.row("k");
-    assert_dead_before_expiry(&store, &tree);
+    assert_dead_before_expiry(store, &tree);
     assert_eq!(store.row("k"), before, "nothing has reached the server");
     lost_somehow(running, &tree);
 }
 
 #[test]
 fn the_job_is_dead_before_the_lease_ends_when_packets_vanish() {
-    the_network_is_lost(Proxy::hold);
+    the_network_is_lost(&TestStore::on_server(), Proxy::hold);
+    the_network_is_lost(&TestStore::postgres(), Proxy::hold);
 }
 
 #[test]
 fn the_job_is_dead_before_the_lease_ends_when_connections_are_refused() {
-    the_network_is_lost(Proxy::refuse);
+    the_network_is_lost(&TestStore::on_server(), Proxy::refuse);
+    the_network_is_lost(&TestStore::postgres(), Proxy::refuse);
 }
 
 #[test]

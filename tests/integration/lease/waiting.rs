@@ -17,7 +17,6 @@ use serde_json::Value;
 
 use crate::support::dblock::Dblock;
 use crate::support::mysql_proxy::{Act, MysqlProxy, Stage, Times, Upstream};
-use crate::support::proxy::Proxy;
 use crate::support::running::Running;
 use crate::support::server::Server;
 use crate::support::store::{Gate, TestStore};
@@ -33,6 +32,24 @@ on_every_store!(
     a_waiter_that_is_killed_stands_in_nobodys_way,
     five_slots_are_used_by_many,
     a_slot_that_is_given_back_is_taken_soon,
+);
+
+/// Makes a test on each server with a queue out of each function that takes a store.
+macro_rules! in_a_queue {
+    ($($test:ident),+ $(,)?) => {
+        $(mod $test {
+            use super::TestStore;
+            #[test] fn on_one_server() { super::$test(&TestStore::on_one_server()); }
+            #[test] fn on_postgres() { super::$test(&TestStore::postgres()); }
+        })+
+    };
+}
+
+in_a_queue!(
+    who_comes_first_is_served_first,
+    who_comes_while_others_wait_is_served_after_them,
+    a_dead_waiters_row_costs_a_newcomer_no_time,
+    a_waiter_whose_connection_is_cut_goes_on,
 );
 
 /// Starts a job that prints its process id and waits at the gate, and waits
@@ -71,6 +88,14 @@ const LONG_LIMIT: Duration = Duration::from_secs(120);
 
 /// Connections to the store's database that sleep in a queue of the server's.
 fn sleepers(store: &TestStore<'_>) -> usize {
+    if store.url().starts_with("postgres:") {
+        // The server does not show who listens.
+        let pids = store.query("SELECT pid FROM dblock_waiter").concat();
+        return pids
+            .iter()
+            .filter(|pid| Path::new("/proc").join(pid).exists())
+            .count();
+    }
     let queued = "SELECT id FROM information_schema.processlist \
                   WHERE db = DATABASE() AND state = 'User lock'";
     store.database().query(queued).len()
@@ -88,9 +113,18 @@ fn await_sleepers(store: &TestStore<'_>, count: usize) {
 /// Returns what is left of calls on the server: connections of the store's
 /// user, locks of the queue's, and waiters.
 fn traces(store: &TestStore<'_>) -> [String; 3] {
-    let database = store.database();
-    let user = database.user();
-    let one = |sql: &str| database.query(sql)[0][0].clone();
+    let one = |sql: &str| store.query(sql)[0][0].clone();
+    if store.url().starts_with("postgres:") {
+        let sessions = format!("pg_stat_activity WHERE usename = '{}'", store.pg().user());
+        return [
+            one(&format!("SELECT count(*) FROM {sessions}")),
+            one(&format!(
+                "SELECT min(pid) FROM pg_locks NATURAL JOIN {sessions}"
+            )),
+            one("SELECT count(*) FROM dblock_waiter"),
+        ];
+    }
+    let user = store.database().user();
     [
         one(&format!(
             "SELECT COUNT(*) FROM information_schema.processlist WHERE user = '{user}'"
@@ -389,17 +423,15 @@ fn a_waiter_that_is_killed_stands_in_nobodys_way(store: &TestStore) {
     assert_eq!(waiters(store), 1);
 }
 
-#[test]
-fn who_comes_first_is_served_first() {
+fn who_comes_first_is_served_first(store: &TestStore<'_>) {
     const WAITERS: usize = 6;
-    let store = TestStore::on_one_server();
     let (gate, order) = (store.gate(), store.file("order"));
-    let holder = hold(&store, &[], &gate);
+    let holder = hold(store, &[], &gate);
     let waiters: Vec<_> = (1..=WAITERS)
         .map(|number| {
             let job = format!("echo {number} >> '{}'", order.display());
-            let waiter = waiting(&store).job(&job).start();
-            await_sleepers(&store, number);
+            let waiter = waiting(store).job(&job).start();
+            await_sleepers(store, number);
             waiter
         })
         .collect();
@@ -410,24 +442,22 @@ fn who_comes_first_is_served_first() {
     }
     let order = fs::read_to_string(order).expect("the jobs wrote");
     assert_eq!(order, "1\n2\n3\n4\n5\n6\n");
-    await_no_traces(&store);
+    await_no_traces(store);
 }
 
 /// A first attempt that comes between a release and that of the first waiter
 /// would leave the waiter with the baton and the holder without it.
-#[test]
-fn who_comes_while_others_wait_is_served_after_them() {
+fn who_comes_while_others_wait_is_served_after_them(store: &TestStore<'_>) {
     const WAITERS: usize = 4;
     const NEWCOMERS: usize = 24;
-    let store = TestStore::on_one_server();
     let (gate, order) = (store.gate(), store.file("order"));
-    let holder = hold(&store, &[], &gate);
+    let holder = hold(store, &[], &gate);
     let job = |who: &str| format!("echo {who} >> '{}'; sleep 0.05", order.display());
-    let start = |who: &str| waiting(&store).arg("--quiet").job(&job(who)).start();
+    let start = |who: &str| waiting(store).arg("--quiet").job(&job(who)).start();
     let mut calls: Vec<_> = (1..=WAITERS)
         .map(|number| {
             let waiter = start("waiter");
-            await_sleepers(&store, number);
+            await_sleepers(store, number);
             waiter
         })
         .collect();
@@ -446,24 +476,22 @@ fn who_comes_while_others_wait_is_served_after_them() {
     assert_eq!(order.len(), WAITERS + NEWCOMERS);
     let (first, _) = order.split_at(WAITERS);
     assert!(first.iter().all(|who| *who == "waiter"), "{order:?}");
-    await_no_traces(&store);
+    await_no_traces(store);
 }
 
 /// The row of one that was killed is there for as long as it may live.
-#[test]
-fn a_dead_waiters_row_costs_a_newcomer_no_time() {
-    let store = TestStore::on_one_server();
+fn a_dead_waiters_row_costs_a_newcomer_no_time(store: &TestStore<'_>) {
     let gate = store.gate();
-    let holder = hold(&store, &[], &gate);
-    let dead = waiting(&store).job("echo ran").start();
-    await_sleepers(&store, 1);
+    let holder = hold(store, &[], &gate);
+    let dead = waiting(store).job("echo ran").start();
+    await_sleepers(store, 1);
     dead.signal(SIGKILL);
     dead.wait().fails().stdout("");
     gate.open();
     holder.wait().code(0).quiet();
-    assert_eq!(waiters(&store), 1);
-    await_sleepers(&store, 0);
-    let patient = waiting(&store).args(["--report", "/dev/stdout"]).arg("--");
+    assert_eq!(waiters(store), 1);
+    await_sleepers(store, 0);
+    let patient = waiting(store).args(["--report", "/dev/stdout"]).arg("--");
     let report = patient.arg("true").run().code(0).json();
     let waited = report["waited_ms"].as_u64().expect("a time");
     // The shortest sleep of one who waits behind others is a second.
@@ -520,15 +548,13 @@ fn a_crowd_leaves_a_small_server_connections() {
     await_no_traces(&store);
 }
 
-#[test]
-fn a_waiter_whose_connection_is_cut_goes_on() {
-    let store = TestStore::on_one_server();
-    let proxy = Proxy::start(store.database().server().port());
+fn a_waiter_whose_connection_is_cut_goes_on(store: &TestStore<'_>) {
+    let (url, proxy) = store.proxy();
     let gate = store.gate();
-    let holder = hold(&store, &[], &gate);
-    let waiter = waiting(&store).env("DBLOCK_URL", store.database().url_at(proxy.port()));
+    let holder = hold(store, &[], &gate);
+    let waiter = waiting(store).env("DBLOCK_URL", url);
     let waiter = waiter.job("echo ran").start();
-    await_sleepers(&store, 1);
+    await_sleepers(store, 1);
     let connections = proxy.connections();
     proxy.cut();
     wait::until("a new connection", || {
@@ -538,7 +564,7 @@ fn a_waiter_whose_connection_is_cut_goes_on() {
     gate.open();
     holder.wait().code(0).quiet();
     waiter.wait().code(0).quiet().stdout("ran\n");
-    await_no_traces(&store);
+    await_no_traces(store);
 }
 
 #[test]

@@ -7,6 +7,7 @@
 mod histories;
 mod history;
 mod memory;
+mod postgres;
 mod rules;
 
 use std::any::Any;
@@ -36,6 +37,7 @@ use crate::support::{PASSWORD, assert_promise, wait};
 use histories::every_history_follows_the_rules;
 use history::*;
 use memory::InMemory;
+use postgres::{Direct, OddDefaults, SessionPool, StatementPool, TransactionPool};
 use rules::*;
 
 /// A server, or what stands for one, that belongs to one test alone.
@@ -1551,9 +1553,10 @@ impl Setup for OnZooKeeper {
 // The suite.
 
 macro_rules! tests {
-    ($setup:ident::$kind:ident: $($test:ident),+ $(,)?) => {
+    ($when:meta, $setup:ident::$kind:ident: $($test:ident),+ $(,)?) => {
         $(
             #[test]
+            #[$when]
             fn $test() {
                 <super::$setup as super::Setup>::$kind(super::$test);
             }
@@ -1563,8 +1566,8 @@ macro_rules! tests {
 
 /// What holds for stores that offer a history.
 macro_rules! history {
-    ($setup:ident) => {
-        tests! { $setup::ready:
+    ($when:meta, $setup:ident) => {
+        tests! { $when, $setup::ready:
             what_became_of_a_lease_is_entered_with_its_release,
             what_was_skipped_is_counted,
             skips_at_once_are_all_counted,
@@ -1578,9 +1581,12 @@ macro_rules! history {
 
 macro_rules! contract {
     ($store:ident, $setup:ident $(, $more:ident)?) => {
+        contract!(#[cfg(test)] $store, $setup $(, $more)?);
+    };
+    (#[$when:meta] $store:ident, $setup:ident $(, $more:ident)?) => {
         mod $store {
-            $($more! { $setup })?
-            tests! { $setup::ready:
+            $($more! { $when, $setup })?
+            tests! { $when, $setup::ready:
                 one_of_many_threads_holds_at_a_time,
                 one_of_many_threads_takes_over,
                 busy_shows_the_holder,
@@ -1632,12 +1638,12 @@ macro_rules! contract {
                 a_schedule_keeps_the_last_success,
                 every_history_follows_the_rules,
             }
-            tests! { $setup::bare:
+            tests! { $when, $setup::bare:
                 init_may_be_called_by_many_at_once,
                 init_may_be_repeated_under_holders,
                 first_calls_without_init_work_or_say_what_to_do,
             }
-            tests! { $setup::alone:
+            tests! { $when, $setup::alone:
                 rows_and_tokens_outlive_a_restart,
             }
         }
@@ -1648,6 +1654,21 @@ contract!(in_memory, InMemory);
 contract!(sqlite, InFile, history);
 contract!(on_server, OnShared, history);
 contract!(on_odd_server, OnOdd, history);
+contract!(on_postgres, Direct, history);
+contract!(on_odd_postgres, OddDefaults, history);
+contract!(
+    #[ignore = "tests/matrix postgres"]
+    on_postgres_pooled_by_session,
+    SessionPool,
+    history
+);
+contract!(on_postgres_pooled_by_transaction, TransactionPool, history);
+contract!(
+    #[ignore = "tests/matrix postgres"]
+    on_postgres_pooled_by_statement,
+    StatementPool,
+    history
+);
 contract!(on_redis, OnRedis);
 contract!(on_a_quorum_of_redis, OnQuorum);
 contract!(on_etcd, OnEtcd);

@@ -15,6 +15,7 @@ pub(crate) mod jobs;
 pub(crate) mod mysql_proxy;
 pub(crate) mod network;
 pub(crate) mod outcome;
+pub(crate) mod postgres;
 pub(crate) mod process;
 pub(crate) mod process_marks;
 pub(crate) mod proxy;
@@ -64,6 +65,19 @@ macro_rules! on_every_store {
         mod on_server {
             use crate::support::store::TestStore;
             $(#[test] fn $test() { super::$test(&TestStore::on_server()); })+
+        }
+        mod on_postgres {
+            use crate::support::store::TestStore;
+            $(#[test] fn $test() { super::$test(&TestStore::postgres()); })+
+        }
+        mod on_pooled_postgres {
+            use crate::support::postgres::Mode;
+            use crate::support::store::TestStore;
+            $(
+                #[test]
+                #[ignore = "tests/matrix postgres"]
+                fn $test() { super::$test(&TestStore::pooled(Mode::Transaction)); }
+            )+
         }
     };
 }

@@ -13,12 +13,17 @@ use tempfile::TempDir;
 
 use super::database::Database;
 use super::dblock::Dblock;
+use super::postgres::{self, Mode, Pool, Postgres};
+use super::proxy::Proxy;
 use super::running::Running;
 use super::server::{Rows, Server};
 use super::{PASSWORD, PASSWORD_VARIABLE, cleanup, wait};
 
 /// The clock of MySQL's leases, in milliseconds.
 const SERVER_NOW: &str = "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000";
+
+/// The same of PostgreSQL's.
+const POSTGRES_NOW: &str = "(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
 
 /// A store of a test's own, and a directory beside it for the test's files.
 #[derive(Debug)]
@@ -31,6 +36,8 @@ pub(crate) struct TestStore<'server> {
 enum Kind<'server> {
     Embedded(PathBuf),
     Server(Database<'server>),
+    /// With the port of the server, or of a pool in front of it.
+    Postgres(postgres::Database<'server>, u16),
 }
 
 /// A row of the table of locks.
@@ -67,9 +74,55 @@ impl TestStore<'static> {
     pub(crate) fn on_one_server() -> Self {
         TestStore::on(Server::alone())
     }
+
+    /// Returns a database on the PostgreSQL that all tests share.
+    #[track_caller]
+    pub(crate) fn postgres() -> Self {
+        Self::on_postgres(Postgres::shared())
+    }
+
+    /// Returns the same behind a pgbouncer.
+    #[track_caller]
+    pub(crate) fn pooled(mode: Mode) -> Self {
+        Self::on_postgres_at(Postgres::shared(), Pool::shared(mode).port())
+    }
 }
 
 impl<'server> TestStore<'server> {
+    /// Returns a database on this PostgreSQL.
+    #[track_caller]
+    pub(crate) fn on_postgres(server: &'server Postgres) -> Self {
+        Self::on_postgres_at(server, server.port())
+    }
+
+    #[track_caller]
+    fn on_postgres_at(server: &'server Postgres, port: u16) -> Self {
+        Self {
+            files: cleanup::directory(),
+            kind: Kind::Postgres(postgres::Database::new(server), port),
+        }
+    }
+
+    /// Returns the database of a store in PostgreSQL.
+    #[track_caller]
+    pub(crate) fn pg(&self) -> &postgres::Database<'server> {
+        match &self.kind {
+            Kind::Postgres(database, _) => database,
+            Kind::Embedded(_) | Kind::Server(_) => panic!("the store is no PostgreSQL"),
+        }
+    }
+
+    /// Starts a proxy in front of the server, and returns the URL that leads through it.
+    #[track_caller]
+    pub(crate) fn proxy(&self) -> (String, Proxy) {
+        if let Kind::Postgres(database, port) = &self.kind {
+            let proxy = Proxy::start(*port);
+            return (database.url_at(proxy.port()), proxy);
+        }
+        let proxy = Proxy::start(self.database().server().port());
+        (self.database().url_at(proxy.port()), proxy)
+    }
+
     /// Returns a database on this server.
     #[track_caller]
     pub(crate) fn on(server: &'server Server) -> Self {
@@ -84,7 +137,7 @@ impl<'server> TestStore<'server> {
     pub(crate) fn database(&self) -> &Database<'server> {
         match &self.kind {
             Kind::Server(database) => database,
-            Kind::Embedded(_) => panic!("the embedded store has no server"),
+            Kind::Embedded(_) | Kind::Postgres(..) => panic!("the store is no MySQL"),
         }
     }
 
@@ -108,7 +161,7 @@ impl<'server> TestStore<'server> {
         let dblock = dblock.env("DBLOCK_URL", self.url());
         match self.kind {
             Kind::Embedded(_) => dblock,
-            Kind::Server(_) => dblock.env(PASSWORD_VARIABLE, PASSWORD),
+            Kind::Server(_) | Kind::Postgres(..) => dblock.env(PASSWORD_VARIABLE, PASSWORD),
         }
     }
 
@@ -117,6 +170,7 @@ impl<'server> TestStore<'server> {
         match &self.kind {
             Kind::Embedded(path) => format!("sqlite:{}", path.display()),
             Kind::Server(database) => database.url(),
+            Kind::Postgres(database, port) => database.url_at(*port),
         }
     }
 
@@ -132,7 +186,7 @@ impl<'server> TestStore<'server> {
         Gate { path }
     }
 
-    /// Carries out one statement that both stores understand.
+    /// Carries out one statement that all stores understand.
     #[track_caller]
     pub(crate) fn query(&self, sql: &str) -> Rows {
         match &self.kind {
@@ -140,13 +194,14 @@ impl<'server> TestStore<'server> {
                 query_file(path, sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
             }
             Kind::Server(database) => database.query(sql),
+            Kind::Postgres(database, _) => database.query_as_elsewhere(sql),
         }
     }
 
     /// Makes the last successes of scheduled jobs older.
     pub(crate) fn age_schedules(&self, seconds: u32) {
         let earlier = match self.kind {
-            Kind::Embedded(_) => format!("{seconds}000"),
+            Kind::Embedded(_) | Kind::Postgres(..) => format!("{seconds}000"),
             Kind::Server(_) => format!("INTERVAL {seconds} SECOND"),
         };
         self.query(&format!(
@@ -203,15 +258,15 @@ impl<'server> TestStore<'server> {
     /// clock; negative if the lease has expired.
     #[track_caller]
     pub(crate) fn left_ms(&self, key: &str) -> i64 {
-        match &self.kind {
-            Kind::Embedded(_) => self.row(key).expire_at - boot_time_ms(),
-            Kind::Server(database) => {
-                let rows = database.query(&format!(
-                    "SELECT expire_at - ({SERVER_NOW}) FROM dblock_lock WHERE lock_key = '{key}'"
-                ));
-                rows[0][0].parse().expect("a number")
-            }
-        }
+        let now = match &self.kind {
+            Kind::Embedded(_) => return self.row(key).expire_at - boot_time_ms(),
+            Kind::Server(_) => SERVER_NOW,
+            Kind::Postgres(..) => POSTGRES_NOW,
+        };
+        let rows = self.query(&format!(
+            "SELECT expire_at - ({now}) FROM dblock_lock WHERE lock_key = '{key}'"
+        ));
+        rows[0][0].parse().expect("a number")
     }
 
     /// Waits until a dblock that was just started has reached this store.
@@ -220,6 +275,7 @@ impl<'server> TestStore<'server> {
         wait::until("dblock to reach its store", || {
             let reached = match &self.kind {
                 Kind::Embedded(path) => running.descriptors().contains(path),
+                Kind::Postgres(_, port) => is_connected(running, *port),
                 Kind::Server(database) => {
                     let mut ports = database.ports().into_iter();
                     ports.any(|port| is_connected(running, port))
@@ -254,7 +310,7 @@ impl<'server> TestStore<'server> {
                        user_name, command";
         let extra = match self.kind {
             Kind::Embedded(_) => ", boot_id, granted_at",
-            Kind::Server(_) => "",
+            Kind::Server(_) | Kind::Postgres(..) => "",
         };
         let digits = "(SELECT 0 AS d UNION ALL SELECT 1 UNION ALL SELECT 2 UNION ALL SELECT 3 \
                       UNION ALL SELECT 4 UNION ALL SELECT 5 UNION ALL SELECT 6 \

@@ -22,6 +22,7 @@ use serde_json::Value;
 
 use crate::support::dblock::Dblock;
 use crate::support::faketime::FalseClock;
+use crate::support::postgres::Postgres;
 use crate::support::running::Running;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
@@ -30,6 +31,32 @@ use crate::support::{assert_promise, on_every_store, wait};
 on_every_store!(
     a_host_whose_clock_is_wrong_stays_out,
     a_step_of_a_hosts_clock_changes_nothing,
+);
+
+/// Makes tests out of each function that takes a store and the clock of its server.
+macro_rules! under_a_false_clock {
+    ($($test:ident),+ $(,)?) => {
+        $(mod $test {
+            use super::{FalseClock, Postgres, Server, TestStore, ZONE};
+            #[test]
+            fn mariadb() {
+                let clock = FalseClock::new();
+                super::$test(&TestStore::on(&Server::start_under(&clock, ZONE)), &clock);
+            }
+            #[test]
+            fn postgres() {
+                let clock = FalseClock::new();
+                super::$test(&TestStore::on_postgres(&Postgres::start_under(&clock, ZONE)), &clock);
+            }
+        })+
+    };
+}
+
+under_a_false_clock!(
+    small_steps_of_the_servers_clock_change_nothing,
+    a_server_clock_set_forward_is_survived_if_nobody_else_wants_the_key,
+    a_server_clock_set_forward_beyond_the_lease_lets_a_second_holder_in,
+    a_server_clock_set_back_makes_leases_longer_until_they_are_renewed,
 );
 
 const MINUTE_MS: i64 = 60_000;
@@ -257,16 +284,12 @@ fn waiter(store: &TestStore<'_>, marker: &Path) -> Running {
     run.start()
 }
 
-#[test]
-fn small_steps_of_the_servers_clock_change_nothing() {
-    let clock = FalseClock::new();
-    let server = Server::start_under(&clock, ZONE);
-    let store = TestStore::on(&server);
+fn small_steps_of_the_servers_clock_change_nothing(store: &TestStore<'_>, clock: &FalseClock) {
     let (gate, marker) = (store.gate(), store.file("second"));
     let job = format!("echo $$; {}; exit 5", gate.wait());
     let mut running = store.run("k").args(["--ttl", "10s"]).job(&job).start();
     running.job();
-    let second = waiter(&store, &marker);
+    let second = waiter(store, &marker);
     for offset in [500, -500, 2000, -2000] {
         clock.set_offset_ms(offset);
         let left = store.left_ms("k");
@@ -284,11 +307,10 @@ fn small_steps_of_the_servers_clock_change_nothing() {
     store.assert_free("k");
 }
 
-#[test]
-fn a_server_clock_set_forward_is_survived_if_nobody_else_wants_the_key() {
-    let clock = FalseClock::new();
-    let server = Server::start_under(&clock, ZONE);
-    let store = TestStore::on(&server);
+fn a_server_clock_set_forward_is_survived_if_nobody_else_wants_the_key(
+    store: &TestStore<'_>,
+    clock: &FalseClock,
+) {
     let gate = store.gate();
     let job = format!("echo $$; {}; exit 5", gate.wait());
     let mut running = store.run("k").args(["--ttl", "6s"]).job(&job).start();
@@ -308,11 +330,10 @@ fn a_server_clock_set_forward_is_survived_if_nobody_else_wants_the_key() {
 }
 
 /// The limit: nothing can be done about it, and the documents say so.
-#[test]
-fn a_server_clock_set_forward_beyond_the_lease_lets_a_second_holder_in() {
-    let clock = FalseClock::new();
-    let server = Server::start_under(&clock, ZONE);
-    let store = TestStore::on(&server);
+fn a_server_clock_set_forward_beyond_the_lease_lets_a_second_holder_in(
+    store: &TestStore<'_>,
+    clock: &FalseClock,
+) {
     let mut first = store.run("k").args(["--ttl", "30s"]);
     first = first.job("echo $$; sleep 60 & echo $!; wait; :");
     let mut first = first.start();
@@ -361,11 +382,10 @@ fn a_server_clock_set_forward_beyond_the_lease_lets_a_second_holder_in() {
 
 /// The limit in the other direction: a lease that is renewed is right again
 /// soon; one that nobody renews is kept too long, and an owner can free it.
-#[test]
-fn a_server_clock_set_back_makes_leases_longer_until_they_are_renewed() {
-    let clock = FalseClock::new();
-    let server = Server::start_under(&clock, ZONE);
-    let store = TestStore::on(&server);
+fn a_server_clock_set_back_makes_leases_longer_until_they_are_renewed(
+    store: &TestStore<'_>,
+    clock: &FalseClock,
+) {
     let gate = store.gate();
     let job = format!("echo $$; {}; exit 5", gate.wait());
     let mut running = store.run("k").args(["--ttl", "6s"]).job(&job).start();

@@ -1,0 +1,14 @@
+//! What is special about PostgreSQL. What it shares with other stores is tested with them.
+
+mod doctor;
+mod failover;
+mod fence;
+mod init;
+mod limits;
+mod login;
+mod maintenance;
+mod promises;
+mod queue;
+mod session_lock;
+mod storm;
+mod wrong_servers;

@@ -1,0 +1,119 @@
+//! The promises of the simulation, with real processes and a real server: runs share two slots,
+//! and each meets a random mishap at a random moment.
+
+use std::fs;
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
+
+use crate::support::outcome::status;
+use crate::support::postgres::Mode;
+use crate::support::store::TestStore;
+use crate::support::{assert_promise, cleanup, soak};
+
+const HOSTS: usize = 5;
+
+/// The kernel holds the file's lock for as long as a process of the job lives.
+const JOB: &str = "exec 9>> slot-$DBLOCK_SLOT; flock -n -E 9 9; \
+                   [ $? != 9 ] || echo $DBLOCK_TOKEN >> overlaps; \
+                   echo $DBLOCK_TOKEN >&9; echo began; sleep $LENGTH; echo ended; exit 3";
+
+#[derive(Clone, Copy, Debug)]
+enum Mishap {
+    Nothing,
+    Cut,
+    Silence,
+    Terminated,
+    Killed,
+}
+
+/// Makes one run, and checks that it ends and that its status is true.
+fn run(store: &TestStore<'_>, files: &Path, mishap: Mishap) {
+    let (url, proxy) = store.proxy();
+    // This job would outlast its lease.
+    let length = if matches!(mishap, Mishap::Silence) {
+        "5"
+    } else {
+        "0.2"
+    };
+    let run = store
+        .run("k")
+        .args(["--slots", "2", "--ttl", "3s", "--wait", "5s"]);
+    let run = run.env("DBLOCK_URL", url).env("LENGTH", length);
+    let running = run.cwd(files).job(JOB).start();
+    thread::sleep(Duration::from_millis(fastrand::u64(..600)));
+    match mishap {
+        Mishap::Nothing => {}
+        Mishap::Cut => proxy.cut(),
+        Mishap::Silence => {
+            proxy.hold();
+            // What was sent meanwhile reaches the server when the lease is over.
+            thread::sleep(Duration::from_millis(3500));
+            proxy.pass();
+        }
+        Mishap::Terminated => running.signal(SIGTERM),
+        Mishap::Killed => running.signal(SIGKILL),
+    }
+    let output = running.wait();
+    let is_true = match (status(&output), mishap) {
+        (3, _) => output.text() == "began\nended\n",
+        (69 | 75, _) => output.text().is_empty(),
+        // A busy machine may cost any run so short a lease.
+        (76, _) | (137, Mishap::Killed) | (143, Mishap::Terminated) => true,
+        _ => false,
+    };
+    assert_promise!(is_true, "{mishap:?}: {output:?}");
+}
+
+fn hold_on(store: &TestStore<'_>) {
+    use Mishap::{Cut, Killed, Nothing, Silence, Terminated};
+    let files = cleanup::directory();
+    let files = files.path();
+    let end = Instant::now() + soak::seconds().unwrap_or(Duration::from_secs(6));
+    thread::scope(|scope| {
+        for _ in 0..HOSTS {
+            scope.spawn(|| {
+                run(store, files, Nothing);
+                while Instant::now() < end {
+                    let all = [Nothing, Nothing, Cut, Cut, Cut, Terminated, Killed, Silence];
+                    run(store, files, fastrand::choice(all).expect("a mishap"));
+                }
+            });
+        }
+    });
+    let read = |name| fs::read_to_string(files.join(name)).unwrap_or_default();
+    assert_promise!(
+        read("overlaps").is_empty(),
+        "jobs overlapped: {}",
+        read("overlaps")
+    );
+    let mut jobs = 0;
+    for slot in ["slot-0", "slot-1"].map(read) {
+        let tokens: Vec<u64> = slot
+            .lines()
+            .map(|line| line.parse().expect("a token"))
+            .collect();
+        assert_promise!(
+            tokens.is_sorted_by(|a, b| a < b),
+            "tokens do not rise: {tokens:?}"
+        );
+        jobs += tokens.len();
+    }
+    assert!(jobs > 0, "no job has run");
+    // Whatever the mishaps have left behind keeps nobody out for long.
+    let last = store.run("k").args(["--slots", "2", "--wait"]);
+    last.job("true").run().code(0);
+    soak::tell(&format!("{jobs} jobs among random mishaps"));
+}
+
+#[test]
+fn they_hold_among_random_mishaps() {
+    hold_on(&TestStore::postgres());
+}
+
+#[test]
+fn they_hold_behind_a_pool() {
+    hold_on(&TestStore::pooled(Mode::Transaction));
+}
