@@ -11,7 +11,7 @@ use super::schema::LOCKS;
 use super::sql::{NOW, SQL};
 use crate::lock::{Claimant, Grant, Holder, Key, Now, Owner, Request, Revive, Row, SCHEDULE_SLOT};
 use crate::store::SWEEP;
-use crate::store::sql::{Assignment, Result, Schedules, into, join, read_now, read_row};
+use crate::store::sql::{Assignment, Dialect, Result, Schedules, into, join, read_now, read_row};
 
 /// The least token of a new grant, so that tokens rise even after a failover that lost commits,
 /// TRUNCATE or an old dump.
@@ -27,8 +27,10 @@ const KEPT: u64 = 86_400_000;
 /// time spares a refused client the row lock and the commit, and the second decides under that lock.
 pub(super) fn take(request: &Request, unless: &str) -> String {
     let (key, slot) = (SQL.of_keys([&request.key]), request.slot);
-    let mut lease = SQL.lease_columns(request);
-    lease.push(("acquired_at", NOW.to_owned()));
+    // All times of the lease come from one reading of the clock.
+    let (now, clock) = ("began", "began");
+    let mut lease = Dialect { now, clock, ..SQL }.lease_columns(request);
+    lease.push(("acquired_at", clock.to_owned()));
     let (names, values): (Vec<_>, Vec<_>) = lease.into_iter().unzip();
     let defaults = ["state", "renewals", "revoked_by", "revoke_reason"];
     let changed = names[2..].iter().chain(&defaults);
@@ -38,6 +40,7 @@ pub(super) fn take(request: &Request, unless: &str) -> String {
     format!(
         "INSERT INTO {LOCKS} AS l ({names},state,token) \
          SELECT {values},'held',GREATEST({MICROS},(SELECT max(token)+1 FROM {LOCKS} WHERE {key})) \
+         FROM (SELECT {NOW} AS began) AS clock \
          WHERE NOT EXISTS (SELECT FROM {LOCKS} AS l WHERE {key} AND slot={slot} AND NOT ({is_free})) \
          AND NOT {unless} ON CONFLICT (lock_key,slot) \
          DO UPDATE SET {changes},token=GREATEST(excluded.token,l.token+1) WHERE {is_free}"
@@ -45,8 +48,9 @@ pub(super) fn take(request: &Request, unless: &str) -> String {
 }
 
 pub(super) fn block(key: &Key, length: Option<Duration>, by: &Claimant) -> String {
-    let own = [("acquired_at", NOW.into()), ("token", MICROS.into())];
-    SQL.block(key, length, by, &own)
+    let clock = SQL.now;
+    let own = [("acquired_at", clock.into()), ("token", MICROS.into())];
+    Dialect { clock, ..SQL }.block(key, length, by, &own)
 }
 
 pub(super) fn vacate(which: &str) -> String {

@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::link::{Link, Woken};
 use super::locks;
 use super::packet::{Handle, Packet, StatementResult};
-use super::sql::{NOW, SQL, begin_chores, identifier};
+use super::sql::{NOW, SQL, UNFLUSHED, begin_chores, identifier};
 use crate::lock::{Holder, Key, Owner, Request, State, Terms, Waiter};
 use crate::store::sql::Result;
 use crate::store::{Place, StoreError, Turn, Waited};
@@ -28,7 +28,7 @@ const CONNECTED: u64 = 64;
 /// The same behind a pool, where each may occupy one of a few connections to the server.
 const CONNECTED_TO_POOL: u64 = 8;
 
-/// The columns of a statement that wakes the waiters that it finds, and names them for [`ring`].
+/// The columns of a statement that wakes the waiters that it finds, and names them for [`ring()`].
 const NOTIFY: &str = "waiter_id, pg_notify('dblock_'||waiter_id,'')";
 
 /// A client's knowledge of the queue for its key.
@@ -41,6 +41,9 @@ pub(super) struct Queue {
     pub(super) shown_as: Option<Owner>,
     /// Whether it has no connection between its calls.
     is_far: bool,
+    /// Whether its last wait failed or timed out. The caller then takes what it finds free,
+    /// which may be a slot that is being handed to the first waiter.
+    is_out_of_turn: bool,
     /// A free slot that nobody has taken, and since when.
     opening: Option<(Opening, Tick)>,
     /// The opening that the caller has been told of. It may want another slot.
@@ -111,12 +114,17 @@ impl Queue {
     /// Notes the requested lease. If it yields, returns the condition that others wait.
     pub(super) fn ask_for(&mut self, request: &Request) -> Option<String> {
         self.terms = request.terms;
-        let exists = || format!("EXISTS (SELECT {})", present(&request.key));
-        (request.yields && self.is_ordered).then(exists)
+        let yields = std::mem::take(&mut self.is_out_of_turn) || request.yields;
+        (yields && self.is_ordered).then(|| {
+            // Everybody is ahead of a client without a row.
+            let is_ahead = self.shown_as.as_ref().map_or("TRUE".into(), is_ahead_of);
+            let others = present(&request.key);
+            format!("EXISTS (SELECT {others} AND ({is_ahead}) IS NOT FALSE)")
+        })
     }
 
     /// Adds the removal of the waiter to a packet, if it may still have a row. The result is
-    /// for [`ring`].
+    /// for [`ring()`].
     pub(super) fn leave(&self, key: &Key, packet: &mut Packet) -> Option<Handle> {
         let id = self.shown_as.as_ref()?;
         begin_chores(packet);
@@ -133,6 +141,7 @@ impl Queue {
         waiter: &Waiter,
         limit: Duration,
     ) -> Result<Waited> {
+        self.is_out_of_turn = false;
         match self.wait_in_line(link, waiter, limit) {
             // An account without the right waits unseen.
             Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
@@ -140,7 +149,7 @@ impl Queue {
                 let (turn, place) = (Turn::NoQueue, None);
                 Ok(Waited { turn, place })
             }
-            answer => answer,
+            answer => answer.inspect_err(|_| self.is_out_of_turn = true),
         }
     }
 
@@ -193,8 +202,9 @@ impl Queue {
                 };
             let left = end - clock::now();
             if left.is_zero() {
-                // A caller that looks takes what is free, even out of turn.
+                // Those ahead may be dead, so the caller gets a free slot when its time is up.
                 let yields = self.opening.is_some_and(|(it, _)| it.ahead >= it.free);
+                self.is_out_of_turn = !yields;
                 return answer(if yields { Turn::Far } else { Turn::Look });
             }
             if let Woken::Cancelled = link.sleep(view.pause(listens).min(left))? {
@@ -221,14 +231,14 @@ impl Queue {
         let (key, mut packet) = (SQL.of_keys([&waiter.key]), Packet::default());
         let backend = if listens { "pg_backend_pid()" } else { "NULL" };
         let show = SQL.show_waiter(waiter, Some(("backend", backend.to_owned())));
-        begin_chores(&mut packet);
+        packet.push(UNFLUSHED);
         packet.push(format!("{show},backend=excluded.backend"));
         packet.extend(listens.then(|| format!("LISTEN {}", channel(&waiter.id))));
         packet.commit();
         let line = packet.push(format!(
             "SELECT count(*) AS waiting, count(*) FILTER (WHERE {}) AS ahead, \
              (SELECT max(token) FROM dblock.lock WHERE {key}) AS token {}",
-            is_ahead_of(waiter),
+            is_ahead_of(&waiter.id),
             present(&waiter.key)
         ));
         let rows = packet.push(locks::select(&key));
@@ -265,8 +275,8 @@ fn present(key: &Key) -> String {
     )
 }
 
-fn is_ahead_of(waiter: &Waiter) -> String {
-    let id = SQL.text(waiter.id.as_str());
+fn is_ahead_of(waiter: &Owner) -> String {
+    let id = SQL.text(waiter.as_str());
     format!("place<(SELECT place FROM dblock.waiter WHERE waiter_id={id})")
 }
 
@@ -278,7 +288,7 @@ fn pass(link: &mut Link, waiter: &Waiter, idle: Duration) -> Result<bool> {
         "UPDATE dblock.waiter SET backend=0 WHERE waiter_id IN (SELECT waiter_id {} AND {} \
          AND seen<{NOW}-{} FOR UPDATE SKIP LOCKED) RETURNING {NOTIFY}",
         present(&waiter.key),
-        is_ahead_of(waiter),
+        is_ahead_of(&waiter.id),
         SQL.millis(idle)
     ));
     let woken = wake(&waiter.key, 1, &mut packet);
@@ -287,7 +297,7 @@ fn pass(link: &mut Link, waiter: &Waiter, idle: Duration) -> Result<bool> {
     Ok(exchange.answer(passed)?.affected > 0)
 }
 
-/// Commits what a packet has so far, and then wakes the first waiters. The result is for [`ring`].
+/// Commits what a packet has so far, and then wakes the first waiters. The result is for [`ring()`].
 pub(super) fn wake(key: &Key, count: u8, packet: &mut Packet) -> Handle {
     begin_chores(packet);
     packet.push(format!(

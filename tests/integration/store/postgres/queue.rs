@@ -3,13 +3,16 @@
 use std::fs;
 use std::time::Duration;
 
+use dblock::lock::{Owner, Ttl, Waiter};
+use dblock::store::{Acquired, Limits, Secret, endpoint};
 use dblock::system::clock;
 use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP};
 
+use crate::store::contract::request;
 use crate::support::postgres::{Mode, Postgres};
 use crate::support::running::Running;
 use crate::support::store::TestStore;
-use crate::support::wait;
+use crate::support::{PASSWORD, wait};
 
 /// The sessions in the test's database.
 pub(super) const SESSIONS: &str = "pg_stat_activity WHERE datname=current_database()";
@@ -89,6 +92,33 @@ fn a_release_between_a_look_and_the_sleep_is_not_missed() {
     waiter.signal(SIGCONT);
     assert_eq!(served(&store, [waiter]), "11");
     assert!(clock::now() - continued < Duration::from_secs(15));
+}
+
+#[test]
+fn a_wait_that_times_out_just_before_a_release_keeps_the_order() {
+    let store = TestStore::postgres();
+    let release = hold(&store, "10m");
+    let endpoint = endpoint(&store.url(), Some(Secret::new(PASSWORD.into()))).expect("a URL");
+    let request = || request("k", Ttl::new(Ttl::MAX).expect("a TTL"));
+    let [mut first, mut second] = [1, 2].map(|pid| {
+        let mut client = endpoint.open(Limits::for_command(wait::LIMIT));
+        let waiter = Waiter {
+            id: Owner::generate(),
+            key: request().key,
+            host: String::new(),
+            pid,
+            user: String::new(),
+            waiting: Duration::ZERO,
+        };
+        client.wait(&waiter, Duration::ZERO).expect("an answer");
+        client
+    });
+    release();
+    let answers = [second.acquire(&request()), first.acquire(&request())];
+    assert!(
+        matches!(answers, [Ok(Acquired::Queued(_)), Ok(Acquired::Granted(_))]),
+        "{answers:?}"
+    );
 }
 
 #[test]
