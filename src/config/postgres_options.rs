@@ -8,7 +8,7 @@ use super::access::why_unreadable;
 use super::environment::Environment;
 use super::layer::Layer;
 use super::sourced::{ConfigError, Sourced, invalid};
-use crate::store::{Extra, Field, Passwords};
+use crate::store::{Extra, Field, Fields, Passwords};
 use crate::system::files::{expand_home, read_text};
 
 const VARIABLES: [(&str, Field); 9] = [
@@ -43,7 +43,9 @@ pub(super) fn complete(own: Layer, environment: &Environment) -> Result<Layer, C
     }
     let mut variables = Layer::default();
     for (name, field) in VARIABLES {
-        if let Some(text) = environment.text(name)? {
+        if applies(field, &own.fields, environment)
+            && let Some(text) = environment.text(name)?
+        {
             variables.fields.set(field, text, name);
         }
     }
@@ -59,6 +61,34 @@ pub(super) fn complete(own: Layer, environment: &Environment) -> Result<Layer, C
         add_passwords(&mut layer, environment);
     }
     Ok(layer)
+}
+
+/// Returns whether the variable of a field counts. It may be meant for the job's own database.
+fn applies(field: Field, own: &Fields, environment: &Environment) -> bool {
+    let agrees = |field, name| {
+        let both = own.get(field).zip(environment.get(name));
+        both.is_none_or(|(own, variable)| own == variable)
+    };
+    match field {
+        Field::Port => own.get(Field::Host).is_none(),
+        // It would turn off the verification that an authority implies.
+        Field::SslMode => own.get(Field::SslCa).is_none(),
+        Field::Password => agrees(Field::Host, "PGHOST") && agrees(Field::User, "PGUSER"),
+        _ => true,
+    }
+}
+
+/// Returns a warning if a variable decides where the locks are, for a URL that all jobs share.
+pub(super) fn redirection(fields: &Fields) -> Option<String> {
+    let (name, field) = VARIABLES.into_iter().find(|&(name, field)| {
+        matches!(field, Field::Host | Field::Port | Field::Database)
+            && fields.origin(field) == Some(name)
+    })?;
+    Some(format!(
+        "{name} decides where the locks are, so jobs without it do not share them; put the {} \
+         into the URL of the configuration file",
+        field.name()
+    ))
 }
 
 fn add_certificates(Layer { fields, .. }: &mut Layer, environment: &Environment) {

@@ -78,6 +78,11 @@ impl Sources {
             .or(mysql.layer);
         if address.scheme() == "postgres" {
             merged = postgres_options::complete(merged, environment)?;
+            if args.url.is_none() && environment.get("DBLOCK_URL").is_none() {
+                merged
+                    .warnings
+                    .extend(postgres_options::redirection(&merged.fields));
+            }
         }
         address.fields = merged.fields.clone();
 

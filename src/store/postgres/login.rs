@@ -20,6 +20,8 @@ const REJECTED: Option<&str> = Some("28000");
 
 const UNBOUND: &str = "offers no login with channel binding, which channel_binding requires; it \
                        needs TLS with an RSA or ECDSA certificate, and scram-sha-256";
+const UNPROTECTED: &str = "asks for the password in plain text without TLS; use TLS \
+                           (sslmode=require), or scram-sha-256 in its pg_hba.conf";
 const UNSUPPORTED: &str = "asks for a login that dblock does not support, such as GSSAPI or \
                            OAuth; allow scram-sha-256 in its pg_hba.conf";
 
@@ -37,9 +39,12 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
         _ => fault.code() == REJECTED,
     });
     // As libpq does: pg_hba.conf may admit this client only without TLS.
-    if may_be_tls && open.key.is_encrypted && !all.tls.is_required() {
+    let needs_tls = all.tls.is_required() || database.binding == Binding::Require;
+    if may_be_tls && open.key.is_encrypted && !needs_tls {
         open = Connection::new(dial.open_plain()?, dial);
         match log_in(&mut open, database, dial, false) {
+            // The first error says more, such as that LDAP has refused the password.
+            Err(Fault::Unsuitable(why)) if why == UNPROTECTED => {}
             Err(fault) if fault.code() == REJECTED => {}
             second => result = second,
         }
@@ -145,10 +150,7 @@ fn authenticate(open: &mut Connection, database: &Database, peer: &Peer) -> Resu
         }
         Message::AuthenticationCleartextPassword => {
             if !open.key.is_encrypted && matches!(peer, Peer::Address(..)) {
-                return Err(unsuitable(
-                    "asks for the password in plain text without TLS; use TLS (sslmode=require), \
-                     or scram-sha-256 in its pg_hba.conf",
-                ));
+                return Err(unsuitable(UNPROTECTED));
             }
             let password = password?;
             open.send(|output| frontend::password_message(password, output))?;

@@ -90,6 +90,11 @@ fn each_sslmode_checks_what_it_does_for_psql() {
         };
     }
 
+    let lax = [KNOWN[0], ("PGSSLMODE", "prefer")];
+    run(&url(&format!("sslrootcert={place}/other")), &lax)
+        .code(78)
+        .one_line(&["unknown authority"]);
+
     let usual = server.place().join(".postgresql");
     fs::create_dir(&usual).expect("a folder");
     other.write(&usual, "root.crt");
@@ -147,7 +152,7 @@ fn md5_plain_passwords_and_client_certificates_work() {
         as_psql(&format!("{url}?channel_binding=require"), KNOWN).code(78);
     }
 
-    server.set_hba("hostssl all all 127.0.0.1/32 cert");
+    server.set_hba("hostssl all all 127.0.0.1/32 cert\nhost all all 127.0.0.1/32 password");
     as_psql(&url, &[]).code(78).one_line(&["sslcert"]);
     let (client, usual) = (
         authority.issue(user, &[]),
@@ -258,12 +263,22 @@ fn the_variables_of_psql_fill_gaps_and_reach_no_other_store() {
         .code(78)
         .one_line(&["PGSERVICE", "name the host"]);
 
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    write(file.path(), "url = 'postgres://'", 0o600);
+    let shared = job()
+        .env_remove("DBLOCK_URL")
+        .env("DBLOCK_CONFIG", file.path());
+    shared.run().code(0).one_line(&["PGHOST decides"]);
+
     for (url, count) in [
         ("postgres://", variables.len()),
         (
             "postgres://u:p@db.example/d?connect_timeout=9&application_name=a",
             0,
         ),
+        // Neither the port nor the password of another host.
+        ("postgres://localhost/d", 3),
+        ("postgres://other@127.0.0.1/d", 2),
         ("mysql://db.example/d", 0),
         ("redis://db.example", 0),
     ] {
