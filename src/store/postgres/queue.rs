@@ -19,7 +19,8 @@ use crate::store::{Place, StoreError, Turn, Waited};
 use crate::system::clock::{self, Tick};
 use crate::system::doorbell::Doorbell;
 
-/// How long those ahead have to take a free slot. It is longer than their pauses.
+/// How long those ahead have to take a free slot. A waiter without a connection may pause for
+/// longer, and then misses its turn.
 const GRACE: Duration = Duration::from_secs(2);
 
 /// How many of a key's waiters keep a connection.
@@ -36,6 +37,8 @@ const NOTIFY: &str = "waiter_id, pg_notify('dblock_'||waiter_id,'')";
 pub(super) struct Queue {
     /// Whether waiters keep an order: as configured, and only if the account may use their table.
     pub(super) is_ordered: bool,
+    /// Whether the last attempt failed at that table, so that the next one does without it.
+    pub(super) is_unreadable: bool,
     terms: Terms,
     /// The waiter that may have a row in the table.
     pub(super) shown_as: Option<Owner>,
@@ -115,7 +118,7 @@ impl Queue {
     pub(super) fn ask_for(&mut self, request: &Request) -> Option<String> {
         self.terms = request.terms;
         let yields = std::mem::take(&mut self.is_out_of_turn) || request.yields;
-        (yields && self.is_ordered).then(|| {
+        (!std::mem::take(&mut self.is_unreadable) && yields && self.is_ordered).then(|| {
             // Everybody is ahead of a client without a row.
             let is_ahead = self.shown_as.as_ref().map_or("TRUE".into(), is_ahead_of);
             let others = present(&request.key);

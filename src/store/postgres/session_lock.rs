@@ -25,7 +25,7 @@ pub(super) fn take(link: &mut Link, key: &Key, slot: u16, ttl: Ttl) -> Result<bo
 
 /// Selects a row if the session has or gets the lock. The server then ends the session once it
 /// is silent for `ttl`, so that the slot of a host without power is free when its lease is.
-pub(super) fn lock(key: &Key, slot: u16, ttl: Ttl) -> String {
+fn lock(key: &Key, slot: u16, ttl: Ttl) -> String {
     let idle = ttl.get().as_millis().min(i32::MAX.unsigned_abs().into());
     format!(
         "SELECT set_config('idle_session_timeout','{idle}',false) WHERE pg_try_advisory_lock({})",

@@ -36,6 +36,8 @@ pub(super) struct PostgresStore {
     /// Whether the key of the last grant has a schedule that does not know of its end yet.
     is_scheduled: bool,
     queue: Queue,
+    /// With `lock=session`, the server process that a renewal knows to have the lock.
+    locked_by: Option<(i32, Ttl)>,
 }
 
 impl PostgresStore {
@@ -48,6 +50,7 @@ impl PostgresStore {
             predecessor: None,
             is_scheduled: false,
             queue: Queue::new(limits.queue),
+            locked_by: None,
         }
     }
 
@@ -88,8 +91,9 @@ impl PostgresStore {
         }
         if queued.is_some_and(|it| exchange.failed_at(it).is_some()) {
             // The table of waiters is no reason to go without a lock.
-            self.queue.is_ordered = false;
+            self.queue.is_unreadable = true;
             if let Some(StoreError::Denied(_) | StoreError::Schema(_)) = exchange.error {
+                self.queue.is_ordered = false;
                 return self.acquire_lease(request);
             }
         }
@@ -178,6 +182,7 @@ impl Store for PostgresStore {
         if !self.locks_session() {
             return self.acquire_lease(request);
         }
+        self.locked_by = None;
         if !session_lock::take(&mut self.link, &request.key, request.slot, request.ttl)? {
             self.queue.ask_for(request);
             let rows = self.holders(Some(&request.key))?;
@@ -196,11 +201,6 @@ impl Store for PostgresStore {
         let (key, mut packet) = (&grant.key, Packet::default());
         let renewal = packet.push(SQL.renew(grant, ttl, revive));
         let rows = packet.push(locks::select(&SQL.of_keys([key])));
-        // The connection may be new. The lease decides, so a refusal is no loss.
-        packet.extend(
-            self.locks_session()
-                .then(|| session_lock::lock(key, grant.slot, ttl)),
-        );
         let left = self.queue.leave(key, &mut packet);
         let recorded = self.predecessor.as_ref().map(|entry| {
             begin_chores(&mut packet);
@@ -213,6 +213,12 @@ impl Store for PostgresStore {
             self.predecessor = None;
         }
         let extended = exchange.answer(renewal)?.affected > 0;
+        let session = exchange.process.map(|process| (process, ttl));
+        if self.locks_session() && extended && self.locked_by != session {
+            // The lease decides, so a refusal is no loss.
+            let taken = session_lock::take(&mut self.link, key, grant.slot, ttl);
+            self.locked_by = session.filter(|_| matches!(taken, Ok(true)));
+        }
         match exchange.answer(rows).and_then(holders) {
             Err(_) if extended => Ok(Renewed::Extended),
             rows => sql::renewed(grant, revive, extended, rows?, &self.link),
@@ -258,10 +264,9 @@ impl Store for PostgresStore {
             .as_ref()
             .filter(|id| owners.contains(id));
         let left = waiter.and_then(|_| self.queue.leave(key, &mut packet));
-        if left.is_none() {
-            queue::wake(key, 1, &mut packet);
-        }
+        let woken = left.is_none().then(|| queue::wake(key, 1, &mut packet));
         let exchange = self.link.exchange(&packet);
+        queue::ring(woken.and_then(|it| exchange.get(it)));
         self.note_left(&exchange, left);
         exchange.answer(left.unwrap_or(vacated)).map(drop)
     }

@@ -106,5 +106,15 @@ fn it_is_refused_behind_a_pool() {
             .code(78)
             .stdout("")
             .one_line(&["pool", "lock=session"]);
+
+        // A holder that fails over to a pool must leave nothing on a shared session.
+        let _holder = hold(store.run("k"));
+        let mut client = open(&store);
+        let grant = client.holders(None).expect("an answer").remove(0).grant;
+        let ttl = Ttl::new(Ttl::MAX).expect("a TTL");
+        client
+            .renew(&grant, ttl, Revive::Allowed)
+            .expect("an answer");
+        await_count(&store, LOCK, 0);
     }
 }
