@@ -195,12 +195,14 @@ fn twelve_processes_take_turns_while_the_server_is_killed_again_and_again() {
     assert_eq!(grants + refused, statuses.len(), "each job is a success");
     assert!(grants > crashes, "{grants} grants, {crashes} crashes");
     store.assert_free("storm");
-    let recorded = store
-        .pg()
-        .query("SELECT 1 FROM dblock.history WHERE status=0")
-        .len();
+    let history = store.pg().query(
+        "SELECT count(*), max(pause) FROM (SELECT acquired_at-lag(acquired_at) \
+         OVER (ORDER BY token) AS pause FROM dblock.history WHERE status=0) AS runs",
+    );
+    let [recorded, pause] = [0, 1].map(|at| history[0][at].parse::<u64>().expect("a number"));
+    assert!(pause < 25_000, "a lease was left to expire: {pause} ms");
     soak::tell(&format!(
         "{crashes} crashes, {grants} grants with rising tokens, no overlap, \
-         {recorded} in the history, {refused} runs without a server"
+         {recorded} in the history, {refused} runs without a server, longest pause {pause} ms"
     ));
 }
