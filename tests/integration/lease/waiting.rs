@@ -805,7 +805,7 @@ fn five_slots_are_used_by_many(store: &TestStore) {
     let in_turn = || {
         let mut longest = Duration::ZERO;
         while Instant::now() < limit {
-            let run = store.run("k").args(["--slots", "5", "--wait", "--quiet"]);
+            let run = one_of_many(store);
             let running = run.job(&job).start();
             let left = limit.saturating_duration_since(Instant::now());
             wait::within(left + LONG_LIMIT, "a slot", || {
@@ -843,7 +843,7 @@ fn a_slot_that_is_given_back_is_taken_soon(store: &TestStore) {
     );
     let calls: Vec<_> = (0..PROCESSES)
         .map(|_| {
-            let run = store.run("k").args(["--slots", "5", "--wait", "--quiet"]);
+            let run = one_of_many(store);
             run.job(&job).start()
         })
         .collect();
@@ -889,4 +889,9 @@ fn assert_shared(witness: &Path, end: u64) -> (usize, Duration) {
         }
     }
     (text.lines().count() / 2, Duration::from_nanos(longest))
+}
+
+/// Returns a run that waits for one of five slots. Forty logins at once take a busy machine seconds.
+fn one_of_many(store: &TestStore<'_>) -> Dblock {
+    waiting(store).args(["--slots", "5", "--quiet", "--connect-timeout", "20s"])
 }
