@@ -29,6 +29,7 @@ const POSTGRES_NOW: &str = "(extract(epoch FROM clock_timestamp()) * 1000)::bigi
 #[derive(Debug)]
 pub(crate) struct TestStore<'server> {
     files: TempDir,
+    _pool: Option<Pool>,
     kind: Kind<'server>,
 }
 
@@ -36,7 +37,7 @@ pub(crate) struct TestStore<'server> {
 enum Kind<'server> {
     Embedded(PathBuf),
     Server(Database<'server>),
-    /// With the port of the server, or of a pool in front of it.
+    /// With the port of the server, or of the pool in front of it.
     Postgres(postgres::Database<'server>, u16),
 }
 
@@ -59,7 +60,11 @@ impl TestStore<'static> {
     pub(crate) fn embedded() -> Self {
         let files = cleanup::directory();
         let kind = Kind::Embedded(files.path().join("locks.db"));
-        Self { files, kind }
+        Self {
+            files,
+            _pool: None,
+            kind,
+        }
     }
 
     /// Returns a database on the server that all tests share.
@@ -81,10 +86,11 @@ impl TestStore<'static> {
         Self::on_postgres(Postgres::shared())
     }
 
-    /// Returns the same behind a pgbouncer.
+    /// Returns the same behind a pgbouncer of its own.
     #[track_caller]
     pub(crate) fn pooled(mode: Mode) -> Self {
-        Self::on_postgres_at(Postgres::shared(), Pool::shared(mode).port())
+        let server = Postgres::shared();
+        Self::behind(Some(Pool::start(server, mode)), server)
     }
 }
 
@@ -92,13 +98,15 @@ impl<'server> TestStore<'server> {
     /// Returns a database on this PostgreSQL.
     #[track_caller]
     pub(crate) fn on_postgres(server: &'server Postgres) -> Self {
-        Self::on_postgres_at(server, server.port())
+        Self::behind(None, server)
     }
 
     #[track_caller]
-    fn on_postgres_at(server: &'server Postgres, port: u16) -> Self {
+    fn behind(pool: Option<Pool>, server: &'server Postgres) -> Self {
+        let port = pool.as_ref().map_or(server.port(), Pool::port);
         Self {
             files: cleanup::directory(),
+            _pool: pool,
             kind: Kind::Postgres(postgres::Database::new(server), port),
         }
     }
@@ -128,6 +136,7 @@ impl<'server> TestStore<'server> {
     pub(crate) fn on(server: &'server Server) -> Self {
         Self {
             files: cleanup::directory(),
+            _pool: None,
             kind: Kind::Server(Database::new(server)),
         }
     }

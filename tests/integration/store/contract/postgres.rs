@@ -65,13 +65,14 @@ impl<R: Route> Setup for R {
         let database = Database::without_tables(R::shared());
         let (name, user) = (database.name(), database.user());
         database.query(&format!("ALTER DATABASE {name} OWNER TO {user}"));
-        let pool = R::POOL.map(Pool::shared);
-        let url = database.url_at(pool.map_or(R::shared().port(), Pool::port));
+        let pool = R::POOL.map(|mode| Pool::start(R::shared(), mode));
+        let url = database.url_at(pool.as_ref().map_or(R::shared().port(), Pool::port));
         test(&OnPostgres { database, url });
     }
 
     fn ready(test: fn(&dyn Bench)) {
-        test(&OnPostgres::ready(R::shared(), R::POOL.map(Pool::shared)));
+        let pool = R::POOL.map(|mode| Pool::start(R::shared(), mode));
+        test(&OnPostgres::ready(R::shared(), pool.as_ref()));
     }
 
     fn alone(test: fn(&dyn Bench)) {

@@ -1,6 +1,7 @@
 //! A throwaway pgbouncer in front of all databases of a server.
 
 use std::fs;
+use std::io::Write as _;
 use std::sync::OnceLock;
 
 use super::{Postgres, not_as_root};
@@ -78,5 +79,13 @@ impl Pool {
     /// Returns what it has logged.
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(self.daemon.place().join("log")).unwrap_or_default()
+    }
+}
+
+impl Drop for Pool {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            writeln!(std::io::stderr(), "pgbouncer's log:\n{}", self.log()).ok();
+        }
     }
 }
