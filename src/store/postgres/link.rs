@@ -10,7 +10,7 @@ use super::login;
 use super::packet::{Exchange, Packet, Progress, StatementResult};
 use super::protocol::{Connection, SessionKey};
 use crate::store::StoreError::{self, Denied, ReadOnly, Schema, Transient, Unavailable};
-use crate::store::net::{self, Dial, Dialer, Server};
+use crate::store::net::{self, Dial, Dialer};
 use crate::store::sql::Result;
 use crate::store::{Canceller, Connected, Limits};
 use crate::system::clock;
@@ -69,7 +69,7 @@ impl Link {
 
     pub(super) fn canceller(&self) -> Box<dyn Canceller> {
         Box::new(LinkCanceller {
-            server: self.database.server.clone(),
+            database: self.database.clone(),
             limit: self.dialer.limits.connect,
             sleep: self.dialer.canceller(),
             shared: Arc::clone(&self.shared),
@@ -269,7 +269,7 @@ impl SharedActivity {
 
 #[derive(Debug)]
 struct LinkCanceller {
-    server: Server,
+    database: Database,
     limit: Duration,
     sleep: Box<dyn Canceller>,
     shared: Arc<SharedActivity>,
@@ -286,18 +286,30 @@ impl Canceller for LinkCanceller {
 }
 
 impl LinkCanceller {
+    /// Asks on a separate connection, because the link knows only after its first packet.
+    fn is_pooled(&self, dial: &Dial<'_>) -> Option<bool> {
+        let mut open = login::connect(&self.database, dial).ok()?;
+        let (query, mut results) = ("SELECT pg_catalog.pg_backend_pid() AS pid", Vec::new());
+        open.query(query, &mut results).ok()?;
+        Some(results.first()?.rows.first()?.get("pid")? != open.key.process.to_string())
+    }
+
     /// Sends cancel requests: a server ignores one that overtakes its packet. Returns `None` as
     /// soon as the packet has ended or the server is out of reach.
     fn interrupt(&self, key: &Arc<SessionKey>) -> Option<()> {
         let is_same = |running: &Arc<_>| Arc::ptr_eq(running, key);
         let running = || Some(self.shared.lock()).filter(|it| it.running.iter().any(is_same));
         let dial = Dial {
-            server: &self.server,
+            server: &self.database.server,
             peer: key.peer.clone(),
             host: 0,
             deadline: clock::now() + self.limit,
             call: self.limit,
         };
+        // A cancel request can crash pgbouncer 1.18. There, lock_timeout ends the statement.
+        if self.is_pooled(&dial)? {
+            return None;
+        }
         for _ in 0..5 {
             drop(running()?);
             let mut second = Connection::new(dial.open_plain().ok()?, &dial);

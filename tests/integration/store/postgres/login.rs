@@ -349,10 +349,11 @@ fn a_session_that_ended_while_idle_costs_no_call() {
 }
 
 #[test]
-fn a_signal_cancels_a_blocked_statement() {
-    for port in [
-        Postgres::shared().port(),
-        Pool::shared(Mode::Transaction).port(),
+fn a_signal_cancels_a_blocked_statement_unless_a_pool_is_in_between() {
+    let pool = Pool::start(Postgres::shared(), Mode::Transaction);
+    for (port, cause) in [
+        (Postgres::shared().port(), "user request"),
+        (pool.port(), "lock timeout"),
     ] {
         let database = Database::new(Postgres::shared());
         let mut blocker = database.connect();
@@ -368,7 +369,7 @@ fn a_signal_cancels_a_blocked_statement() {
         });
         running.signal(nix::sys::signal::Signal::SIGTERM);
         let line = format!(
-            "@{} ERROR:  canceling statement due to user request",
+            "@{} ERROR:  canceling statement due to {cause}",
             database.name()
         );
         wait::until(&line, || {
