@@ -34,16 +34,18 @@ else
     $user "$bin/initdb" -D data -U postgres -A reject -E UTF8 --no-sync --wal-segsize=1
 fi </dev/null >>log 2>&1
 echo "$place"
+# Waits for one of these states of a process, and repeats the signal that leads there: when the
+# tests end, the kernel continues what is stopped in the process group that they leave orphaned.
 await() {
     while read -r _ _ state _ <"/proc/$2/stat"; do
         case $1 in *"$state"*) break ;; esac
+        kill "$3" "$2"
         sleep 0.01
     done
 }
 # A stopped server neither starts nor reaps children, so their numbers stay theirs.
 freeze() {
-    kill -STOP "$server"
-    await TZ "$server"
+    await TZ "$server" -STOP
     children=$(grep -l "^PPid:.$server\$" /proc/[0-9]*/status | cut -d/ -f3)
     kill -STOP $children
 }
@@ -51,7 +53,7 @@ destroy() {
     [ -n "$server" ] && grep -q "^PPid:.$$\$" "/proc/$server/status" || return
     freeze
     kill -KILL $children
-    for child in $children; do await Z "$child"; done
+    for child in $children; do await Z "$child" -KILL; done
     kill -KILL "$server"
     wait "$server"
     server=
