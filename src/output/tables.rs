@@ -1,7 +1,7 @@
 //! The tables of `doctor` and `config show`, and cells that other tables share. Pure.
 
 use super::plain;
-use super::screen::{Screen, Tone};
+use super::screen::{Screen, Tone, max_width, wrapped};
 use super::table::{column, table};
 use crate::config::InForce;
 use crate::lock::{Ending, Entry};
@@ -35,7 +35,11 @@ pub(crate) fn findings(findings: &[Finding], screen: Option<Screen>) -> String {
             let at = if host.is_empty() { "" } else { " at " };
             let remedy = Vec::from_iter(finding.remedy.lines().map(plain)).join("\n        ");
             advice += &format!("\n{result}: {check}{at}{host}\n");
-            advice += &format!("  seen: {seen}\n  why:  {why}\n  do:   {remedy}\n");
+            for line in [format!("  seen: {seen}"), format!("  why:  {why}")] {
+                advice += &(wrapped(&line, max_width(screen), 8).join("\n") + "\n");
+            }
+            // Not wrapped, because it may be a command to copy.
+            advice += &format!("  do:   {remedy}\n");
         }
     }
     table(&columns, rows, screen) + &advice
