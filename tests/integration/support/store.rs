@@ -13,6 +13,8 @@ use tempfile::TempDir;
 
 use super::database::Database;
 use super::dblock::Dblock;
+use super::postgres::{self, Mode, Pool, Postgres};
+use super::proxy::Proxy;
 use super::running::Running;
 use super::server::{Rows, Server};
 use super::{PASSWORD, PASSWORD_VARIABLE, cleanup, wait};
@@ -20,10 +22,14 @@ use super::{PASSWORD, PASSWORD_VARIABLE, cleanup, wait};
 /// The clock of MySQL's leases, in milliseconds.
 const SERVER_NOW: &str = "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000";
 
+/// The same of PostgreSQL's.
+const POSTGRES_NOW: &str = "(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
+
 /// A store of a test's own, and a directory beside it for the test's files.
 #[derive(Debug)]
 pub(crate) struct TestStore<'server> {
     files: TempDir,
+    _pool: Option<Pool>,
     kind: Kind<'server>,
 }
 
@@ -31,6 +37,8 @@ pub(crate) struct TestStore<'server> {
 enum Kind<'server> {
     Embedded(PathBuf),
     Server(Database<'server>),
+    /// With the port of the server, or of the pool in front of it.
+    Postgres(postgres::Database<'server>, u16),
 }
 
 /// A row of the table of locks.
@@ -52,7 +60,11 @@ impl TestStore<'static> {
     pub(crate) fn embedded() -> Self {
         let files = cleanup::directory();
         let kind = Kind::Embedded(files.path().join("locks.db"));
-        Self { files, kind }
+        Self {
+            files,
+            _pool: None,
+            kind,
+        }
     }
 
     /// Returns a database on the server that all tests share.
@@ -67,14 +79,64 @@ impl TestStore<'static> {
     pub(crate) fn on_one_server() -> Self {
         TestStore::on(Server::alone())
     }
+
+    /// Returns a database on the PostgreSQL that all tests share.
+    #[track_caller]
+    pub(crate) fn postgres() -> Self {
+        Self::on_postgres(Postgres::shared())
+    }
+
+    /// Returns the same behind a pgbouncer of its own.
+    #[track_caller]
+    pub(crate) fn pooled(mode: Mode) -> Self {
+        let server = Postgres::shared();
+        Self::behind(Some(Pool::start(server, mode)), server)
+    }
 }
 
 impl<'server> TestStore<'server> {
+    /// Returns a database on this PostgreSQL.
+    #[track_caller]
+    pub(crate) fn on_postgres(server: &'server Postgres) -> Self {
+        Self::behind(None, server)
+    }
+
+    #[track_caller]
+    fn behind(pool: Option<Pool>, server: &'server Postgres) -> Self {
+        let port = pool.as_ref().map_or(server.port(), Pool::port);
+        Self {
+            files: cleanup::directory(),
+            _pool: pool,
+            kind: Kind::Postgres(postgres::Database::new(server), port),
+        }
+    }
+
+    /// Returns the database of a store in PostgreSQL.
+    #[track_caller]
+    pub(crate) fn pg(&self) -> &postgres::Database<'server> {
+        match &self.kind {
+            Kind::Postgres(database, _) => database,
+            Kind::Embedded(_) | Kind::Server(_) => panic!("the store is no PostgreSQL"),
+        }
+    }
+
+    /// Starts a proxy in front of the server, and returns the URL that leads through it.
+    #[track_caller]
+    pub(crate) fn proxy(&self) -> (String, Proxy) {
+        if let Kind::Postgres(database, port) = &self.kind {
+            let proxy = Proxy::start(*port);
+            return (database.url_at(proxy.port()), proxy);
+        }
+        let proxy = Proxy::start(self.database().server().port());
+        (self.database().url_at(proxy.port()), proxy)
+    }
+
     /// Returns a database on this server.
     #[track_caller]
     pub(crate) fn on(server: &'server Server) -> Self {
         Self {
             files: cleanup::directory(),
+            _pool: None,
             kind: Kind::Server(Database::new(server)),
         }
     }
@@ -84,7 +146,7 @@ impl<'server> TestStore<'server> {
     pub(crate) fn database(&self) -> &Database<'server> {
         match &self.kind {
             Kind::Server(database) => database,
-            Kind::Embedded(_) => panic!("the embedded store has no server"),
+            Kind::Embedded(_) | Kind::Postgres(..) => panic!("the store is no MySQL"),
         }
     }
 
@@ -108,7 +170,7 @@ impl<'server> TestStore<'server> {
         let dblock = dblock.env("DBLOCK_URL", self.url());
         match self.kind {
             Kind::Embedded(_) => dblock,
-            Kind::Server(_) => dblock.env(PASSWORD_VARIABLE, PASSWORD),
+            Kind::Server(_) | Kind::Postgres(..) => dblock.env(PASSWORD_VARIABLE, PASSWORD),
         }
     }
 
@@ -117,6 +179,7 @@ impl<'server> TestStore<'server> {
         match &self.kind {
             Kind::Embedded(path) => format!("sqlite:{}", path.display()),
             Kind::Server(database) => database.url(),
+            Kind::Postgres(database, port) => database.url_at(*port),
         }
     }
 
@@ -132,7 +195,7 @@ impl<'server> TestStore<'server> {
         Gate { path }
     }
 
-    /// Carries out one statement that both stores understand.
+    /// Carries out one statement that all stores understand.
     #[track_caller]
     pub(crate) fn query(&self, sql: &str) -> Rows {
         match &self.kind {
@@ -140,13 +203,14 @@ impl<'server> TestStore<'server> {
                 query_file(path, sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
             }
             Kind::Server(database) => database.query(sql),
+            Kind::Postgres(database, _) => database.query_as_elsewhere(sql),
         }
     }
 
     /// Makes the last successes of scheduled jobs older.
     pub(crate) fn age_schedules(&self, seconds: u32) {
         let earlier = match self.kind {
-            Kind::Embedded(_) => format!("{seconds}000"),
+            Kind::Embedded(_) | Kind::Postgres(..) => format!("{seconds}000"),
             Kind::Server(_) => format!("INTERVAL {seconds} SECOND"),
         };
         self.query(&format!(
@@ -203,15 +267,15 @@ impl<'server> TestStore<'server> {
     /// clock; negative if the lease has expired.
     #[track_caller]
     pub(crate) fn left_ms(&self, key: &str) -> i64 {
-        match &self.kind {
-            Kind::Embedded(_) => self.row(key).expire_at - boot_time_ms(),
-            Kind::Server(database) => {
-                let rows = database.query(&format!(
-                    "SELECT expire_at - ({SERVER_NOW}) FROM dblock_lock WHERE lock_key = '{key}'"
-                ));
-                rows[0][0].parse().expect("a number")
-            }
-        }
+        let now = match &self.kind {
+            Kind::Embedded(_) => return self.row(key).expire_at - boot_time_ms(),
+            Kind::Server(_) => SERVER_NOW,
+            Kind::Postgres(..) => POSTGRES_NOW,
+        };
+        let rows = self.query(&format!(
+            "SELECT expire_at - ({now}) FROM dblock_lock WHERE lock_key = '{key}'"
+        ));
+        rows[0][0].parse().expect("a number")
     }
 
     /// Waits until a dblock that was just started has reached this store.
@@ -220,6 +284,7 @@ impl<'server> TestStore<'server> {
         wait::until("dblock to reach its store", || {
             let reached = match &self.kind {
                 Kind::Embedded(path) => running.descriptors().contains(path),
+                Kind::Postgres(_, port) => is_connected(running, *port),
                 Kind::Server(database) => {
                     let mut ports = database.ports().into_iter();
                     ports.any(|port| is_connected(running, port))
@@ -254,7 +319,7 @@ impl<'server> TestStore<'server> {
                        user_name, command";
         let extra = match self.kind {
             Kind::Embedded(_) => ", boot_id, granted_at",
-            Kind::Server(_) => "",
+            Kind::Server(_) | Kind::Postgres(..) => "",
         };
         let digits = "(SELECT 0 AS d UNION ALL SELECT 1 UNION ALL SELECT 2 UNION ALL SELECT 3 \
                       UNION ALL SELECT 4 UNION ALL SELECT 5 UNION ALL SELECT 6 \
