@@ -193,6 +193,17 @@ impl Cluster {
     pub(crate) fn lose(&self, number: usize) {
         let member = &self.members[number];
         member.kill();
+        if self.kind != Kind::Galera {
+            // A group refuses a member that it has not yet expelled, and may not recover from that.
+            let other = &self.members[(number + 1) % MEMBERS];
+            wait::within(PATIENCE, "the group to expel the member", || {
+                match other.try_query("SELECT 1 FROM performance_schema.replication_group_members")
+                {
+                    Ok(rows) if rows.len() < MEMBERS => Ok(()),
+                    listed => Err(format!("{listed:?}")),
+                }
+            });
+        }
         member.start_again();
         self.rejoin(member);
         self.wait_until_whole();
