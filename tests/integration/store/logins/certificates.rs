@@ -39,7 +39,11 @@ iconv -t UTF-16 ca >utf-16; sed 's/^/  /' ca >indented; { sed 's/^/# /' ca; cat 
 /// Returns a folder with the certificates, and their keys as `NAME.key`.
 pub(super) fn make() -> TempDir {
     let folder = cleanup::directory();
-    Dblock::shell(MAKE).cwd(folder.path()).run().code(0);
+    // So many calls of openssl can outlast the usual limit on a busy machine.
+    let mut shell = std::process::Command::new("timeout");
+    shell.args(["300", "sh", "-c", MAKE]).current_dir(&folder);
+    let made = shell.output().expect("a shell");
+    assert!(made.status.success(), "{made:?}");
     folder
 }
 
