@@ -1,40 +1,40 @@
 -- dblock: the tables of a MySQL 8+ or MariaDB 10.6+ store, schema version 1.
 -- `dblock init` applies this file; it may be applied any number of times.
 
--- A row is a lease. The primary key is what excludes.
+-- A row is a lease. The primary key enforces mutual exclusion.
 CREATE TABLE IF NOT EXISTS dblock_lock (
   lock_key    VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
   slot        SMALLINT UNSIGNED NOT NULL DEFAULT 0, -- 65535 is a block, 65534 the logbook of a scheduled job
   owner_id    CHAR(36) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, -- UUID, new for each attempt to acquire
   token       BIGINT UNSIGNED NOT NULL AUTO_INCREMENT, -- fencing token: about the time of the grant in microseconds; never UNIQUE
   expire_at   BIGINT NOT NULL, -- milliseconds since 1970 UTC, by the server's clock
-  acquired_at DATETIME(3) NOT NULL, -- UTC, for people; never compared
+  acquired_at DATETIME(3) NOT NULL, -- UTC, for display; never compared
   renewals    INT UNSIGNED NOT NULL DEFAULT 0, -- makes each renewal change the row
   ttl_ms      BIGINT UNSIGNED NOT NULL,
   slots       SMALLINT UNSIGNED NOT NULL DEFAULT 1,
-  kind        VARCHAR(16) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, -- 'run' or 'acquire'
+  kind        VARCHAR(16) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, -- 'run', 'acquire' or 'block'
   host        VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
   pid         INT UNSIGNED NOT NULL,
   user_name   VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
   command     VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
   note        VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL,
   state       VARCHAR(16) CHARACTER SET ascii COLLATE ascii_bin NOT NULL DEFAULT 'held', -- 'held', 'revoked', 'released', 'done' or 'blocked'
-  revoked_by  VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL, -- the operator who takes the lease away
+  revoked_by  VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL, -- the operator who revoked the lease
   revoke_reason VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL,
-  delay_ms    BIGINT NOT NULL DEFAULT 0, -- so much longer nobody is granted an expired lease
-  keep_until  BIGINT NOT NULL DEFAULT 0, -- until then nobody is granted the slot, like expire_at
-  done_until  BIGINT NOT NULL DEFAULT 0, -- until then a success counts, like expire_at
+  delay_ms    BIGINT NOT NULL DEFAULT 0, -- how long the slot stays closed after its lease has expired
+  keep_until  BIGINT NOT NULL DEFAULT 0, -- the slot stays closed until this time; same unit as expire_at
+  done_until  BIGINT NOT NULL DEFAULT 0, -- a success counts until this time; same unit as expire_at
   PRIMARY KEY (lock_key, slot),
   KEY token (token)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC;
 
--- Who waits, for people to see. No row here decides anything.
+-- The waiters of each key. These rows never grant a lock.
 CREATE TABLE IF NOT EXISTS dblock_waiter (
   place       BIGINT UNSIGNED NOT NULL AUTO_INCREMENT, -- the order of arrival
   waiter_id   CHAR(36) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
   lock_key    VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
   since       BIGINT NOT NULL, -- like dblock_lock.expire_at
-  seen        BIGINT NOT NULL, -- likewise; who has not been seen for long has gone
+  seen        BIGINT NOT NULL, -- likewise; a waiter with an old value is considered gone
   host        VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
   pid         INT UNSIGNED NOT NULL,
   user_name   VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
@@ -43,7 +43,7 @@ CREATE TABLE IF NOT EXISTS dblock_waiter (
   KEY lock_key (lock_key)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC;
 
--- What became of each lease, for people to see. No row here decides anything.
+-- The outcome of each lease, for reporting only.
 CREATE TABLE IF NOT EXISTS dblock_history (
   token       BIGINT UNSIGNED NOT NULL,
   owner_id    CHAR(36) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,
@@ -64,21 +64,21 @@ CREATE TABLE IF NOT EXISTS dblock_history (
   waited_ms   BIGINT UNSIGNED NULL,
   held_ms     BIGINT UNSIGNED NOT NULL,
   renewals    BIGINT UNSIGNED NOT NULL,
-  hearsay     TINYINT NOT NULL, -- 1: told by another than the holder
-  output      TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL, -- the last lines of a failed job, for those who ask for them
+  hearsay     TINYINT NOT NULL, -- 1: reported by someone other than the holder
+  output      TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL, -- the last lines of a failed job, if keep-output is set
   PRIMARY KEY (token, owner_id),
   KEY ended_at (ended_at),
   KEY lock_key (lock_key, ended_at)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC;
 
--- How many attempts were given up because a key was busy, for people to see.
+-- Counts of runs skipped because a key was busy, for reporting only.
 CREATE TABLE IF NOT EXISTS dblock_skip (
   lock_key    VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
   hour_at     BIGINT NOT NULL, -- the beginning of the hour, like dblock_lock.expire_at
   cause       VARCHAR(16) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, -- 'held', 'closing', 'done' or 'blocked'
-  token       BIGINT UNSIGNED NOT NULL, -- the largest that stood in the way
+  token       BIGINT UNSIGNED NOT NULL, -- the largest token that caused a skip
   skips       BIGINT UNSIGNED NOT NULL,
-  in_a_row    BIGINT UNSIGNED NOT NULL, -- those that met this token
+  in_a_row    BIGINT UNSIGNED NOT NULL, -- skips caused by this token
   last_at     BIGINT NOT NULL, -- like hour_at
   PRIMARY KEY (lock_key, hour_at, cause),
   KEY hour_at (hour_at)
@@ -93,7 +93,7 @@ CREATE TABLE IF NOT EXISTS dblock_meta (
 INSERT INTO dblock_meta (name, value) VALUES ('schema_version', '1')
   ON DUPLICATE KEY UPDATE name = name;
 
--- The account that dblock logs in with, and its least rights. Replace the names.
+-- The account that dblock logs in with, and its minimum privileges. Replace the names.
 -- CREATE USER IF NOT EXISTS 'USER'@'HOST' ACCOUNT LOCK;
 -- GRANT SELECT, INSERT, UPDATE, DELETE ON `DATABASE`.dblock_lock TO 'USER'@'HOST';
 -- GRANT SELECT, INSERT, UPDATE, DELETE ON `DATABASE`.dblock_waiter TO 'USER'@'HOST';

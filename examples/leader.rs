@@ -1,6 +1,5 @@
-//! Works only while it holds a lock: started on several hosts, or several
-//! times on one, it counts on one of them, and another takes over when that
-//! one ends, is killed or loses its network.
+//! Leader election. Start several instances, on one host or many: only the lock holder
+//! counts, and another takes over when it exits, is killed or loses its network.
 //!
 //! ```console
 //! $ cargo run --example leader -- sqlite:/tmp/locks.db
@@ -35,7 +34,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
 }
 
-/// Works in steps that are much shorter than the time to stop within, until
+/// Works in steps that are much shorter than the grace period, until
 /// the work is done or the lease is lost.
 fn lead(lease: Lease) -> Result<(), Box<dyn Error>> {
     println!("leading with token {}", lease.token());
@@ -46,7 +45,7 @@ fn lead(lease: Lease) -> Result<(), Box<dyn Error>> {
         println!("step {step}");
         thread::sleep(Duration::from_millis(500));
     }
-    // Only now, when nothing is being worked on any more.
+    // Release only after the work has stopped.
     match lease.release()? {
         Ended::Released => println!("done"),
         Ended::Lost(loss) => println!("stopped: {loss}"),

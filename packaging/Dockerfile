@@ -1,4 +1,4 @@
-# An image of the static program alone, to copy from:
+# An image with only the static binary, to copy from:
 #
 #   COPY --from=dblock /usr/bin/dblock /usr/bin/
 #
@@ -6,7 +6,7 @@
 #
 #   docker build -t dblock -f packaging/Dockerfile target/x86_64-unknown-linux-musl/dist
 #
-# The authorities for TLS are in the program. Times are in UTC unless /usr/share/zoneinfo
+# The CA certificates are built in. Times are in UTC unless /usr/share/zoneinfo
 # and /etc/localtime are mounted.
 FROM scratch
 COPY dblock /usr/bin/dblock

@@ -24,7 +24,7 @@ jobs:
     # The tests take their servers from Debian. As the runner's own user, they would skip
     # everything that mounts, switches users or creates namespaces.
     container:
-      # A fixed Rust, so that a new lint does not fail an unrelated change.
+      # A pinned Rust version, so that a new lint does not fail an unrelated change.
       image: rust:1.95-bookworm
       # --init reaps the orphans of killed jobs. tests/run keeps the servers' data in /dev/shm.
       options: --privileged --init --shm-size 6g
