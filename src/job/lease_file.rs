@@ -33,6 +33,9 @@ use crate::lock::{Grant, Key, Owner, Token, to_millis};
 use crate::system::clock::{self, Tick};
 use crate::system::processes::Entry;
 
+pub(crate) use LeaseFacts as Record;
+pub(crate) use NotHeld as Ended;
+
 /// The file's name, which is visible only in `/proc`.
 const NAME: &str = "dblock-lease";
 /// The first line: the type of the file, and the version of its format.
@@ -42,7 +45,7 @@ const SIZE_MAX: u64 = 8 << 10;
 
 /// The constant data of a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Record {
+pub(crate) struct LeaseFacts {
     pub grant: Grant,
     /// Number of equal slots under the key.
     pub slots: u16,
@@ -54,7 +57,7 @@ pub(crate) struct Record {
     pub table: Option<String>,
 }
 
-impl Record {
+impl LeaseFacts {
     /// Returns the text of the file: a name and a value on each line. No key contains
     /// a line end.
     fn text(&self, standing: JobLease) -> String {
@@ -90,7 +93,7 @@ impl Record {
         let pairs = || text.lines().filter_map(|line| line.split_once(' '));
         let value = |name| Some(pairs().find(|(other, _)| *other == name)?.1);
         let millis = |name| Some(Duration::from_millis(value(name)?.parse().ok()?));
-        let record = Self {
+        let facts = Self {
             grant: Grant {
                 key: Key::new(value("key")?).ok()?,
                 slot: value("slot")?.parse().ok()?,
@@ -108,7 +111,7 @@ impl Record {
             "over" => JobLease::Over,
             _ => return None,
         };
-        Some((record, standing))
+        Some((facts, standing))
     }
 }
 
@@ -154,11 +157,11 @@ impl LeaseFile {
     }
 
     /// Publishes the state of the lease for the job.
-    pub(crate) fn publish(&mut self, record: &Record, standing: JobLease) {
+    pub(crate) fn publish(&mut self, facts: &LeaseFacts, standing: JobLease) {
         let Some(file) = (self.file.as_mut()).filter(|_| self.published != Some(standing)) else {
             return;
         };
-        let new = sealed(&record.text(standing));
+        let new = sealed(&facts.text(standing));
         if new.is_ok_and(|new| dup3(&new, file, OFlag::O_CLOEXEC).is_ok()) {
             self.published = Some(standing);
         } else if !matches!(standing, JobLease::Held(_)) {
@@ -215,16 +218,16 @@ impl Namespaces {
 #[derive(Debug)]
 pub(crate) enum Reading {
     /// The lease is held, for this long at least.
-    Held(Record, Duration),
+    Held(LeaseFacts, Duration),
     /// The lease is not held.
-    Not(Ended),
+    Not(NotHeld),
     /// Nothing is known, for this reason.
     Unreadable(String),
 }
 
 /// Why a lease is not held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ended {
+pub(crate) enum NotHeld {
     /// The dblock that held it is gone.
     Gone,
     /// Its dblock has not renewed it in time.
@@ -254,13 +257,13 @@ impl LeaseFileLocation {
             Err(error) => return self.explain(&error),
         };
         // The pid may now belong to another dblock.
-        match Record::parse(&text).filter(|(record, _)| record.grant.owner == *owner) {
-            None => Reading::Not(Ended::Gone),
-            Some((_, JobLease::Lost)) => Reading::Not(Ended::Lost),
-            Some((_, JobLease::Over)) => Reading::Not(Ended::Over),
-            Some((record, JobLease::Held(expires))) => match expires - clock::now() {
-                Duration::ZERO => Reading::Not(Ended::Expired),
-                left => Reading::Held(record, left),
+        match LeaseFacts::parse(&text).filter(|(facts, _)| facts.grant.owner == *owner) {
+            None => Reading::Not(NotHeld::Gone),
+            Some((_, JobLease::Lost)) => Reading::Not(NotHeld::Lost),
+            Some((_, JobLease::Over)) => Reading::Not(NotHeld::Over),
+            Some((facts, JobLease::Held(expires))) => match expires - clock::now() {
+                Duration::ZERO => Reading::Not(NotHeld::Expired),
+                left => Reading::Held(facts, left),
             },
         }
     }
@@ -284,7 +287,7 @@ impl LeaseFileLocation {
         let dead = Entry::of(self.pid).is_some_and(|entry| entry.is_dead());
         let missing = error.kind() == io::ErrorKind::NotFound;
         if dead || asked == Err(Errno::ESRCH) || (missing && asked.is_ok()) {
-            Reading::Not(Ended::Gone)
+            Reading::Not(NotHeld::Gone)
         } else {
             Reading::Unreadable(error.to_string())
         }
@@ -298,8 +301,8 @@ mod fuzz;
 mod tests {
     use super::*;
 
-    fn record() -> Record {
-        Record {
+    fn facts() -> LeaseFacts {
+        LeaseFacts {
             grant: Grant {
                 key: Key::new("nightly report äöü").expect("a key"),
                 slot: 2,
@@ -322,13 +325,13 @@ mod tests {
     #[test]
     fn what_is_written_is_read() {
         for standing in [soon(), JobLease::Lost, JobLease::Over] {
-            let record = record();
-            let read = Record::parse(&record.text(standing));
-            assert_eq!(read, Some((record, standing)));
+            let facts = facts();
+            let read = LeaseFacts::parse(&facts.text(standing));
+            assert_eq!(read, Some((facts, standing)));
         }
-        let whole = record().text(soon());
+        let whole = facts().text(soon());
         for end in 0..whole.len() - 1 {
-            let read = Record::parse(
+            let read = LeaseFacts::parse(
                 &whole[..end
                     - (0..4)
                         .find(|n| whole.is_char_boundary(end - n))
@@ -344,25 +347,25 @@ mod tests {
 
     #[test]
     fn each_change_takes_the_place_of_the_one_before() {
-        let record = record();
-        let owner = &record.grant.owner;
+        let facts = facts();
+        let owner = &facts.grant.owner;
         let mut file = LeaseFile::new().expect("a file");
         let place = *file.place();
-        assert!(matches!(place.read(owner), Reading::Not(Ended::Gone)));
-        file.publish(&record, soon());
+        assert!(matches!(place.read(owner), Reading::Not(NotHeld::Gone)));
+        file.publish(&facts, soon());
         let Reading::Held(read, left) = place.read(owner) else {
             panic!("not held");
         };
-        assert_eq!(read, record);
+        assert_eq!(read, facts);
         assert!(left <= Duration::from_secs(60));
         let other = Owner::generate();
-        assert!(matches!(place.read(&other), Reading::Not(Ended::Gone)));
-        file.publish(&record, JobLease::Held(clock::now()));
-        assert!(matches!(place.read(owner), Reading::Not(Ended::Expired)));
-        file.publish(&record, JobLease::Lost);
-        assert!(matches!(place.read(owner), Reading::Not(Ended::Lost)));
-        file.publish(&record, JobLease::Over);
-        assert!(matches!(place.read(owner), Reading::Not(Ended::Over)));
+        assert!(matches!(place.read(&other), Reading::Not(NotHeld::Gone)));
+        file.publish(&facts, JobLease::Held(clock::now()));
+        assert!(matches!(place.read(owner), Reading::Not(NotHeld::Expired)));
+        file.publish(&facts, JobLease::Lost);
+        assert!(matches!(place.read(owner), Reading::Not(NotHeld::Lost)));
+        file.publish(&facts, JobLease::Over);
+        assert!(matches!(place.read(owner), Reading::Not(NotHeld::Over)));
         assert!(
             OpenOptions::new()
                 .write(true)
@@ -371,17 +374,17 @@ mod tests {
                 .is_err()
         );
         drop(file);
-        assert!(matches!(place.read(owner), Reading::Not(Ended::Gone)));
+        assert!(matches!(place.read(owner), Reading::Not(NotHeld::Gone)));
     }
 
     #[test]
     fn what_is_elsewhere_is_not_believed() {
-        let record = record();
+        let facts = facts();
         let mut file = LeaseFile::new().expect("a file");
-        file.publish(&record, soon());
+        file.publish(&facts, soon());
         let mut place = *file.place();
         place.namespaces.time += 1;
-        let owner = &record.grant.owner;
+        let owner = &facts.grant.owner;
         assert!(matches!(place.read(owner), Reading::Unreadable(_)));
     }
 }

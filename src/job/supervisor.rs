@@ -103,7 +103,7 @@ impl Supervisor {
             interrupted: None,
             stop_passed_on: None,
         };
-        let first = machine.hear(Vec::new(), now);
+        let first = machine.handle_all(Vec::new(), now);
         (machine, first)
     }
 
@@ -161,7 +161,7 @@ impl Supervisor {
     /// The clock comes last: if dblock was stopped, it reads the guard's reports long
     /// after the events, and late news of the job's end is no loss.
     #[must_use]
-    pub(crate) fn hear(&mut self, events: Vec<Event>, now: Tick) -> Vec<Action> {
+    pub(crate) fn handle_all(&mut self, events: Vec<Event>, now: Tick) -> Vec<Action> {
         let mut actions = Vec::new();
         if let RunPhase::Done = self.phase {
             return actions;
@@ -171,6 +171,10 @@ impl Supervisor {
         }
         self.due(now, &mut actions);
         actions
+    }
+
+    pub(crate) fn hear(&mut self, events: Vec<Event>, now: Tick) -> Vec<Action> {
+        self.handle_all(events, now)
     }
 
     fn handle(&mut self, event: Event, now: Tick, actions: &mut Vec<Action>) {

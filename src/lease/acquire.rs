@@ -214,7 +214,7 @@ impl Acquisition {
 
     /// Handles all events of one wake-up, and returns the steps to take.
     #[must_use]
-    pub(crate) fn hear(&mut self, events: Vec<Event>, now: Tick) -> Vec<Step> {
+    pub(crate) fn handle_all(&mut self, events: Vec<Event>, now: Tick) -> Vec<Step> {
         let mut steps = Vec::new();
         for event in events {
             let step = match event {

@@ -145,7 +145,7 @@ pub(crate) fn obtain_from_store(
             (None, Incoming::Signal(_) | Incoming::Guard) => None,
         };
         let batch = incoming.into_iter().filter_map(event).collect();
-        steps = machine.hear(batch, clock::now());
+        steps = machine.handle_all(batch, clock::now());
     }
 }
 

@@ -165,7 +165,7 @@ impl World {
         match &mut run.machine {
             None => {}
             Some(Machine::Supervising(machine)) => {
-                for action in machine.hear(events, now) {
+                for action in machine.handle_all(events, now) {
                     self.carry_out(id, action);
                 }
             }
@@ -175,7 +175,7 @@ impl World {
                     Event::Answer(sent, reply) => acquire::Event::Answer(sent, reply),
                     _ => acquire::Event::Timer,
                 });
-                for step in machine.hear(events.collect(), now) {
+                for step in machine.handle_all(events.collect(), now) {
                     self.follow(id, step);
                 }
             }

@@ -19,8 +19,9 @@ use nix::sys::socket::{Shutdown, shutdown};
 use nix::sys::stat::{Mode, fchmod, fstat};
 use nix::unistd::{Pid, dup2_stderr, dup2_stdout};
 
-pub(crate) use self::pump::{Faults, Report};
+pub(crate) use self::pump::{Faults, OutputReport};
 use crate::system::fork::{self, Channel};
+pub(crate) use OutputReport as Report;
 
 /// dblock's end of `lock-output`.
 #[derive(Debug)]
@@ -68,11 +69,11 @@ impl Capture {
     }
 
     /// Returns the next report, if it has arrived.
-    pub(crate) fn report(&self) -> Option<Report> {
+    pub(crate) fn report(&self) -> Option<OutputReport> {
         match self.channel.receive() {
             Ok(Some(report)) => Some(report),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => None,
-            Ok(None) | Err(_) => Some(Report::Done(Faults {
+            Ok(None) | Err(_) => Some(OutputReport::Done(Faults {
                 lost: Some("the process lock-output has died".to_owned()),
                 not_held: None,
             })),

@@ -18,7 +18,7 @@ const WHOLE_PIPE: usize = 1 << 20;
 
 /// What `lock-output` reports after the job's end, in this order.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Report {
+pub(crate) enum OutputReport {
     /// The last lines, fit to be stored.
     Tail(String),
     /// Everything that the job wrote has been dealt with.
@@ -102,7 +102,7 @@ impl Pump {
             return true;
         }
         if let Some(channel) = self.channel.take() {
-            channel.send(&Report::Done(std::mem::take(&mut self.faults)));
+            channel.send(&OutputReport::Done(std::mem::take(&mut self.faults)));
         }
         // A daemon that has kept one stream must not hold up the reader of the other.
         for (pipe, outlet) in self.pipes.iter().zip(&mut self.outlets) {
@@ -153,7 +153,7 @@ impl Pump {
         }
         self.read();
         if let Some(channel) = &self.channel {
-            channel.send(&Report::Tail(self.tail.lines()));
+            channel.send(&OutputReport::Tail(self.tail.lines()));
         }
     }
 

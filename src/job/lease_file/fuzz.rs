@@ -1,6 +1,6 @@
 //! Fuzzing of the lease file.
 
-use super::Record;
+use super::LeaseFacts;
 use crate::fuzz;
 
 #[test]
@@ -13,14 +13,14 @@ fn records() {
         &[sample],
         "\nstate lost\n|\nstate over\n|\nkey ",
         |text| {
-            let Some((mut record, standing)) = Record::parse(text) else {
+            let Some((mut facts, standing)) = LeaseFacts::parse(text) else {
                 return false;
             };
-            let written = record.text(standing);
-            for sql in [&mut record.table, &mut record.fence] {
+            let written = facts.text(standing);
+            for sql in [&mut facts.table, &mut facts.fence] {
                 sql.take_if(|sql| sql.contains(char::is_control));
             }
-            assert_eq!(Record::parse(&written), Some((record, standing)));
+            assert_eq!(LeaseFacts::parse(&written), Some((facts, standing)));
             true
         },
     );

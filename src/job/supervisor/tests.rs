@@ -11,7 +11,7 @@ use proptest::prelude::*;
 impl Supervisor {
     /// A wake-up with a single event.
     fn step(&mut self, event: Event, now: Tick) -> Vec<Action> {
-        self.hear(vec![event], now)
+        self.handle_all(vec![event], now)
     }
 }
 
@@ -471,7 +471,7 @@ fn a_guard_that_acted_first_means_that_the_lease_was_lost() {
     let mut machine = running();
     let killed = Ended::Signaled(9);
     let reports = vec![Event::GuardExpired, Event::JobEnded(killed), Event::JobGone];
-    let actions = deeds(machine.hear(reports, at(60_000)));
+    let actions = deeds(machine.handle_all(reports, at(60_000)));
     assert_eq!(actions, [FAILED], "its own row, if it is still there");
     let end = machine.step(released(Ok(Released::NotHeld)), at(60_001));
     let outcome = Outcome::Lost(Loss::Late(None), Some(killed));
@@ -490,7 +490,7 @@ fn a_job_that_ended_while_dblock_was_stopped_keeps_its_status() {
             Event::JobLeft,
             Event::JobGone,
         ];
-        assert_eq!(machine.hear(reports, at(60_000)), [SUCCEEDED]);
+        assert_eq!(machine.handle_all(reports, at(60_000)), [SUCCEEDED]);
         let end = machine.step(released(Ok(answer)), at(60_001));
         assert_eq!(end, [Action::Finish(Outcome::Ended(ended))]);
     }
@@ -760,7 +760,7 @@ fn a_success_that_others_would_repeat_is_retried_until_the_lease_ends() {
         let mut machine = running();
         machine.plan.runs_once = true;
         let reports = vec![Event::JobEnded(Ended::Exited(status)), Event::JobGone];
-        drop(machine.hear(reports, at(1000)));
+        drop(machine.handle_all(reports, at(1000)));
         machine
     };
     assert_eq!(releasing(1).wake_at(), Some(at(8200)));

@@ -644,7 +644,7 @@ fn a_signal_ends_the_waiting_and_gives_a_late_grant_back() {
 fn a_batch_loses_no_call_and_cancels_none_that_is_over() {
     let (mut machine, _) = begin(Patience::Forever);
     let batch = vec![Event::Answer(at(0), busy(SECOND)), Event::Signal(Sig::Term)];
-    let steps = machine.hear(batch, at(5));
+    let steps = machine.handle_all(batch, at(5));
     assert!(matches!(
         steps[..],
         [Step::Ask(Call::Wait(..)), Step::Cancel]
@@ -655,7 +655,7 @@ fn a_batch_loses_no_call_and_cancels_none_that_is_over() {
         Event::Signal(Sig::Term),
         Event::Answer(at(0), granted(&first)),
     ];
-    let steps = machine.hear(batch, at(5));
+    let steps = machine.handle_all(batch, at(5));
     assert!(matches!(steps[..], [Step::Ask(Call::Release(..))]));
 }
 
