@@ -19,7 +19,7 @@ use crate::system::clock::{self, Tick};
 use crate::system::signals;
 
 /// How long a drop waits for the release.
-const DROP_WAITS: Duration = Duration::from_secs(1);
+const DROP_TIMEOUT: Duration = Duration::from_secs(1);
 /// Extra time that a release allows the renewing thread, before giving up on a stalled one.
 const SLACK: Duration = Duration::from_secs(1);
 
@@ -173,7 +173,7 @@ impl Drop for Lease {
     fn drop(&mut self) {
         let shared = &self.0.0;
         shared.give_back(End::Finished { succeeded: false });
-        let limit = clock::now() + DROP_WAITS;
+        let limit = clock::now() + DROP_TIMEOUT;
         shared.wait_until(limit, |machine, _| machine.is_over().then_some(()));
     }
 }

@@ -39,23 +39,23 @@ struct Stopping {
     /// When the first SIGKILL was due.
     since: Option<Tick>,
     /// Whether the survivors were reported.
-    named: bool,
+    reported: bool,
 }
 
 /// Pause between kills while something is left, at first and later.
 const KILL_AGAIN: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 /// How long after the first SIGKILL to report the survivors.
-const UNKILLABLE: Duration = Duration::from_secs(1);
+const REPORT_SURVIVORS_AFTER: Duration = Duration::from_secs(1);
 /// How long after the first SIGKILL a lost run ends, even with survivors, because
 /// there is no lease left to keep for them.
-const HOPELESS: Duration = Duration::from_secs(5);
+const ABANDON_AFTER: Duration = Duration::from_secs(5);
 /// A deadline for processes that nobody waits for any more.
 const A_DAY: Duration = Duration::from_secs(86_400);
 /// How long a forwarded stop signal may take to stop the job.
-const STOP_TAKES: Duration = Duration::from_secs(1);
+const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long after the end of the job's first process to report those that hold the
 /// lock.
-const NAME_LEFTOVERS: Duration = Duration::from_secs(5);
+const REPORT_LEFTOVERS_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Hash)]
 enum RunPhase {
@@ -78,13 +78,13 @@ pub(crate) struct Supervisor {
     timeout_at: Option<Tick>,
     ended: Option<Ended>,
     /// When to report the processes that hold the lock.
-    name_at: Option<Tick>,
+    report_at: Option<Tick>,
     /// The terminal has stopped the job, and so dblock.
     suspended: bool,
     /// The keyboard's signal that ended the job.
     interrupted: Option<i32>,
     /// When SIGTSTP last reached dblock itself.
-    stop_passed_on: Option<Tick>,
+    stop_forwarded_at: Option<Tick>,
 }
 
 impl Supervisor {
@@ -98,10 +98,10 @@ impl Supervisor {
             phase: RunPhase::Waiting,
             timeout_at: None,
             ended: None,
-            name_at: None,
+            report_at: None,
             suspended: false,
             interrupted: None,
-            stop_passed_on: None,
+            stop_forwarded_at: None,
         };
         let first = machine.handle_all(Vec::new(), now);
         (machine, first)
@@ -141,7 +141,7 @@ impl Supervisor {
             RunPhase::Running => self.timeout_at,
             _ => return self.lease.wake_at(),
         };
-        let moments = [own, self.name_at, self.lease.wake_at()];
+        let moments = [own, self.report_at, self.lease.wake_at()];
         moments.into_iter().flatten().min()
     }
 
@@ -169,7 +169,7 @@ impl Supervisor {
         for event in events {
             self.handle(event, now, &mut actions);
         }
-        self.due(now, &mut actions);
+        self.check_deadlines(now, &mut actions);
         actions
     }
 
@@ -217,14 +217,14 @@ impl Supervisor {
     /// A job that somebody has paused does not concern the terminal, and keeps its
     /// lease until it is continued.
     fn stopped(&mut self, by_terminal: Option<i32>, now: Tick, actions: &mut Vec<Action>) {
-        let passed_on = self.stop_passed_on.take();
+        let forwarded = self.stop_forwarded_at.take();
         let RunPhase::Running = self.phase else {
             return;
         };
         let action = match by_terminal {
             Some(number) => Action::StopGroup(number),
             // Whoever stopped dblock alone means dblock alone.
-            None if passed_on.is_some_and(|then| now - then < STOP_TAKES) => Action::StopSelf,
+            None if forwarded.is_some_and(|then| now - then < STOP_TIMEOUT) => Action::StopSelf,
             None => return,
         };
         self.suspended = true;
@@ -249,11 +249,11 @@ impl Supervisor {
             RunPhase::Running | RunPhase::Stopping(_) => {
                 actions.push(Action::Forward(sig));
                 if sig == Sig::Tstp {
-                    self.stop_passed_on = Some(now);
+                    self.stop_forwarded_at = Some(now);
                 }
             }
             // A lease may last for days.
-            RunPhase::Over(_) if sig.asks_to_stop() => self.lease.insist(false),
+            RunPhase::Over(_) if sig.asks_to_stop() => self.lease.retry_until_expiry(false),
             RunPhase::Waiting | RunPhase::Over(_) | RunPhase::Done => {}
         }
     }
@@ -329,7 +329,7 @@ impl Supervisor {
             why,
             kill_at,
             since: None,
-            named: false,
+            reported: false,
         });
     }
 
@@ -339,7 +339,7 @@ impl Supervisor {
             return;
         }
         match self.plan.leftovers {
-            Leftovers::Wait => self.name_at = Some(now + NAME_LEFTOVERS),
+            Leftovers::Wait => self.report_at = Some(now + REPORT_LEFTOVERS_AFTER),
             Leftovers::Kill => {
                 actions.push(Action::Terminate(Scope::Group));
                 self.begin_stop(StopReason::Leftovers, now + self.plan.lease.line.grace());
@@ -380,7 +380,8 @@ impl Supervisor {
             false => outcome.end(),
         };
         self.lease.give_back(end, lost, now);
-        self.lease.insist(self.must_be_recorded(&outcome));
+        self.lease
+            .retry_until_expiry(self.must_be_recorded(&outcome));
         self.phase = RunPhase::Over(outcome);
     }
 
@@ -391,7 +392,7 @@ impl Supervisor {
     }
 
     /// Carries out what is due.
-    fn due(&mut self, now: Tick, actions: &mut Vec<Action>) {
+    fn check_deadlines(&mut self, now: Tick, actions: &mut Vec<Action>) {
         match &self.phase {
             RunPhase::Waiting => {
                 if let Some(why) = self.lease.unproven(now) {
@@ -411,7 +412,7 @@ impl Supervisor {
                     self.begin_stop(StopReason::Timeout, now + self.plan.lease.line.grace());
                 }
                 self.kill(now, actions);
-                if self.name_at.take_if(|moment| now >= *moment).is_some() {
+                if self.report_at.take_if(|moment| now >= *moment).is_some() {
                     actions.push(Action::Name(Naming::Leftovers));
                 }
             }
@@ -436,8 +437,8 @@ impl Supervisor {
             return;
         }
         let since = *stopping.since.get_or_insert(now);
-        let hopeless = now - since >= HOPELESS;
-        stopping.kill_at = now + if hopeless { KILL_AGAIN.1 } else { KILL_AGAIN.0 };
+        let is_stuck = now - since >= ABANDON_AFTER;
+        stopping.kill_at = now + if is_stuck { KILL_AGAIN.1 } else { KILL_AGAIN.0 };
         if since == now && matches!(stopping.why, StopReason::Signal | StopReason::Leftovers) {
             actions.push(Action::Say(Note::Killing));
         }
@@ -445,12 +446,12 @@ impl Supervisor {
             StopReason::Leftovers => Scope::Group,
             StopReason::Signal | StopReason::Timeout | StopReason::Lost(_) => Scope::Tree,
         }));
-        if now - since >= UNKILLABLE && !stopping.named {
-            stopping.named = true;
+        if now - since >= REPORT_SURVIVORS_AFTER && !stopping.reported {
+            stopping.reported = true;
             actions.push(Action::Name(Naming::Unkillable));
         }
         // The lease is kept as long as it is ours, even with survivors.
-        if hopeless && self.is_stopping_for_loss() && self.lease.may_be_anothers(now) {
+        if is_stuck && self.is_stopping_for_loss() && self.lease.may_be_taken(now) {
             self.lease.abandon();
             self.ended = None;
             self.gone(now);

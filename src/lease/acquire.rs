@@ -22,7 +22,7 @@ pub use wanted::{Granted, Patience, Refusal};
 
 /// What happened.
 #[derive(Debug)]
-pub(crate) enum Event {
+pub(crate) enum AcquireEvent {
     /// A signal that ends dblock.
     Signal(Sig),
     /// The answer to a call that was sent at this moment.
@@ -48,7 +48,7 @@ pub(crate) enum Step {
 
 /// How long a call may still take after a signal, or after the time for
 /// waiting is over: long enough to learn of a grant and give it back.
-const LAST_WORD: Duration = Duration::from_secs(1);
+const FINAL_WAIT: Duration = Duration::from_secs(1);
 
 /// How many attempts with an unknown outcome are remembered during a long outage. The row
 /// of an older one expires by itself.
@@ -66,7 +66,7 @@ pub struct Acquisition {
     chance: Chance,
     activity: Activity,
     /// Pauses made so far on a busy key, and on errors since the last answer.
-    looks: u32,
+    polls: u32,
     failures: u32,
     /// Consecutive refusals after which the key turned out to be free.
     vanished: u32,
@@ -92,7 +92,7 @@ pub struct Acquisition {
     waiter: Option<Waiter>,
     place: Option<Place>,
     is_far: bool,
-    ending: Option<LastCall>,
+    aborted: Option<AbortReason>,
 }
 
 /// What a scheduled job has found, and cannot judge without its logbook.
@@ -106,7 +106,7 @@ enum Pending {
 
 /// Why the current call is the last one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum LastCall {
+enum AbortReason {
     /// A signal came.
     Signal(Sig),
     /// It takes too long.
@@ -121,12 +121,12 @@ enum Activity {
         owner: Option<Owner>,
     },
     /// Nothing is under way until the moment, when `then` follows.
-    Pausing { until: Tick, then: Then },
+    Pausing { until: Tick, then: NextCall },
     /// A grant that must not be used is being given back; these rows stand
     /// beside it.
-    Returning { owner: Owner, rows: Vec<Holder> },
+    Releasing { owner: Owner, rows: Vec<Holder> },
     /// The last call, which removes what was left.
-    Tidying {
+    CleaningUp {
         give_up: Tick,
         call: Box<Call>,
         retries: u32,
@@ -135,7 +135,7 @@ enum Activity {
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
-enum Then {
+enum NextCall {
     Look,
     /// Wait in the queue again.
     Queue,
@@ -154,9 +154,9 @@ impl Acquisition {
             chance,
             activity: Activity::Pausing {
                 until: now,
-                then: Then::Acquire,
+                then: NextCall::Acquire,
             },
-            looks: 0,
+            polls: 0,
             failures: 0,
             vanished: 0,
             answered: false,
@@ -172,7 +172,7 @@ impl Acquisition {
             waiter: None,
             place: None,
             is_far: false,
-            ending: None,
+            aborted: None,
         };
         let step = machine.acquire(None, now);
         (machine, step)
@@ -207,24 +207,24 @@ impl Acquisition {
         match &self.activity {
             Activity::Asking { give_up, .. } => *give_up,
             Activity::Pausing { until, .. } => Some(*until),
-            Activity::Returning { .. } => None,
-            Activity::Tidying { give_up, .. } => Some(*give_up),
+            Activity::Releasing { .. } => None,
+            Activity::CleaningUp { give_up, .. } => Some(*give_up),
         }
     }
 
     /// Handles all events of one wake-up, and returns the steps to take.
     #[must_use]
-    pub(crate) fn handle_all(&mut self, events: Vec<Event>, now: Tick) -> Vec<Step> {
+    pub(crate) fn handle_all(&mut self, events: Vec<AcquireEvent>, now: Tick) -> Vec<Step> {
         let mut steps = Vec::new();
         for event in events {
             let step = match event {
-                Event::Signal(sig) => self.signal(sig, now),
-                Event::Answer(sent, reply) => {
+                AcquireEvent::Signal(sig) => self.signal(sig, now),
+                AcquireEvent::Answer(sent, reply) => {
                     // The call is over, so a cancellation would hit the next one.
                     steps.retain(|step| !matches!(step, Step::Cancel));
                     self.answer(sent, reply, now)
                 }
-                Event::Timer => self.timer(now),
+                AcquireEvent::Timer => self.timer(now),
             };
             steps.push(step);
             if let Some(Step::Granted(_) | Step::End(_)) = steps.last() {
@@ -239,18 +239,18 @@ impl Acquisition {
         let asked = match &mut self.activity {
             Activity::Asking { owner, .. } => owner.take(),
             Activity::Pausing { .. } => None,
-            Activity::Returning { .. } if matches!(reply, Reply::Gone) => {
+            Activity::Releasing { .. } if matches!(reply, Reply::Gone) => {
                 return Step::End(Refusal::ThreadDied);
             }
-            Activity::Returning { owner, rows } => {
+            Activity::Releasing { owner, rows } => {
                 // If the release has failed, the next attempt removes the row.
                 if !matches!(reply, Reply::Released(Ok(_))) {
                     self.former.push(owner.clone());
                 }
                 let rows = std::mem::take(rows);
-                return self.judge(rows, false, now);
+                return self.handle_rows(rows, false, now);
             }
-            Activity::Tidying {
+            Activity::CleaningUp {
                 call,
                 retries,
                 refusal,
@@ -277,23 +277,23 @@ impl Acquisition {
             self.rows_at = sent;
         }
         match reply {
-            Reply::Acquired(Ok(Acquired::Granted(grant))) => match self.ending {
+            Reply::Acquired(Ok(Acquired::Granted(grant))) => match self.aborted {
                 None if self.wanted.due.is_some() => {
                     // Until the logbook has answered, every way out removes the grant.
                     self.former.push(grant.owner.clone());
-                    self.consult(Pending::Grant(grant, sent), now)
+                    self.read_logbook(Pending::Grant(grant, sent), now)
                 }
                 None => self.granted(grant, sent, now),
                 Some(_) => {
                     let refusal = self.no_answer();
-                    self.tidy(Call::Release(grant, End::Dropped, None), refusal, now)
+                    self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
                 }
             },
-            Reply::Logbook(Ok(book)) => self.consulted(book.as_deref(), now),
+            Reply::Logbook(Ok(book)) => self.handle_logbook(book.as_deref(), now),
             Reply::Acquired(Ok(Acquired::Contested(grant, rows))) => {
                 let owner = grant.owner.clone();
                 let rows = rows.into_iter().filter(|row| row.grant.owner != owner);
-                self.activity = Activity::Returning {
+                self.activity = Activity::Releasing {
                     rows: rows.collect(),
                     owner,
                 };
@@ -301,10 +301,10 @@ impl Acquisition {
             }
             Reply::Acquired(Ok(Acquired::Queued(holders))) => {
                 self.yields = false;
-                self.judge(holders, true, now)
+                self.handle_rows(holders, true, now)
             }
             Reply::Acquired(Ok(Acquired::Busy(holders))) | Reply::Looked(Ok(holders)) => {
-                self.judge(holders, false, now)
+                self.handle_rows(holders, false, now)
             }
             Reply::Acquired(Err(error)) => {
                 if error.outcome_unknown() {
@@ -344,19 +344,20 @@ impl Acquisition {
     /// Ends because of these rows, unless they mean something else to a scheduled job.
     fn refused_by(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
         match self.wanted.due {
-            Some(_) => self.consult(Pending::Rows(rows), now),
+            Some(_) => self.read_logbook(Pending::Rows(rows), now),
             None => self.end(Refusal::Busy(rows), now),
         }
     }
 
-    fn consult(&mut self, pending: Pending, now: Tick) -> Step {
+    fn read_logbook(&mut self, pending: Pending, now: Tick) -> Step {
         self.answered = true;
         self.pending = Some(pending);
         self.ask(Call::Logbook(self.wanted.key.clone()), now)
     }
 
-    fn consulted(&mut self, book: Option<&Logbook>, now: Tick) -> Step {
-        let (Some(due), Some(pending), None) = (&self.wanted.due, self.pending.take(), self.ending)
+    fn handle_logbook(&mut self, book: Option<&Logbook>, now: Tick) -> Step {
+        let (Some(due), Some(pending), None) =
+            (&self.wanted.due, self.pending.take(), self.aborted)
         else {
             return self.give_up(now);
         };
@@ -368,7 +369,7 @@ impl Acquisition {
                     return self.granted(grant, sent, now);
                 };
                 let refusal = Refusal::Excused(excuse, Vec::new());
-                self.tidy(Call::Release(grant, End::Dropped, None), refusal, now)
+                self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
             }
             Pending::Rows(rows) => {
                 if let Some(excuse) = due.excuse(book, &rows, waited) {
@@ -378,7 +379,7 @@ impl Acquisition {
                     return self.end(Refusal::Busy(rows), now);
                 };
                 self.outdated.push(success.grant.owner.clone());
-                self.judge(rows, false, now)
+                self.handle_rows(rows, false, now)
             }
         }
     }
@@ -389,20 +390,20 @@ impl Acquisition {
         }
         match &mut self.activity {
             Activity::Pausing { then, .. } => match *then {
-                Then::Look => self.look(now),
-                Then::Queue => self.queue(now),
-                Then::Acquire => self.acquire(None, now),
+                NextCall::Look => self.look(now),
+                NextCall::Queue => self.queue(now),
+                NextCall::Acquire => self.acquire(None, now),
             },
-            Activity::Asking { give_up, .. } => match self.ending {
+            Activity::Asking { give_up, .. } => match self.aborted {
                 None => {
-                    *give_up = Some(now + LAST_WORD);
-                    self.ending = Some(LastCall::Late);
+                    *give_up = Some(now + FINAL_WAIT);
+                    self.aborted = Some(AbortReason::Timeout);
                     Step::Cancel
                 }
                 Some(_) => Step::End(self.no_answer()),
             },
-            Activity::Returning { .. } => Step::Wait,
-            Activity::Tidying { refusal, .. } => Step::End(refusal.clone()),
+            Activity::Releasing { .. } => Step::Wait,
+            Activity::CleaningUp { refusal, .. } => Step::End(refusal.clone()),
         }
     }
 
@@ -410,18 +411,18 @@ impl Acquisition {
         match &mut self.activity {
             Activity::Pausing { .. } => self.end(Refusal::Interrupted(sig), now),
             Activity::Asking { give_up, .. } => {
-                let soon = now + LAST_WORD;
+                let soon = now + FINAL_WAIT;
                 *give_up = Some(give_up.map_or(soon, |moment| moment.min(soon)));
-                match self.ending.replace(LastCall::Signal(sig)) {
+                match self.aborted.replace(AbortReason::Signal(sig)) {
                     None => Step::Cancel,
                     Some(_) => Step::Wait,
                 }
             }
-            Activity::Returning { .. } => {
-                self.ending = Some(LastCall::Signal(sig));
+            Activity::Releasing { .. } => {
+                self.aborted = Some(AbortReason::Signal(sig));
                 Step::Wait
             }
-            Activity::Tidying { .. } => Step::Wait,
+            Activity::CleaningUp { .. } => Step::Wait,
         }
     }
 
@@ -455,7 +456,7 @@ impl Acquisition {
             Call::Acquire(request) => Some(request.owner.clone()),
             _ => None,
         };
-        let give_up = self.limit(now);
+        let give_up = self.call_deadline(now);
         self.activity = Activity::Asking { give_up, owner };
         Step::Ask(call)
     }
@@ -466,7 +467,7 @@ impl Acquisition {
 
     /// Decides what follows from a key's rows; `others_first` if others wait
     /// for what may be free.
-    fn judge(&mut self, holders: Vec<Holder>, others_first: bool, now: Tick) -> Step {
+    fn handle_rows(&mut self, holders: Vec<Holder>, others_first: bool, now: Tick) -> Step {
         self.answered = true;
         self.seen = true;
         self.failures = 0;
@@ -477,7 +478,7 @@ impl Acquisition {
                 self.former.push(owner.clone());
             }
         }
-        if self.ending.is_some() {
+        if self.aborted.is_some() {
             return self.give_up(now);
         }
         let terms = self.wanted.terms;
@@ -527,13 +528,13 @@ impl Acquisition {
         }
         self.holders = taken;
         if let Some(rest) = self.settling() {
-            self.settled.get_or_insert(now + rest + LAST_WORD);
+            self.settled.get_or_insert(now + rest + FINAL_WAIT);
         }
         if self.is_over(now) {
             let holders = std::mem::take(&mut self.holders);
             return self.refused_by(holders, now);
         }
-        self.looks = self.looks.saturating_add(1);
+        self.polls = self.polls.saturating_add(1);
         self.queue(now)
     }
 }

@@ -65,7 +65,7 @@ pub(crate) struct Events {
 }
 
 /// How long dblock waits for the store's thread to say goodbye to the server.
-const GOODBYE: Duration = Duration::from_millis(200);
+const DISCONNECT_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl Events {
     /// Starts the thread that talks to `store`. Without a relay it receives no signals: a
@@ -109,7 +109,7 @@ impl Events {
 
     /// Closes the store, and waits briefly for its thread. Signals keep arriving.
     pub(crate) fn dismiss_store(&mut self) {
-        self.dismiss_store_within(GOODBYE);
+        self.dismiss_store_within(DISCONNECT_TIMEOUT);
     }
 
     /// The same with another limit. Returns what has happened meanwhile.

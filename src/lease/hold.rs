@@ -95,7 +95,7 @@ pub(crate) struct LeasePlan {
 }
 
 /// How long to keep trying to delete the row of a lost lease.
-const LOST_PATIENCE: Duration = Duration::from_secs(1);
+const LOST_RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Hash)]
 enum LeasePhase {
@@ -118,7 +118,7 @@ struct Releasing {
     usual_limit: Tick,
     retry_at: Option<Tick>,
     /// Whether an earlier attempt may have worked.
-    doubtful: bool,
+    outcome_unknown: bool,
     last_error: Option<StoreError>,
 }
 
@@ -177,10 +177,10 @@ impl HeldLease {
     /// Returns why the lease was never fit to be used, if that is so. It is
     /// given back by itself then.
     pub(crate) fn unproven(&mut self, now: Tick) -> Option<&str> {
-        self.refuse_if_expired(now);
+        self.reject_if_expired(now);
         if matches!(self.phase, LeasePhase::Proving { by } if now >= by) {
             let why = "the database did not answer in time for this TTL";
-            self.unfit(why.to_owned(), now);
+            self.reject(why.to_owned(), now);
         }
         self.unproven.as_deref()
     }
@@ -262,7 +262,7 @@ impl HeldLease {
     }
 
     /// Returns whether others may have been granted the key.
-    pub(crate) fn may_be_anothers(&self, now: Tick) -> bool {
+    pub(crate) fn may_be_taken(&self, now: Tick) -> bool {
         self.gone || now >= self.expires_at()
     }
 
@@ -330,7 +330,7 @@ impl HeldLease {
         // The report of a loss must not be delayed for long.
         let limit = self.plan.line.call_limit();
         let patience = if lost {
-            limit.min(LOST_PATIENCE)
+            limit.min(LOST_RELEASE_TIMEOUT)
         } else {
             limit * 2
         };
@@ -339,16 +339,16 @@ impl HeldLease {
             give_up: now + patience,
             usual_limit: now + patience,
             retry_at: Some(now),
-            doubtful: false,
+            outcome_unknown: false,
             last_error: None,
         });
     }
 
     /// Sets whether the release that is under way is retried until the lease expires.
-    pub(crate) fn insist(&mut self, insists: bool) {
+    pub(crate) fn retry_until_expiry(&mut self, enabled: bool) {
         let expiry = self.expires_at();
         if let LeasePhase::Releasing(releasing) = &mut self.phase {
-            releasing.give_up = match insists {
+            releasing.give_up = match enabled {
                 true => releasing.usual_limit.max(expiry),
                 false => releasing.usual_limit,
             };
@@ -392,7 +392,7 @@ impl HeldLease {
 
     fn renewed(&mut self, sent: Tick, now: Tick) -> Renewal {
         let took = now - sent;
-        self.refuse_if_expired(now);
+        self.reject_if_expired(now);
         self.sent = self.sent.max(sent);
         self.renew_at = Some(if self.is_proven() {
             self.plan.line.renew_at(self.sent).max(now)
@@ -406,7 +406,7 @@ impl HeldLease {
             } else {
                 let took = humantime::format_duration(took);
                 let why = format!("the database took {took} to answer, too long for this TTL");
-                self.unfit(why, now);
+                self.reject(why, now);
             }
         }
         Renewal::Renewed {
@@ -419,7 +419,7 @@ impl HeldLease {
         let error = error.to_string();
         match &self.phase {
             LeasePhase::Proving { .. } => {
-                self.unfit(error, now);
+                self.reject(error, now);
                 return None;
             }
             LeasePhase::Held => {}
@@ -446,7 +446,7 @@ impl HeldLease {
         self.renew_at = None;
         if self.is_being_proven() {
             let why = "another holder was granted the key before the lease could be used";
-            self.unfit(why.to_owned(), now);
+            self.reject(why.to_owned(), now);
         } else if !self.is_over() {
             // This replaces `Loss::Late`: the holder must learn that no time is left.
             self.lost = Some(Loss::Taken(rows));
@@ -458,7 +458,7 @@ impl HeldLease {
     fn revoked(&mut self, revocation: Revocation, now: Tick) {
         self.renew_at = None;
         match &self.phase {
-            LeasePhase::Proving { .. } => self.unfit(format!("it was {revocation}"), now),
+            LeasePhase::Proving { .. } => self.reject(format!("it was {revocation}"), now),
             LeasePhase::Held => self.lose(Loss::Revoked(revocation)),
             // The work has stopped already.
             LeasePhase::Releasing(_) | LeasePhase::Leaving | LeasePhase::Done => {}
@@ -469,7 +469,7 @@ impl HeldLease {
         self.gone = true;
         self.renew_at = None;
         match &self.phase {
-            LeasePhase::Proving { .. } => self.unfit(Loss::Died.to_string(), now),
+            LeasePhase::Proving { .. } => self.reject(Loss::Died.to_string(), now),
             LeasePhase::Held => self.lose(Loss::Died),
             LeasePhase::Releasing(_) => {
                 self.keep_row(StoreError::Unavailable(Loss::Died.to_string()));
@@ -486,15 +486,15 @@ impl HeldLease {
 
     /// A renewal revives an expired row without a look at the others, although a holder
     /// with another number of slots may have come meanwhile.
-    fn refuse_if_expired(&mut self, now: Tick) {
+    fn reject_if_expired(&mut self, now: Tick) {
         if self.is_being_proven() && now >= self.kill_at() {
             let why = "it ran out before it could be used: the database or this host is too \
                        slow for this TTL";
-            self.unfit(why.to_owned(), now);
+            self.reject(why.to_owned(), now);
         }
     }
 
-    fn unfit(&mut self, why: String, now: Tick) {
+    fn reject(&mut self, why: String, now: Tick) {
         self.unproven = Some(why);
         self.give_back(End::Dropped, false, now);
     }
@@ -505,7 +505,7 @@ impl HeldLease {
         };
         match answer {
             Ok(answer) => {
-                if answer == Released::NotHeld && !releasing.doubtful {
+                if answer == Released::NotHeld && !releasing.outcome_unknown {
                     self.lose(Loss::Taken(Vec::new()));
                 }
                 self.phase = LeasePhase::Done;
@@ -514,7 +514,7 @@ impl HeldLease {
                 // After a failover another server will accept the write.
                 let failover = matches!(error, StoreError::ReadOnly(_));
                 if error.may_pass() || failover {
-                    releasing.doubtful |= error.outcome_unknown();
+                    releasing.outcome_unknown |= error.outcome_unknown();
                     releasing.retry_at = Some(now + self.plan.line.retry_pause());
                     releasing.last_error = Some(error);
                 } else {

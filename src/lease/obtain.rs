@@ -9,7 +9,7 @@ use std::time::Duration;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::eventfd::EventFd;
 
-use crate::lease::acquire::{Acquisition, Chance, Event, Granted, Refusal, Step, Wanted};
+use crate::lease::acquire::{AcquireEvent, Acquisition, Chance, Granted, Refusal, Step, Wanted};
 use crate::lease::events::{Events, Incoming, bell};
 use crate::lock::Grant;
 use crate::store::{Call, End, Reply};
@@ -120,10 +120,10 @@ pub(crate) fn obtain_from_store(
                 Step::Ask(call) => events.ask(call),
                 Step::Cancel => events.cancel_call(),
                 Step::Wait => {}
-                Step::Granted(mut won) => {
+                Step::Granted(mut granted) => {
                     // The work under the lock does not wait for this call.
-                    events.forget(&key, Vec::from_iter(won.waiter.take()));
-                    return Ok(Ok(won));
+                    events.forget(&key, Vec::from_iter(granted.waiter.take()));
+                    return Ok(Ok(granted));
                 }
                 Step::End(refusal) => return Ok(Err(refusal)),
             }
@@ -139,9 +139,11 @@ pub(crate) fn obtain_from_store(
             machine.move_up(clock::now());
         }
         let event = |incoming| match (around.ends(&incoming), incoming) {
-            (Some(sig), _) => Some(Event::Signal(sig)),
-            (None, Incoming::Answer(answer)) => Some(Event::Answer(answer.sent, answer.reply)),
-            (None, Incoming::Timer) => Some(Event::Timer),
+            (Some(sig), _) => Some(AcquireEvent::Signal(sig)),
+            (None, Incoming::Answer(answer)) => {
+                Some(AcquireEvent::Answer(answer.sent, answer.reply))
+            }
+            (None, Incoming::Timer) => Some(AcquireEvent::Timer),
             (None, Incoming::Signal(_) | Incoming::Guard) => None,
         };
         let batch = incoming.into_iter().filter_map(event).collect();
@@ -150,7 +152,7 @@ pub(crate) fn obtain_from_store(
 }
 
 /// Pause before another attempt to give a lease back.
-const GIVE_BACK_AGAIN: Duration = Duration::from_millis(50);
+const RELEASE_RETRY: Duration = Duration::from_millis(50);
 
 /// Gives back a lease that nobody will use, within `limit`. Returns whether that
 /// worked.
@@ -169,7 +171,7 @@ pub(crate) fn give_back_unused(grant: &Grant, events: &mut Events, limit: Durati
                 // A row that is gone was given back by an earlier attempt.
                 Reply::Released(Ok(_)) => return true,
                 Reply::Released(Err(error)) if error.may_pass() => {
-                    ask_at = Some(clock::now() + GIVE_BACK_AGAIN);
+                    ask_at = Some(clock::now() + RELEASE_RETRY);
                 }
                 Reply::Released(Err(_)) | Reply::Gone => return false,
                 _ => {}

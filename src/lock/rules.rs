@@ -145,7 +145,7 @@ mod tests {
 
     #[test]
     fn a_lease_excludes_until_it_expires() {
-        tell(
+        check(
             "0      A acquires --ttl 10     granted      held 10
              9.999  B acquires              busy         held 0.001
              10     time passes             .            expired
@@ -158,7 +158,7 @@ mod tests {
 
     #[test]
     fn a_renewal_counts_from_its_own_moment() {
-        tell(
+        check(
             "0      A acquires --ttl 10     granted      held 10
              4      A renews                extended     held 10
              13     A renews by hand        extended     held 10
@@ -170,7 +170,7 @@ mod tests {
     /// `dblock run` stops its job by its own deadline, so its row is still its own.
     #[test]
     fn an_expired_lease_is_revived_by_a_run_and_not_by_hand() {
-        tell(
+        check(
             "0      A acquires --ttl 10     granted      held 10
              10     A renews by hand        lost         expired
              15     A renews                extended     held 10
@@ -180,7 +180,7 @@ mod tests {
 
     #[test]
     fn an_attempt_removes_what_earlier_ones_have_left() {
-        tell(
+        check(
             "0      A acquires              granted      held 10
              1      B acquires              busy         held 9
              1      B acquires --after A    granted      held 10
@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn a_repeated_attempt_gets_the_same_lease() {
-        tell(
+        check(
             "0      A acquires              granted      held 10
              1      A acquires              granted      held 9
              2      operator revokes A      yes          revoked 8
@@ -200,7 +200,7 @@ mod tests {
 
     #[test]
     fn slots_are_held_side_by_side() {
-        tell(
+        check(
             "0      A acquires --slots 2 --slot 0      granted      0: held 10
              1      B acquires --slots 2 --slot 0      busy         0: held 9
              1      B acquires --slots 2 --slot 1      granted      0: held 9, 1: held 10
@@ -211,7 +211,7 @@ mod tests {
     /// A contested grant must be given back before it is used.
     #[test]
     fn all_who_share_a_key_agree_on_the_number_of_slots() {
-        tell(
+        check(
             "0      A acquires --slots 2 --slot 1      granted      1: held 10
              1      B acquires                         contested    held 10, 1: held 9
              1      B gives back                       released     1: held 9
@@ -221,7 +221,7 @@ mod tests {
 
     #[test]
     fn at_least_keeps_a_slot_shut_although_the_job_has_ended() {
-        tell(
+        check(
             "0      A acquires --at-least 60      granted      held 10
              1      A succeeds                    released     closing 59
              1      A succeeds                    not held     closing 59
@@ -229,12 +229,12 @@ mod tests {
              59     B acquires                    busy         closing 1
              60     B acquires                    granted      held 10",
         );
-        tell(
+        check(
             "0      A acquires --at-least 60      granted      held 10
              10     time passes                   .            closing 50
              60     time passes                   .            expired",
         );
-        tell(
+        check(
             "0      A acquires --at-least 5       granted      held 10
              5      A fails                       released     free",
         );
@@ -242,7 +242,7 @@ mod tests {
 
     #[test]
     fn once_per_counts_successes_and_for_those_who_ask() {
-        tell(
+        check(
             "0      A acquires --once-per 60      granted      held 10
              1      A fails                       released     free
              2      B acquires --once-per 60      granted      held 10
@@ -250,18 +250,18 @@ mod tests {
              4      C acquires --once-per 1       busy         done 58
              62     C acquires --once-per 60      granted      held 10",
         );
-        tell(
+        check(
             "0      A acquires --once-per 60      granted      held 10
              3      A succeeds                    released     done 57
              4      B acquires                    granted      held 10",
         );
-        tell(
+        check(
             "0      A acquires --once-per 60 --at-least 20      granted      held 10
              3      A succeeds                                  released     closing 17
              20     time passes                                 .            done 40
              60     time passes                                 .            free",
         );
-        tell(
+        check(
             "0      A acquires --slots 2 --slot 0 --once-per 60      granted      0: held 10
              1      A succeeds                                       released     0: done 59
              1      B acquires --slots 2 --slot 1 --once-per 60      contested    0: done 59, 1: held 10",
@@ -291,17 +291,17 @@ mod tests {
 
     #[test]
     fn lock_delay_follows_an_unclean_end() {
-        tell(
+        check(
             "0      A acquires --lock-delay 5     granted      held 10
              10     B acquires                    busy         closing 5
              15     B acquires                    granted      held 10",
         );
-        tell(
+        check(
             "0      A acquires --lock-delay 5     granted      held 10
              12     A renews                      extended     held 10
              13     A fails                       released     free",
         );
-        tell(
+        check(
             "0      A acquires --lock-delay 50 --at-least 20      granted      held 10
              1      A succeeds                                    released     closing 19",
         );
@@ -309,7 +309,7 @@ mod tests {
 
     #[test]
     fn a_block_refuses_grants_and_leaves_holders() {
-        tell(
+        check(
             "0      A acquires              granted      held 10
              1      operator blocks 20      .            held 9, blocked 20
              2      A renews                extended     held 10, blocked 19
@@ -326,7 +326,7 @@ mod tests {
 
     #[test]
     fn a_revoked_lease_excludes_until_it_is_given_back() {
-        tell(
+        check(
             "0      A acquires --at-least 60      granted      held 10
              1      operator revokes A            yes          revoked 9
              2      operator revokes A            no           revoked 8
@@ -334,7 +334,7 @@ mod tests {
              4      B acquires                    busy         revoked 6
              5      A succeeds                    released     free",
         );
-        tell(
+        check(
             "0      A acquires              granted      held 10
              1      operator revokes A      yes          revoked 9
              10     A renews                revoked      expired
@@ -345,11 +345,11 @@ mod tests {
 
     #[test]
     fn a_reboot_ends_what_needs_a_living_holder() {
-        tell(
+        check(
             "0      A acquires --lock-delay 5 --at-least 60      granted      held 10
              1      the host reboots                             .            expired",
         );
-        tell(
+        check(
             "0      A acquires --once-per 60 --at-least 60      granted      held 10
              1      A succeeds                                  released     closing 59
              2      operator blocks                             .            closing 58, blocked for ever
@@ -405,17 +405,17 @@ mod tests {
     }
 
     #[track_caller]
-    fn tell(story: &str) {
+    fn check(table: &str) {
         let key = Key::from_store("k".into());
         let (mut rows, mut grants) = (Rows::new(), BTreeMap::new());
-        for (number, line) in story.lines().enumerate() {
+        for (number, line) in table.lines().enumerate() {
             let columns = line.split("  ").map(str::trim);
             let columns: Vec<&str> = columns.filter(|column| !column.is_empty()).collect();
-            let [time, deed, answer, left] = columns[..] else {
+            let [time, action, answer, left] = columns[..] else {
                 panic!("four columns: {line}");
             };
             let now = at(time.parse().expect("seconds"));
-            let words: Vec<&str> = deed.split(' ').collect();
+            let words: Vec<&str> = action.split(' ').collect();
             let given = if words[1] == "acquires" {
                 let token = Token(number as u64);
                 let asked = request(&key, words[0], &words);

@@ -9,7 +9,7 @@ use super::run::{FakeJob, Machine, Run, Truth};
 use super::world::{Happening, MILLI, World, key};
 use crate::exit::Exit;
 use crate::job::supervisor::{Action, Event, Leftovers, Note, Supervisor};
-use crate::lease::acquire::{self, Acquisition, Chance, Step, Wanted};
+use crate::lease::acquire::{AcquireEvent, Acquisition, Chance, Step, Wanted};
 use crate::lock::{End, Entry, Grant, Kind};
 use crate::store::Call;
 use crate::system::clock::Tick;
@@ -171,9 +171,9 @@ impl World {
             }
             Some(Machine::Acquiring(machine)) => {
                 let events = events.into_iter().map(|event| match event {
-                    Event::Signal(sig) => acquire::Event::Signal(sig),
-                    Event::Answer(sent, reply) => acquire::Event::Answer(sent, reply),
-                    _ => acquire::Event::Timer,
+                    Event::Signal(sig) => AcquireEvent::Signal(sig),
+                    Event::Answer(sent, reply) => AcquireEvent::Answer(sent, reply),
+                    _ => AcquireEvent::Timer,
                 });
                 for step in machine.handle_all(events.collect(), now) {
                     self.follow(id, step);

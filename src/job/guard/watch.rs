@@ -90,7 +90,7 @@ impl GuardState {
         while let Some(channel) = &self.channel {
             match channel.receive() {
                 Ok(Some(Order::Leave)) => return false,
-                Ok(Some(order)) => self.obey(order, spec),
+                Ok(Some(order)) => self.execute(order, spec),
                 Ok(None) => {
                     self.channel = None;
                     // Near the deadline it has been done, and there is no time for it.
@@ -110,7 +110,7 @@ impl GuardState {
         true
     }
 
-    fn obey(&mut self, order: Order, spec: &JobSpec) {
+    fn execute(&mut self, order: Order, spec: &JobSpec) {
         match (order, &mut self.job) {
             (Order::Start { set, deadline }, None) => self.start(spec, &set, deadline),
             (Order::Deadline(moment), _) => {

@@ -83,7 +83,7 @@ fn released(answer: Result<Released, StoreError>) -> Event {
 }
 
 /// Without what is only said, and without later deadlines for the guard.
-fn deeds(actions: Vec<Action>) -> Vec<Action> {
+fn effects(actions: Vec<Action>) -> Vec<Action> {
     actions
         .into_iter()
         .filter(|action| !matches!(action, Action::Say(_) | Action::Extend(_)))
@@ -95,7 +95,7 @@ fn an_ordinary_run() {
     let mut machine = running();
     assert_eq!(machine.wake_at(), Some(at(4000)));
     assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
-    assert_eq!(deeds(machine.step(extended(4000), at(4003))), []);
+    assert_eq!(effects(machine.step(extended(4000), at(4003))), []);
     assert_eq!(machine.wake_at(), Some(at(8000)));
     assert_eq!(
         machine.step(Event::JobEnded(Ended::Exited(3)), at(5000)),
@@ -114,12 +114,12 @@ fn no_job_on_half_a_lease() {
     let (mut machine, first) = begin(None, 6000);
     assert_eq!(first, [Action::Renew]);
     assert_eq!(
-        deeds(machine.step(extended(6000), at(6001))),
+        effects(machine.step(extended(6000), at(6001))),
         [Action::Start(at(17_400))]
     );
 
     let (mut machine, _) = begin(None, 6000);
-    assert_eq!(deeds(machine.step(extended(6000), at(12_001))), [DROPPED]);
+    assert_eq!(effects(machine.step(extended(6000), at(12_001))), [DROPPED]);
     let end = machine.step(released(Ok(Released::Released)), at(12_002));
     assert!(matches!(&end[..], [Action::Finish(Outcome::Unproven(_))]));
 
@@ -149,7 +149,7 @@ fn a_blip_is_ridden_out_with_one_warning() {
     assert_eq!(warnings, 1);
     let actions = machine.step(extended(now), at(now + 1));
     assert!(actions.contains(&Action::Say(Note::Recovered)));
-    assert_eq!(deeds(actions), []);
+    assert_eq!(effects(actions), []);
     // One failure alone is no incident: the retry follows at once.
     let mut machine = running();
     assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
@@ -159,7 +159,7 @@ fn a_blip_is_ridden_out_with_one_warning() {
             .iter()
             .any(|a| matches!(a, Action::Say(Note::RenewalsFailing(..))))
     );
-    assert_eq!(deeds(actions), [Action::Renew]);
+    assert_eq!(effects(actions), [Action::Renew]);
 }
 
 #[test]
@@ -168,7 +168,7 @@ fn a_silent_store_does_not_delay_the_end() {
     assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
     assert_eq!(machine.wake_at(), Some(at(8400)));
     assert_eq!(
-        deeds(machine.step(Event::Timer, at(8400))),
+        effects(machine.step(Event::Timer, at(8400))),
         [Action::Terminate(Scope::Tree)]
     );
     assert_eq!(machine.wake_at(), Some(at(11_400)));
@@ -192,7 +192,7 @@ fn not_yours_is_final_at_once() {
     let mut machine = running();
     assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
     assert_eq!(
-        deeds(machine.step(lost(4000), at(4001))),
+        effects(machine.step(lost(4000), at(4001))),
         [Action::Terminate(Scope::Tree)]
     );
     assert_eq!(machine.wake_at(), Some(at(7001)));
@@ -212,7 +212,7 @@ fn not_yours_is_final_at_once() {
 fn not_yours_that_comes_late_leaves_no_grace() {
     let mut machine = running();
     assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
-    let actions = deeds(machine.step(lost(4000), at(11_500)));
+    let actions = effects(machine.step(lost(4000), at(11_500)));
     assert_eq!(actions, [TREE]);
 }
 
@@ -221,7 +221,7 @@ fn a_dead_store_thread_is_a_lost_lease() {
     let mut machine = running();
     let gone = Event::Answer(at(100), Reply::Gone);
     assert_eq!(
-        deeds(machine.step(gone, at(100))),
+        effects(machine.step(gone, at(100))),
         [Action::Terminate(Scope::Tree)]
     );
 }
@@ -287,11 +287,11 @@ fn what_is_revoked_is_given_back_when_the_job_has_stopped() {
         let (mut machine, _) = Supervisor::begin(plan, at(0), at(10));
         assert_eq!(machine.step(Event::Started, at(20)), []);
         assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
-        let actions = deeds(machine.step(revoked(4000), at(4001)));
+        let actions = effects(machine.step(revoked(4000), at(4001)));
         assert_eq!(actions, [Action::Terminate(Scope::Tree)]);
         // The grace, and no renewal before.
         assert_eq!(machine.wake_at(), Some(at(7001)));
-        assert_eq!(deeds(machine.step(Event::Timer, at(7001))), [TREE]);
+        assert_eq!(effects(machine.step(Event::Timer, at(7001))), [TREE]);
         let ended = Event::JobEnded(Ended::Signaled(9));
         assert_eq!(machine.step(ended, at(7002)), []);
         assert_eq!(machine.step(Event::JobGone, at(7002)), [DROPPED]);
@@ -311,18 +311,18 @@ fn a_revocation_that_is_seen_late_leaves_no_grace() {
     );
     let actions = machine.step(Event::Signal(Sig::Cont), at(3000));
     assert_eq!(actions, [Action::Renew]);
-    assert_eq!(deeds(machine.step(revoked(3000), at(3001))), [TREE]);
+    assert_eq!(effects(machine.step(revoked(3000), at(3001))), [TREE]);
 
     let mut machine = running();
     assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
-    assert_eq!(deeds(machine.step(revoked(4000), at(11_500))), [TREE]);
+    assert_eq!(effects(machine.step(revoked(4000), at(11_500))), [TREE]);
 }
 
 #[test]
 fn a_job_is_not_started_under_what_is_revoked() {
     let (mut machine, first) = begin(None, 6000);
     assert_eq!(first, [Action::Renew]);
-    assert_eq!(deeds(machine.step(revoked(6000), at(6001))), [DROPPED]);
+    assert_eq!(effects(machine.step(revoked(6000), at(6001))), [DROPPED]);
     let end = machine.step(released(Ok(Released::Released)), at(6002));
     let why = "it was revoked by an operator".to_owned();
     assert_eq!(end, [Action::Finish(Outcome::Unproven(why))]);
@@ -367,7 +367,7 @@ fn a_second_stop_signal_shortens_the_grace_and_never_restarts_it() {
     let actions = machine.step(Event::Signal(Sig::Term), at(2000));
     assert_eq!(actions, [Action::Forward(Sig::Term)]);
     assert_eq!(machine.wake_at(), Some(at(3000)));
-    assert_eq!(deeds(machine.step(Event::Timer, at(3000))), [TREE]);
+    assert_eq!(effects(machine.step(Event::Timer, at(3000))), [TREE]);
     assert_eq!(
         machine.step(Event::JobEnded(Ended::Signaled(9)), at(3001)),
         []
@@ -423,7 +423,7 @@ fn a_suspended_job_goes_on_only_under_a_proven_lease() {
     let actions = machine.step(Event::Signal(Sig::Cont), at(3000));
     assert_eq!(actions, [Action::Renew]);
     assert_eq!(
-        deeds(machine.step(extended(3000), at(3001))),
+        effects(machine.step(extended(3000), at(3001))),
         [Action::Resume]
     );
 
@@ -434,7 +434,7 @@ fn a_suspended_job_goes_on_only_under_a_proven_lease() {
     );
     let actions = machine.step(Event::Signal(Sig::Cont), at(3000));
     assert_eq!(actions, [Action::Renew]);
-    assert_eq!(deeds(machine.step(lost(3000), at(3001))), [TREE]);
+    assert_eq!(effects(machine.step(lost(3000), at(3001))), [TREE]);
 
     // An answer that was under way proves nothing about the time since.
     let mut machine = running();
@@ -442,9 +442,9 @@ fn a_suspended_job_goes_on_only_under_a_proven_lease() {
     let actions = machine.step(Event::JobStopped(Some(20)), at(4001));
     assert_eq!(actions, [Action::StopGroup(20)]);
     assert_eq!(machine.step(Event::Signal(Sig::Cont), at(8000)), []);
-    let actions = deeds(machine.step(extended(4000), at(8001)));
+    let actions = effects(machine.step(extended(4000), at(8001)));
     assert_eq!(actions, [Action::Renew]);
-    let actions = deeds(machine.step(extended(8001), at(8002)));
+    let actions = effects(machine.step(extended(8001), at(8002)));
     assert_eq!(actions, [Action::Resume]);
 
     // Longer than the lease: killed without another instruction.
@@ -453,7 +453,7 @@ fn a_suspended_job_goes_on_only_under_a_proven_lease() {
         machine.step(Event::JobStopped(Some(20)), at(1000)),
         [Action::StopGroup(20)]
     );
-    let actions = deeds(machine.step(Event::Signal(Sig::Cont), at(60_000)));
+    let actions = effects(machine.step(Event::Signal(Sig::Cont), at(60_000)));
     assert_eq!(actions, [TREE, Action::Renew]);
 }
 
@@ -471,7 +471,7 @@ fn a_guard_that_acted_first_means_that_the_lease_was_lost() {
     let mut machine = running();
     let killed = Ended::Signaled(9);
     let reports = vec![Event::GuardExpired, Event::JobEnded(killed), Event::JobGone];
-    let actions = deeds(machine.handle_all(reports, at(60_000)));
+    let actions = effects(machine.handle_all(reports, at(60_000)));
     assert_eq!(actions, [FAILED], "its own row, if it is still there");
     let end = machine.step(released(Ok(Released::NotHeld)), at(60_001));
     let outcome = Outcome::Lost(Loss::Late(None), Some(killed));
@@ -499,7 +499,7 @@ fn a_job_that_ended_while_dblock_was_stopped_keeps_its_status() {
 #[test]
 fn a_dead_guard_ends_the_job_and_frees_the_lock() {
     let mut machine = running();
-    assert_eq!(deeds(machine.step(Event::GuardDied, at(100))), [TREE]);
+    assert_eq!(effects(machine.step(Event::GuardDied, at(100))), [TREE]);
     let killed = Ended::Signaled(9);
     assert_eq!(machine.step(Event::JobEnded(killed), at(110)), []);
     assert_eq!(machine.step(Event::JobGone, at(110)), [FAILED]);
@@ -519,12 +519,12 @@ fn an_end_that_nobody_saw_is_no_success() {
 #[test]
 fn a_lease_that_is_still_ours_is_kept_for_those_who_cannot_be_killed() {
     let mut machine = running();
-    assert_eq!(deeds(machine.step(Event::GuardDied, at(100))), [TREE]);
+    assert_eq!(effects(machine.step(Event::GuardDied, at(100))), [TREE]);
     for now in (150..60_000).step_by(50) {
         for action in machine.step(Event::Timer, at(now)) {
             assert!(!matches!(action, Action::Release(_) | Action::Finish(_)));
             if action == Action::Renew {
-                assert_eq!(deeds(machine.step(extended(now), at(now))), []);
+                assert_eq!(effects(machine.step(extended(now), at(now))), []);
             }
         }
     }
@@ -537,7 +537,7 @@ fn what_the_job_leaves_behind() {
     assert_eq!(machine.step(ended, at(100)), []);
     assert_eq!(machine.step(Event::JobLeft, at(100)), []);
     assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
-    assert_eq!(deeds(machine.step(extended(4000), at(4001))), []);
+    assert_eq!(effects(machine.step(extended(4000), at(4001))), []);
     assert_eq!(machine.wake_at(), Some(at(5100)));
     let actions = machine.step(Event::Timer, at(5100));
     assert_eq!(actions, [Action::Name(Naming::Leftovers)]);
@@ -559,7 +559,7 @@ fn what_the_job_leaves_behind() {
 
     let mut machine = running_with(Leftovers::Leave);
     assert_eq!(machine.step(Event::JobEnded(Ended::Exited(3)), at(100)), []);
-    let actions = deeds(machine.step(Event::JobLeft, at(100)));
+    let actions = effects(machine.step(Event::JobLeft, at(100)));
     assert_eq!(actions, [FAILED]);
     assert_eq!(
         machine.step(Event::JobGone, at(200)),
@@ -602,7 +602,7 @@ fn a_job_that_somebody_pauses_keeps_its_lease() {
     assert_eq!(machine.step(Event::JobStopped(None), at(100)), []);
     for now in [4000, 8000, 12_000] {
         assert_eq!(machine.step(Event::Timer, at(now)), [Action::Renew]);
-        assert_eq!(deeds(machine.step(extended(now), at(now))), []);
+        assert_eq!(effects(machine.step(extended(now), at(now))), []);
     }
     assert_eq!(machine.step(Event::JobContinued, at(12_100)), []);
     // A signal that was passed on long ago has nothing to do with it.
@@ -621,14 +621,14 @@ fn who_was_stopped_for_the_job_goes_on_with_it() {
     assert_eq!(actions, [Action::Renew]);
     let actions = machine.step(Event::JobContinued, at(2000));
     assert_eq!(actions, [Action::ContinueGroup]);
-    assert_eq!(deeds(machine.step(extended(2000), at(2001))), []);
+    assert_eq!(effects(machine.step(extended(2000), at(2001))), []);
 
     // What dblock itself lets go on is no news.
     let actions = machine.step(Event::JobStopped(Some(20)), at(3000));
     assert_eq!(actions, [Action::StopGroup(20)]);
     let actions = machine.step(Event::Signal(Sig::Cont), at(4000));
     assert_eq!(actions, [Action::Renew]);
-    let actions = deeds(machine.step(extended(4000), at(4001)));
+    let actions = effects(machine.step(extended(4000), at(4001)));
     assert_eq!(actions, [Action::Resume]);
     assert_eq!(machine.step(Event::JobContinued, at(4002)), []);
 }
@@ -657,7 +657,7 @@ fn a_guard_that_is_too_slow_at_killing_changes_no_status() {
 
     // Before that it is a loss: the job would have had more time.
     let mut machine = timed_out();
-    assert_eq!(deeds(machine.step(Event::GuardDied, at(1100))), [TREE]);
+    assert_eq!(effects(machine.step(Event::GuardDied, at(1100))), [TREE]);
     let end = end_of(&mut machine, 1200);
     let outcome = Outcome::Lost(Loss::GuardDied, Some(killed));
     assert_eq!(end, [Action::Finish(outcome)]);
@@ -680,7 +680,7 @@ fn who_cannot_be_killed_is_named_and_keeps_the_lock() {
             }
         }
         if sent == now {
-            assert_eq!(deeds(machine.step(extended(now), at(now))), []);
+            assert_eq!(effects(machine.step(extended(now), at(now))), []);
         }
     }
     assert_eq!(named, 1);
@@ -782,7 +782,10 @@ fn a_lease_that_has_expired_starts_no_job() {
     // The renewal may have arrived after the expiry.
     let (mut machine, first) = begin(None, 11_000);
     assert_eq!(first, [Action::Renew]);
-    assert_eq!(deeds(machine.step(extended(11_000), at(12_500))), [DROPPED]);
+    assert_eq!(
+        effects(machine.step(extended(11_000), at(12_500))),
+        [DROPPED]
+    );
 }
 
 fn events() -> impl Strategy<Value = Vec<(u8, u64)>> {

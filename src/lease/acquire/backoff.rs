@@ -33,8 +33,8 @@ pub(super) fn in_queue(place: Option<Place>, expiry: Option<Duration>) -> Durati
 }
 
 /// Returns the pause of a waiter that has found the key busy `looks` times.
-pub(super) fn while_busy(waited: Waited, slots: u16, looks: u32) -> Duration {
-    let times = looks.saturating_sub(1);
+pub(super) fn while_busy(waited: Waited, slots: u16, polls: u32) -> Duration {
+    let times = polls.saturating_sub(1);
     match waited.turn {
         Turn::Look => Duration::ZERO,
         Turn::First if slots > 1 => doubled(PAUSE_FIRST_FOR_SLOTS, times),

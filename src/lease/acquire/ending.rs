@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::{
-    Acquisition, Activity, FORMER_MAX, LAST_WORD, LastCall, Patience, Refusal, Step, Then, backoff,
+    AbortReason, Acquisition, Activity, FINAL_WAIT, FORMER_MAX, NextCall, Patience, Refusal, Step,
+    backoff,
 };
 use crate::lock::State;
 use crate::store::{Call, StoreError};
@@ -12,13 +13,13 @@ use crate::system::clock::Tick;
 impl Acquisition {
     /// Returns when a call that is made now is given up: a waiter's last look
     /// is still waited for, a first contact is not.
-    pub(super) fn limit(&self, now: Tick) -> Option<Tick> {
-        let last_word = if self.answered {
-            LAST_WORD
+    pub(super) fn call_deadline(&self, now: Tick) -> Option<Tick> {
+        let extra = if self.answered {
+            FINAL_WAIT
         } else {
             Duration::ZERO
         };
-        self.deadline().map(|moment| moment.max(now) + last_word)
+        self.deadline().map(|moment| moment.max(now) + extra)
     }
 
     /// Returns until when errors are ridden out. The first contact has its
@@ -39,7 +40,7 @@ impl Acquisition {
 
     /// Returns when the time for waiting is over. Everybody waits once for a server that
     /// settles: that begins with the first request, so a lone nightly job would be skipped.
-    pub(super) fn over(&self) -> Option<Tick> {
+    pub(super) fn wait_ends_at(&self) -> Option<Tick> {
         let end = match self.wanted.patience {
             Patience::None => self.started,
             Patience::For(length) => self.started + length,
@@ -58,11 +59,11 @@ impl Acquisition {
     }
 
     pub(super) fn is_over(&self, now: Tick) -> bool {
-        self.over().is_some_and(|end| now >= end)
+        self.wait_ends_at().is_some_and(|end| now >= end)
     }
 
     pub(super) fn failed(&mut self, error: StoreError, now: Tick) -> Step {
-        if self.ending.is_some() {
+        if self.aborted.is_some() {
             self.last_error.get_or_insert(error);
             return self.give_up(now);
         }
@@ -70,7 +71,7 @@ impl Acquisition {
         self.answered |= matches!(error, StoreError::Transient(_));
         // A caller that does not wait gives up if it cannot connect. Any other temporary
         // error is retried within the connect timeout.
-        let hopeless = match &error {
+        let is_fatal = match &error {
             // But not after a first connection: the server may be restarting, and the
             // request may have taken effect.
             StoreError::Unreachable(_) => {
@@ -87,7 +88,7 @@ impl Acquisition {
             }
             _ => self.deadline(),
         };
-        if hopeless || deadline.is_some_and(|moment| now >= moment) {
+        if is_fatal || deadline.is_some_and(|moment| now >= moment) {
             return self.end(Refusal::Failed(error), now);
         }
         self.former
@@ -104,7 +105,7 @@ impl Acquisition {
         let pause = self.chance.jitter(pause);
         self.activity = Activity::Pausing {
             until: now + pause,
-            then: Then::Acquire,
+            then: NextCall::Acquire,
         };
         Step::Wait
     }
@@ -115,7 +116,7 @@ impl Acquisition {
     }
 
     pub(super) fn no_answer(&mut self) -> Refusal {
-        if let Some(LastCall::Signal(sig)) = self.ending {
+        if let Some(AbortReason::Signal(sig)) = self.aborted {
             return Refusal::Interrupted(sig);
         }
         Refusal::Failed(self.last_error.take().unwrap_or_else(|| {
@@ -135,12 +136,12 @@ impl Acquisition {
         }
         let former = std::mem::take(&mut self.former);
         let key = self.wanted.key.clone();
-        self.tidy(Call::Forget(key, former), refusal, now)
+        self.clean_up(Call::Forget(key, former), refusal, now)
     }
 
-    pub(super) fn tidy(&mut self, call: Call, refusal: Refusal, now: Tick) -> Step {
-        self.activity = Activity::Tidying {
-            give_up: now + LAST_WORD,
+    pub(super) fn clean_up(&mut self, call: Call, refusal: Refusal, now: Tick) -> Step {
+        self.activity = Activity::CleaningUp {
+            give_up: now + FINAL_WAIT,
             call: Box::new(call.clone()),
             retries: 3,
             refusal,

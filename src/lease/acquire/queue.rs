@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Acquisition, Activity, Step, Then, backoff};
+use super::{Acquisition, Activity, NextCall, Step, backoff};
 use crate::lock::{Owner, Waiter};
 use crate::store::{Call, Turn, Waited};
 use crate::system::clock::Tick;
@@ -20,8 +20,8 @@ impl Acquisition {
             user: claimant.user.clone(),
             waiting: now - self.started,
         });
-        let mut limit = backoff::in_queue(self.place, self.soonest());
-        if let Some(end) = self.over() {
+        let mut limit = backoff::in_queue(self.place, self.next_expiry());
+        if let Some(end) = self.wait_ends_at() {
             limit = limit.min(end - now);
         }
         self.waiter = Some(waiter.clone());
@@ -32,25 +32,25 @@ impl Acquisition {
         self.failures = 0;
         self.place = waited.place.or(self.place);
         self.is_far = waited.turn == Turn::Far;
-        if self.ending.is_some() {
+        if self.aborted.is_some() {
             return self.give_up(now);
         }
         let then = match waited.turn {
             Turn::Look => return self.look(now),
-            Turn::First | Turn::NoQueue => Then::Look,
-            Turn::Far => Then::Queue,
+            Turn::First | Turn::NoQueue => NextCall::Look,
+            Turn::Far => NextCall::Queue,
         };
-        let pause = backoff::while_busy(waited, self.wanted.terms.slots, self.looks);
+        let pause = backoff::while_busy(waited, self.wanted.terms.slots, self.polls);
         let mut pause = self.chance.jitter(pause);
         // A waiter far back leaves it to those ahead to notice an expiry.
-        if let (Then::Look, Some(soonest)) = (then, self.soonest()) {
-            pause = pause.min(soonest + Duration::from_millis(1));
+        if let (NextCall::Look, Some(next_expiry)) = (then, self.next_expiry()) {
+            pause = pause.min(next_expiry + Duration::from_millis(1));
         }
         let until = now + pause;
-        self.activity = match self.over() {
+        self.activity = match self.wait_ends_at() {
             Some(end) if end <= until => Activity::Pausing {
                 until: end,
-                then: Then::Look,
+                then: NextCall::Look,
             },
             _ => Activity::Pausing { until, then },
         };
@@ -58,7 +58,7 @@ impl Acquisition {
     }
 
     /// Returns the time until the first holder may expire.
-    fn soonest(&self) -> Option<Duration> {
+    fn next_expiry(&self) -> Option<Duration> {
         self.holders.iter().map(|row| row.remaining).min()
     }
 
@@ -66,7 +66,7 @@ impl Acquisition {
     pub(crate) fn far_waiter(&self) -> Option<&Owner> {
         match self.activity {
             Activity::Pausing {
-                then: Then::Queue | Then::Look,
+                then: NextCall::Queue | NextCall::Look,
                 ..
             } if self.is_far => self.waiter.as_ref().map(|waiter| &waiter.id),
             _ => None,
@@ -78,7 +78,7 @@ impl Acquisition {
         if self.far_waiter().is_some() && !self.is_over(now) {
             self.activity = Activity::Pausing {
                 until: now,
-                then: Then::Queue,
+                then: NextCall::Queue,
             };
         }
     }

@@ -643,7 +643,10 @@ fn a_signal_ends_the_waiting_and_gives_a_late_grant_back() {
 #[test]
 fn a_batch_loses_no_call_and_cancels_none_that_is_over() {
     let (mut machine, _) = begin(Patience::Forever);
-    let batch = vec![Event::Answer(at(0), busy(SECOND)), Event::Signal(Sig::Term)];
+    let batch = vec![
+        AcquireEvent::Answer(at(0), busy(SECOND)),
+        AcquireEvent::Signal(Sig::Term),
+    ];
     let steps = machine.handle_all(batch, at(5));
     assert!(matches!(
         steps[..],
@@ -652,8 +655,8 @@ fn a_batch_loses_no_call_and_cancels_none_that_is_over() {
 
     let (mut machine, first) = begin(Patience::Forever);
     let batch = vec![
-        Event::Signal(Sig::Term),
-        Event::Answer(at(0), granted(&first)),
+        AcquireEvent::Signal(Sig::Term),
+        AcquireEvent::Answer(at(0), granted(&first)),
     ];
     let steps = machine.handle_all(batch, at(5));
     assert!(matches!(steps[..], [Step::Ask(Call::Release(..))]));

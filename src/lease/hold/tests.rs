@@ -220,7 +220,7 @@ fn a_thread_that_dies_is_a_loss() {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Event {
+enum LeaseEvent {
     Extended,
     Failed,
     Taken,
@@ -232,8 +232,8 @@ enum Event {
     Nothing,
 }
 
-fn event() -> impl Strategy<Value = Event> {
-    use Event::{Extended, Failed, Gone, NotHeld, Nothing, Release, Released, Revoked, Taken};
+fn event() -> impl Strategy<Value = LeaseEvent> {
+    use LeaseEvent::{Extended, Failed, Gone, NotHeld, Nothing, Release, Released, Revoked, Taken};
     proptest::sample::select(vec![
         Extended, Extended, Failed, Taken, Revoked, NotHeld, Released, Gone, Release, Nothing,
         Nothing,
@@ -257,16 +257,16 @@ proptest! {
             let asked = now;
             now = now + Duration::from_millis(pause);
             match event {
-                Event::Extended => {
+                LeaseEvent::Extended => {
                     lease.answer(asked, extended(), now);
                     good = good.max(asked);
                 }
-                Event::Failed => drop(lease.answer(asked, failed(), now)),
-                Event::Taken => {
+                LeaseEvent::Failed => drop(lease.answer(asked, failed(), now)),
+                LeaseEvent::Taken => {
                     taken |= !lease.is_over();
                     lease.answer(asked, Reply::Renewed(Ok(Renewed::Lost(vec![]))), now);
                 }
-                Event::Revoked => {
+                LeaseEvent::Revoked => {
                     revoked |= !lease.is_over();
                     let revocation = Revocation {
                         by: "ops".into(),
@@ -275,15 +275,15 @@ proptest! {
                     let answer = Ok(Renewed::Revoked(revocation));
                     lease.answer(asked, Reply::Renewed(answer), now);
                 }
-                Event::NotHeld => {
+                LeaseEvent::NotHeld => {
                     lease.answer(asked, Reply::Released(Ok(Released::NotHeld)), now);
                 }
-                Event::Released => {
+                LeaseEvent::Released => {
                     lease.answer(asked, Reply::Released(Ok(Released::Released)), now);
                 }
-                Event::Gone => drop(lease.answer(asked, Reply::Gone, now)),
-                Event::Release => lease.release(SUCCESS, now),
-                Event::Nothing => {}
+                LeaseEvent::Gone => drop(lease.answer(asked, Reply::Gone, now)),
+                LeaseEvent::Release => lease.release(SUCCESS, now),
+                LeaseEvent::Nothing => {}
             }
             let step = lease.next_step(now);
             let open = !lease.is_given_back() && !lease.is_being_proven();
