@@ -57,7 +57,7 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
             "'dblock status KEY' shows who holds a key".to_owned()
         }
         (ErrorKind::MissingRequiredArgument, "release" | "renew") if lacks("--owner") => {
-            "'dblock acquire' printed it; 'dblock force-release KEY' needs none".to_owned()
+            "'dblock acquire' prints it; 'dblock force-release KEY' does not need it".to_owned()
         }
         _ => return None,
     };

@@ -42,11 +42,11 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     let is_attended = output::can_ask() && io::stderr().is_terminal();
     if is_attended && !args.yes && !session.ask(|store| store.logbooks(Some(key)))?.is_empty() {
         let question = format!(
-            "This switches off the alarm for \"{key}\". It does not stop or repair the job.\n\
+            "This turns off overdue alerts for \"{key}\". It does not stop or repair the job.\n\
              Is the job gone for good?"
         );
         if !confirm(&question)? {
-            console.say(&"nothing was retired: the answer was not yes");
+            console.say(&"nothing was retired: not confirmed");
             return Ok(Status::Usage.into());
         }
     }
@@ -55,7 +55,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         console.say(&format_args!("\"{key}\" has no schedule"));
         return Ok(Status::NotHeld.into());
     }
-    let text = format_args!("no alarm will come for \"{key}\" any more");
+    let text = format_args!("\"{key}\" is retired and will no longer be reported as overdue");
     match is_attended {
         true => console.busy(&text),
         false => console.tell(&text),
@@ -75,7 +75,7 @@ fn others(session: &mut Session, key: &Key) -> String {
             format!("; {} keeps it until its job ends", row.claimant.host)
         }
         [row] => format!("; {} keeps it until it is released", row.claimant.host),
-        _ => format!("; {} holders keep it until they end", holders.len()),
+        _ => format!("; {} holders keep it until they finish", holders.len()),
     };
     match waiters.map_or(0, |waiters| waiters.len()) {
         0 => text,

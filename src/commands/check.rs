@@ -79,7 +79,7 @@ fn held(
         let fence = fence.ok_or_else(|| {
             let needs = Feature::Sql.needs_one_of(&store::offers());
             ConfigError::Usage(format!(
-                "--print-sql {needs}: a job's transactions cannot check a lock elsewhere"
+                "--print-sql {needs}: a transaction can only check a lock on its own server"
             ))
         })?;
         output::print(&format!("{fence};\n"))?;

@@ -48,7 +48,7 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
     if !args.yes {
         let waiters = session.see(|store| store.waiters(args.key()))?;
         if !confirm(&question(&rows, waiters, &blocks, args.now))? {
-            console.say(&"nothing was released: the answer was not yes");
+            console.say(&"nothing was released: not confirmed");
             return Ok(Status::Usage.into());
         }
     }
@@ -237,7 +237,9 @@ impl Eviction<'_> {
         }
         // The lock is free whether or not anybody reads this.
         if let Err(error) = output::print(&(plain(&line) + "\n")) {
-            console.say(&format!("warning: cannot write what was released: {error}"));
+            console.say(&format!(
+                "warning: released, but cannot print the result: {error}"
+            ));
         }
     }
 }
@@ -253,7 +255,9 @@ fn nothing_to_release(args: &ForceReleaseArgs, blocks: &[Holder]) -> String {
             false => format!(" until {}", output::after(block.remaining)),
         };
         let (note, command) = (note(&block.claimant), on_key("unblock", key));
-        return format!("\"{key}\" is not held but blocked{until}{note}: '{command}' ends that");
+        return format!(
+            "\"{key}\" is not held but blocked{until}{note}: '{command}' lifts the block"
+        );
     }
     let state = match (&args.owner, &args.host, args.slot) {
         (Some(_), ..) => "not held by that owner".to_owned(),

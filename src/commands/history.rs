@@ -95,7 +95,7 @@ fn table(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> 
     let suggests_chart = !args.failed && found.count >= WORTH_DRAWING && screen().is_some();
     if suggests_chart && let [key] = &query.keys[..] {
         let key = quote(key.as_str());
-        footer += &format!("'dblock history {key} --timeline' draws this\n");
+        footer += &format!("'dblock history {key} --timeline' shows this as a chart\n");
     }
     if !footer.is_empty() {
         output::deliver(&format!("\n{footer}"))?;

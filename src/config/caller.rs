@@ -43,7 +43,7 @@ fn job_variable<T, E: Display>(
     parse: fn(&str) -> Result<T, E>,
 ) -> Result<T, ConfigError> {
     let missing = "not inside a job of 'dblock run' (DBLOCK_KEY and DBLOCK_OWNER are not set): \
-                   give --key and --owner";
+                   pass --key and --owner";
     let value = variable(name).ok_or_else(|| ConfigError::Usage(missing.to_owned()))?;
     let parsed = parse(value.to_str().ok_or_else(|| not_utf8(name))?);
     parsed.map_err(|why| ConfigError::Config(format!("{name} is invalid: {why}")))

@@ -229,7 +229,7 @@ impl TomlSource<'_> {
         let why = match (line, error.message().lines().next()) {
             (Some(line), _) if line.contains('\u{a0}') => "replace the no-break space with a space",
             (_, Some(message)) if !message.contains("invalid ") => message,
-            _ => "this is not TOML: strings need quotes",
+            _ => "invalid TOML: strings need quotes",
         };
         invalid(&self.origin(offset), why)
     }

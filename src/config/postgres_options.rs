@@ -85,8 +85,8 @@ pub(super) fn redirection(fields: &Fields) -> Option<String> {
             && fields.origin(field) == Some(name)
     })?;
     Some(format!(
-        "{name} decides where the locks are, so jobs without it do not share them; put the {} \
-         into the URL of the configuration file",
+        "{name} decides where the locks are, so jobs without it do not share them; add the {} \
+         to the URL in the configuration file",
         field.name()
     ))
 }

@@ -59,7 +59,7 @@ fn variable(name: &str, is_empty: bool) -> Option<String> {
         }
         Some(_) => return None,
         None if Field::named(&setting).is_some_and(|field| field != Field::Path) => {
-            format!("put the {setting} into the URL")
+            format!("put the {setting} in the URL")
         }
         // Jobs find their key in DBLOCK_KEY.
         None if setting != "key" && is_option() => format!("use --{setting}"),
@@ -75,7 +75,7 @@ pub(super) fn lookalike(text: &str) -> Option<String> {
     let is_plain = text.chars().all(|c| c.is_ascii() || is_joiner(c));
     let odd = text.chars().find_map(|c| {
         let kind = match u32::from(c) {
-            0x300..=0x36f | 0x3099 | 0x309a => "separate accent",
+            0x300..=0x36f | 0x3099 | 0x309a => "combining accent",
             0x2010..=0x2013 | 0x2212 if text.contains(' ') => return None,
             0x2010..=0x2013 | 0x2212 => "typographic dash",
             0..0x20

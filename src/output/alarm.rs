@@ -79,7 +79,7 @@ impl Verdict {
                 Some(book) if book.is_overdue() => {
                     self.overdue += 1;
                     let (ago, every) = (rough(book.schedule.ago), rhythm(book));
-                    let text = format!("no success of \"{key}\" for {ago}, due {every}");
+                    let text = format!("\"{key}\" has not succeeded for {ago}, due {every}");
                     (Level::Critical, text)
                 }
                 _ => (Level::Ok, format!("no alarm yet for \"{key}\"")),
@@ -98,14 +98,14 @@ impl Verdict {
     ) {
         let mut text = match last {
             LastSuccess::Recent(at) => {
-                let text = format!("\"{key}\" succeeded, ended {}", local(at));
+                let text = format!("\"{key}\" last succeeded {}", local(at));
                 return self.add(Level::Ok, text, diagnosis);
             }
             LastSuccess::OlderThan(max_age, at) => {
                 let (max_age, at) = (rough(max_age), local(at));
-                format!("no success of \"{key}\" within {max_age}, the last one ended {at}")
+                format!("\"{key}\" has not succeeded in the last {max_age}, last success {at}")
             }
-            LastSuccess::Never => format!("no success of \"{key}\" is on record"),
+            LastSuccess::Never => format!("\"{key}\" has no successful run on record"),
         };
         if let (Some(obstacle), None) = (obstacle, diagnosis) {
             text += &format!(": {obstacle}");
@@ -226,8 +226,8 @@ mod tests {
         assert_eq!(verdict.level(), Level::Critical);
         assert_eq!(
             verdict.to_string(),
-            "CRITICAL: no success of \"k\" within 1d 2h, the last one ended unknown; \
-             no success of \"k\" is on record"
+            "CRITICAL: \"k\" has not succeeded in the last 1d 2h, last success unknown; \
+             \"k\" has no successful run on record"
         );
         let mut verdict = Verdict::default();
         verdict.add_rows(&seen(vec![row(State::Expired, 1); 12]), None);

@@ -128,8 +128,8 @@ impl Console {
         let pids = pids.join(", ");
         match why {
             Naming::Leftovers => self.say(&format_args!(
-                "the job has ended, but some of its processes still run and hold \"{key}\": pid \
-                 {pids}"
+                "the job has ended, but some of its processes are still running and hold \
+                 \"{key}\": pid {pids}"
             )),
             Naming::Unkillable => self.say(&format_args!(
                 "warning: processes of the job under \"{key}\" cannot be killed: pid {pids}"

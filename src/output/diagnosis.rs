@@ -210,10 +210,10 @@ impl Facts<'_> {
         if let Some(row) = self.obstacle() {
             let (host, left) = (&row.claimant.host, rough(row.remaining));
             return new(&match (row.state, row.kind) {
-                (State::Closing, _) => format!("wait: the key opens in {left}"),
-                (State::Revoked, _) => format!("wait: {host} has to stop within {left}"),
+                (State::Closing, _) => format!("wait: the key reopens in {left}"),
+                (State::Revoked, _) => format!("wait: {host} must stop within {left}"),
                 (_, Kind::Run) => format!("wait: {host} is running it now"),
-                _ => format!("ask {}, who has the key", at_host(&row.claimant)),
+                _ => format!("ask {}, who holds the key", at_host(&row.claimant)),
             });
         }
         if let next @ Some(_) = self.waiters.first() {
@@ -246,7 +246,7 @@ impl Facts<'_> {
         let (who, silent) = (at_host(&row.claimant), rough(row.silent()));
         let left = rough(row.remaining);
         let headline = format!("no renewal from {who} for {silent}");
-        let step = format!("wait: without one, the lease expires in {left}");
+        let step = format!("wait: the lease expires in {left} unless it is renewed");
         Some(Diagnosis::new(Trouble::Late, &headline, &step))
     }
 
@@ -285,7 +285,7 @@ impl Facts<'_> {
             let step = format!("ask {who} whether the work was finished");
             return Some(Diagnosis::new(Trouble::HostDied, &headline, &step));
         }
-        let headline = format!("started {ago} ago by {who}, then silence");
+        let headline = format!("started {ago} ago by {who}, then went silent");
         Some(self.needs_a_run(Trouble::HostDied, &headline, Some(&row.claimant)))
     }
 
@@ -301,8 +301,8 @@ impl Facts<'_> {
         let who = self.last_runner();
         let host = who.map(|who| who.host.as_str()).or(book.failure().0);
         let step = match host.or(book.schedule.host.as_deref()) {
-            Some(host) => format!("see whether cron runs on {host}, which ran it last"),
-            None => "see whether cron runs on its hosts".to_owned(),
+            Some(host) => format!("check that cron is running on {host}, which ran it last"),
+            None => "check that cron is running on its hosts".to_owned(),
         };
         let headline = format!("no host has tried since {since}");
         let command = who.and_then(|who| self.rerun(who));
@@ -326,7 +326,7 @@ impl Facts<'_> {
         let (who, host) = (&last.claimant, &last.claimant.host);
         if last.ending == Ending::Expired {
             let start = self.at(last.acquired_at.unwrap_or(at));
-            let headline = format!("started at {start} by {}, then silence", at_host(who));
+            let headline = format!("started at {start} by {}, then went silent", at_host(who));
             return Some(self.needs_a_run(Trouble::HostDied, &headline, Some(who)));
         }
         let how = match (last.ending, last.status, last.signal) {
@@ -357,7 +357,7 @@ impl Facts<'_> {
         let late = rough(self.book?.late()?);
         let headline = match (self.obstacle(), self.past.refused_at) {
             (Some(row), _) => format!("overdue for {late}, {}", obstacle(row)),
-            (None, Some(at)) => format!("overdue for {late}, found busy at {}", self.at(at)),
+            (None, Some(at)) => format!("overdue for {late}, the key was busy at {}", self.at(at)),
             (None, None) => format!("overdue for {late}"),
         };
         Some(self.needs_a_run(Trouble::Late, &headline, self.last_runner()))

@@ -110,7 +110,7 @@ pub(crate) fn obstacle(row: &Holder) -> String {
     let (host, held) = (&row.claimant.host, rough(row.held));
     match row.state {
         State::Held | State::Revoked => format!("held by {host} for {held}"),
-        State::Expired => format!("{host} has expired"),
+        State::Expired => format!("the lease held by {host} has expired"),
         State::Closing | State::Done => format!("closed after a run on {host}"),
         State::Blocked => format!("blocked from {host} for {held}"),
     }
@@ -131,7 +131,7 @@ pub(crate) fn successor(key: &Key, rows: &[Holder], next: Option<&Waiter>) -> St
     match next {
         _ if rows.iter().any(is_block) => "the key stays blocked".to_owned(),
         Some(waiter) => format!("{} starts next", waiter.host),
-        None => "nobody waits for it".to_owned(),
+        None => "nobody is waiting".to_owned(),
     }
 }
 

@@ -45,7 +45,7 @@ impl Delivery {
         for incoming in events.dismiss_store_within(PATIENCE) {
             self.interrupted |= asks_to_stop(&incoming);
             if let Some(Reply::Recorded(Err(error))) = incoming.reply() {
-                let text = format_args!("warning: the job's last lines were not kept: {error}");
+                let text = format_args!("warning: the job's last lines were not saved: {error}");
                 console.say(&text);
             }
         }
@@ -66,7 +66,7 @@ impl Delivery {
         if let Some(why) = self.faults.as_ref().and_then(|all| all.not_held.as_ref()) {
             console.say(&format_args!(
                 "warning: the job's output could not be held back in {why}; set TMPDIR to a \
-                 directory with room"
+                 directory with free space"
             ));
         }
         if let Some(loss) = self.loss() {

@@ -177,22 +177,22 @@ fn each_trouble_has_its_word_and_its_step() {
             dblock force-release k (stops ./job.sh on web-2; the key stays blocked)
         ok 5d, ok 4d, ok 3d, slot 3h
             STUCK: held for 3h by deploy@web-2, usually 50m
-            dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody waits for it)
+            dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody is waiting)
         expired 3h
-            HOST DIED: started 3h ago by deploy@web-2, then silence
+            HOST DIED: started 3h ago by deploy@web-2, then went silent
             dblock run --key k -- ./job.sh (as deploy on a host that is up)
         expired 3h, waiter
-            HOST DIED: started 3h ago by deploy@web-2, then silence
+            HOST DIED: started 3h ago by deploy@web-2, then went silent
             wait: db-1 starts next
         daily, ok 2d, unnoted, died 5h
-            HOST DIED: started at <5h> by deploy@web-2, then silence
+            HOST DIED: started at <5h> by deploy@web-2, then went silent
             dblock run --key k -- ./job.sh (as deploy on a host that is up)
         cron, ok 29h
             NOT TRIED: no host has tried since <29h>
-            see whether cron runs on web-2, which ran it last
+            check that cron is running on web-2, which ran it last
         cron, ok 53h, failed 29h, no-history
             NOT TRIED: no host has tried since <29h>
-            see whether cron runs on web-2, which ran it last
+            check that cron is running on web-2, which ran it last
         ok 3h, failed 2h, failed 1h
             FAILING: failed 2 times since <2h>, last on web-2 (exit 3)
             dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed)
@@ -216,13 +216,13 @@ fn each_trouble_has_its_word_and_its_step() {
             wait: web-2 is running it now
         daily, ok 3d, revoked 2d
             LATE: overdue for 2d, held by web-2 for 2d
-            wait: web-2 has to stop within 24s
+            wait: web-2 must stop within 24s
         daily, ok 3d, refused 2h
-            LATE: overdue for 2d, found busy at <2h>
+            LATE: overdue for 2d, the key was busy at <2h>
             dblock run --key k -- ./job.sh (as deploy on web-2)
         silent 1h
             LATE: no renewal from deploy@web-2 for 21s
-            wait: without one, the lease expires in 9s";
+            wait: the lease expires in 9s unless it is renewed";
     let lines: Vec<_> = table.lines().map(str::trim).collect();
     for case in lines.chunks(3) {
         let found = diagnosis_of(case[0]).expect(case[0]);

@@ -161,8 +161,8 @@ pub(crate) fn skips_table(skips: &[Skips], screen: Option<Screen>) -> String {
 pub(super) fn because(cause: Cause) -> &'static str {
     match cause {
         Cause::Held => "held",
-        Cause::Closing => "kept shut",
-        Cause::Done => "done already",
+        Cause::Closing => "kept closed",
+        Cause::Done => "already done",
         Cause::Blocked => "blocked",
     }
 }

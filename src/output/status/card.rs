@@ -37,7 +37,7 @@ pub(crate) fn card(
     card.queue(facts, seen.skips.get(key));
     card.runs(facts, seen.outputs.get(key));
     if let Some(gap) = &seen.gap {
-        card.add("left out", gap);
+        card.add("not shown", gap);
     }
     let next = successor(key, &[], facts.waiters.first());
     let way_out = facts.rows.iter().find_map(|row| match row.state {
@@ -184,7 +184,7 @@ impl Card {
             let earlier = lines.len().saturating_sub(LAST_LINES);
             if earlier > 0 {
                 let history = on_key("history", facts.key);
-                self.add("", &format!("{earlier} more above these lines: {history}"));
+                self.add("", &format!("{earlier} more not shown: {history}"));
             }
             for line in &lines[earlier..] {
                 self.verbatim("", &format!("| {line}"));

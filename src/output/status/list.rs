@@ -99,7 +99,7 @@ fn need_a_look(seen: &Overview) -> Option<String> {
 }
 
 fn gap(seen: &Overview) -> Option<String> {
-    Some(plain(&format!("left out: {}", seen.gap.as_ref()?)))
+    Some(plain(&format!("not shown: {}", seen.gap.as_ref()?)))
 }
 
 /// The keys on a screen, from top to bottom.

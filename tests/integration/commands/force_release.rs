@@ -387,7 +387,7 @@ fn the_question_says_what_a_yes_does() {
     }
     let question = asked("dblock force-release script");
     assert!(
-        question.contains("at once; nobody waits for it"),
+        question.contains("at once; nobody is waiting"),
         "{question}"
     );
 

@@ -560,7 +560,8 @@ fn an_alarm_tells_what_is_wrong(store: &TestStore) {
         .code(0)
         .stdout("OK: no problems with the locks | held=0 expired=0 overdue=0\n");
     let aged = ["report", "--max-age", "26h"];
-    let none = "CRITICAL: no success of \"report\" is on record | held=0 expired=0 overdue=0\n";
+    let none =
+        "CRITICAL: \"report\" has no successful run on record | held=0 expired=0 overdue=0\n";
     check(&aged).code(2).stdout(none);
     store.run("report").job("exit 3").run().code(3);
     check(&aged).code(2).stdout(none);
@@ -569,12 +570,12 @@ fn an_alarm_tells_what_is_wrong(store: &TestStore) {
     assert!(
         output
             .text()
-            .starts_with("OK: \"report\" succeeded, ended 20"),
+            .starts_with("OK: \"report\" last succeeded 20"),
         "{output:?}"
     );
     store.query("UPDATE dblock_history SET ended_at = ended_at - 27 * 3600000");
     let output = check(&aged).code(2);
-    let old = "CRITICAL: no success of \"report\" within 1d 2h, the last one ended 20";
+    let old = "CRITICAL: \"report\" has not succeeded in the last 1d 2h, last success 20";
     assert!(output.text().starts_with(old), "{output:?}");
 
     crash(store, "crashed");
@@ -745,7 +746,7 @@ fn skipped_attempts_are_counted(store: &TestStore) {
     assert_eq!(figure(), "3");
     let text = table();
     assert!(
-        text.starts_with("HOUR") && text.contains("  done already  "),
+        text.starts_with("HOUR") && text.contains("  already done  "),
         "{text}"
     );
     let release = ["release", "--key", "k", "--owner", owner.text().trim_end()];

@@ -12,7 +12,11 @@ fn a_person_is_asked_first() {
     let mut terminal = Terminal::with(&store, DASH);
     for (answer, said, status) in [
         ("", "nothing was retired", 64),
-        ("yes", "no alarm will come for \"k\" any more", 0),
+        (
+            "yes",
+            "\"k\" is retired and will no longer be reported as overdue",
+            0,
+        ),
     ] {
         terminal.line("dblock retire k");
         terminal.expect("Type yes to confirm: ");
@@ -29,6 +33,6 @@ fn a_person_is_asked_first() {
     assert!(
         terminal
             .command("dblock retire other --yes")
-            .contains("no alarm")
+            .contains("no longer be reported as overdue")
     );
 }
