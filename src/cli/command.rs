@@ -85,7 +85,7 @@ pub enum Command {
     /// Stop expecting runs of a job
     ///
     /// After a run with --every, 'dblock status' and 'dblock metrics' report the key as overdue
-    /// whenever its job misses a due time. Retire the key when the job is gone. The next run with
+    /// whenever its job misses a due time. Retire the key when you remove the job. The next run with
     /// --every starts over.
     Retire(RetireArgs),
     /// Delete expired leases and old history

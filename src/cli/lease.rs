@@ -16,7 +16,7 @@ use crate::lock::{Every, Key, Owner, Ttl};
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Lock")]
 pub struct LockArgs {
-    /// Key of the lock: 1 to 255 bytes of UTF-8
+    /// Lock key: 1 to 255 bytes of UTF-8
     #[arg(short, long, value_name = "KEY", value_parser = key)]
     pub key: Key,
     /// Length of the lease, 1s to 30d; a bare number is seconds
@@ -37,10 +37,10 @@ pub struct LockArgs {
     /// With --slots, use only the slot that VALUE hashes to
     #[arg(long, value_name = "VALUE", requires = "slots")]
     pub slot_by: Option<String>,
-    /// Keep the key closed for at least D after the grant, even if the job ends sooner
+    /// Keep the key closed for at least D after acquiring it, even if the job ends sooner
     #[arg(long, value_name = "D", default_value = "0s", value_parser = up_to_a_month)]
     pub at_least: Duration,
-    /// Skip the run if an earlier one with this option succeeded and was granted less than D ago
+    /// Skip the run if a successful run with this option acquired the lock less than D ago
     #[arg(long, value_name = "D", value_parser = up_to_a_year)]
     pub once_per: Option<Duration>,
     /// If the lease is lost, keep the key closed for a further D
@@ -100,7 +100,7 @@ pub struct RunArgs {
     /// If the job fails, keep the last 4 KiB of its output in the history, where other users can read it
     #[arg(long, help_heading = "Job")]
     pub keep_output: bool,
-    /// Hold the job's output back, and print it only if the job fails
+    /// Buffer the job's output and print it only if the job fails
     #[arg(long, help_heading = "Job")]
     pub output_on_failure: bool,
     /// Write a report about the run to FILE, as a JSON object
@@ -172,14 +172,14 @@ pub struct ReleaseArgs {
 
 #[derive(Debug, Args)]
 pub struct CheckArgs {
-    /// Key of the lock; default: that of the enclosing job
+    /// Lock key; default: the enclosing job's key
     #[arg(value_name = "KEY", value_parser = key, requires = "owner", group = "any_key")]
     pub key: Option<Key>,
-    /// Key of the lock, as an option
+    /// Same as the KEY argument
     #[arg(short, long = "key", id = "key_option", value_name = "KEY", value_parser = key,
         requires = "owner", group = "any_key")]
     pub key_option: Option<Key>,
-    /// Owner id; default: that of the enclosing job
+    /// Owner id; default: the enclosing job's owner id
     #[arg(short, long, value_name = "ID", requires = "any_key")]
     pub owner: Option<Owner>,
     /// Fail if less than D of the lease is left

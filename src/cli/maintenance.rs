@@ -10,10 +10,10 @@ use crate::lock::{Key, Owner, Ttl};
 
 #[derive(Debug, Args)]
 pub struct ForceReleaseArgs {
-    /// Key of the lock; optional with --host
+    /// Lock key; optional with --host
     #[arg(value_name = "KEY", value_parser = key, required_unless_present_any = ["key_option", "host"])]
     pub key: Option<Key>,
-    /// Key of the lock, as an option
+    /// Same as the KEY argument
     #[arg(short, long = "key", id = "key_option", value_name = "KEY", value_parser = key, conflicts_with = "key")]
     pub key_option: Option<Key>,
     /// Release only this slot
@@ -25,7 +25,7 @@ pub struct ForceReleaseArgs {
     /// Release only locks held by HOST, as named in 'dblock status'; without KEY, all of them
     #[arg(long, value_name = "HOST")]
     pub host: Option<String>,
-    /// Reason, shown to the holder and to others who find the key busy
+    /// Reason, shown to the holder and to anyone who requests the key
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
     /// Free the lock at once, even though the old job may still be running
@@ -53,7 +53,7 @@ pub struct BlockArgs {
     /// End the block after D; default: when 'dblock unblock' is run
     #[arg(long = "for", value_name = "D", value_parser = up_to_a_year)]
     pub length: Option<Duration>,
-    /// Reason, shown to those who find the key busy
+    /// Reason, shown to anyone who requests the key
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
     #[command(flatten)]
@@ -81,10 +81,10 @@ pub struct KeyOnlyArgs {
 
 #[derive(Debug, Args)]
 pub struct KeyArgs {
-    /// Key of the lock
+    /// Lock key
     #[arg(value_name = "KEY", value_parser = key, required_unless_present = "key_option")]
     pub key: Option<Key>,
-    /// Key of the lock, as an option
+    /// Same as the KEY argument
     #[arg(short, long = "key", id = "key_option", value_name = "KEY", value_parser = key, conflicts_with = "key")]
     pub key_option: Option<Key>,
 }

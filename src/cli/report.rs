@@ -40,7 +40,7 @@ pub struct StatusArgs {
     /// CRITICAL unless a run of each KEY has ended with status 0 in the last D
     #[arg(long, value_name = "D", value_parser = positive_duration, requires = "check", requires = "which")]
     pub max_age: Option<Duration>,
-    /// WARNING if the last N attempts at a KEY gave up because it was busy
+    /// WARNING if the last N attempts to acquire a KEY gave up because it was busy
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..), requires = "check", requires = "which")]
     pub max_skips: Option<u64>,
     /// WARNING if a lease has been held for longer than D

@@ -11,7 +11,7 @@ use super::values::positive_duration;
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Store")]
 pub struct StoreArgs {
-    /// Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE,
+    /// Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE,
     /// redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH
     #[arg(long, value_name = "URL", conflicts_with = "local")]
     pub url: Option<OsString>,
@@ -52,7 +52,7 @@ pub struct StoreArgs {
     /// Time limit for connecting and logging in while no lease is held; default: 5s
     #[arg(long, value_name = "D", value_parser = positive_duration)]
     pub connect_timeout: Option<Duration>,
-    /// Print nothing about a busy key, or about a check that is OK
+    /// Do not report a busy key or a successful check
     #[arg(short, long, conflicts_with = "verbose", help_heading = "Messages")]
     pub quiet: bool,
     /// Print progress messages
