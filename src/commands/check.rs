@@ -9,7 +9,7 @@ use super::session::Session;
 use crate::cli::CheckArgs;
 use crate::config::{self, ConfigError};
 use crate::exit::Exit;
-use crate::job::lease_file::{Ended, Reading};
+use crate::job::lease_file::{NotHeld, Reading};
 use crate::lock::{Grant, Key, Owner};
 use crate::output::{self, Console, rough};
 use crate::store::{self, Feature};
@@ -33,7 +33,9 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
                 let fence = record.fence.or_else(from_table);
                 return held(session.console, args, &record.grant, left, fence);
             }
-            Reading::Not(ended) => return Ok(not_held(session.console, &over(&key, ended))),
+            Reading::Not(cause) => {
+                return Ok(not_held(session.console, &why_not_held(&key, cause)));
+            }
             Reading::Unreadable(why) => why,
         },
         None => "DBLOCK_HELD does not contain its path".to_owned(),
@@ -88,11 +90,11 @@ fn held(
     Ok(Exit::SUCCESS)
 }
 
-fn over(key: &Key, ended: Ended) -> String {
-    match ended {
-        Ended::Gone => format!("\"{key}\" is not held: the dblock that held it has ended"),
-        Ended::Expired => format!("\"{key}\" has expired: its dblock did not renew it in time"),
-        Ended::Lost => format!("\"{key}\" was lost, and its job is being stopped"),
-        Ended::Over => format!("\"{key}\" was released: the run is over"),
+fn why_not_held(key: &Key, cause: NotHeld) -> String {
+    match cause {
+        NotHeld::Gone => format!("\"{key}\" is not held: the dblock that held it has ended"),
+        NotHeld::Expired => format!("\"{key}\" has expired: its dblock did not renew it in time"),
+        NotHeld::Lost => format!("\"{key}\" was lost, and its job is being stopped"),
+        NotHeld::Over => format!("\"{key}\" was released: the run is over"),
     }
 }

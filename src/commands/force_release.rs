@@ -16,7 +16,7 @@ use crate::exit::{Exit, Status};
 use crate::lock::{Ending, Entry, Holder, Key, Kind, Revocation, State, Waiter, Who};
 use crate::output::diagnosis::on_key;
 use crate::output::sentences::{at_host, identify, note, successor};
-use crate::output::{self, Progress, plain, rough};
+use crate::output::{self, ProgressLine, plain, rough};
 use crate::store::{End, Released};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::{Interrupt, Sig};
@@ -57,7 +57,7 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
         session,
         args,
         revocation: Revocation { by, reason }.fitted(),
-        progress: Progress::new(console),
+        progress: ProgressLine::new(console),
         is_single: rows.len() == 1 && args.key().is_some(),
         exit: Status::NotHeld.into(),
     };
@@ -94,7 +94,7 @@ struct Eviction<'a> {
     session: Session,
     args: &'a ForceReleaseArgs,
     revocation: Revocation,
-    progress: Progress,
+    progress: ProgressLine,
     /// Whether the result is clear without naming the lock.
     is_single: bool,
     /// Success once any lock has been freed.
@@ -103,7 +103,7 @@ struct Eviction<'a> {
 
 /// A holder that was asked to stop, and its deadline once the row was seen revoked. Whatever
 /// the row says, no holder keeps a lease for more than a TTL without a renewal.
-type Stopping<'a> = (&'a Holder, Option<Tick>);
+type Awaited<'a> = (&'a Holder, Option<Tick>);
 
 impl Eviction<'_> {
     /// Revokes or deletes the rows, and waits until all are gone or the user presses Ctrl-C.
@@ -134,11 +134,10 @@ impl Eviction<'_> {
                 [(row, _)] => row.claimant.host.clone(),
                 several => format!("{} holders", several.len()),
             };
-            let left =
-                |(row, end): &Stopping<'_>| end.map_or(row.remaining, |at| at - clock::now());
+            let left = |(row, end): &Awaited<'_>| end.map_or(row.remaining, |at| at - clock::now());
             let left = rough(stopping.iter().map(left).max().unwrap_or_default());
             let line = format!("free within {left}, waiting for {who} to stop");
-            self.progress.tell(&line);
+            self.progress.update(&line);
             match &interrupt {
                 Some(interrupt) if interrupt.wait(pause) => {
                     self.progress.clear();
@@ -163,7 +162,7 @@ impl Eviction<'_> {
     }
 
     /// Reads the rows again, and keeps the holders that have yet to stop.
-    fn poll(&mut self, key: Option<&Key>, stopping: &mut Vec<Stopping<'_>>) -> Result<(), Error> {
+    fn poll(&mut self, key: Option<&Key>, stopping: &mut Vec<Awaited<'_>>) -> Result<(), Error> {
         let is_awaited = |row: &Holder| stopping.iter().any(|(own, _)| own.grant == row.grant);
         let mut rows = Vec::new();
         let keep = |row| rows.extend(Some(row).filter(is_awaited));

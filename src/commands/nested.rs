@@ -3,7 +3,7 @@
 use super::claim::Claim;
 use super::refusal::Refused;
 use crate::config::Settings;
-use crate::job::lease_file::{LeaseFileLocation, Record};
+use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::nesting::{self, Outer};
 use crate::lock::Kind;
 use crate::store::Limits;
@@ -16,7 +16,7 @@ pub(super) fn enclosing_lease(
     reentrant: bool,
     settings: Option<&Settings>,
     outers: &[Outer],
-) -> Result<Option<(Record, LeaseFileLocation)>, Refused> {
+) -> Result<Option<(LeaseFacts, LeaseFileLocation)>, Refused> {
     let candidates = nesting::candidates(outers, &claim.key);
     let found = match settings {
         _ if candidates.is_empty() => None,

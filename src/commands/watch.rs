@@ -17,13 +17,13 @@ use super::session::Session;
 use crate::config;
 use crate::exit::Exit;
 use crate::lock::{Ends, Key, Query};
-use crate::output::watch::{ENTER, LEAVE, Reading, View, changes, redrawn};
+use crate::output::watch::{ENTER, LEAVE, Snapshot, WatchView, changes, redrawn};
 use crate::output::{self, Screen, status};
 use crate::system::clock::{self, Tick};
 use crate::system::keyboard::Keyboard;
 use crate::system::signals::{self, Interrupt, Relay, Sig};
 
-/// Time between two readings.
+/// Time between two snapshots.
 const EVERY: Duration = Duration::from_secs(1);
 /// How long an answer may wait to be drawn, in milliseconds.
 const TURN: u8 = 50;
@@ -71,7 +71,7 @@ fn repeat(mut session: Session, wanted: &RowFilter) -> Result<Exit, Error> {
 fn interact(session: Session, wanted: &RowFilter) -> Result<Exit, Error> {
     let mut relay = Relay::install().context("cannot install signal handlers")?;
     let mut poller = Poller::start(session, wanted.clone()).context("cannot start a thread")?;
-    let mut view = View::new(wanted.card_key().cloned());
+    let mut view = WatchView::new(wanted.card_key().cloned());
     let mut terminal: Option<FullScreen> = None;
     while let Some(screen) = screen() {
         if !is_in_foreground() {
@@ -144,7 +144,7 @@ type Subject = (Option<Key>, Screen);
 /// A thread that reads the store, so that keys work while the store hangs.
 struct Poller {
     requests: Sender<Subject>,
-    answers: Receiver<(Tick, Result<Reading, String>)>,
+    answers: Receiver<(Tick, Result<Snapshot, String>)>,
     asked: Option<Subject>,
     /// When to repeat the request; `None` while an answer is outstanding.
     again_at: Option<Tick>,
@@ -158,9 +158,9 @@ impl Poller {
             signals::leave_to_other_threads();
             for subject in inbox {
                 let began = clock::now();
-                let reading = read(&mut session, &wanted, subject);
-                let reading = reading.map_err(|error| format!("{error:#}"));
-                outbox.send((began, reading)).ok();
+                let snapshot = read(&mut session, &wanted, subject);
+                let snapshot = snapshot.map_err(|error| format!("{error:#}"));
+                outbox.send((began, snapshot)).ok();
             }
         })?;
         Ok(Self {
@@ -172,10 +172,10 @@ impl Poller {
     }
 
     /// Passes an answer on to the view, and asks for what it needs next.
-    fn refresh(&mut self, view: &mut View, screen: Screen) -> Result<(), Error> {
+    fn refresh(&mut self, view: &mut WatchView, screen: Screen) -> Result<(), Error> {
         match self.answers.try_recv() {
-            Ok((began, reading)) => {
-                view.update(reading, began);
+            Ok((began, snapshot)) => {
+                view.update(snapshot, began);
                 self.again_at = Some(clock::now() + EVERY);
             }
             Err(TryRecvError::Empty) => {}
@@ -191,11 +191,11 @@ impl Poller {
     }
 }
 
-fn read(session: &mut Session, wanted: &RowFilter, subject: Subject) -> Result<Reading, Error> {
+fn read(session: &mut Session, wanted: &RowFilter, subject: Subject) -> Result<Snapshot, Error> {
     let (key, screen) = subject;
     let Some(key) = key else {
         let seen = listing::survey(session, wanted)?;
-        return Ok(Reading::List(status::lines(&seen, Some(screen))));
+        return Ok(Snapshot::List(status::lines(&seen, Some(screen))));
     };
     let seen = listing::survey_with_output(session, &RowFilter::of_keys(vec![key.clone()]))?;
     // The view wraps the card itself.
@@ -208,5 +208,5 @@ fn read(session: &mut Session, wanted: &RowFilter, subject: Subject) -> Result<R
         text.push('\n');
         text += &output::history_table(&runs, Some(screen));
     }
-    Ok(Reading::Card(key, text))
+    Ok(Snapshot::Card(key, text))
 }

@@ -174,7 +174,7 @@ impl Console {
 }
 
 /// A progress line: updated in place on a terminal, and repeated periodically elsewhere.
-pub(crate) struct Progress {
+pub(crate) struct ProgressLine {
     console: Console,
     in_place: bool,
     /// The text on the terminal.
@@ -182,7 +182,7 @@ pub(crate) struct Progress {
     again_at: Tick,
 }
 
-impl Progress {
+impl ProgressLine {
     const EVERY: Duration = Duration::from_secs(10);
 
     pub(crate) fn new(console: Console) -> Self {
@@ -194,7 +194,7 @@ impl Progress {
         }
     }
 
-    pub(crate) fn tell(&mut self, line: &str) {
+    pub(crate) fn update(&mut self, line: &str) {
         if self.console.quiet {
             return;
         }
@@ -222,7 +222,7 @@ impl Progress {
     }
 }
 
-impl Drop for Progress {
+impl Drop for ProgressLine {
     fn drop(&mut self) {
         self.clear();
     }

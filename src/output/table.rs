@@ -13,7 +13,7 @@ pub(super) const WHOLE: usize = usize::MAX;
 /// Space between two columns.
 const GAP: usize = 2;
 
-pub(super) struct Column {
+pub(super) struct TableColumn {
     header: String,
     narrowest: usize,
     rank: u8,
@@ -22,8 +22,8 @@ pub(super) struct Column {
 
 /// Returns a column that may be cut down to `narrowest`. If the table still does not fit,
 /// the highest `rank` is dropped first. Rank 0 always stays.
-pub(super) fn column(header: &str, narrowest: usize, rank: u8) -> Column {
-    Column {
+pub(super) fn column(header: &str, narrowest: usize, rank: u8) -> TableColumn {
+    TableColumn {
         header: header.to_owned(),
         narrowest,
         rank,
@@ -31,7 +31,7 @@ pub(super) fn column(header: &str, narrowest: usize, rank: u8) -> Column {
     }
 }
 
-impl Column {
+impl TableColumn {
     /// Adds the reader's time zone to the header.
     pub(super) fn in_zone(mut self, now: i64) -> Self {
         self.header += &format!(" ({})", zone(now));
@@ -48,7 +48,7 @@ impl Column {
 /// Lays out a table, without its empty columns. If a row has fewer cells than there are
 /// columns, its last cell takes the rest of the line.
 pub(super) fn table<C: IntoIterator<Item = String>>(
-    columns: &[Column],
+    columns: &[TableColumn],
     rows: impl IntoIterator<Item = (C, Tone)>,
     screen: Option<Screen>,
 ) -> String {
@@ -89,7 +89,7 @@ pub(super) fn table<C: IntoIterator<Item = String>>(
 
 /// Returns the indexes of the columns that fit, and the lines, header first.
 fn aligned(
-    columns: &[Column],
+    columns: &[TableColumn],
     grid: &[Vec<String>],
     screen: Option<Screen>,
 ) -> (Vec<usize>, Vec<String>) {

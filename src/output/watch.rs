@@ -17,7 +17,7 @@ pub(crate) const ENTER: &str = "\x1b[?1049h\x1b[?25l";
 /// Undoes [`ENTER`]. The line end is for terminals without an alternate screen.
 pub(crate) const LEAVE: &str = "\n\x1b[?25h\x1b[?1049l";
 
-/// The age at which a reading is marked as out of date.
+/// The age at which a snapshot is marked as out of date.
 const STALE: Duration = Duration::from_secs(3);
 /// Lines that stay on top of a scrolled list: the summary and the table's header.
 const PINNED: usize = 2;
@@ -25,26 +25,26 @@ const PINNED: usize = 2;
 const CONTINUED: &str = "\x1b[m";
 
 /// What was read from the store.
-pub(crate) enum Reading {
+pub(crate) enum Snapshot {
     List(Vec<KeyedLine>),
     Card(Key, String),
 }
 
 /// The state of the screen.
 #[derive(Default)]
-pub(crate) struct View {
+pub(crate) struct WatchView {
     list: List,
     /// Covers the list while it is open.
     card: Option<OpenCard>,
     /// Whether letters go to the filter.
     typing: bool,
-    /// Why the last reading failed.
+    /// Why the last snapshot failed.
     fault: Option<String>,
     /// How far PgUp and PgDn move.
     page: usize,
 }
 
-impl View {
+impl WatchView {
     /// Returns a screen that begins with the list, or with the card of a key.
     pub(crate) fn new(key: Option<Key>) -> Self {
         Self {
@@ -58,12 +58,12 @@ impl View {
         self.card.as_ref().map(|card| &card.key)
     }
 
-    /// Takes in a reading that began `at`. After a failure, the previous one stays.
-    pub(crate) fn update(&mut self, reading: Result<Reading, String>, at: Tick) {
+    /// Takes in a snapshot that began `at`. After a failure, the previous one stays.
+    pub(crate) fn update(&mut self, snapshot: Result<Snapshot, String>, at: Tick) {
         self.fault = None;
-        match reading {
-            Ok(Reading::List(lines)) => self.list.update(lines, at),
-            Ok(Reading::Card(key, text)) => {
+        match snapshot {
+            Ok(Snapshot::List(lines)) => self.list.update(lines, at),
+            Ok(Snapshot::Card(key, text)) => {
                 if let Some(card) = self.card.as_mut().filter(|card| card.key == key) {
                     (card.text, card.read_at) = (text, Some(at));
                 }

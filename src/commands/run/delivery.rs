@@ -3,7 +3,7 @@
 use std::os::fd::AsFd;
 use std::time::Duration;
 
-use crate::job::capture::{Capture, Faults, Report};
+use crate::job::capture::{Capture, Faults, OutputReport};
 use crate::lease::events::{Events, Incoming};
 use crate::lock::Grant;
 use crate::output::Console;
@@ -84,8 +84,8 @@ impl Delivery {
         };
         self.interrupted |= happened.iter().any(asks_to_stop);
         match capture.report() {
-            Some(Report::Tail(lines)) => self.tail = lines,
-            Some(Report::Done(faults)) => self.faults = Some(faults),
+            Some(OutputReport::Tail(lines)) => self.tail = lines,
+            Some(OutputReport::Done(faults)) => self.faults = Some(faults),
             None => {}
         }
         true

@@ -13,7 +13,7 @@ use super::equipment::Equipment;
 use super::spec::RunSpec;
 use crate::exit::{Exit, Status};
 use crate::job::guard::Report;
-use crate::job::lease_file::{LeaseFileLocation, Record};
+use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::nesting::{self, Outer};
 use crate::job::outcome::{Outcome, StartFault};
 use crate::job::supervisor::{Action, Event, Naming, Note, Supervisor};
@@ -33,7 +33,7 @@ const POLL: Duration = Duration::from_millis(20);
 pub(super) struct Runner<'a> {
     spec: &'a RunSpec,
     kit: Equipment,
-    record: Record,
+    record: LeaseFacts,
     /// When the granted request was sent.
     sent: Tick,
     /// Earlier attempts that may have left a row.
@@ -62,7 +62,7 @@ impl<'a> Runner<'a> {
         Self {
             spec,
             kit,
-            record: Record {
+            record: LeaseFacts {
                 slots: spec.claim.terms.slots,
                 ttl: spec.claim.ttl.get(),
                 fence: store.fence(&grant),
@@ -177,7 +177,7 @@ impl<'a> Runner<'a> {
                 events.extend(self.on_report(report));
             }
             events.extend(incoming.into_iter().filter_map(|one| self.on_incoming(one)));
-            actions.extend(machine.hear(events, now));
+            actions.extend(machine.handle_all(events, now));
         }
     }
 
@@ -368,7 +368,10 @@ fn grant_variables(grant: &Grant) -> Vec<(&'static str, String)> {
 }
 
 /// Returns the variables that describe a job's lease.
-pub(super) fn job_variables(record: &Record, place: &LeaseFileLocation) -> Vec<(String, String)> {
+pub(super) fn job_variables(
+    record: &LeaseFacts,
+    place: &LeaseFileLocation,
+) -> Vec<(String, String)> {
     let all = grant_variables(&record.grant).into_iter().chain([
         ("DBLOCK_KEY", record.grant.key.to_string()),
         ("DBLOCK_TTL_MS", to_millis(record.ttl).to_string()),
