@@ -68,7 +68,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
 fn others(session: &mut Session, key: &Key) -> String {
     let mut holders = session.rows(key).unwrap_or_default();
     holders.retain(|row| row.state.is_live());
-    let waiters = session.see(|store| store.waiters(Some(key)));
+    let waiters = session.optional(|store| store.waiters(Some(key)));
     let text = match &holders[..] {
         [] => String::new(),
         [row] if row.kind == Kind::Run => {

@@ -46,7 +46,7 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
         return Ok(Status::NotHeld.into());
     }
     if !args.yes {
-        let waiters = session.see(|store| store.waiters(args.key()))?;
+        let waiters = session.optional(|store| store.waiters(args.key()))?;
         if !confirm(&question(&rows, waiters, &blocks, args.now))? {
             console.say(&"nothing was released: not confirmed");
             return Ok(Status::Usage.into());
@@ -223,7 +223,7 @@ impl Eviction<'_> {
         };
         // In this order, so that a waiter that is granted the key in between is not missed.
         if is_brief
-            && let Ok(waiters) = self.session.see(|store| store.waiters(Some(key)))
+            && let Ok(waiters) = self.session.optional(|store| store.waiters(Some(key)))
             && let Ok(rows) = self.session.rows(key)
         {
             let follows =

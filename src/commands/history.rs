@@ -120,7 +120,7 @@ fn json(mut session: Session, query: &Query, from: i64) -> Result<(), Error> {
 fn outputs(session: &mut Session, entries: &[Entry]) -> Result<HashMap<Grant, String>, Error> {
     let failed = entries.iter().filter(|entry| entry.failed());
     let grants: Vec<Grant> = failed.map(|entry| entry.grant.clone()).collect();
-    session.see(|store| store.outputs(&grants))
+    session.optional(|store| store.outputs(&grants))
 }
 
 fn skips(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Result<(), Error> {
@@ -187,9 +187,9 @@ fn busy_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Er
 
 /// Like [`busy_keys`], for the diagnoses of the keys that are named, busy or scheduled.
 fn troubled_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Error> {
-    let mut wanted = RowFilter::of_keys(query.keys.clone());
-    wanted.skips_former_keys = true;
-    let mut seen = listing::survey(session, &wanted)?;
+    let mut filter = RowFilter::of_keys(query.keys.clone());
+    filter.skips_former_keys = true;
+    let mut seen = listing::survey(session, &filter)?;
     if let Some(host) = &query.host {
         let rows = seen.rows.iter().filter(|row| row.claimant.host == *host);
         let own: HashSet<&Key> = rows.map(|row| &row.grant.key).collect();
@@ -226,7 +226,7 @@ fn draw(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> R
     let since = reach(query, from).filter(|_| whole);
     let now = output::now();
     let timeline = HistoryChart::new(&entries, &rows, &skips, grouping, now, since);
-    let outputs = session.see(|store| store.outputs(&view::quoted(&timeline)))?;
+    let outputs = session.optional(|store| store.outputs(&view::quoted(&timeline)))?;
     match &args.html {
         None => output::print(&view::chart(&timeline, &seen, &outputs, screen()))?,
         Some(path) => replace(path, &view::page(&timeline, &skips, &seen, &outputs))?,

@@ -109,22 +109,22 @@ impl RowFilter {
     }
 }
 
-/// Passes the wanted rows to `each`, a page at a time. Returns whether every named key is held.
+/// Passes the selected rows to `each`, a page at a time. Returns whether every named key is held.
 pub(super) fn each_page(
     session: &mut Session,
-    wanted: &RowFilter,
+    filter: &RowFilter,
     mut each: impl FnMut(Vec<Holder>) -> Result<(), Error>,
 ) -> Result<bool, Error> {
     let mut all_held = true;
-    for key in &wanted.keys {
+    for key in &filter.keys {
         let mut rows = session.rows(key)?;
         all_held &= rows.iter().any(|row| row.state.is_live());
-        rows.retain(|row| wanted.shows(row));
+        rows.retain(|row| filter.shows(row));
         each(rows)?;
     }
-    if wanted.keys.is_empty() {
+    if filter.keys.is_empty() {
         session.each_page(|mut rows| {
-            rows.retain(|row| wanted.shows(row));
+            rows.retain(|row| filter.shows(row));
             each(rows)
         })?;
     }
@@ -134,10 +134,10 @@ pub(super) fn each_page(
 /// Like [`each_page`], a row at a time.
 pub(super) fn each_row(
     session: &mut Session,
-    wanted: &RowFilter,
+    filter: &RowFilter,
     mut each: impl FnMut(Holder),
 ) -> Result<bool, Error> {
-    each_page(session, wanted, |rows| {
+    each_page(session, filter, |rows| {
         rows.into_iter().for_each(&mut each);
         Ok(())
     })
@@ -145,43 +145,43 @@ pub(super) fn each_row(
 
 pub(super) fn waiters(
     session: &mut Session,
-    wanted: &RowFilter,
+    filter: &RowFilter,
 ) -> Result<HashMap<Key, Vec<Waiter>>, Error> {
     let mut waiters: HashMap<Key, Vec<Waiter>> = HashMap::new();
-    let keys = match wanted.keys.as_slice() {
+    let keys = match filter.keys.as_slice() {
         [] => vec![None],
         keys => keys.iter().map(Some).collect(),
     };
     for key in keys {
-        for waiter in session.see(|store| store.waiters(key))? {
+        for waiter in session.optional(|store| store.waiters(key))? {
             waiters.entry(waiter.key.clone()).or_default().push(waiter);
         }
     }
     Ok(waiters)
 }
 
-/// Returns the schedules of the wanted keys.
-pub(super) fn schedules(session: &mut Session, wanted: &RowFilter) -> Result<Vec<Logbook>, Error> {
-    let mut schedules = session.logbooks(wanted.only_key())?;
-    schedules.retain(|book| wanted.shows_schedule(book));
+/// Returns the schedules of the selected keys.
+pub(super) fn schedules(session: &mut Session, filter: &RowFilter) -> Result<Vec<Logbook>, Error> {
+    let mut schedules = session.logbooks(filter.only_key())?;
+    schedules.retain(|book| filter.shows_schedule(book));
     Ok(schedules)
 }
 
-/// Reads the state of the wanted keys, and diagnoses each of them.
-pub(super) fn survey(session: &mut Session, wanted: &RowFilter) -> Result<Overview, Error> {
+/// Reads the state of the selected keys, and diagnoses each of them.
+pub(super) fn survey(session: &mut Session, filter: &RowFilter) -> Result<Overview, Error> {
     let mut seen = Overview {
         now: output::now(),
-        is_filtered: wanted.pattern.is_some(),
+        is_filtered: filter.pattern.is_some(),
         ..Overview::default()
     };
-    let mut whole_keys = wanted.clone();
+    let mut whole_keys = filter.clone();
     (whole_keys.host, whole_keys.expired) = (None, false);
     each_row(session, &whole_keys, |row| seen.rows.push(row))?;
     // A server may sort by other rules.
     seen.rows
         .sort_unstable_by(|a, b| (&a.grant.key, a.grant.slot).cmp(&(&b.grant.key, b.grant.slot)));
-    let mut books = session.ask(|store| store.logbooks(wanted.only_key()))?;
-    books.retain(|book| wanted.shows_key(&book.schedule.key));
+    let mut books = session.ask(|store| store.logbooks(filter.only_key()))?;
+    books.retain(|book| filter.shows_key(&book.schedule.key));
     books.sort_unstable_by(|a, b| a.schedule.key.cmp(&b.schedule.key));
     for book in &mut books {
         let mut rows = seen.rows_of(&book.schedule.key).iter();
@@ -189,13 +189,13 @@ pub(super) fn survey(session: &mut Session, wanted: &RowFilter) -> Result<Overvi
     }
     seen.schedules = books;
     // The locks and the alarm do not depend on the other tables.
-    let rest = read_background(session, wanted, &mut seen);
+    let rest = read_background(session, filter, &mut seen);
     seen.gap = rest.err().map(|error| format!("earlier runs ({error:#})"));
     seen.judge();
-    if wanted.hides_rows() {
-        wanted.narrow(&mut seen);
+    if filter.hides_rows() {
+        filter.narrow(&mut seen);
     } else {
-        let free = wanted.keys.iter().filter(|key| !seen.has(key));
+        let free = filter.keys.iter().filter(|key| !seen.has(key));
         seen.free = free.cloned().collect();
     }
     Ok(seen)
@@ -204,30 +204,30 @@ pub(super) fn survey(session: &mut Session, wanted: &RowFilter) -> Result<Overvi
 /// Adds the waiters, the earlier runs and the skips.
 fn read_background(
     session: &mut Session,
-    wanted: &RowFilter,
+    filter: &RowFilter,
     seen: &mut Overview,
 ) -> Result<(), Error> {
-    seen.waiters = waiters(session, wanted)?;
-    if !wanted.keys.is_empty() {
-        return read_runs(session, &wanted.keys, seen);
+    seen.waiters = waiters(session, filter)?;
+    if !filter.keys.is_empty() {
+        return read_runs(session, &filter.keys, seen);
     }
     let (urgent, mut quiet): (Vec<_>, Vec<_>) = seen.keys().into_iter().cloned().partition(|key| {
         seen.rows_of(key).iter().any(|row| row.state.takes_slot())
             || seen.book_of(key).is_some_and(Logbook::is_overdue)
     });
     read_runs(session, &urgent, seen)?;
-    let (mut has_more, mut after) = (!wanted.skips_former_keys, None);
+    let (mut has_more, mut after) = (!filter.skips_former_keys, None);
     while has_more {
-        let mut keys = session.see(|store| store.known_keys(after.as_ref(), KEYS))?;
+        let mut keys = session.optional(|store| store.known_keys(after.as_ref(), KEYS))?;
         after = keys.get(KEYS as usize - 1).cloned();
         has_more = after.is_some();
-        keys.retain(|key| wanted.shows_key(key) && !seen.has(key));
+        keys.retain(|key| filter.shows_key(key) && !seen.has(key));
         quiet.extend(keys);
     }
     // One entry is enough for a quiet key, if it is a success.
     let mut failed = Vec::new();
     for keys in quiet.chunks(KEYS as usize) {
-        for (key, recent) in session.see(|store| store.recent(keys, 1))? {
+        for (key, recent) in session.optional(|store| store.recent(keys, 1))? {
             if recent.entries.iter().all(|entry| entry.succeeded()) {
                 seen.pasts.insert(key, Past::of(&[], &recent.successes));
             } else {
@@ -245,7 +245,7 @@ pub(super) fn read_runs(
     seen: &mut Overview,
 ) -> Result<(), Error> {
     for keys in keys.chunks(KEYS as usize) {
-        let recent = session.see(|store| store.recent(keys, RUNS))?;
+        let recent = session.optional(|store| store.recent(keys, RUNS))?;
         for (key, recent) in &recent {
             let past = Past::of(&recent.entries, &recent.successes);
             seen.pasts.insert(key.clone(), past);
@@ -264,7 +264,7 @@ pub(super) fn read_runs(
 /// Returns the skip counters by key. If they hit the limit, the keys are split in half, so
 /// that a frequent job cannot crowd out another.
 fn counters(session: &mut Session, keys: &[Key]) -> Result<HashMap<Key, Vec<Skips>>, Error> {
-    let found = session.see(|store| store.skips(keys, None, COUNTERS))?;
+    let found = session.optional(|store| store.skips(keys, None, COUNTERS))?;
     let mut by_key: HashMap<Key, Vec<Skips>> = HashMap::new();
     if found.len() == COUNTERS as usize && keys.len() > 1 {
         for half in keys.chunks(keys.len().div_ceil(2)) {
@@ -281,36 +281,38 @@ fn counters(session: &mut Session, keys: &[Key]) -> Result<HashMap<Key, Vec<Skip
 /// Like [`survey`], with the output of jobs whose last run failed. Keys in trouble come first.
 pub(super) fn survey_with_output(
     session: &mut Session,
-    wanted: &RowFilter,
+    filter: &RowFilter,
 ) -> Result<Overview, Error> {
-    let mut seen = survey(session, wanted)?;
+    let mut seen = survey(session, filter)?;
     let failed = seen.pasts.values().filter(|past| past.failures > 0);
     let runs = failed.filter_map(|past| past.last.as_ref());
     let mut grants: Vec<_> = runs.map(|run| run.grant.clone()).collect();
     grants.sort_by_key(|grant| !seen.diagnoses.contains_key(&grant.key));
     grants.truncate(OUTPUTS);
     if !grants.is_empty() && seen.gap.is_none() {
-        let outputs = session.see(|store| store.outputs(&grants))?.into_iter();
+        let outputs = session
+            .optional(|store| store.outputs(&grants))?
+            .into_iter();
         seen.outputs = outputs.map(|(grant, text)| (grant.key, text)).collect();
     }
     Ok(seen)
 }
 
 /// Returns the text of `status`, and whether every named key is held.
-pub(super) fn text(session: &mut Session, wanted: &RowFilter) -> Result<(String, bool), Error> {
-    let seen = survey_with_output(session, wanted)?;
+pub(super) fn text(session: &mut Session, filter: &RowFilter) -> Result<(String, bool), Error> {
+    let seen = survey_with_output(session, filter)?;
     let is_new = seen.keys().is_empty() && seen.gap.is_none();
-    let text = match wanted.card_key() {
+    let text = match filter.card_key() {
         Some(key) if is_new => {
             status::card(key, &seen, similar(session, key)?.as_deref(), screen())
         }
         Some(key) => status::card(key, &seen, None, screen()),
-        None => status::overview(&seen, screen(), wanted.all || !wanted.keys.is_empty()),
+        None => status::overview(&seen, screen(), filter.all || !filter.keys.is_empty()),
     };
     let is_held = |key| {
         seen.held_elsewhere.contains(key) || seen.rows_of(key).iter().any(|row| row.state.is_live())
     };
-    Ok((text, wanted.keys.iter().all(is_held)))
+    Ok((text, filter.keys.iter().all(is_held)))
 }
 
 /// Returns a recently used key with a similar name.
@@ -319,7 +321,7 @@ fn similar(session: &mut Session, key: &Key) -> Result<Option<String>, Error> {
         limit: 10_000,
         ..Query::default()
     };
-    let ended = session.see(|store| store.history(&recent))?;
+    let ended = session.optional(|store| store.history(&recent))?;
     let mut keys: BTreeSet<Key> = ended.into_iter().map(|entry| entry.grant.key).collect();
     each_row(session, &RowFilter::default(), |row| {
         keys.insert(row.grant.key);

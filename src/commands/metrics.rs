@@ -14,9 +14,9 @@ use crate::store::StoreError;
 
 pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, Error> {
     // A scrape must not grow with every key that was ever used.
-    let mut wanted = RowFilter::default();
-    wanted.skips_former_keys = true;
-    let mut seen = survey(&mut session, &wanted)?;
+    let mut filter = RowFilter::default();
+    filter.skips_former_keys = true;
+    let mut seen = survey(&mut session, &filter)?;
     if let Some(gap) = &seen.gap {
         // Missing series would resolve their alerts.
         return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());
@@ -27,7 +27,7 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
     let mut named = Vec::new();
     for key in &keys {
         let mut last = |ends| {
-            let found = session.see(|store| store.history(&Query::last(key, ends)));
+            let found = session.optional(|store| store.history(&Query::last(key, ends)));
             found.map(|entries| entries.last()?.ended_at)
         };
         named.push(NamedKey {

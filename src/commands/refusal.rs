@@ -161,7 +161,7 @@ fn rerun_line(key: &Key, command: &[OsString]) -> Option<String> {
 /// Returns the key's diagnosis from `dblock status`. That takes a connection, which only a
 /// scheduled run can afford: it has waited a long time, and its message becomes a mail.
 fn diagnosis(session: Session, key: &Key) -> Option<Diagnosis> {
-    let wanted = RowFilter::of_keys(vec![key.clone()]);
-    let mut seen = survey(&mut session.without_retries().ok()?, &wanted).ok()?;
+    let filter = RowFilter::of_keys(vec![key.clone()]);
+    let mut seen = survey(&mut session.without_retries().ok()?, &filter).ok()?;
     seen.diagnoses.remove(key)
 }

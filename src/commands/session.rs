@@ -151,7 +151,7 @@ impl Session {
     }
 
     /// Reads optional data. An account without the privilege for it sees only the locks.
-    pub(super) fn see<T: Default>(
+    pub(super) fn optional<T: Default>(
         &mut self,
         mut call: impl FnMut(&mut dyn Store) -> Result<T, StoreError>,
     ) -> Result<T, Error> {

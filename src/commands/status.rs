@@ -17,24 +17,24 @@ use crate::output::status::ScheduleRow;
 use crate::output::{self, StatusRow, sentences};
 
 pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Error> {
-    let wanted = RowFilter::of(args);
+    let filter = RowFilter::of(args);
     if args.check {
-        return check(session, args, &wanted);
+        return check(session, args, &filter);
     }
     if args.watch {
-        return watch(session, &wanted);
+        return watch(session, &filter);
     }
     let all_held = if args.only_keys {
-        print_keys(&mut session, &wanted)?
+        print_keys(&mut session, &filter)?
     } else if args.json {
-        print_json(&mut session, &wanted)?
+        print_json(&mut session, &filter)?
     } else {
-        let (text, all_held) = listing::text(&mut session, &wanted)?;
+        let (text, all_held) = listing::text(&mut session, &filter)?;
         output::print(&text)?;
         all_held
     };
     if session.console.verbose {
-        log_versions(&mut session, &wanted)?;
+        log_versions(&mut session, &filter)?;
     }
     match all_held {
         true => Ok(Exit::SUCCESS),
@@ -43,10 +43,10 @@ pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Er
 }
 
 /// Streams the array, so that it may be of any length.
-fn print_json(session: &mut Session, wanted: &RowFilter) -> Result<bool, Error> {
-    let waiters = waiters(session, wanted)?;
+fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> {
+    let waiters = waiters(session, filter)?;
     let mut array = output::JsonArray::default();
-    let all_held = each_page(session, wanted, |rows| {
+    let all_held = each_page(session, filter, |rows| {
         let mut text = String::new();
         for row in &rows {
             let waiters = waiters.get(&row.grant.key).map_or(&[][..], Vec::as_slice);
@@ -55,7 +55,7 @@ fn print_json(session: &mut Session, wanted: &RowFilter) -> Result<bool, Error> 
         Ok(output::print(&text)?)
     })?;
     let now = output::now();
-    for book in schedules(session, wanted)? {
+    for book in schedules(session, filter)? {
         output::print(&array.element(&ScheduleRow::new(&book, now))?)?;
     }
     output::print(&array.end())?;
@@ -63,10 +63,10 @@ fn print_json(session: &mut Session, wanted: &RowFilter) -> Result<bool, Error> 
 }
 
 /// Prints the keys, including those that only have a schedule.
-fn print_keys(session: &mut Session, wanted: &RowFilter) -> Result<bool, Error> {
+fn print_keys(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> {
     let mut keys = BTreeSet::new();
-    let all_held = each_row(session, wanted, |row| keys.extend([row.grant.key]))?;
-    let schedules = schedules(session, wanted)?;
+    let all_held = each_row(session, filter, |row| keys.extend([row.grant.key]))?;
+    let schedules = schedules(session, filter)?;
     keys.extend(schedules.into_iter().map(|book| book.schedule.key));
     let lines = keys.iter().map(|key| format!("{key}\n"));
     output::print(&lines.collect::<String>())?;
@@ -74,7 +74,7 @@ fn print_keys(session: &mut Session, wanted: &RowFilter) -> Result<bool, Error> 
 }
 
 /// Logs each version of dblock, with the hosts that used it for their latest lease.
-fn log_versions(session: &mut Session, wanted: &RowFilter) -> Result<(), Error> {
+fn log_versions(session: &mut Session, filter: &RowFilter) -> Result<(), Error> {
     let mut latest = BTreeMap::new();
     let mut note = |who: Claimant, grant: Grant, acquired_at: Option<i64>| {
         if let Some(version) = grant.owner.dblock_version() {
@@ -83,14 +83,14 @@ fn log_versions(session: &mut Session, wanted: &RowFilter) -> Result<(), Error> 
         }
     };
     let recent = Query {
-        keys: wanted.keys.clone(),
+        keys: filter.keys.clone(),
         limit: 1000,
         ..Query::default()
     };
-    for entry in session.see(|store| store.history(&recent))? {
+    for entry in session.optional(|store| store.history(&recent))? {
         note(entry.claimant, entry.grant, entry.acquired_at);
     }
-    each_row(session, wanted, |row| {
+    each_row(session, filter, |row| {
         note(row.claimant, row.grant, row.acquired_at)
     })?;
     let mut hosts: BTreeMap<[u8; 3], Vec<String>> = BTreeMap::new();
@@ -106,9 +106,9 @@ fn log_versions(session: &mut Session, wanted: &RowFilter) -> Result<(), Error> 
 
 /// Acts as a monitoring plug-in. Errors become UNKNOWN on standard output, because that is
 /// all a monitoring system reads.
-fn check(session: Session, args: &StatusArgs, wanted: &RowFilter) -> Result<Exit, Error> {
+fn check(session: Session, args: &StatusArgs, filter: &RowFilter) -> Result<Exit, Error> {
     let verdict =
-        judge(session, args, wanted).unwrap_or_else(|error| Verdict::unknown(format!("{error:#}")));
+        judge(session, args, filter).unwrap_or_else(|error| Verdict::unknown(format!("{error:#}")));
     if args.store.quiet && verdict.level() == Level::Ok {
         return Ok(Exit::SUCCESS);
     }
@@ -118,12 +118,12 @@ fn check(session: Session, args: &StatusArgs, wanted: &RowFilter) -> Result<Exit
     Ok(Exit::after_alarm(verdict.level()))
 }
 
-fn judge(mut session: Session, args: &StatusArgs, wanted: &RowFilter) -> Result<Verdict, Error> {
+fn judge(mut session: Session, args: &StatusArgs, filter: &RowFilter) -> Result<Verdict, Error> {
     let mut verdict = Verdict::default();
-    let seen = listing::survey(&mut session, wanted)?;
+    let seen = listing::survey(&mut session, filter)?;
     verdict.add_rows(&seen, args.max_held);
     if let Some(max_age) = args.max_age {
-        for key in &wanted.keys {
+        for key in &filter.keys {
             let last = last_success(&mut session, key, max_age)?;
             let obstacle = match last {
                 LastSuccess::Recent(_) => None,
@@ -135,10 +135,10 @@ fn judge(mut session: Session, args: &StatusArgs, wanted: &RowFilter) -> Result<
         // A check that runs as a scheduled job fails with each alarm, and would then keep
         // reporting itself.
         let own = config::surrounding_lease().ok().map(|(key, _)| key);
-        verdict.add_troubles(&seen, own.as_ref().filter(|_| wanted.keys.is_empty()));
+        verdict.add_troubles(&seen, own.as_ref().filter(|_| filter.keys.is_empty()));
     }
     if let Some(limit) = args.max_skips {
-        for key in &wanted.keys {
+        for key in &filter.keys {
             verdict.add_skips(key, session.skipped_in_a_row(key)?, limit);
         }
     }

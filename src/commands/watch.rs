@@ -30,12 +30,12 @@ const TURN: u8 = 50;
 /// Number of runs below a card.
 const RUNS: u32 = 50;
 
-pub(super) fn watch(session: Session, wanted: &RowFilter) -> Result<Exit, Error> {
+pub(super) fn watch(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
     let session = session.without_retries()?;
     if config::has_screen() && is_in_foreground() {
-        interact(session, wanted)
+        interact(session, filter)
     } else {
-        repeat(session, wanted)
+        repeat(session, filter)
     }
 }
 
@@ -46,12 +46,12 @@ fn is_in_foreground() -> bool {
 
 /// Prints the text every second, in place on a terminal. An error is shown above the last
 /// text and is not fatal, because the user wants to see the database come back.
-fn repeat(mut session: Session, wanted: &RowFilter) -> Result<Exit, Error> {
+fn repeat(mut session: Session, filter: &RowFilter) -> Result<Exit, Error> {
     let interrupt = Interrupt::install().context("cannot install a signal handler")?;
     let mut last = String::new();
     loop {
         let mut text = String::new();
-        match listing::text(&mut session, wanted) {
+        match listing::text(&mut session, filter) {
             Ok((fresh, _)) => last = fresh,
             Err(error) => text = format!("{error:#}\n"),
         }
@@ -68,10 +68,10 @@ fn repeat(mut session: Session, wanted: &RowFilter) -> Result<Exit, Error> {
 }
 
 /// Shows the screen until the user quits, a signal ends it, or the terminal is gone.
-fn interact(session: Session, wanted: &RowFilter) -> Result<Exit, Error> {
+fn interact(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
     let mut relay = Relay::install().context("cannot install signal handlers")?;
-    let mut poller = Poller::start(session, wanted.clone()).context("cannot start a thread")?;
-    let mut view = WatchView::new(wanted.card_key().cloned());
+    let mut poller = Poller::start(session, filter.clone()).context("cannot start a thread")?;
+    let mut view = WatchView::new(filter.card_key().cloned());
     let mut terminal: Option<FullScreen> = None;
     while let Some(screen) = screen() {
         if !is_in_foreground() {
@@ -151,14 +151,14 @@ struct Poller {
 }
 
 impl Poller {
-    fn start(mut session: Session, wanted: RowFilter) -> io::Result<Self> {
+    fn start(mut session: Session, filter: RowFilter) -> io::Result<Self> {
         let (requests, inbox) = mpsc::channel();
         let (outbox, answers) = mpsc::channel();
         thread::Builder::new().name("store".into()).spawn(move || {
             signals::leave_to_other_threads();
             for subject in inbox {
                 let began = clock::now();
-                let snapshot = read(&mut session, &wanted, subject);
+                let snapshot = read(&mut session, &filter, subject);
                 let snapshot = snapshot.map_err(|error| format!("{error:#}"));
                 outbox.send((began, snapshot)).ok();
             }
@@ -191,10 +191,10 @@ impl Poller {
     }
 }
 
-fn read(session: &mut Session, wanted: &RowFilter, subject: Subject) -> Result<Snapshot, Error> {
+fn read(session: &mut Session, filter: &RowFilter, subject: Subject) -> Result<Snapshot, Error> {
     let (key, screen) = subject;
     let Some(key) = key else {
-        let seen = listing::survey(session, wanted)?;
+        let seen = listing::survey(session, filter)?;
         return Ok(Snapshot::List(status::lines(&seen, Some(screen))));
     };
     let seen = listing::survey_with_output(session, &RowFilter::of_keys(vec![key.clone()]))?;
@@ -202,7 +202,7 @@ fn read(session: &mut Session, wanted: &RowFilter, subject: Subject) -> Result<S
     let mut text = status::card(&key, &seen, None, None);
     let mut query = Query::last(&key, Ends::All);
     query.limit = RUNS;
-    let mut runs = session.see(|store| store.history(&query))?;
+    let mut runs = session.optional(|store| store.history(&query))?;
     if !runs.is_empty() {
         runs.reverse();
         text.push('\n');

@@ -47,7 +47,7 @@ impl Verdict {
 
     fn add(&mut self, level: Level, mut text: String, diagnosis: Option<&Diagnosis>) {
         if let Some(diagnosis) = diagnosis {
-            text += &format!(": {}, {}", diagnosis.word, diagnosis.headline);
+            text += &format!(": {}, {}", diagnosis.kind, diagnosis.headline);
             // The line cannot contain a bar, and replacing it would change the command.
             let advice = Some(diagnosis.advice()).filter(|advice| !advice.contains('|'));
             text.extend(advice.map(|advice| format!(", do now: {advice}")));

@@ -62,8 +62,8 @@ impl fmt::Display for Trouble {
 /// The trouble of one key. Its texts are safe to print.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Diagnosis {
-    pub word: Trouble,
-    /// What has happened, without the key and the word.
+    pub kind: Trouble,
+    /// What has happened, without the key and the kind.
     pub headline: String,
     /// What to do now: a command, or a sentence.
     pub step: String,
@@ -74,9 +74,9 @@ pub(crate) struct Diagnosis {
 }
 
 impl Diagnosis {
-    fn new(word: Trouble, headline: &str, step: &str) -> Self {
+    fn new(kind: Trouble, headline: &str, step: &str) -> Self {
         Self {
-            word,
+            kind,
             headline: plain(headline),
             step: plain(step),
             effect: None,
@@ -105,7 +105,7 @@ impl Diagnosis {
 
 impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.word, self.headline)
+        write!(f, "{}: {}", self.kind, self.headline)
     }
 }
 
@@ -205,8 +205,8 @@ impl Facts<'_> {
     }
 
     /// Returns a diagnosis whose remedy is another run like that of `who`.
-    fn needs_a_run(&self, word: Trouble, headline: &str, who: Option<&Claimant>) -> Diagnosis {
-        let new = |step: &str| Diagnosis::new(word, headline, step);
+    fn needs_a_run(&self, kind: Trouble, headline: &str, who: Option<&Claimant>) -> Diagnosis {
+        let new = |step: &str| Diagnosis::new(kind, headline, step);
         if let Some(row) = self.obstacle() {
             let (host, left) = (&row.claimant.host, rough(row.remaining));
             return new(&match (row.state, row.kind) {
@@ -224,11 +224,11 @@ impl Facts<'_> {
             Some(_) => "run its crontab line by hand",
             None => "start the job again",
         });
-        let place = who.map(|who| match word {
+        let place = who.map(|who| match kind {
             Trouble::HostDied => format!("as {} on a host that is up", who.user),
             _ => format!("as {} on {}", who.user, who.host),
         });
-        let time = (word == Trouble::Failing).then(|| "once the cause is fixed".to_owned());
+        let time = (kind == Trouble::Failing).then(|| "once the cause is fixed".to_owned());
         let effect: Vec<_> = place.into_iter().chain(time).collect();
         match effect.is_empty() {
             true => new(step),

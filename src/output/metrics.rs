@@ -51,12 +51,12 @@ fn totals(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Gauge> {
         sample(&[("state", &state)], rows.count())
     });
     let overdue = seen.schedules.iter().filter(|book| book.is_overdue());
-    let words = Trouble::ALL.map(|word| sample(&[("diagnosis", &word)], seen.count(word)));
+    let kinds = Trouble::ALL.map(|kind| sample(&[("diagnosis", &kind)], seen.count(kind)));
     let is_named = |key: &Key| named.iter().any(|one| one.facts.key == key);
     let troubles = (0..)
         .zip(seen.troubles())
         .filter(|(place, (key, _))| *place < UNNAMED || is_named(key))
-        .map(|(_, (key, found))| sample(&[("key", key), ("diagnosis", &found.word)], 1));
+        .map(|(_, (key, found))| sample(&[("key", key), ("diagnosis", &found.kind)], 1));
     vec![
         (
             "dblock_locks",
@@ -81,7 +81,7 @@ fn totals(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Gauge> {
         (
             "dblock_troubled_keys",
             "Number of keys with this diagnosis.",
-            words.into(),
+            kinds.into(),
         ),
         (
             "dblock_key_trouble",

@@ -87,14 +87,14 @@ impl Overview {
     /// Returns the diagnoses, the most urgent first.
     pub(crate) fn troubles(&self) -> Vec<(&Key, &Diagnosis)> {
         let mut troubles: Vec<_> = self.diagnoses.iter().collect();
-        troubles.sort_by_key(|(_, diagnosis)| diagnosis.word);
+        troubles.sort_by_key(|(_, diagnosis)| diagnosis.kind);
         troubles
     }
 
     /// Returns the number of keys with this kind of trouble.
-    pub(super) fn count(&self, word: Trouble) -> usize {
+    pub(super) fn count(&self, kind: Trouble) -> usize {
         let diagnoses = self.diagnoses.values();
-        diagnoses.filter(|found| found.word == word).count()
+        diagnoses.filter(|found| found.kind == kind).count()
     }
 
     /// Returns whether a key has no lease, so that its schedule is what matters.

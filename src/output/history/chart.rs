@@ -38,7 +38,7 @@ pub(crate) fn chart(
     let mut failures = Failures::of(timeline);
     failures.retain(|failures| {
         let diagnosis = seen.diagnoses.get(&failures.last.grant.key);
-        diagnosis.is_none_or(|diagnosis| diagnosis.word != Trouble::Failing)
+        diagnosis.is_none_or(|diagnosis| diagnosis.kind != Trouble::Failing)
     });
     for Failures { last, sentence, .. } in failures.iter().take(LISTED) {
         let line = format!("{}: {sentence}", last.grant.key);
@@ -65,9 +65,9 @@ fn diagnoses(seen: &Overview, outputs: &HashMap<Grant, String>, screen: Option<S
     };
     let mut text = String::new();
     for (key, diagnosis) in seen.troubles().into_iter().take(LISTED) {
-        let is_quoted = |grant: &&Grant| diagnosis.word == Trouble::Failing && grant.key == *key;
+        let is_quoted = |grant: &&Grant| diagnosis.kind == Trouble::Failing && grant.key == *key;
         let output = outputs.keys().find(is_quoted).map(|grant| &outputs[grant]);
-        let mark = Mark::of_trouble(diagnosis.word);
+        let mark = Mark::of_trouble(diagnosis.kind);
         text += &item(mark, &format!("{key}: {diagnosis}"), output, screen);
         text += &step("do now:", &diagnosis.step);
         text.extend(diagnosis.effect.as_ref().map(|effect| step("", effect)));
@@ -312,7 +312,7 @@ mod tests {
         let runs = [entry(0, Ending::Timeout)];
         let timeline = HistoryChart::new(&runs, &[], &[], LanesArg::Key, HOUR, None);
         let diagnosis = Diagnosis {
-            word: Trouble::Failing,
+            kind: Trouble::Failing,
             headline: "again".to_owned(),
             step: "dblock run".to_owned(),
             effect: Some("on web-1".to_owned()),

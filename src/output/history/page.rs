@@ -120,7 +120,7 @@ fn summary(timeline: &HistoryChart<'_>) -> Markup {
             tr {
                 th scope="row" { (plain(name)) }
                 td class="number" { (lane.bars.len()) }
-                @for mark in [Mark::Well, Mark::Failed, Mark::Broken] {
+                @for mark in [Mark::Succeeded, Mark::Failed, Mark::Broken] {
                     td class="number" { (lane.count(mark)) }
                 }
                 td class="number" { (lane.skipped()) }
@@ -292,10 +292,10 @@ fn right_now(seen: &Overview) -> Markup {
         @if seen.diagnoses.is_empty() { p { "No key needs a look." } }
         ul class="notes" {
             @for (key, diagnosis) in seen.troubles().into_iter().take(LIST_MAX) {
-                @let class = Mark::of_trouble(diagnosis.word).style().class;
+                @let class = Mark::of_trouble(diagnosis.kind).style().class;
                 li class=(class) {
                     strong { (plain(key.as_str())) } " "
-                    span class={ "outcome " (class) } { (diagnosis.word) } " " (diagnosis.headline)
+                    span class={ "outcome " (class) } { (diagnosis.kind) } " " (diagnosis.headline)
                     p { "Do now: " (step(&diagnosis.step)) }
                     @if let Some(effect) = &diagnosis.effect { p class="faint" { (effect) } }
                     @if let Some(then) = &diagnosis.then { p { "Run it: " (step(then)) } }

@@ -17,7 +17,7 @@ use crate::output::screen::Tone;
 pub(super) enum Mark {
     Skipped,
     Blocked,
-    Well,
+    Succeeded,
     ByHand,
     Held,
     Failed,
@@ -36,7 +36,7 @@ impl Mark {
     /// The marks that a [`Bar`] can have, in ascending order.
     pub(super) const BARS: [Self; 6] = [
         Self::Blocked,
-        Self::Well,
+        Self::Succeeded,
         Self::ByHand,
         Self::Held,
         Self::Failed,
@@ -45,7 +45,7 @@ impl Mark {
 
     pub(super) fn of(entry: &Entry) -> Self {
         match entry.ending {
-            Ending::Exited if entry.succeeded() => Self::Well,
+            Ending::Exited if entry.succeeded() => Self::Succeeded,
             Ending::Released => Self::ByHand,
             Ending::Lost | Ending::Revoked | Ending::Error | Ending::Expired => Self::Broken,
             _ => Self::Failed,
@@ -63,7 +63,7 @@ impl Mark {
         let (symbol, tone, class, name) = match self {
             Self::Skipped => (".", Tone::Faint, "missed", "skipped, because it was busy"),
             Self::Blocked => ("=", Tone::Paused, "blocked", "blocked"),
-            Self::Well => ("█", Tone::Good, "well", "ok"),
+            Self::Succeeded => ("█", Tone::Good, "well", "ok"),
             Self::ByHand => ("▒", Tone::Faint, "by-hand", "held by hand"),
             Self::Held => (">", Tone::Busy, "held", "still held"),
             Self::Failed => ("x", Tone::Odd, "failed", "failed"),
@@ -394,8 +394,8 @@ pub(super) mod tests {
         let lane = &timeline.lanes["a"];
         for (from, to, mark) in [
             (0, 100, None),
-            (0, 101, Some(Mark::Well)),
-            (199, 210, Some(Mark::Well)),
+            (0, 101, Some(Mark::Succeeded)),
+            (199, 210, Some(Mark::Succeeded)),
             (200, 250, None),
             (200, 251, Some(Mark::Broken)),
             (250, 300, Some(Mark::Broken)),

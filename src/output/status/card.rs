@@ -58,7 +58,7 @@ pub(crate) fn card(
 pub(super) fn short_cards(seen: &Overview, screen: Option<Screen>) -> String {
     let cards = seen.troubles().into_iter().map(|(key, diagnosis)| {
         let mut card = Card::new(key, Some(diagnosis), screen);
-        if let (Trouble::Failing, Some(output)) = (diagnosis.word, seen.outputs.get(key))
+        if let (Trouble::Failing, Some(output)) = (diagnosis.kind, seen.outputs.get(key))
             && let Some(line) = output.trim_end().lines().last()
         {
             let room = max_width(screen).saturating_sub(INDENT);
@@ -81,8 +81,8 @@ impl Card {
     fn new(key: &Key, diagnosis: Option<&Diagnosis>, screen: Option<Screen>) -> Self {
         let text = String::new();
         let mut card = Self { text, screen };
-        if let Some(Diagnosis { word, headline, .. }) = diagnosis {
-            let name = format!("{key}: {word}.");
+        if let Some(Diagnosis { kind, headline, .. }) = diagnosis {
+            let name = format!("{key}: {kind}.");
             let (first, rest) = headline.split_at_checked(1).unwrap_or(("", headline));
             card.line(&format!("{name} {}{rest}", first.to_uppercase()));
             let painted = Tone::Bad.paint(&name, screen);
@@ -113,7 +113,7 @@ impl Card {
             self.add("", effect);
         }
         match &diagnosis.then {
-            Some(command) if diagnosis.word == Trouble::Blocked => self.add("if so", command),
+            Some(command) if diagnosis.kind == Trouble::Blocked => self.add("if so", command),
             Some(command) => self.add("run it", command),
             None => {}
         }

@@ -128,9 +128,9 @@ impl<'a> Sections<'a> {
 
     fn summary(&self, screen: Option<Screen>) -> String {
         let (seen, most) = (self.seen, max_width(screen));
-        let kinds = Trouble::ALL.into_iter().filter_map(|word| {
-            let count = seen.count(word);
-            (count > 0).then(|| format!("{count} {word}"))
+        let kinds = Trouble::ALL.into_iter().filter_map(|kind| {
+            let count = seen.count(kind);
+            (count > 0).then(|| format!("{count} {kind}"))
         });
         let verdict = match (need_a_look(seen), seen.schedules.len()) {
             (Some(total), _) => Some(format!("{total}: {}.", Vec::from_iter(kinds).join(", "))),
@@ -214,8 +214,8 @@ fn trouble_table(troubles: &[(&Key, &Diagnosis)], screen: Option<Screen>) -> Str
         column("WHY", 16, 1),
     ];
     let rows = troubles.iter().map(|(key, found)| {
-        let (word, why) = (found.word.to_string(), found.headline.clone());
-        ([key.to_string(), word, why], Tone::Bad)
+        let (kind, why) = (found.kind.to_string(), found.headline.clone());
+        ([key.to_string(), kind, why], Tone::Bad)
     });
     table(&columns, rows, screen)
 }
