@@ -135,18 +135,12 @@ fn subcommand(args: &[OsString]) -> String {
 /// Masks the text between `://` and `@`: clap quotes unexpected arguments, and a misplaced
 /// URL may contain a password.
 fn redacted(line: &str) -> String {
-    let mut shown = String::new();
-    let mut rest = line;
-    while let Some(at) = rest.find("://") {
-        let (before, behind) = rest.split_at(at + 3);
-        shown.push_str(before);
-        let end = behind.rfind('@').unwrap_or(0);
-        if end > 0 {
-            shown.push_str("***");
-        }
-        rest = &behind[end..];
+    if let Some((before, url)) = line.split_once("://")
+        && let Some(end @ 1..) = url.rfind('@')
+    {
+        return format!("{before}://***{}", &url[end..]);
     }
-    shown + rest
+    line.to_owned()
 }
 
 #[cfg(test)]
