@@ -154,18 +154,11 @@ fn is_shown(row: &Holder, Query { keys, host, .. }: &Query) -> bool {
 /// number of keys.
 fn busy_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Error> {
     let mut seen = Overview::default();
-    let mut add = |mut rows: Vec<Holder>| {
-        rows.retain(|row| is_shown(row, query));
-        seen.rows.append(&mut rows);
-        seen.rows.truncate(CURRENT_ROWS_MAX);
-        Ok(())
-    };
-    for key in &query.keys {
-        add(session.rows(key)?)?;
-    }
-    if query.keys.is_empty() {
-        session.each_page(add)?;
-    }
+    listing::each_row(session, &RowFilter::of_keys(query.keys.clone()), |row| {
+        if is_shown(&row, query) && seen.rows.len() < CURRENT_ROWS_MAX {
+            seen.rows.push(row);
+        }
+    })?;
     seen.rows.sort_by_key(|row| Reverse(row.held));
     let busy = seen.rows.iter().map(|row| &row.grant.key);
     let mut keys: Vec<&Key> = query.keys.iter().chain(busy).collect();
