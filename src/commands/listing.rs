@@ -13,6 +13,8 @@ use crate::lock::{self, Cause, Holder, Key, Logbook, Query, Skips, State, Waiter
 use crate::output::diagnosis::{Past, RUNS};
 use crate::output::{self, Overview, status};
 
+/// Number of rows in memory at a time.
+const PAGE: u32 = 1000;
 /// Number of keys whose history is in memory at a time.
 const KEYS: u32 = 500;
 /// Number of skip counters to read at a time.
@@ -122,11 +124,13 @@ pub(super) fn each_page(
         rows.retain(|row| filter.shows(row));
         each(rows)?;
     }
-    if filter.keys.is_empty() {
-        session.each_page(|mut rows| {
-            rows.retain(|row| filter.shows(row));
-            each(rows)
-        })?;
+    let (mut has_more, mut after) = (filter.keys.is_empty(), None);
+    while has_more {
+        let mut page = session.ask(|store| store.page(after.as_ref(), PAGE))?;
+        page.rows.retain(|row| filter.shows(row));
+        each(page.rows)?;
+        after = page.next;
+        has_more = after.is_some();
     }
     Ok(all_held)
 }

@@ -8,7 +8,7 @@ use crate::cli::Command;
 use crate::config::{self, ConfigError, Settings, Sources};
 use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Logbook, Query, Token};
 use crate::output::Console;
-use crate::store::{self, End, Feature, Limits, Need, Page, Released, Store, StoreError, retry};
+use crate::store::{self, End, Feature, Limits, Need, Released, Store, StoreError, retry};
 
 /// What the commands share. Settings are read, and the store is opened, when a
 /// command first asks for them.
@@ -32,9 +32,6 @@ pub(super) fn last_grant<'a>(
     held.chain(ended.iter().map(|entry| entry.grant.token))
         .max()
 }
-
-/// How many rows are in memory at a time.
-const PAGE: u32 = 1000;
 
 /// How many skip counters to read for one key: enough for months of constant contention.
 const COUNTERS: u32 = 10_000;
@@ -132,22 +129,6 @@ impl Session {
             book.running = rows.iter().find(|row| row.is_running()).map(|row| row.held);
         }
         Ok(books)
-    }
-
-    /// Gives the rows of all keys to `each`, a page at a time.
-    pub(super) fn each_page(
-        &mut self,
-        mut each: impl FnMut(Vec<Holder>) -> Result<(), Error>,
-    ) -> Result<(), Error> {
-        let mut place = None;
-        loop {
-            let Page { rows, next } = self.ask(|store| store.page(place.as_ref(), PAGE))?;
-            each(rows)?;
-            if next.is_none() {
-                return Ok(());
-            }
-            place = next;
-        }
     }
 
     /// Reads optional data. An account without the privilege for it sees only the locks.
