@@ -8,7 +8,7 @@ use super::failures::Failures;
 use super::timeline::{HistoryChart, Lane, Mark};
 use crate::lock::{Grant, millis};
 use crate::output::diagnosis::is_command;
-use crate::output::screen::{Screen, shortened, width, without_colors, wrapped};
+use crate::output::screen::{Screen, max_width, shortened, width, without_colors, wrapped};
 use crate::output::text::{dated, zone, zoned};
 use crate::output::{Overview, Trouble, plain, rough};
 
@@ -59,8 +59,7 @@ pub(crate) fn chart(
 
 fn diagnoses(seen: &Overview, outputs: &HashMap<Grant, String>, screen: Option<Screen>) -> String {
     let step = |label: &str, step: &str| {
-        let screen = screen.filter(|_| !is_command(step));
-        let room = screen.map_or(usize::MAX, |screen| screen.width);
+        let room = max_width(screen.filter(|_| !is_command(step)));
         wrapped(&format!("  {label:8}{step}"), room, 10).join("\n") + "\n"
     };
     let mut text = String::new();
@@ -77,7 +76,7 @@ fn diagnoses(seen: &Overview, outputs: &HashMap<Grant, String>, screen: Option<S
 
 /// Returns a list item, wrapped to the screen, with the end of a job's output below it.
 fn item(mark: Mark, line: &str, output: Option<&String>, screen: Option<Screen>) -> String {
-    let room = screen.map_or(usize::MAX, |screen| screen.width.saturating_sub(2));
+    let room = max_width(screen).saturating_sub(2);
     let lines = wrapped(&plain(line), room, 2).join("\n  ");
     let mut text = format!("{} {lines}\n", symbols(mark, 1, screen));
     let room = screen.map_or(WIDTH, |screen| screen.width);
