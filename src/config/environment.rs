@@ -6,6 +6,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
 use jiff::tz::TimeZone;
+use nix::unistd::{User, geteuid};
 
 use super::layer::Layer;
 use super::sourced::{ConfigError, not_utf8};
@@ -22,7 +23,7 @@ impl Environment {
     pub(super) fn of_process() -> Self {
         Self {
             variables: std::env::vars_os().collect(),
-            is_root: nix::unistd::geteuid().is_root(),
+            is_root: geteuid().is_root(),
         }
     }
 
@@ -54,13 +55,7 @@ impl Environment {
 
     /// Returns the home directory, also for a service, which has no `HOME`.
     pub(super) fn home(&self) -> Option<PathBuf> {
-        let of_user = || {
-            Some(
-                nix::unistd::User::from_uid(nix::unistd::geteuid())
-                    .ok()??
-                    .dir,
-            )
-        };
+        let of_user = || Some(User::from_uid(geteuid()).ok()??.dir);
         self.within("HOME", "").or_else(of_user)
     }
 

@@ -92,21 +92,16 @@ pub(super) fn redirection(fields: &Fields) -> Option<String> {
 }
 
 fn add_certificates(Layer { fields, .. }: &mut Layer, environment: &Environment) {
-    let home = environment.home();
+    let directory = environment.home().map(|home| home.join(".postgresql"));
+    let has_mode = fields.get(Field::SslMode).is_some();
     let has_identity = fields.get(Field::SslCert).is_some();
     for (field, name, is_wanted) in [
-        // Without a mode, an authority would turn on verification, which it does not for psql.
-        (
-            Field::SslCa,
-            "root.crt",
-            fields.get(Field::SslMode).is_some(),
-        ),
+        // Without a mode, a CA would turn on verification, which it does not for psql.
+        (Field::SslCa, "root.crt", has_mode),
         (Field::SslCert, "postgresql.crt", !has_identity),
         (Field::SslKey, "postgresql.key", !has_identity),
     ] {
-        let path = home
-            .as_ref()
-            .map(|home| home.join(".postgresql").join(name));
+        let path = directory.as_ref().map(|directory| directory.join(name));
         let path = path.filter(|path| is_wanted && path.with_extension("crt").exists());
         if let (Some(path), None) = (path, fields.get(field)) {
             fields.set(field, path.to_string_lossy(), "default");
