@@ -18,7 +18,7 @@ pub enum Exit {
 /// dblock's own statuses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// It worked.
+    /// Success.
     Success,
     /// WARNING, for a monitoring system.
     Warning,

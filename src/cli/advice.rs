@@ -19,7 +19,7 @@ const MEANT: &[(&[&str], &str)] = &[
     (&["log", "logs"], "'history' shows past runs"),
 ];
 
-/// Returns what the user should have written, if that can be guessed. `command` is
+/// Suggests a correction, if the user's intent can be guessed. `command` is
 /// the subcommand, if one was given.
 #[must_use]
 pub fn advice(error: &clap::Error, command: &str) -> Option<String> {

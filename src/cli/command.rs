@@ -143,8 +143,6 @@ impl Command {
 
 /// Returns the definition of the command line. Call [`clap::Command::build`] before
 /// inspecting the options of its subcommands.
-///
-/// Call [`clap::Command::build`] before inspecting the arguments of a subcommand.
 #[must_use]
 pub fn command() -> clap::Command {
     Cli::command()

@@ -1,11 +1,10 @@
-//! What the help shows besides the options: examples, and the topic `connection`.
+//! Additions to clap's help: examples, and the `connection` topic.
 
 use clap::{Arg, Args as _, Command};
 
 use super::StoreArgs;
 
-/// Each command with the file whose section EXAMPLES its help shows. The man pages
-/// show the same files.
+/// The man page source of each command. Its EXAMPLES section also appears in the help.
 const EXAMPLES: &[(&str, &str)] = &[
     ("run", include_str!("../../man/sections/run.txt")),
     ("acquire", include_str!("../../man/sections/acquire.txt")),

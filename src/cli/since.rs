@@ -1,4 +1,4 @@
-//! The value of `--since`: a duration, or a time as people say it.
+//! The value of `--since`: a duration, or a date or time such as `monday 02:00`.
 
 use std::str::FromStr;
 use std::time::Duration;

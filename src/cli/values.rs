@@ -69,7 +69,7 @@ pub fn positive_duration(text: &str) -> Result<Duration, String> {
     Ok(length)
 }
 
-/// A time that no history reaches, and that stores can still subtract from their clocks.
+/// Longer than any history, but short enough for stores to subtract from their clocks.
 pub(crate) const FOREVER: Duration = Duration::from_secs(365_000 * 86_400);
 
 /// Parses how long to keep the history. Someone who writes `90` means days, so a bare number

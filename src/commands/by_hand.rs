@@ -17,11 +17,11 @@ use crate::output::{self, AcquiredReport, Console, rough};
 use crate::store::{End, Released, Renewed, Revive};
 use crate::system::clock;
 
-/// A script that gives its lease back has done what it took it for.
+/// A manual release counts as a success.
 const FINISHED: End = End::Finished { succeeded: true };
 
 /// Takes a lock and prints its owner id. If the id cannot be written, nobody
-/// could ever release the lock, so the lease is given back.
+/// could ever release the lock, so it is released at once.
 pub(super) fn acquire(mut session: Session, args: &AcquireArgs) -> Result<Exit, Error> {
     let (console, claim) = (session.console, Claim::new(&args.lock, Kind::Acquire));
     let (key, settings) = (&claim.key, session.settings()?);

@@ -17,7 +17,7 @@ use crate::store::{Call, Limits};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::{self, Relay, Sig};
 
-/// How often to repeat what the command is waiting for.
+/// How often to repeat the waiting message.
 const REMINDER: Duration = Duration::from_secs(30);
 
 /// The lock options as plain values.
@@ -25,7 +25,7 @@ pub(super) struct Claim {
     pub key: Key,
     pub ttl: Ttl,
     pub terms: Terms,
-    /// The only slot that will do, if there is one.
+    /// The slot that `--slot-by` selects.
     pub slot: Option<u16>,
     pub kind: Kind,
     pub patience: Patience,

@@ -1,4 +1,4 @@
-//! Where a command's output goes: a terminal or a file.
+//! The destination of a command's output: a terminal or a file.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};

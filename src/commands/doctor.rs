@@ -113,7 +113,7 @@ impl HostFindings {
         })
     }
 
-    /// Beside a writable host, a replica is fine and an isolated node is only a warning.
+    /// If another host is writable, a replica is fine and an isolated node is only a warning.
     fn allow_standby(&mut self) {
         for finding in &mut self.findings {
             if finding.check == WRITABLE {
@@ -154,7 +154,7 @@ fn visit(
             ));
             is_usable = false;
         }
-        // Such as a backup that keeps the tables locked: the trial finds it.
+        // For example, a backup has locked the tables. The trial will identify it.
         Err(error) if error.may_pass() && !found.findings.is_empty() => {
             found.findings.push(Finding::warning(
                 "examination",
@@ -257,10 +257,10 @@ fn watched_trial(
     Ok(findings)
 }
 
-/// How long the doctor's own lease lasts if it is not given back.
+/// How long the doctor's own lease lasts if it is not released.
 const OWN_TTL: Duration = Duration::from_secs(30);
 
-/// Takes a lease on a key of its own, renews it and gives it back. Returns `None` while
+/// Takes a lease on a key of its own, renews it and releases it. Returns `None` while
 /// the server settles.
 fn trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
     let owner = Owner::generate();

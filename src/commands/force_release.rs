@@ -267,7 +267,7 @@ fn nothing_to_release(args: &ForceReleaseArgs, blocks: &[Holder]) -> String {
     format!("\"{key}\" is {state}: nothing to release")
 }
 
-/// Spells out what a yes does to each row. `waiters` are in order of arrival.
+/// Returns the confirmation prompt, with the effect on each row. `waiters` are in order of arrival.
 fn question(rows: &[Holder], mut waiters: Vec<Waiter>, blocks: &[Holder], now: bool) -> String {
     let mut lines = Vec::new();
     for row in rows {

@@ -39,7 +39,7 @@ const WORTH_DRAWING: u32 = 3;
 
 pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Error> {
     let pictured = args.timeline.is_some() || args.html.is_some();
-    // A duration counts on the store's clock.
+    // A duration is measured by the store's clock.
     let (since, from) = match args.since {
         None => (None, 0),
         Some(Since::Ago(ago)) => (Some(ago), 0),
@@ -195,7 +195,7 @@ fn troubled_keys(session: &mut Session, query: &Query) -> Result<(String, usize)
     Ok((lines.take(FOOTER_KEYS_MAX).collect(), seen.diagnoses.len()))
 }
 
-/// Draws what ran when.
+/// Prints the timeline, or writes the HTML page.
 fn draw(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Result<(), Error> {
     let entries = Matches::search(&mut session, query, from, u32::MAX, |_| ())?.entries;
     let skips = if args.host.is_some() {

@@ -1,4 +1,4 @@
-//! Reads what `dblock status` shows: rows, schedules, waiters, and as much of each key's
+//! Reads the data for `dblock status`: rows, schedules, waiters, and as much of each key's
 //! history as its diagnosis needs.
 
 use std::collections::{BTreeSet, HashMap};
@@ -22,7 +22,7 @@ const COUNTERS: u32 = 10_000;
 /// Number of failed jobs whose output is read.
 const OUTPUTS: usize = 100;
 
-/// Which rows are shown.
+/// The selection of rows to show.
 #[derive(Clone, Default)]
 pub(super) struct RowFilter {
     /// Sorted and unique. Empty means all keys.
@@ -32,7 +32,7 @@ pub(super) struct RowFilter {
     expired: bool,
     /// Whether the list may be longer than the screen.
     all: bool,
-    /// Whether to leave out the keys that only the history knows, unless they are named.
+    /// Whether to leave out keys that appear only in the history, unless they are named.
     pub(super) skips_former_keys: bool,
 }
 

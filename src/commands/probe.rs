@@ -10,8 +10,8 @@ use crate::output::Console;
 use crate::store::{Limits, Store};
 use crate::system::clock::{self, Tick};
 
-/// A nearby server that takes longer than this may be blocked. No server gives up a wait
-/// for a row this early.
+/// A nearby server that takes longer than this may be blocked. No server's row lock
+/// timeout is this short.
 const SUSPICIOUS: Duration = Duration::from_millis(700);
 /// How often to check for the probe's answer.
 const POLL: Duration = Duration::from_millis(100);

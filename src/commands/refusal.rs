@@ -28,7 +28,7 @@ pub(super) struct Refused {
 pub(super) enum RefusalKind {
     Busy,
     Served,
-    /// Busy, but not worth a mail.
+    /// Busy, but not worth an email from cron.
     Overrun,
     OutOfTries,
     Interrupted,
@@ -159,7 +159,7 @@ fn rerun_line(key: &Key, command: &[OsString]) -> Option<String> {
 }
 
 /// Returns the key's diagnosis from `dblock status`. That takes a connection, which only a
-/// scheduled run can afford: it has waited a long time, and its message becomes a mail.
+/// scheduled run can afford: it has waited a long time, and its message is emailed by cron.
 fn diagnosis(session: Session, key: &Key) -> Option<Diagnosis> {
     let filter = RowFilter::of_keys(vec![key.clone()]);
     let mut seen = survey(&mut session.without_retries().ok()?, &filter).ok()?;

@@ -10,7 +10,7 @@ use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Logbook, Query, T
 use crate::output::Console;
 use crate::store::{self, End, Feature, Limits, Need, Released, Store, StoreError, retry};
 
-/// What the commands share. Settings are read, and the store is opened, when a
+/// State shared by all commands. Settings are read, and the store is opened, when a
 /// command first asks for them.
 pub(super) struct Session {
     pub(super) console: Console,
@@ -21,8 +21,7 @@ pub(super) struct Session {
     store: Option<(Box<dyn Store>, Duration)>,
 }
 
-/// Returns the token of a key's last grant, from its rows and what has ended. A block
-/// is no grant.
+/// Returns the token of a key's last grant, from its rows and its history. Blocks do not count.
 pub(super) fn last_grant<'a>(
     rows: impl IntoIterator<Item = &'a Holder>,
     ended: &[Entry],
@@ -142,7 +141,7 @@ impl Session {
         })
     }
 
-    /// Returns how many attempts at a key were given up since it was last granted.
+    /// Returns how many attempts found a key busy since it was last granted.
     pub(super) fn skipped_in_a_row(&mut self, key: &Key) -> Result<u64, Error> {
         let keys = [key.clone()];
         let counters = self.ask(|store| store.skips(&keys, None, COUNTERS))?;
@@ -167,7 +166,7 @@ impl Session {
     }
 }
 
-/// Returns what the command needs that a store may lack, with the option that asks for it.
+/// Returns the store capability that the command requires, and the option that requires it.
 fn need(command: &Command) -> Option<(&'static str, Need)> {
     let history = Need::Feature(Feature::History);
     Some(match command {

@@ -112,7 +112,7 @@ fn check(session: Session, args: &StatusArgs, filter: &RowFilter) -> Result<Exit
     if args.store.quiet && verdict.level() == Level::Ok {
         return Ok(Exit::SUCCESS);
     }
-    // What follows a bar is performance data to a monitoring system.
+    // Monitoring systems parse the text after `|` as performance data.
     let line = output::plain(&verdict.to_string()).replace('|', "\u{a6}");
     output::print(&format!("{line}{}\n", verdict.performance()))?;
     Ok(Exit::after_alarm(verdict.level()))

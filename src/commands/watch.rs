@@ -39,7 +39,7 @@ pub(super) fn watch(session: Session, filter: &RowFilter) -> Result<Exit, Error>
     }
 }
 
-/// Returns whether standard output is the controlling terminal, and its keys are ours.
+/// Returns whether standard output is the controlling terminal, with dblock in its foreground.
 fn is_in_foreground() -> bool {
     tcgetpgrp(io::stdout()) == Ok(getpgrp())
 }
@@ -108,7 +108,7 @@ fn interact(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
     Ok(Exit::SUCCESS)
 }
 
-/// Waits for a signal, a key, or the next turn.
+/// Waits for a signal, a key press, or the next redraw.
 fn wait(relay: &Relay, terminal: Option<&FullScreen>) -> nix::Result<()> {
     let mut fds = vec![PollFd::new(relay.as_fd(), PollFlags::POLLIN)];
     fds.extend(terminal.map(|terminal| PollFd::new(terminal.keyboard.as_fd(), PollFlags::POLLIN)));
@@ -141,7 +141,7 @@ impl Drop for FullScreen {
 /// What to read (a key's card, or else the list), and the screen to lay it out for.
 type Subject = (Option<Key>, Screen);
 
-/// A thread that reads the store, so that keys work while the store hangs.
+/// A thread that reads the store, so that the keyboard works while the store hangs.
 struct Poller {
     requests: Sender<Subject>,
     answers: Receiver<(Tick, Result<Snapshot, String>)>,

@@ -1,4 +1,4 @@
-//! The caller: this process as others see it, and the jobs around it.
+//! The caller: the identity of this process, and its enclosing jobs.
 
 use std::ffi::OsString;
 use std::fmt::Display;

@@ -17,7 +17,7 @@ use crate::cli::{self, StoreArgs};
 use crate::store::Field;
 use crate::system::files::{expand_home, read_string};
 
-/// The names before the first section. A number is a duration, and may also be a string.
+/// The top-level settings. A number is a duration, and may also be a string.
 const NAMES: &[(&str, ValueType)] = &[
     ("url", ValueType::Text),
     ("user", ValueType::Text),
@@ -40,7 +40,7 @@ const NOT_SECTIONS: &str = "key must be a list of sections: [[key]]";
 #[derive(Clone, Default)]
 pub(crate) struct ConfigFile {
     pub(super) path: PathBuf,
-    /// Where the path comes from.
+    /// The source of the path.
     origin: Option<&'static str>,
     /// The values before the first section.
     entries: Vec<FileEntry>,

@@ -10,7 +10,7 @@
 //! | `mysql_options.rs`, `option_file.rs` | the settings of MySQL's own clients |
 //! | `postgres_options.rs` | those of PostgreSQL's |
 //! | `in_force.rs` | `dblock config show` |
-//! | `caller.rs` | this process, and the jobs around it |
+//! | `caller.rs` | this process, and its enclosing jobs |
 //! | `slips.rs` | warnings about likely mistakes |
 //! | `secret.rs`, `access.rs` | hiding passwords, and file permissions |
 

@@ -71,7 +71,7 @@ fn applies(field: Field, own: &Fields, environment: &Environment) -> bool {
     };
     match field {
         Field::Port => own.get(Field::Host).is_none(),
-        // It would turn off the verification that an authority implies.
+        // It would turn off the verification that a CA implies.
         Field::SslMode => own.get(Field::SslCa).is_none(),
         Field::Password => agrees(Field::Host, "PGHOST") && agrees(Field::User, "PGUSER"),
         _ => true,

@@ -1,4 +1,4 @@
-//! The settings in force.
+//! The effective settings.
 
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ impl Settings {
 }
 
 /// Returns the variables that may contain dblock's credentials, which the job must not get.
-/// That of a database's own clients counts only if dblock uses it; otherwise it is for the job.
+/// `MYSQL_PWD` and `PGPASSWORD` count only if dblock uses them; otherwise they are for the job.
 pub(crate) fn credential_variables(settings: Option<&Settings>) -> &'static [&'static str] {
     let all = &[
         "MYSQL_PWD",
@@ -72,7 +72,7 @@ impl HistoryKeep {
     }
 
     /// Returns the age at which runs delete entries. The default is long because a host
-    /// cannot know what `dblock gc` is told to keep on another.
+    /// cannot know the `--keep` of a `dblock gc` on another host.
     pub(crate) fn for_runs(&self) -> Duration {
         match self {
             Self::Unset => Duration::from_secs(731 * 86_400),

@@ -8,7 +8,7 @@ use super::environment::Environment;
 use crate::cli::Command;
 use crate::store::{Address, Field, Login, Secret};
 
-/// Returns warnings about a command line and the variables around it.
+/// Returns warnings about a command line and its environment.
 pub(crate) fn slips(command: &Command) -> Vec<String> {
     let (Some(store), key) = command.common() else {
         return Vec::new();
@@ -68,7 +68,7 @@ fn variable(name: &str, is_empty: bool) -> Option<String> {
     Some(format!("the variable {name} is ignored: {advice}"))
 }
 
-/// Checks a key or a pattern that may differ from what it looks like.
+/// Checks a key or a pattern for invisible or look-alike characters.
 pub(super) fn lookalike(text: &str) -> Option<String> {
     // Emoji and some scripts need joiners.
     let is_joiner = |c| matches!(c, '\u{200c}' | '\u{200d}' | '\u{fe0f}');

@@ -107,7 +107,7 @@ impl Sources {
         }))
     }
 
-    /// Returns the store that `--local` or the strongest URL names, and fills in its layer.
+    /// Returns the store that `--local` or the highest-priority URL names, and fills in its layer.
     fn address(&self, layer: &mut Layer) -> Result<Option<Sourced<Address>>, ConfigError> {
         if self.args.local {
             let path = self.environment.local_file()?;

@@ -22,7 +22,7 @@ use crate::store::Connected;
 use crate::system::clock::{self, Tick};
 use crate::system::origin;
 
-/// How much to print.
+/// The writer of messages, with its verbosity.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Console {
     /// Do not report a busy key.
@@ -80,7 +80,7 @@ fn up_to(text: &str, limit: usize) -> &str {
 }
 
 impl Console {
-    /// Prints an important line: an error, a warning, an end.
+    /// Prints an important line: an error, a warning or a result.
     pub(crate) fn say(self, line: &dyn Display) {
         write_line("warning", line);
     }
@@ -166,7 +166,7 @@ impl Console {
         };
         match note {
             Note::Renewed(_) | Note::RenewalFailed(_) | Note::Stopping(_) => self.tell(&line),
-            // Trouble that may be transient is not worth a mail.
+            // Trouble that may be transient is not worth an email.
             Note::RenewalsFailing(..) | Note::Recovered if self.mailed => self.tell(&line),
             _ => self.say(&line),
         }

@@ -1,4 +1,4 @@
-//! What is wrong with a key, and what to do now. Pure: every command that reports trouble
+//! The diagnosis of a key, with its remedy. Pure: every command that reports trouble
 //! takes its wording from [`diagnose`].
 
 mod past;
@@ -31,7 +31,7 @@ pub(crate) enum Trouble {
     Failing,
     /// A job is overdue because a person holds or blocks its key.
     Blocked,
-    /// A run or a renewal is late, which may pass by itself.
+    /// A run or a renewal is late, which may resolve itself.
     Late,
 }
 
@@ -63,11 +63,11 @@ impl fmt::Display for Trouble {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Diagnosis {
     pub kind: Trouble,
-    /// What has happened, without the key and the kind.
+    /// A summary of the problem, without the key and the kind.
     pub headline: String,
-    /// What to do now: a command, or a sentence.
+    /// The next step: a command, or a sentence.
     pub step: String,
-    /// What the step does, or where to take it.
+    /// The effect of the step, or the host and user to run it as.
     pub effect: Option<String>,
     /// The command to run afterwards, if the step is a sentence.
     pub then: Option<String>,
@@ -127,9 +127,9 @@ pub(crate) struct Facts<'a> {
     pub now: i64,
 }
 
-/// Returns the trouble of a key, if it has any. An overdue job always has some.
+/// Diagnoses a key. Returns `None` if it is healthy, which an overdue job never is.
 pub(crate) fn diagnose(facts: Facts<'_>) -> Option<Diagnosis> {
-    // What stands in the way now comes before what went wrong earlier.
+    // Current obstacles take priority over past failures.
     facts
         .silent()
         .or_else(|| facts.stuck())
@@ -146,7 +146,7 @@ impl Facts<'_> {
         self.past.usual.or_else(|| self.book?.took())
     }
 
-    /// Returns the last success. A logbook also knows of hosts that write no history.
+    /// Returns the last success. A logbook also covers hosts that write no history.
     pub(super) fn success(&self) -> Option<Success> {
         let recorded = self.past.success.as_ref();
         let noted = self.book.and_then(|book| {
@@ -197,7 +197,7 @@ impl Facts<'_> {
         (!self.book.is_some_and(has_recovered)).then_some(at)
     }
 
-    /// Returns the command that repeats a run. The history does not know `--slots`, and a
+    /// Returns the command that repeats a run. The history does not record `--slots`, and a
     /// run with another number would turn all others away.
     fn rerun(&self, who: &Claimant) -> Option<String> {
         let has_slots = self.past.has_slots || self.rows.iter().any(|row| row.slots > 1);

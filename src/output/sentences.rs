@@ -125,7 +125,7 @@ pub(crate) fn waiting(key: &Key, holders: &[Holder], place: Option<Place>) -> St
     text
 }
 
-/// Says who gets a key once it is free, given the first waiter.
+/// Names the next holder of a key, given the first waiter.
 pub(crate) fn successor(key: &Key, rows: &[Holder], next: Option<&Waiter>) -> String {
     let is_block = |row: &Holder| row.state == State::Blocked && row.grant.key == *key;
     match next {

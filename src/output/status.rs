@@ -43,7 +43,7 @@ pub(crate) struct Overview {
 }
 
 impl Overview {
-    /// Returns every key that has a row, a schedule or a past.
+    /// Returns every key that has a row, a schedule or a history.
     pub(crate) fn keys(&self) -> BTreeSet<&Key> {
         let held = self.rows.iter().map(|row| &row.grant.key);
         let scheduled = self.schedules.iter().map(|book| &book.schedule.key);

@@ -1,4 +1,4 @@
-//! The screen of `status --watch`: what it shows, and what each key does. Pure.
+//! The screen of `status --watch`: layout and key bindings. Pure.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::system::keyboard::Press;
 
 /// Switches to the alternate screen, and hides the cursor.
 pub(crate) const ENTER: &str = "\x1b[?1049h\x1b[?25l";
-/// Undoes [`ENTER`]. The line end is for terminals without an alternate screen.
+/// Undoes [`ENTER`]. The newline is for terminals without an alternate screen.
 pub(crate) const LEAVE: &str = "\n\x1b[?25h\x1b[?1049l";
 
 /// The age at which a snapshot is marked as out of date.
@@ -24,7 +24,7 @@ const PINNED: usize = 2;
 /// Marks a line that continues the one above by wrapping. The sequence has no effect.
 const CONTINUED: &str = "\x1b[m";
 
-/// What was read from the store.
+/// The result of one poll of the store.
 pub(crate) enum Snapshot {
     List(Vec<KeyedLine>),
     Card(Key, String),
@@ -38,7 +38,7 @@ pub(crate) struct WatchView {
     card: Option<OpenCard>,
     /// Whether letters go to the filter.
     typing: bool,
-    /// Why the last snapshot failed.
+    /// The error of the last poll.
     fault: Option<String>,
     /// How far PgUp and PgDn move.
     page: usize,
@@ -58,7 +58,7 @@ impl WatchView {
         self.card.as_ref().map(|card| &card.key)
     }
 
-    /// Takes in a snapshot that began `at`. After a failure, the previous one stays.
+    /// Applies a snapshot requested at `at`. After a failure, the previous one stays.
     pub(crate) fn update(&mut self, snapshot: Result<Snapshot, String>, at: Tick) {
         self.fault = None;
         match snapshot {
@@ -72,7 +72,7 @@ impl WatchView {
         }
     }
 
-    /// Acts on a key. Returns `false` if the user quits.
+    /// Handles a key press. Returns `false` if the user quits.
     pub(crate) fn press(&mut self, press: Press) -> bool {
         use Press::{Backspace, Enter, Escape, Left, Letter, Right};
         let list = &mut self.list;
@@ -189,7 +189,7 @@ pub(crate) fn redrawn(text: &str, screen: Screen) -> String {
 }
 
 /// Breaks a line of a card. A command breaks where the terminal wraps it, because a copy
-/// with a line end in it would run half of the command.
+/// with a newline in it would run half of the command.
 fn folded(line: &str, columns: usize) -> Vec<String> {
     if !line.get(INDENT..).is_some_and(is_command) {
         return wrapped(line, columns, INDENT);

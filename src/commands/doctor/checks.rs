@@ -1,7 +1,7 @@
 //! The checks of `dblock doctor` that apply to every store: clocks, latency,
 //! writable hosts, jobs. Pure functions.
 //!
-//! This module must not know stores, the command line or the time of day.
+//! This module must not depend on stores, the command line or the time of day.
 
 use std::time::Duration;
 

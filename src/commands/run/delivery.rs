@@ -1,4 +1,4 @@
-//! What becomes of captured output once the lock has been released.
+//! Delivery of the job's captured output after the lock has been released.
 
 use std::os::fd::AsFd;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A job under its lease: carries out what [`crate::job::supervisor`] decides.
+//! A job under its lease: executes the actions of [`crate::job::supervisor`].
 
 use std::collections::VecDeque;
 use std::io;
@@ -79,7 +79,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Runs the job and releases the lock. Then come its output, the report and the hook.
+    /// Runs the job and releases the lock. Then handles its output, the report and the hook.
     pub(super) fn run_job(mut self) -> Result<Exit, Error> {
         let (console, epilogue) = (self.kit.console, &self.spec.epilogue);
         let acquired_at = epilogue.report.as_ref().map(|_| output::time_of_day());
@@ -240,7 +240,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Gives the job the terminal if a shell has put dblock into its
-    /// foreground. Returns whether it had.
+    /// foreground. Returns whether the job got it.
     fn hand_terminal_over(&mut self) -> bool {
         let handed_over = match (&self.kit.terminal, self.kit.guard.leader()) {
             (Some(terminal), Some(leader)) => terminal.hand_over(leader),

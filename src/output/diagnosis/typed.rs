@@ -22,7 +22,7 @@ pub(super) fn run_again(key: &Key, job: &str) -> Option<String> {
     run_line(key, job).filter(|_| is_exact(job))
 }
 
-/// Returns what to call a job in a sentence.
+/// Returns a short name for a job, for use in a sentence.
 pub(super) fn name(job: &str) -> &str {
     let is_short = job.len() <= 30 && is_exact(job);
     if is_short { job } else { "the job" }

@@ -27,7 +27,7 @@ const STEPS: [i64; 17] = [
 ];
 const DAY: i64 = 1440;
 
-/// Returns what went wrong, and the chart. `outputs` are the last lines of failed jobs.
+/// Returns the list of problems and the chart. `outputs` are the last lines of failed jobs.
 pub(crate) fn chart(
     timeline: &HistoryChart<'_>,
     seen: &Overview,

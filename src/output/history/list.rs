@@ -59,7 +59,7 @@ impl HistoryTable {
         ]
     }
 
-    /// Makes room for these entries.
+    /// Widens the columns to fit these entries.
     pub(crate) fn measure(&mut self, entries: &[Entry]) {
         let mut widths = self.widest.each_ref().map(|cell| width(cell));
         for entry in entries {
@@ -114,7 +114,7 @@ impl HistoryTable {
         lines.map(quote).collect()
     }
 
-    /// Returns what follows the last page.
+    /// Returns the text after the last page.
     pub(crate) fn end(self) -> &'static str {
         if self.begun {
             ""

@@ -1,4 +1,4 @@
-//! The card of a key: everything known about it, and what to do now.
+//! The card, or detail view, of a key: its holders, waiters, runs and diagnosis.
 
 use super::Overview;
 use crate::lock::{Holder, Key, Kind, State};
@@ -152,7 +152,7 @@ impl Card {
         }
     }
 
-    /// Adds who is waiting, and how many attempts gave up.
+    /// Adds the waiters and the number of skipped attempts.
     fn queue(&mut self, facts: Facts<'_>, skipped: Option<&u64>) {
         let first = facts.waiters.iter().take(3);
         let names =

@@ -1,5 +1,5 @@
-//! The list of `dblock status`. A terminal gets one screen: trouble, then what runs, then
-//! what is idle. A pipe gets every lock in one table.
+//! The list of `dblock status`. A terminal gets one screen: keys in trouble, then busy keys,
+//! then idle ones. A pipe gets every lock in one table.
 
 use super::Overview;
 use super::card::short_cards;
