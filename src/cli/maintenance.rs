@@ -136,7 +136,7 @@ pub struct ConfigArgs {
 
 #[derive(Debug, Subcommand)]
 pub enum ConfigCommand {
-    /// Show the settings in force and their sources
+    /// Show the effective settings and their sources
     ///
     /// Prints no secrets and connects to no server.
     Show(ConfigShowArgs),

@@ -1,4 +1,4 @@
-//! The settings in force and their sources, for `dblock config show`.
+//! The effective settings and their sources, for `dblock config show`.
 
 use std::time::Duration;
 
