@@ -19,10 +19,10 @@ pub enum Error {
     /// The configuration is invalid or names no store.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The text is not a key.
+    /// The key is invalid.
     #[error(transparent)]
     Key(#[from] KeyError),
-    /// The duration is not a TTL.
+    /// The TTL is out of range.
     #[error(transparent)]
     Ttl(#[from] TtlError),
     /// [`Lock::stop_within`](super::Lock::stop_within) is too long for the TTL. Holds the
@@ -86,7 +86,7 @@ impl<T> Attempt<T> {
     }
 }
 
-/// Returns the answer for a request that was not granted.
+/// Converts a refusal to the library's result.
 pub(super) fn refused<T>(refusal: Refusal) -> Result<Attempt<T>, Error> {
     match refusal {
         Refusal::Busy(holders) | Refusal::Excused(_, holders) => Ok(Attempt::Busy(holders)),

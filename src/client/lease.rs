@@ -26,11 +26,11 @@ const SLACK: Duration = Duration::from_secs(1);
 /// The current state of a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// It is held.
+    /// The lease is held.
     Held,
-    /// It is lost for good: stop the work.
+    /// The lease is permanently lost: stop the work.
     Lost(Loss),
-    /// It has been released, or is being released.
+    /// The lease has been released, or is being released.
     Released,
 }
 
@@ -38,10 +38,10 @@ pub enum Standing {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum Ended {
-    /// It was held to the end.
+    /// The lease was held until its release.
     Released,
-    /// It had already been lost. Unless the work stopped within [`Lease::time_left`], it may
-    /// have overlapped with another holder's.
+    /// The lease had already been lost. Unless the work stopped within [`Lease::time_left`], it
+    /// may have overlapped with another holder's.
     Lost(Loss),
 }
 
@@ -82,7 +82,7 @@ struct Shared {
     grant: Grant,
     call_limit: Duration,
     machine: Mutex<HeldLease>,
-    /// Notified after each change of the machine.
+    /// Notified after each state change.
     changed: Condvar,
     /// Wakes the renewing thread.
     bell: EventFd,

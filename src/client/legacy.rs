@@ -1,12 +1,12 @@
-//! [`obtain`] and the types of its arguments, as the first release had them. The crate's
-//! root exports these modules under their old paths. Nothing in dblock uses them.
+//! [`obtain`] and the types of its arguments, kept for compatibility with the first release. The
+//! crate's root exports these modules under their old paths. Nothing in dblock uses them.
 
 use std::io;
 
 use crate::lease::acquire::{self, Granted, Refusal};
 use crate::lease::obtain::Surroundings;
 
-/// The request and the answer of `obtain`.
+/// The request and result types of `obtain`.
 pub mod acquisition {
     use std::time::Duration;
 
@@ -49,7 +49,7 @@ pub mod inbox {
             Ok(Self(Cell::new(Some(relay))))
         }
 
-        /// Returns one that leaves signals to the program.
+        /// Returns an inbox that leaves signal handling to the program.
         pub fn without_signals() -> io::Result<Self> {
             Ok(Self(Cell::new(None)))
         }
@@ -81,11 +81,11 @@ pub mod keeper {
     }
 }
 
-/// Acquires a lock, or returns why not.
+/// Acquires a lock, or returns the reason for the refusal.
 ///
 /// # Errors
 ///
-/// Returns an error if the system cannot wait.
+/// Returns an error if polling for events fails.
 #[deprecated(
     since = "0.2.0",
     note = "use `Lock::acquire` or `Lock::acquire_by_hand`"

@@ -1,6 +1,5 @@
 //! Distributed locks for Rust programs, in MySQL or MariaDB, PostgreSQL, SQLite, Redis, etcd or
-//! ZooKeeper.
-//! [`Client::open`] lists the URLs.
+//! ZooKeeper. [`Client::open`] lists the URLs.
 //!
 //! All calls block. The library installs no signal handlers, starts no processes and prints
 //! nothing. Each [`Lease`] runs two threads, with all signals blocked.
@@ -228,7 +227,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`Error::Key`] if the text is not a key.
+    /// [`Error::Key`] if the key is invalid.
     pub fn lock(&self, key: impl Into<String>) -> Result<Lock, Error> {
         Ok(Lock {
             client: self.clone(),
@@ -282,7 +281,7 @@ impl Client {
         })
     }
 
-    /// Returns the answer, and when the request was sent.
+    /// Renews a lease, and returns the request's send time along with the response.
     fn renew_sent(&self, grant: &Grant, ttl: Ttl) -> Result<(Tick, Renewed), Error> {
         let mut store = self.store();
         Ok(retry::retry_until(self.connect_timeout, |_| {
@@ -388,13 +387,13 @@ impl Lock {
         self
     }
 
-    /// Sets a text that `dblock status` shows, cut to 255 characters.
+    /// Sets the note shown by `dblock status`, truncated to 255 characters.
     pub fn note(mut self, text: impl Into<String>) -> Self {
         self.note = Some(text.into());
         self
     }
 
-    /// Lets another thread end the wait.
+    /// Lets another thread cancel the wait.
     pub fn cancel_by(mut self, handle: &CancelHandle) -> Self {
         self.cancel = Some(handle.clone());
         self

@@ -3,16 +3,16 @@
 //! The process that owns a [`Job`] is its parent and a subreaper (prctl(2),
 //! PR_SET_CHILD_SUBREAPER): whatever the job leaves behind becomes its child.
 //!
-//! The group's number is the pid of its first process, and stays reserved until that
-//! process is reaped. So the first process is reaped last, after all other members of
-//! the group are gone: no signal can reach an unrelated process with the same number.
+//! The group id is the pid of its first process, and stays reserved until that process is reaped.
+//! So the first process is reaped last, after all other members of the group are gone: no signal
+//! can reach an unrelated process with the same number.
 //!
-//! The exception is a pid namespace that the job has joined (`nsenter -p`): its orphans go
-//! to its own init, past every subreaper. Members of the group show there once the first
-//! process is reaped, and are signalled through a `PinnedGroup`. Other processes are
-//! remembered before their parents are signalled.
+//! The exception is a pid namespace that the job has joined (`nsenter -p`): its orphans go to its
+//! own init, past every subreaper. Group members there become visible once the first process is
+//! reaped, and are signalled through a `PinnedGroup`. Other processes are remembered before their
+//! parents are signalled.
 //!
-//! This module must not know leases.
+//! This module must not depend on leases.
 
 mod launch;
 
@@ -39,12 +39,11 @@ pub enum Change {
     Stopped(Option<i32>),
     /// Its first process was continued.
     Continued,
-    /// The keyboard sent it the signal that killed it.
+    /// It was killed by this signal from the keyboard.
     Interrupted(i32),
     /// Its first process ended.
     Ended(Ended),
-    /// Nobody is left: no member of its group or, after the tree was terminated or
-    /// killed, no process of the whole tree.
+    /// No process is left in its group or, if the tree was terminated or killed, in the tree.
     Gone,
 }
 
@@ -55,7 +54,7 @@ pub struct Job {
     /// Exists while the first process lives, if there is a terminal.
     witness: Option<Witness>,
     ended: Option<Ended>,
-    /// Whether the first process is reaped, so that its pid may be a stranger's.
+    /// Whether the first process is reaped, so that its pid may have been reused.
     reaped: bool,
     /// Signals the group from then on.
     pinned: Option<PinnedGroup>,
@@ -79,15 +78,14 @@ impl Job {
     ///
     /// # Errors
     ///
-    /// Returns what is wrong with the command, or that it is too late.
+    /// Fails if the command cannot be started or the deadline has passed.
     pub fn start(
         spec: &JobSpec,
         set: &[(String, String)],
         deadline: Tick,
     ) -> Result<Self, StartFault> {
         let terminal = Terminal::open();
-        // Without a witness, the processes around dblock miss the keyboard's signals,
-        // but nothing worse happens.
+        // Not fatal: without a witness, dblock's process group only misses keyboard signals.
         let witness = terminal.as_ref().and_then(|_| Witness::fork().ok());
         Ok(Self {
             leader: launch::start(spec, set, deadline, terminal, witness.as_ref())?,
@@ -102,15 +100,15 @@ impl Job {
         })
     }
 
-    /// Returns the first process, whose pid is the number of the group.
+    /// Returns the first process, whose pid is the process group id.
     #[must_use]
     pub fn leader(&self) -> Pid {
         self.leader
     }
 
-    /// Forwards a signal. A request to end goes to every process of the tree, a
-    /// signal that a terminal would send goes to the whole group, and any other
-    /// signal goes to the first process.
+    /// Forwards a signal. A termination signal goes to every process of the tree, a signal that a
+    /// terminal would send goes to the whole group, and any other signal goes to the first
+    /// process.
     pub fn forward(&mut self, sig: Sig) {
         match sig {
             _ if self.gone => {}
@@ -146,8 +144,8 @@ impl Job {
         self.wake(Scope::Tree);
     }
 
-    /// Returns the processes of the tree, and remembers those that would drop out of it
-    /// with the end of their parents.
+    /// Returns the processes of the tree, and remembers those that would drop out of it when
+    /// their parents exit.
     pub(crate) fn survey(&mut self) -> Vec<Entry> {
         let tree = self.tree();
         self.foreign = processes::in_other_namespaces(&tree);
@@ -186,8 +184,8 @@ impl Job {
         }
     }
 
-    /// Returns whether nobody is left to wait for: no member of the group or, after
-    /// the tree was terminated, no process of the tree.
+    /// Returns whether no process is left to wait for: no member of the group or, after the tree
+    /// was terminated, no process of the tree.
     #[must_use]
     pub fn is_over(&self) -> bool {
         if self.whole && !processes::families(&self.foreign).is_empty() {
@@ -196,7 +194,7 @@ impl Job {
         !processes::has_living_child(None) || (!self.whole && self.group_is_empty())
     }
 
-    /// Returns the processes that keep the job from being over.
+    /// Returns the processes that the job is still waiting for.
     #[must_use]
     pub fn survivors(&self) -> Vec<Pid> {
         if self.gone {
@@ -214,13 +212,12 @@ impl Job {
         entries.iter().map(|entry| entry.pid).collect()
     }
 
-    /// Returns the changes since the last call. Call it after SIGCHLD, and also now
-    /// and then once the first process has ended, because this process does not learn
-    /// of every other end.
+    /// Returns the changes since the last call. Call it after SIGCHLD, and periodically once the
+    /// first process has exited, because not every later exit raises SIGCHLD here.
     ///
     /// # Errors
     ///
-    /// Returns an error if the system does not answer.
+    /// Returns the error of waitid(2).
     pub fn changes(&mut self) -> io::Result<Vec<Change>> {
         let mut changes = Vec::new();
         if self.gone {
@@ -255,7 +252,7 @@ impl Job {
         // Whatever fails from here on, the changes so far are reported.
         let is_over = self.ended.is_some() && self.is_over();
         if is_over && !self.reaped {
-            // Before another process can get its pid.
+            // Pin the group before its id can be reused.
             self.pinned = PinnedGroup::new(self.leader).ok();
             self.reaped = true;
             processes::reap(self.leader);
@@ -299,8 +296,7 @@ impl Job {
         !orphans() && (0..2).all(|_| processes::members(self.leader).is_empty() && !orphans())
     }
 
-    /// Returns the children that are reaped separately, so that nobody else gets
-    /// their pids before.
+    /// Returns the children that are reaped separately, to keep their pids reserved.
     fn own_children(&self) -> Vec<Pid> {
         let witness = self.witness.as_ref().map(|witness| witness.pid);
         let leader = (!self.reaped).then_some(self.leader);

@@ -1,17 +1,16 @@
 //! The lease file: a small file in memory through which a job can check its lease.
 //! The job reads it as `/proc/PID/fd/N`.
 //!
-//! It is in no directory, so nothing can be left behind: it disappears with dblock,
-//! however dblock ends, and the job inherits no descriptor of it. Each change is a
-//! new, sealed file that replaces the previous one in one step (dup3(2)): nobody ever
-//! reads half of a change, and nobody can write to it.
+//! It is in no directory, so nothing can be left behind: it disappears with dblock, however
+//! dblock ends, and the job inherits no descriptor of it. Each change is a new, sealed file that
+//! replaces the previous one atomically (dup3(2)): readers never see a partial update, and cannot
+//! write to it.
 //!
-//! The file contains the moment until which the lease is held, on the boot-time
-//! clock, and a reader compares. So if dblock is stopped or stuck, the lease in the
-//! file expires by itself. A reader may get a "no" too early, but never a "yes" too
-//! late.
+//! The file contains the lease's expiry on the boot-time clock, which readers compare with the
+//! current time. If dblock is stopped or stuck, the lease in the file expires by itself. A reader
+//! may get a "no" too early, but never a "yes" too late.
 //!
-//! This module must not know processes or stores.
+//! This module must not depend on processes or stores.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Read as _, Write as _};
@@ -58,8 +57,7 @@ pub(crate) struct LeaseFacts {
 }
 
 impl LeaseFacts {
-    /// Returns the text of the file: a name and a value on each line. No key contains
-    /// a line end.
+    /// Returns the text of the file: a name and a value on each line. No key contains a newline.
     fn text(&self, standing: JobLease) -> String {
         let (state, expires) = match standing {
             JobLease::Held(expires) => ("held", expires),
@@ -118,8 +116,7 @@ impl LeaseFacts {
 /// The file, on dblock's side.
 #[derive(Debug)]
 pub(crate) struct LeaseFile {
-    /// Closed if a change could not be published, because nobody may read the old
-    /// state then.
+    /// Closed if an update could not be published, so that the stale state cannot be read.
     file: Option<OwnedFd>,
     place: LeaseFileLocation,
     published: Option<JobLease>,
@@ -165,14 +162,13 @@ impl LeaseFile {
         if new.is_ok_and(|new| dup3(&new, file, OFlag::O_CLOEXEC).is_ok()) {
             self.published = Some(standing);
         } else if !matches!(standing, JobLease::Held(_)) {
-            // The old file says that the lease is held. Its deadline expires by
-            // itself, but nobody may believe it until then.
+            // Withdraw the old file, which would show the lease as held until it expires.
             self.file = None;
         }
     }
 }
 
-/// Returns a new file in memory with this text, which nobody can change.
+/// Creates a sealed, read-only memfd containing `text`.
 fn sealed(text: &str) -> io::Result<OwnedFd> {
     let flags = MFdFlags::MFD_CLOEXEC | MFdFlags::MFD_ALLOW_SEALING;
     let mut file = fs::File::from(memfd_create(NAME, flags)?);
@@ -191,7 +187,7 @@ pub(crate) struct LeaseFileLocation {
     pub pid: Pid,
     /// Its descriptor of the file.
     pub descriptor: i32,
-    /// The namespaces in which the pid and the file's moments are valid.
+    /// The namespaces in which the pid and the file's timestamps are valid.
     pub namespaces: Namespaces,
 }
 
@@ -214,14 +210,14 @@ impl Namespaces {
     }
 }
 
-/// The state in a lease's file.
+/// The result of reading a lease file.
 #[derive(Debug)]
 pub(crate) enum Reading {
     /// The lease is held, for this long at least.
     Held(LeaseFacts, Duration),
     /// The lease is not held.
     Not(NotHeld),
-    /// Nothing is known, for this reason.
+    /// The file could not be read, for this reason.
     Unreadable(String),
 }
 

@@ -9,23 +9,23 @@ use crate::system::clock::Tick;
 use crate::system::processes::Ended;
 use crate::system::signals::Sig;
 
-/// Why a job did not start.
+/// A failure to start a job.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct StartFault {
-    /// What is at fault.
+    /// The cause.
     pub kind: Unstarted,
     /// The message, which names the command.
     pub text: String,
 }
 
-/// What is at fault if a job does not start.
+/// The cause of a failure to start a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Unstarted {
     /// The command does not exist.
     NotFound,
     /// The command cannot be executed.
     NotExecutable,
-    /// The system has no free process, or the guard has died.
+    /// The system is out of processes, or the guard has died.
     NoProcess,
     /// The deadline had passed, because the machine was suspended or stuck.
     TooLate,
@@ -36,8 +36,8 @@ pub enum Unstarted {
 pub enum Outcome {
     /// The job ended by itself, or by a signal that dblock forwarded.
     Ended(Ended),
-    /// The lease was lost, and the job was stopped. There is no end if one of its
-    /// processes could not be killed.
+    /// The lease was lost, and the job was stopped. The status is `None` if one of its processes
+    /// could not be killed.
     Lost(Loss, Option<Ended>),
     /// The job exceeded its time limit, and was stopped.
     Timeout(Ended),
@@ -45,7 +45,7 @@ pub enum Outcome {
     NotStarted(StartFault),
     /// A signal came before the job was started.
     Interrupted(Sig),
-    /// The job is gone, but nobody saw how it ended.
+    /// The job is gone, but its exit status is unknown.
     Unseen,
     /// The lease could not be confirmed, so the job was not started.
     Unproven(String),
@@ -103,7 +103,7 @@ impl Accepted {
     }
 }
 
-/// What the job may assume about its lease.
+/// The lease state that is published to the job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum JobLease {
     /// It is held at least until this moment, whatever happens to dblock.

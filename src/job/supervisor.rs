@@ -1,15 +1,15 @@
 //! The state machine of a run, from the grant to the end. Pure.
 //!
-//! It receives events, each with its moment on the boot-time clock, and returns the
-//! actions to carry out. It does no I/O, starts nothing and reads no clock;
-//! `commands/run/runner.rs` carries out the actions. Whatever the events and their order:
+//! It receives events, timestamped on the boot-time clock, and returns the actions to carry out.
+//! It does no I/O, starts nothing and reads no clock; `commands/run/runner.rs` carries out the
+//! actions. Whatever the events and their order:
 //!
 //! - The job starts only on a lease with more than half of its TTL left.
-//! - The job is terminated, and then killed, at the moments of
+//! - The job is terminated, and then killed, at the deadlines of
 //!   [`Timeline`](crate::lease::Timeline), whether the store answers or not.
 //! - The lease is released only after the last process of the job is gone.
 //! - Nothing is sent to the job after that.
-//! - It finishes once.
+//! - It finishes exactly once.
 
 mod vocabulary;
 
@@ -42,19 +42,18 @@ struct Stopping {
     reported: bool,
 }
 
-/// Pause between kills while something is left, at first and later.
+/// The interval between kills while processes remain: initially, and after [`ABANDON_AFTER`].
 const KILL_AGAIN: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 /// How long after the first SIGKILL to report the survivors.
 const REPORT_SURVIVORS_AFTER: Duration = Duration::from_secs(1);
 /// How long after the first SIGKILL a lost run ends, even with survivors, because
 /// there is no lease left to keep for them.
 const ABANDON_AFTER: Duration = Duration::from_secs(5);
-/// A deadline for processes that nobody waits for any more.
+/// The guard's deadline for processes that are left running.
 const A_DAY: Duration = Duration::from_secs(86_400);
 /// How long a forwarded stop signal may take to stop the job.
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long after the end of the job's first process to report those that hold the
-/// lock.
+/// How long after the job's first process exits to report leftovers that still hold the lock.
 const REPORT_LEFTOVERS_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Hash)]
@@ -64,7 +63,7 @@ enum RunPhase {
     /// The job is starting or running.
     Running,
     Stopping(Stopping),
-    /// The job is gone or was never there, and the lease is being released.
+    /// The job has ended or never started, and the lease is being released.
     Over(Outcome),
     Done,
 }
@@ -79,7 +78,7 @@ pub(crate) struct Supervisor {
     ended: Option<Ended>,
     /// When to report the processes that hold the lock.
     report_at: Option<Tick>,
-    /// The terminal has stopped the job, and so dblock.
+    /// Whether the terminal has stopped the job, and dblock with it.
     suspended: bool,
     /// The keyboard's signal that ended the job.
     interrupted: Option<i32>,
@@ -158,8 +157,8 @@ impl Supervisor {
 
     /// Handles all events of one wake-up, and returns the actions to carry out.
     ///
-    /// The clock comes last: if dblock was stopped, it reads the guard's reports long
-    /// after the events, and late news of the job's end is no loss.
+    /// The clock comes last: if dblock was stopped, it reads the guard's reports long after the
+    /// events, and a late report of the job's exit must not count as a loss.
     #[must_use]
     pub(crate) fn handle_all(&mut self, events: Vec<Event>, now: Tick) -> Vec<Action> {
         let mut actions = Vec::new();
@@ -203,7 +202,7 @@ impl Supervisor {
             Event::JobLeft => self.left(now, actions),
             Event::GuardExpired => {
                 self.lease.lose(Loss::Late(self.lease.last_error()));
-                // At once, or the end of the job in the same batch would pass as its own.
+                // Handle it now, or an exit in the same batch would look like a normal one.
                 if let Some(loss) = self.lease.loss(now).cloned() {
                     self.lost(loss, now, actions);
                 }
@@ -214,8 +213,8 @@ impl Supervisor {
         }
     }
 
-    /// A job that somebody has paused does not concern the terminal, and keeps its
-    /// lease until it is continued.
+    /// Handles a stopped job. If another process paused it, the terminal is not involved, and the
+    /// job keeps its lease until it is continued.
     fn stopped(&mut self, by_terminal: Option<i32>, now: Tick, actions: &mut Vec<Action>) {
         let forwarded = self.stop_forwarded_at.take();
         let RunPhase::Running = self.phase else {
@@ -223,7 +222,7 @@ impl Supervisor {
         };
         let action = match by_terminal {
             Some(number) => Action::StopGroup(number),
-            // Whoever stopped dblock alone means dblock alone.
+            // A stop sent only to dblock must not stop the rest of its group.
             None if forwarded.is_some_and(|then| now - then < STOP_TIMEOUT) => Action::StopSelf,
             None => return,
         };
@@ -252,7 +251,7 @@ impl Supervisor {
                     self.stop_forwarded_at = Some(now);
                 }
             }
-            // A lease may last for days.
+            // Let the signal cut the retries short, because a lease may last for days.
             RunPhase::Over(_) if sig.asks_to_stop() => self.lease.retry_until_expiry(false),
             RunPhase::Waiting | RunPhase::Over(_) | RunPhase::Done => {}
         }
@@ -345,7 +344,7 @@ impl Supervisor {
                 self.begin_stop(StopReason::Leftovers, now + self.plan.lease.line.grace());
             }
             Leftovers::Leave => {
-                // They are on their own, however long the release takes.
+                // The guard must not kill them, however long the release takes.
                 actions.push(Action::Extend(now + A_DAY));
                 self.gone(now);
             }
@@ -391,7 +390,7 @@ impl Supervisor {
         self.plan.runs_once && (succeeded || self.plan.accepted.contains(outcome))
     }
 
-    /// Carries out what is due.
+    /// Appends the actions whose deadlines have passed.
     fn check_deadlines(&mut self, now: Tick, actions: &mut Vec<Action>) {
         match &self.phase {
             RunPhase::Waiting => {
@@ -479,7 +478,7 @@ impl Supervisor {
                 actions.push(Action::Say(Note::NotReleased(why.to_string(), left)));
             }
         }
-        // Those around dblock were not in the terminal's foreground.
+        // The rest of dblock's process group was in the background, and missed the signal.
         if let Outcome::Ended(Ended::Signaled(number)) = outcome
             && self.interrupted == Some(number)
         {

@@ -1,13 +1,11 @@
 //! The witness: a small process in the job's group that distinguishes signals from
 //! the keyboard from all others.
 //!
-//! The keyboard sends its signals to every process in the terminal's foreground. The
-//! job is there, in a process group of its own, but the processes around dblock are
-//! not, so dblock passes these signals on to them. It must not pass on any others: if
-//! somebody pauses a job, or interrupts it with `kill -INT`, that does not concern
-//! them. The way in which a process was stopped or ended does not show who sent the
-//! signal. The kernel tells only the receiver (sigaction(2), `si_code`). So a small
-//! process in the job's group does nothing but record its signals.
+//! Keyboard signals go to the terminal's foreground process group. That is the job's group, so
+//! dblock forwards them to the processes in its own. It must not forward other signals: pausing
+//! the job or running `kill -INT` on it should affect only the job. A wait status does not
+//! identify the sender, which the kernel reveals only to the receiver (sigaction(2), `si_code`).
+//! The witness therefore joins the job's group and records the signals that it receives.
 //!
 //! This module must not decide anything.
 
@@ -27,13 +25,12 @@ use crate::system::clock;
 use crate::system::fork::{self, Channel};
 use crate::system::processes::Entry;
 
-/// The signals with which a terminal stops its users, and those with which it
-/// interrupts them.
+/// The terminal's stop signals and interrupt signals.
 const STOPS: [Signal; 3] = [Signal::SIGTSTP, Signal::SIGTTIN, Signal::SIGTTOU];
 const INTERRUPTS: [Signal; 2] = [Signal::SIGINT, Signal::SIGQUIT];
 
-/// Pause between two checks whether an answer can still come, and their number. The
-/// witness has nothing else to do, so this is only for a machine without a free processor.
+/// The interval and number of polls for a reply. The witness is otherwise idle, so these matter
+/// only on an overloaded machine.
 const CHECK_AGAIN: Duration = Duration::from_millis(10);
 const CHECKS: u32 = 60;
 
@@ -42,7 +39,7 @@ const CHECKS: u32 = 60;
 pub(super) struct Witness {
     pub(super) pid: Pid,
     channel: Arc<Channel>,
-    /// Recorded signals that nobody has asked for yet.
+    /// Recorded signals that have not been consumed yet.
     seen: BTreeSet<i32>,
 }
 
@@ -55,8 +52,8 @@ impl Witness {
         Ok(Self { pid, channel, seen })
     }
 
-    /// Returns a function that takes the witness into the group that its caller leads. The
-    /// job calls it before exec, so that no signal is missed.
+    /// Returns a function that moves the witness into the caller's process group. The job calls
+    /// it before exec, so that no signal is missed.
     pub(super) fn invitation(&self) -> impl Fn() + use<> {
         let channel = Arc::clone(&self.channel);
         move || drop(exchange(&channel, Some(getpid()), || false))
@@ -111,7 +108,7 @@ impl Drop for Witness {
 /// last call, or `None` if no answer can be expected.
 fn exchange(channel: &Channel, group: Option<Pid>, give_up: impl Fn() -> bool) -> Option<Vec<i32>> {
     let receive = || channel.receive::<Vec<i32>>().ok()?;
-    // Late answers to earlier questions.
+    // Late replies to earlier requests.
     let late = std::iter::from_fn(receive).flatten().collect();
     channel.send(&group.map(Pid::as_raw)).then_some(())?;
     for _ in 0..CHECKS {
@@ -124,7 +121,7 @@ fn exchange(channel: &Channel, group: Option<Pid>, give_up: impl Fn() -> bool) -
     None
 }
 
-/// The witness itself: answers until the other end is closed.
+/// The witness's main loop: replies to requests until the channel closes.
 fn listen(channel: &Channel) -> io::Result<()> {
     // The inherited descriptors belong to the job or the guard, and somebody may wait
     // until the last copy is closed.
@@ -134,7 +131,7 @@ fn listen(channel: &Channel) -> io::Result<()> {
     let mut seen = BTreeSet::new();
     loop {
         clock::await_readable(&[signals.as_fd(), channel.as_fd()], Duration::MAX)?;
-        // First, so that the answer has every signal from before the question.
+        // Read the request first, so that the reply includes every signal that preceded it.
         let question = channel.receive::<Option<i32>>();
         while let Some(info) = signals.read_signal()? {
             seen.extend(is_from_terminal(&info).then_some(info.ssi_signo));

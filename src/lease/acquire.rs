@@ -20,52 +20,51 @@ pub(crate) use chance::Chance;
 pub(crate) use wanted::Wanted;
 pub use wanted::{Granted, Patience, Refusal};
 
-/// What happened.
+/// An input to the state machine.
 #[derive(Debug)]
 pub(crate) enum AcquireEvent {
     /// A signal that ends dblock.
     Signal(Sig),
-    /// The answer to a call that was sent at this moment.
+    /// A call's send time and its response.
     Answer(Tick, Reply),
-    /// The moment of [`Acquisition::wake_at`] may have come.
+    /// The time given by [`Acquisition::wake_at`] may have been reached.
     Timer,
 }
 
-/// What to do next.
+/// An instruction to the event loop.
 #[derive(Debug)]
 pub(crate) enum Step {
     /// Make this call, and report the answer.
     Ask(Call),
     /// Abort the current call; its answer still arrives.
     Cancel,
-    /// Nothing, until something happens or [`Acquisition::wake_at`] comes.
+    /// Wait for an event, or until [`Acquisition::wake_at`].
     Wait,
     /// The lease is granted.
     Granted(Granted),
-    /// It ends without a lease.
+    /// The acquisition has ended without a lease.
     End(Refusal),
 }
 
-/// How long a call may still take after a signal, or after the time for
-/// waiting is over: long enough to learn of a grant and give it back.
+/// Extra time for a call after a signal or a timeout: enough to receive a grant and release it.
 const FINAL_WAIT: Duration = Duration::from_secs(1);
 
 /// How many attempts with an unknown outcome are remembered during a long outage. The row
 /// of an older one expires by itself.
 const FORMER_MAX: usize = 100;
 
-/// The state of the attempt.
+/// The state of a lock acquisition.
 #[derive(Clone, Debug, Hash)]
 pub struct Acquisition {
     wanted: Wanted,
     started: Tick,
-    /// When the last attempt at the key was made.
+    /// When the last acquire request was made.
     asked: Tick,
-    /// When the key's rows were last asked for.
+    /// When the key's rows were last requested.
     rows_at: Tick,
     chance: Chance,
     activity: Activity,
-    /// Pauses made so far on a busy key, and on errors since the last answer.
+    /// Backoff counters: polls of a busy key, and errors since the last response.
     polls: u32,
     failures: u32,
     /// Consecutive refusals after which the key turned out to be free.
@@ -78,7 +77,7 @@ pub struct Acquisition {
     had_stale_grant: bool,
     last_error: Option<StoreError>,
     holders: Vec<Holder>,
-    /// When the server that was first found settling will grant again.
+    /// When the store will grant again, as estimated when it was first seen settling.
     settled: Option<Tick>,
     /// The latest attempts, and those that may have left a row.
     tried: Vec<Owner>,
@@ -95,7 +94,7 @@ pub struct Acquisition {
     aborted: Option<AbortReason>,
 }
 
-/// What a scheduled job has found, and cannot judge without its logbook.
+/// An intermediate result that a scheduled job must check against its logbook.
 #[derive(Clone, Debug, Hash)]
 enum Pending {
     /// A grant, and when its request was sent.
@@ -104,28 +103,27 @@ enum Pending {
     Rows(Vec<Holder>),
 }
 
-/// Why the current call is the last one.
+/// The reason for giving up after the current call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum AbortReason {
-    /// A signal came.
+    /// A signal arrived.
     Signal(Sig),
-    /// It takes too long.
+    /// The call timed out.
     Late,
 }
 
 #[derive(Clone, Debug, Hash)]
 enum Activity {
-    /// A call was sent and must be answered by the given moment.
+    /// A call is in flight, and times out at `give_up`.
     Asking {
         give_up: Option<Tick>,
         owner: Option<Owner>,
     },
-    /// Nothing is under way until the moment, when `then` follows.
+    /// Sleeping before the next call.
     Pausing { until: Tick, then: NextCall },
-    /// A grant that must not be used is being given back; these rows stand
-    /// beside it.
+    /// Releasing a contested grant. `rows` are the key's other rows.
     Releasing { owner: Owner, rows: Vec<Holder> },
-    /// The last call, which removes what was left.
+    /// Removing leftover rows before giving up.
     CleaningUp {
         give_up: Tick,
         call: Box<Call>,
@@ -201,7 +199,7 @@ impl Acquisition {
         matches!(self.activity, Activity::Asking { owner: Some(_), .. }).then_some(self.asked)
     }
 
-    /// Returns when the machine needs the timer.
+    /// Returns the next timer deadline.
     #[must_use]
     pub fn wake_at(&self) -> Option<Tick> {
         match &self.activity {
@@ -256,8 +254,8 @@ impl Acquisition {
                 refusal,
                 ..
             } => {
-                // The connection may break just then, not least because the previous call was
-                // aborted, and a cluster may refuse a write.
+                // Retry: the connection may break, especially after a cancelled call, and a
+                // cluster may refuse a write.
                 if let Reply::Released(Err(error)) | Reply::Forgot(Err(error)) = reply
                     && error.may_pass()
                     && *retries > 0
@@ -279,7 +277,7 @@ impl Acquisition {
         match reply {
             Reply::Acquired(Ok(Acquired::Granted(grant))) => match self.aborted {
                 None if self.wanted.due.is_some() => {
-                    // Until the logbook has answered, every way out removes the grant.
+                    // Until the logbook has been read, every exit path must remove the grant.
                     self.former.push(grant.owner.clone());
                     self.read_logbook(Pending::Grant(grant, sent), now)
                 }
@@ -326,7 +324,7 @@ impl Acquisition {
     }
 
     fn granted(&mut self, grant: Grant, sent: Tick, now: Tick) -> Step {
-        // Too little is left to confirm the lease. That may be due to a pause or a slow
+        // Too little time is left to confirm the lease. That may be due to a pause or a slow
         // login, so a second attempt is worth it.
         if now - sent >= self.wanted.ttl.get() * 3 / 4 && !self.had_stale_grant {
             (self.had_stale_grant, self.answered, self.yields) = (true, true, false);
@@ -341,7 +339,7 @@ impl Acquisition {
         })
     }
 
-    /// Ends because of these rows, unless they mean something else to a scheduled job.
+    /// Gives up because the key is busy. A scheduled job checks its logbook first.
     fn refused_by(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
         match self.wanted.due {
             Some(_) => self.read_logbook(Pending::Rows(rows), now),
@@ -465,14 +463,14 @@ impl Acquisition {
         self.ask(Call::Look(self.wanted.key.clone()), now)
     }
 
-    /// Decides what follows from a key's rows; `others_first` if others wait
-    /// for what may be free.
+    /// Chooses the next step from a key's rows. With `others_first`, any free slot is left to
+    /// earlier waiters.
     fn handle_rows(&mut self, holders: Vec<Holder>, others_first: bool, now: Tick) -> Step {
         self.answered = true;
         self.seen = true;
         self.failures = 0;
         self.last_error = None;
-        // The copy of an attempt may be granted long after the attempt was answered.
+        // A duplicated request may be granted long after the original was answered.
         for owner in holders.iter().map(|row| &row.grant.owner) {
             if self.tried.contains(owner) && !self.former.contains(owner) {
                 self.former.push(owner.clone());
@@ -498,7 +496,7 @@ impl Acquisition {
         let own_leftover = taken
             .iter()
             .any(|row| self.former.contains(&row.grant.owner));
-        // Nobody, or only an earlier attempt of ours, stands in the way.
+        // Retry if a slot is free, or if one of our own earlier attempts occupies one.
         let free = self
             .chance
             .free_slot(&self.wanted, &taken)
@@ -515,7 +513,7 @@ impl Acquisition {
             return self.pause(self.vanished, now);
         }
         self.vanished = 0;
-        // The holders of other slots do not stand in the way of a fixed one.
+        // With a fixed slot, the holders of other slots are irrelevant.
         if let Some(slot) = self.wanted.slot {
             taken.retain(|row| row.state == State::Blocked || row.grant.slot == slot);
         }

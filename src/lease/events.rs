@@ -1,5 +1,5 @@
-//! The event queue of a running dblock: signals, answers of the store, and a timer on
-//! the boot-time clock.
+//! The event queue of a running dblock: signals, store responses, and a timer on the boot-time
+//! clock.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -17,12 +17,13 @@ use crate::system::clock::{self, Tick, Timer};
 use crate::system::doorbell::Doorbell;
 use crate::system::signals::{Relay, Sig};
 
-/// Something that happened.
+/// An event delivered to the main loop.
 #[derive(Debug)]
 pub enum Incoming {
     /// A signal reached this process.
     Signal(Sig),
-    /// The caller's descriptor is readable, be it a guard's or not. The name is public API.
+    /// The caller's descriptor is readable, whether or not it is a guard's. The name is public
+    /// API.
     Guard,
     /// The store answered.
     Answer(Answer),
@@ -46,7 +47,7 @@ impl Incoming {
     }
 }
 
-/// Returns a descriptor that is readable after it was written to.
+/// Creates a non-blocking eventfd for wake-ups.
 pub(crate) fn bell() -> io::Result<EventFd> {
     let flags = EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK;
     Ok(EventFd::from_flags(flags)?)
@@ -64,7 +65,7 @@ pub(crate) struct Events {
     is_dismissed: bool,
 }
 
-/// How long dblock waits for the store's thread to say goodbye to the server.
+/// How long to wait for the store thread to disconnect.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl Events {
@@ -85,8 +86,8 @@ impl Events {
         })
     }
 
-    /// Gives the store's thread a call to make; the answer comes in as
-    /// [`Incoming::Answer`]. If the thread is gone, [`Reply::Gone`] has come in.
+    /// Queues a call for the store thread. The response arrives as [`Incoming::Answer`]. If the
+    /// thread has died, it has already sent [`Reply::Gone`].
     pub(crate) fn ask(&self, call: Call) {
         if let Some(store) = &self.store {
             store.ask(call);
@@ -112,7 +113,8 @@ impl Events {
         self.dismiss_store_within(DISCONNECT_TIMEOUT);
     }
 
-    /// The same with another limit. Returns what has happened meanwhile.
+    /// Like [`Events::dismiss_store`], with a custom timeout. Returns the events received
+    /// meanwhile.
     pub(crate) fn dismiss_store_within(&mut self, limit: Duration) -> Vec<Incoming> {
         let mut happened = Vec::new();
         self.store = None;
@@ -140,7 +142,7 @@ impl Events {
         self.wait_or_ring(moment, watched, None)
     }
 
-    /// The same, but a ring of the `doorbell` ends the wait too, perhaps with nothing to return.
+    /// Like [`Events::wait`], but also returns when `doorbell` rings, possibly with no events.
     pub(super) fn wait_or_ring(
         &mut self,
         moment: Option<Tick>,

@@ -5,12 +5,12 @@
 //! no I/O and reads no clock. Its invariants, for any order of events:
 //!
 //! - The lease may be used only once it has more than half of its TTL left.
-//! - It counts as lost from the moment on when whatever it protects must begin
-//!   to stop ([`Timeline::term_at`]), whether the store answers or not.
-//! - What is lost stays lost, also if a later renewal works.
-//! - The row is kept as long as it can be until the lease is given back: a holder
-//!   that has learned of a loss may still need a moment to stop.
-//! - It ends once.
+//! - It counts as lost once the protected work must begin to stop ([`Timeline::term_at`]),
+//!   whether or not the store responds.
+//! - A loss is permanent, even if a later renewal succeeds.
+//! - The row is kept for as long as possible until the release, because a holder needs time to
+//!   stop after a loss.
+//! - It ends exactly once.
 
 use std::fmt;
 use std::time::Duration;
@@ -24,15 +24,14 @@ use crate::system::clock::Tick;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Loss {
-    /// The store no longer has the lease, and another owner may hold the key
-    /// already. These are the key's rows.
+    /// The store no longer has the lease, and another owner may already hold the key. Contains
+    /// the key's rows.
     Taken(Vec<Holder>),
-    /// An operator has taken the lease away. It still excludes, for as long as
-    /// there is time left or until it is given back.
+    /// An operator has revoked the lease. It keeps others out until it expires or is released.
     Revoked(Revocation),
-    /// It could not be renewed in time; the last error, if there was one.
+    /// The lease was not renewed in time. Contains the last error, if any.
     Late(Option<String>),
-    /// The thread that renews it has died: a fault of dblock itself.
+    /// The renewing thread has died, which is a bug in dblock.
     Died,
     /// The guard of a job has died. Only `dblock run` has one.
     GuardDied,
@@ -59,14 +58,13 @@ impl fmt::Display for Loss {
 /// How a lease ended.
 #[derive(Debug)]
 pub(crate) enum LeaseEnd {
-    /// It was given back, and was never lost.
+    /// Held until its release.
     Released,
-    /// It was lost before it was given back.
+    /// Lost before its release.
     Lost(Loss),
-    /// It was held to the end and could not be given back: it expires by
-    /// itself.
+    /// Held to the end, but the release failed, so it will expire on its own.
     NotReleased(StoreError),
-    /// It was never fit to be used.
+    /// Never confirmed, and therefore never used.
     Unproven(String),
 }
 
@@ -86,7 +84,7 @@ pub(crate) enum Renewal {
     Failed { error: String, failures: u32 },
 }
 
-/// What is fixed before a lease is granted.
+/// The fixed parameters of a lease.
 #[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct LeasePlan {
     pub(crate) line: Timeline,
@@ -105,7 +103,7 @@ enum LeasePhase {
     },
     Held,
     Releasing(Releasing),
-    /// Its row is not ours, or has to stay: the end is yet to be recorded.
+    /// The row is no longer ours, or must stay. Only the history entry remains to be written.
     Leaving,
     Done,
 }
@@ -114,7 +112,7 @@ enum LeasePhase {
 struct Releasing {
     end: End,
     give_up: Tick,
-    /// The same, unless the holder insists.
+    /// The default value of `give_up`; see [`HeldLease::retry_until_expiry`].
     usual_limit: Tick,
     retry_at: Option<Tick>,
     /// Whether an earlier attempt may have worked.
@@ -129,19 +127,18 @@ pub(crate) struct HeldLease {
     phase: LeasePhase,
     /// When the last successful acquire or renewal was sent.
     sent: Tick,
-    /// A renewal that was sent earlier proves nothing.
+    /// Only renewals sent from this time on confirm the lease.
     prove_from: Tick,
-    /// When the next renewal is to be asked for; `None` while one is under
-    /// way, or when the row is not ours any more.
+    /// When the next renewal is due; `None` while one is in flight, or if the row is not ours.
     renew_at: Option<Tick>,
     failures: u32,
     last_error: Option<String>,
     lost: Option<Loss>,
-    /// Whether the row is known not to be ours, or nobody can ask.
+    /// Whether the row is known not to be ours, or the store can no longer be called.
     gone: bool,
-    /// Why it was not fit to be used.
+    /// The reason the lease could not be confirmed.
     unproven: Option<String>,
-    /// Why it could not be given back.
+    /// The error of a failed release.
     not_released: Option<StoreError>,
 }
 
@@ -174,8 +171,7 @@ impl HeldLease {
         matches!(self.phase, LeasePhase::Proving { .. })
     }
 
-    /// Returns why the lease was never fit to be used, if that is so. It is
-    /// given back by itself then.
+    /// Returns the reason if confirmation has failed. The lease is then released automatically.
     pub(crate) fn unproven(&mut self, now: Tick) -> Option<&str> {
         self.reject_if_expired(now);
         if matches!(self.phase, LeasePhase::Proving { by } if now >= by) {
@@ -185,18 +181,18 @@ impl HeldLease {
         self.unproven.as_deref()
     }
 
-    /// Demands new proof: a renewal that is sent from now on.
+    /// Requires a fresh renewal to confirm the lease.
     pub(crate) fn prove_again(&mut self, now: Tick) {
         self.prove_from = now;
         self.renew_at = self.renew_at.map(|_| now);
     }
 
-    /// Returns whether the lease has been renewed since it was to be proven.
+    /// Returns whether the lease has been renewed since [`HeldLease::prove_again`].
     pub(crate) fn is_proven(&self) -> bool {
         self.sent >= self.prove_from
     }
 
-    /// Returns whether the lease has been given back, or is being.
+    /// Returns whether the release has started or finished.
     pub(crate) fn is_given_back(&self) -> bool {
         matches!(
             self.phase,
@@ -223,12 +219,12 @@ impl HeldLease {
         })
     }
 
-    /// Returns why it could not be given back, if that is so.
+    /// Returns the error if the release has failed.
     pub(crate) fn not_released(&self) -> Option<&StoreError> {
         self.not_released.as_ref()
     }
 
-    /// Returns how the lease was lost, if it was by now.
+    /// Checks the deadline, and returns the loss, if any.
     pub(crate) fn loss(&mut self, now: Tick) -> Option<&Loss> {
         if matches!(self.phase, LeasePhase::Held) && now >= self.lost_at() && self.lost.is_none() {
             self.lose(Loss::Late(self.last_error.clone()));
@@ -241,12 +237,12 @@ impl HeldLease {
         self.lost.get_or_insert(loss);
     }
 
-    /// Returns the last error of a renewal, unless one has worked since.
+    /// Returns the last renewal error, unless a renewal has succeeded since.
     pub(crate) fn last_error(&self) -> Option<String> {
         self.last_error.clone()
     }
 
-    /// Returns when the lease counts as lost if nothing happens before.
+    /// Returns when the lease counts as lost unless it is renewed.
     pub(crate) fn lost_at(&self) -> Tick {
         self.plan.line.term_at(self.sent)
     }
@@ -305,7 +301,7 @@ impl HeldLease {
         None
     }
 
-    /// Gives the lease back when the work is done, or has stopped after a loss.
+    /// Releases the lease when the work is done, or has stopped after a loss.
     pub(crate) fn release(&mut self, end: End, now: Tick) {
         let lost = self.loss(now).is_some();
         // A holder that obeys a revocation in time does not keep the key closed.
@@ -316,8 +312,8 @@ impl HeldLease {
         }
     }
 
-    /// Gives the lease back; `lost` if whatever it protected was stopped because of
-    /// a loss. Does nothing if that has been done.
+    /// Starts the release, unless it has already started. `lost` means that the protected work
+    /// was stopped because of a loss.
     pub(crate) fn give_back(&mut self, end: End, lost: bool, now: Tick) {
         if self.is_given_back() {
             return;
@@ -344,7 +340,7 @@ impl HeldLease {
         });
     }
 
-    /// Sets whether the release that is under way is retried until the lease expires.
+    /// Sets whether the pending release is retried until the lease expires.
     pub(crate) fn retry_until_expiry(&mut self, enabled: bool) {
         let expiry = self.expires_at();
         if let LeasePhase::Releasing(releasing) = &mut self.phase {
@@ -355,7 +351,7 @@ impl HeldLease {
         }
     }
 
-    /// Ends without touching the row: whatever it protects lives on.
+    /// Ends without touching the row, because the protected work is still running.
     pub(crate) fn abandon(&mut self) {
         self.gone = true;
         self.phase = LeasePhase::Leaving;
@@ -427,8 +423,7 @@ impl HeldLease {
         }
         self.failures = self.failures.saturating_add(1);
         self.last_error = Some(error.clone());
-        // The first attempt after a loss of the connection is made at once: a
-        // link that was dropped while idle is no incident.
+        // The first retry is immediate, because idle connections are dropped routinely.
         let pause = match self.failures {
             1 => Duration::ZERO,
             _ => self.plan.line.retry_pause(),
@@ -440,7 +435,7 @@ impl HeldLease {
         })
     }
 
-    /// The store says that the row is not ours.
+    /// Handles a response that the row is no longer ours.
     fn taken(&mut self, rows: Vec<Holder>, now: Tick) {
         self.gone = true;
         self.renew_at = None;
@@ -453,8 +448,7 @@ impl HeldLease {
         }
     }
 
-    /// An operator has taken the lease away: the row is ours until it is given
-    /// back.
+    /// Handles a revocation. The row stays ours until the release.
     fn revoked(&mut self, revocation: Revocation, now: Tick) {
         self.renew_at = None;
         match &self.phase {
@@ -484,8 +478,8 @@ impl HeldLease {
         self.phase = LeasePhase::Done;
     }
 
-    /// A renewal revives an expired row without a look at the others, although a holder
-    /// with another number of slots may have come meanwhile.
+    /// Rejects an unconfirmed lease that has run out. A renewal would revive its row without
+    /// checking the others, although a holder with a different number of slots may have arrived.
     fn reject_if_expired(&mut self, now: Tick) {
         if self.is_being_proven() && now >= self.kill_at() {
             let why = "it ran out before it could be used: the database or this host is too \
@@ -524,7 +518,7 @@ impl HeldLease {
         }
     }
 
-    /// Ends with a row that expires by itself.
+    /// Abandons the release, leaving the row to expire.
     fn keep_row(&mut self, error: StoreError) {
         self.not_released = Some(error);
         self.phase = LeasePhase::Done;

@@ -1,5 +1,5 @@
-//! The life of a lease, from the first attempt to the release: pure state machines,
-//! and the thread that calls the store.
+//! The lease lifecycle, from the first attempt to the release: pure state machines, and the
+//! thread that calls the store.
 
 pub(crate) mod acquire;
 pub(crate) mod events;

@@ -17,7 +17,7 @@ use crate::system::clock::{self, Tick};
 use crate::system::doorbell::Doorbell;
 use crate::system::signals::Sig;
 
-/// Ends waits for locks from another thread. Its clones are the same handle.
+/// A handle for cancelling lock waits from another thread. Clones share their state.
 ///
 /// ```
 /// use dblock::client::{Attempt, CancelHandle, Client};
@@ -49,9 +49,9 @@ impl CancelHandle {
         Ok(Self(Arc::new(bell()?)))
     }
 
-    /// Ends every wait that uses this handle now or later, within a second
-    /// or so: a grant that is under way is given back first. One write(2),
-    /// so that a signal handler may call it.
+    /// Cancels all current and future waits that use this handle. They return within about a
+    /// second, after releasing any grant in flight. Async-signal-safe: it makes a single
+    /// write(2).
     pub fn cancel(&self) {
         // This fails only if the counter is full.
         self.0.write(1).ok();
@@ -66,7 +66,7 @@ impl CancelHandle {
 }
 
 impl AsFd for CancelHandle {
-    /// Readable, and never read, once it was cancelled.
+    /// Becomes readable on cancellation, and stays readable.
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.0.as_fd()
     }
@@ -130,7 +130,7 @@ pub(crate) fn obtain_from_store(
         }
         let show_at = around.show(&machine);
         let until = machine.wake_at().into_iter().chain(show_at).min();
-        // Without a doorbell the pause only takes its full time.
+        // If the doorbell cannot be created, the pause simply runs to its end.
         doorbell = machine
             .far_waiter()
             .and_then(|id| doorbell.or_else(|| Doorbell::new(&id.to_string()).ok()));
@@ -151,11 +151,10 @@ pub(crate) fn obtain_from_store(
     }
 }
 
-/// Pause before another attempt to give a lease back.
+/// The delay before retrying a release.
 const RELEASE_RETRY: Duration = Duration::from_millis(50);
 
-/// Gives back a lease that nobody will use, within `limit`. Returns whether that
-/// worked.
+/// Releases an unused lease within `limit`, and returns whether that succeeded.
 pub(crate) fn give_back_unused(grant: &Grant, events: &mut Events, limit: Duration) -> bool {
     let limit = clock::now() + limit;
     let mut ask_at = Some(clock::now());
@@ -168,7 +167,7 @@ pub(crate) fn give_back_unused(grant: &Grant, events: &mut Events, limit: Durati
         };
         for reply in happened.iter().filter_map(Incoming::reply) {
             match reply {
-                // A row that is gone was given back by an earlier attempt.
+                // A missing row means that an earlier attempt succeeded.
                 Reply::Released(Ok(_)) => return true,
                 Reply::Released(Err(error)) if error.may_pass() => {
                     ask_at = Some(clock::now() + RELEASE_RETRY);

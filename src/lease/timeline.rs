@@ -10,7 +10,7 @@
 //!                                                                               give it away
 //! ```
 //!
-//! This module must not wait, read a clock or know processes.
+//! This module must not wait, read a clock or deal with processes.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use thiserror::Error;
 use crate::lock::Ttl;
 use crate::system::clock::Tick;
 
-/// The fixed distances of a lease's timeline.
+/// The durations from which a lease's deadlines are computed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Timeline {
     ttl: Duration,
@@ -27,7 +27,7 @@ pub(crate) struct Timeline {
     margin: Duration,
 }
 
-/// A TTL and a grace period that do not fit together.
+/// The error for a grace period that is too long for the TTL.
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error(
     "--kill-after {} does not fit --ttl {}: with the safety margin of {} it may be at most {}",
@@ -64,8 +64,8 @@ impl Timeline {
     ///
     /// # Errors
     ///
-    /// Returns an error with the numbers if grace and margin together take
-    /// more than half of the TTL: there would be no time to renew.
+    /// Returns an error if grace and margin together take more than half of the TTL: there would
+    /// be no time to renew.
     pub(crate) fn new(ttl: Ttl, kill_after: Option<Duration>) -> Result<Self, GraceError> {
         let ttl = ttl.get();
         let margin = (ttl / 20).max(Self::MARGIN_MIN);
@@ -104,7 +104,7 @@ impl Timeline {
         (self.ttl / 30).clamp(Duration::from_millis(50), Duration::from_secs(2))
     }
 
-    /// Returns when the job must be asked to end.
+    /// Returns when the job must get SIGTERM.
     pub(crate) fn term_at(&self, sent: Tick) -> Tick {
         sent + (self.ttl - self.margin - self.grace)
     }
@@ -114,7 +114,7 @@ impl Timeline {
         sent + (self.ttl - self.margin)
     }
 
-    /// Returns when the server may give the lease away.
+    /// Returns when the server may grant the key to others.
     pub(crate) fn expires_at(&self, sent: Tick) -> Tick {
         sent + self.ttl
     }
@@ -125,9 +125,8 @@ impl Timeline {
         now - sent < self.ttl / 2
     }
 
-    /// Returns the limit for one call of the store while a lease is held:
-    /// below a third of the TTL, so that a hanging call leaves time for
-    /// another one, and at most 10 s.
+    /// Returns the timeout of a store call while a lease is held: below a third of the TTL, so
+    /// that a hanging call leaves time for another one, and at most 10 s.
     pub(crate) fn call_limit(&self) -> Duration {
         (self.ttl * 3 / 10).min(Duration::from_secs(10))
     }

@@ -1,27 +1,25 @@
-//! The store's answers to requests, renewals and releases.
+//! The store's responses to acquire, renew and release requests.
 
 use crate::lock::{Grant, Holder, Request, Revocation};
 
-/// The answer to an attempt to acquire.
+/// The result of an acquire attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Acquired {
-    /// The lease is granted. Its TTL counts from the moment when the request was
-    /// sent, or from a later one.
+    /// The lease is granted. Its TTL starts no earlier than when the request was sent.
     Granted(Grant),
-    /// The lease is granted, but must be released unused, because another row of the
-    /// key forbids it: a block, a different number of slots, or a successful run.
-    /// These are the key's rows.
+    /// The lease is granted, but must be released unused, because another row of the key forbids
+    /// it: a block, a different number of slots, or a successful run. Contains the key's rows.
     Contested(Grant, Vec<Holder>),
-    /// Somebody holds the slot. These are the rows right after the attempt. If a
-    /// holder left in between, the list is empty, or its rows have expired.
+    /// The slot is taken. Contains the rows read right after the attempt, which may be empty or
+    /// expired if the holder has left in the meantime.
     Busy(Vec<Holder>),
-    /// Others wait for the key, and the request [yields](Request::yields), so nothing
-    /// was tried. These are the rows right before.
+    /// No attempt was made, because others are waiting and the request [yields](Request::yields).
+    /// Contains the rows read just before.
     Queued(Vec<Holder>),
 }
 
 impl Acquired {
-    /// Returns the answer for a grant, from the key's rows right after it.
+    /// Classifies a grant as usable or contested, given the key's rows right after it.
     pub(crate) fn granted(grant: Grant, request: &Request, rows: Vec<Holder>) -> Self {
         let contested = rows.iter().any(|row| {
             row.grant.owner != grant.owner
@@ -46,21 +44,20 @@ pub enum End {
         /// [`Terms::once_per`](crate::lock::Terms::once_per).
         succeeded: bool,
     },
-    /// Delete the row in any case.
+    /// Delete the row unconditionally.
     Dropped,
 }
 
 /// Whether a renewal may extend an expired lease that nobody has taken over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Revive {
-    /// Yes: `dblock run` stops its job by its own deadline, so the lease is still its
-    /// own as long as the row exists.
+    /// For `dblock run`, which enforces its own deadline and owns the lease while the row exists.
     Allowed,
-    /// No: a script that renews by hand must learn that it was late.
+    /// For scripts that renew by hand, which need to know that they were late.
     Refused,
 }
 
-/// The answer to a renewal.
+/// The result of a renewal.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Renewed {
     /// The lease is extended.
@@ -68,12 +65,11 @@ pub enum Renewed {
     /// The row still belongs to this grant, but an operator has revoked the lease.
     /// Release it as soon as the work that it protects has stopped.
     Revoked(Revocation),
-    /// The lease does not belong to this grant, or no longer. These are the key's
-    /// current rows.
+    /// This grant does not own the lease. Contains the key's current rows.
     Lost(Vec<Holder>),
 }
 
-/// The answer to a release.
+/// The result of a release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Released {
     /// The row belonged to this grant, and is gone.

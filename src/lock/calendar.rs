@@ -1,4 +1,4 @@
-//! The times of crontab lines. Moments are milliseconds since 1970 UTC.
+//! Cron schedules. Timestamps are Unix milliseconds.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -9,7 +9,7 @@ use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
 
-/// Longest text, in bytes. With the name of a zone it fits in a column.
+/// The maximum length in bytes, which leaves room for a zone name in the column.
 const TEXT_MAX: usize = 200;
 
 /// The time fields of one crontab line, or of several with `;` between them, in a time zone:
@@ -18,7 +18,7 @@ const TEXT_MAX: usize = 200;
 pub struct Calendar {
     fields: String,
     lines: Vec<Cron>,
-    /// `None` is the zone of whoever uses the calendar.
+    /// `None` means the local time zone.
     zone: Option<TimeZone>,
 }
 
@@ -28,8 +28,8 @@ impl Calendar {
         &self.fields
     }
 
-    /// Sets the zone, unless the text has named one: the first of `zones` in which the job has
-    /// just become due, or else the first.
+    /// Sets the zone, unless the expression specifies one: the first of `zones` in which the job
+    /// has just become due, or else the first.
     pub(crate) fn or_in(self, zones: &[TimeZone], now: i64) -> Self {
         if self.zone.is_some() {
             return self;
@@ -117,7 +117,7 @@ impl FromStr for Calendar {
 fn parse_line(fields: &[&str]) -> Result<Cron, String> {
     let needs_both_days = match fields {
         [name] if name.starts_with('@') => false,
-        // Either day will do only if neither begins with a star (crontab(5)).
+        // The two day fields are ORed only if neither starts with `*` (crontab(5)).
         [_, _, day, _, weekday] => day.starts_with('*') || weekday.starts_with('*'),
         _ => return Err("a crontab line has five time fields, such as '0 2 * * 1-5'".to_owned()),
     };

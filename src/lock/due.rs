@@ -1,5 +1,5 @@
-//! The due time that a start of `run --every` belongs to. Moments are milliseconds since
-//! 1970 UTC on the host's clock, which is also the one that cron goes by.
+//! Maps an invocation of `run --every` to its due time. Timestamps are Unix milliseconds on the
+//! host's clock, which cron also uses.
 
 use std::time::Duration;
 
@@ -8,28 +8,28 @@ use serde::{Deserialize, Serialize};
 use super::calendar::Calendar;
 use super::row::{after, millis};
 
-/// Different crontab lines of one key that are closer than this are staggered starts of one
-/// run, in milliseconds.
+/// The window, in milliseconds, within which different crontab lines for one key count as
+/// staggered starts of the same run.
 const STAGGER: i64 = 30 * 60_000;
 
-/// A due time further in the future than this comes from a broken clock, in milliseconds.
-/// It must not cancel all runs until then.
+/// The maximum clock skew, in milliseconds. A due time further ahead comes from a broken clock,
+/// and must not suppress every run until then.
 const SKEW_MAX: i64 = 24 * 3_600_000;
 
-/// How long a run of an interval in a terminal counts for cron's starts.
+/// How long an interactive run of an interval job suppresses cron's runs.
 pub(super) const TRIAL: Duration = Duration::from_secs(300);
 
-/// When a job is due.
+/// A job's schedule.
 #[derive(Clone, Debug, Hash)]
 #[non_exhaustive]
 pub enum Every {
-    /// Once in this time. An interval has no beginning, so each start is a due time.
+    /// Once per interval. Intervals are not aligned, so each invocation is its own due time.
     Interval(Duration),
-    /// At these times.
+    /// At the times of a cron expression.
     Calendar(Calendar),
 }
 
-/// One host's start of a scheduled job.
+/// One invocation of a scheduled job on one host.
 #[derive(Clone, Debug, Hash)]
 pub struct Due {
     pub(crate) every: Every,
@@ -39,24 +39,24 @@ pub struct Due {
     pub(crate) at: i64,
     previous: i64,
     pub(crate) next: i64,
-    /// Whether a person has started it in a terminal.
+    /// Whether it was started interactively.
     pub(crate) attended: bool,
     /// How many runs may fail for one due time.
     pub(crate) tries: Option<u16>,
 }
 
-/// A due time as a store keeps it.
+/// The stored form of a due time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Stamp {
     at: i64,
-    /// Due times from here on are too far away to be the same.
+    /// The exclusive upper bound of due times that count as the same one.
     until: i64,
     /// A checksum of the crontab fields; 0 for an interval.
     line: u32,
 }
 
 impl Due {
-    /// Returns an unattended start at this moment, without a limit of tries.
+    /// Creates a non-interactive invocation with unlimited tries.
     #[must_use]
     pub fn new(every: Every, started: i64) -> Self {
         let (previous, at, next) = match &every {
@@ -97,21 +97,21 @@ impl Due {
         self.remaining() / 2
     }
 
-    /// Returns how long after its grant the row of a success stays. That of a host that has
-    /// `waited` for long must not count for the next start.
+    /// Returns the lifetime of a `done` row, counted from the grant. It shrinks after a long
+    /// wait, so that the row does not suppress the next invocation.
     pub(crate) fn success_lasts(&self, waited: Duration) -> Duration {
         let excess = waited.saturating_sub(self.remaining() / 4);
         self.remaining() - excess.min(self.remaining() * 3 / 4)
     }
 
-    /// Returns how long to stand by while another host runs the job under a lease of `ttl`:
-    /// if it dies in time for a successor, its lease has yet to expire. The wait ends
+    /// Returns how long to stand by while another host runs the job under a lease of `ttl`. This
+    /// includes the TTL, because a dead host's lease must expire before a takeover. The wait ends
     /// before the next start, so that no processes pile up.
     pub(crate) fn standby(&self, ttl: Duration) -> Duration {
         (self.patience() + ttl).min(self.remaining() * 9 / 10)
     }
 
-    /// Returns the moment after which a run that names no due time counts for this one.
+    /// Returns the time after which a run without a recorded due time counts for this one.
     pub(super) fn earliest(&self) -> i64 {
         let half = (self.at - self.previous) / 2;
         match self.every {
@@ -136,8 +136,8 @@ impl Due {
         }
     }
 
-    /// Returns whether a run for `stamp` counts for this start: it was for the same due
-    /// time, or for a later one that this host's clock has not reached. `now` is the store's.
+    /// Returns whether a run for `stamp` counts for this start: it was for the same due time, or
+    /// for a later one that this host's clock has not reached. `now` is the store's time.
     pub(super) fn is_covered_by(&self, stamp: Stamp, now: i64) -> bool {
         let earliest = match stamp.line == self.stamp().line {
             // The same line in another time zone is the same job.

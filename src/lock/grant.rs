@@ -9,14 +9,13 @@ use thiserror::Error;
 
 use crate::lock::Key;
 
-/// The identity of one grant: a UUID, new for each attempt to acquire. So a statement
-/// that a server executes long after its client gave up can never change a later
-/// grant.
+/// A UUID that identifies one grant. Each acquire attempt uses a new one, so a statement that the
+/// server executes after the client has given up cannot affect a later grant.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(transparent)]
 pub struct Owner(String);
 
-/// The text is not an owner id.
+/// The error for an invalid owner id.
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error("an owner id is a UUID, as printed by 'dblock acquire' and 'dblock status'")]
 pub struct OwnerError;
@@ -28,9 +27,9 @@ impl Owner {
         Self::from_random(uuid::Uuid::new_v4().into_bytes())
     }
 
-    /// Returns a UUID of version 8 (RFC 9562) with 98 random bits, whose last three bytes
-    /// are dblock's version. So every store and the history show which host runs what,
-    /// without a column for it.
+    /// Builds a version 8 UUID (RFC 9562) with 98 random bits and dblock's version in the last
+    /// three bytes. This records each host's version in every store and in the history without an
+    /// extra column.
     pub(crate) fn from_random(mut bytes: [u8; 16]) -> Self {
         let version = [
             env!("CARGO_PKG_VERSION_MAJOR"),
@@ -52,8 +51,8 @@ impl Owner {
         }
     }
 
-    /// Returns the owner id of a row, even if it is not a UUID: people must be able
-    /// to see and remove a row that somebody made by hand.
+    /// Wraps a stored owner id without validating it, so that operators can list and remove
+    /// manually inserted rows.
     #[must_use]
     pub fn from_store(text: String) -> Self {
         Self(text)
@@ -81,8 +80,7 @@ impl fmt::Display for Owner {
     }
 }
 
-/// The fencing token of a grant. It is larger than the tokens of all earlier grants
-/// of the same key.
+/// A grant's fencing token, larger than that of any earlier grant of the same key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
 pub struct Token(pub u64);
@@ -97,19 +95,19 @@ impl fmt::Display for Token {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ttl(Duration);
 
-/// The duration is not a valid TTL.
+/// The error for a TTL that is out of range.
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error("a TTL is at least 1s and at most 30d")]
 pub struct TtlError;
 
 impl Ttl {
-    /// Shortest TTL. A shorter one has no room for a renewal, for stopping the job
-    /// and for the safety margin.
+    /// The minimum TTL. Anything shorter leaves no time for a renewal, the grace period and the
+    /// safety margin.
     pub const MIN: Duration = Duration::from_secs(1);
-    /// Longest TTL.
+    /// The maximum TTL.
     pub const MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 
-    /// Returns the TTL of this length, cut to whole milliseconds.
+    /// Creates a TTL, truncated to whole milliseconds.
     ///
     /// # Errors
     ///
@@ -140,22 +138,20 @@ impl fmt::Display for Ttl {
     }
 }
 
-/// Returns a duration in whole milliseconds, the unit of the tables and the JSON
-/// output.
+/// Converts a duration to whole milliseconds, the unit used in tables and JSON.
 #[must_use]
 pub fn to_millis(length: Duration) -> u64 {
     u64::try_from(length.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// A grant: the right to a slot of a key, with everything that a renewal or a release
-/// needs.
+/// The right to one slot of a key. Contains everything needed to renew or release it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Grant {
     /// The key.
     pub key: Key,
-    /// The slot under the key; 0 if there is only one.
+    /// The slot; 0 if the key has only one.
     pub slot: u16,
-    /// The identity of the grant.
+    /// The owner id.
     pub owner: Owner,
     /// The fencing token.
     pub token: Token,

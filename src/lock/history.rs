@@ -3,7 +3,7 @@
 //! The holder records it together with the release. If the holder never released the
 //! lease, the next one or a cleanup records it.
 //!
-//! This module must not know the command line, SQL or any store.
+//! This module must not depend on the command line, SQL or any store.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub enum Ending {
     Interrupted,
     /// The command could not be started.
     NotStarted,
-    /// An internal error of dblock, or an unknown outcome.
+    /// An internal error, or an unknown outcome.
     Error,
     /// A lease held by hand was released.
     Released,
@@ -68,8 +68,7 @@ impl Ending {
         }
     }
 
-    /// Returns the ending with this stored name. Any other name means an unknown
-    /// outcome.
+    /// Parses a stored name. Unknown names map to [`Ending::Error`].
     #[must_use]
     pub fn from_store(word: &str) -> Self {
         let known = Self::ALL.into_iter().find(|ending| ending.as_str() == word);
@@ -83,14 +82,14 @@ impl Serialize for Ending {
     }
 }
 
-/// The end of a lease.
+/// A history entry: the record of a finished lease.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Entry {
     /// The grant.
     pub grant: Grant,
-    /// What held it.
+    /// The kind of holder.
     pub kind: Kind,
-    /// Who held it.
+    /// The holding process.
     pub claimant: Claimant,
     /// How it ended.
     pub ending: Ending,
@@ -99,7 +98,7 @@ pub struct Entry {
     pub status: Option<u8>,
     /// The signal that killed the job, or dblock.
     pub signal: Option<i32>,
-    /// The reason in words, if the other fields do not show it.
+    /// An explanation, if the other fields are not enough.
     pub reason: Option<String>,
     /// Time from the start to the grant, if it is known.
     pub waited: Option<Duration>,
@@ -110,13 +109,11 @@ pub struct Entry {
     /// The interval at which the job is due. The store keeps it with the key's
     /// [`Schedule`](crate::lock::Schedule), and not in the history.
     pub every: Option<Duration>,
-    /// Time of the grant in milliseconds since 1970 UTC, by the store's time of day,
-    /// for people. The store fills it in, and `ended_at`.
+    /// The grant time in Unix milliseconds by the store's clock, for display. Set by the store.
     pub acquired_at: Option<i64>,
-    /// Time of the end, in the same form.
+    /// The end time, in the same format. Also set by the store.
     pub ended_at: Option<i64>,
-    /// Whether somebody other than the holder reported it. Such a report never
-    /// replaces the holder's own, but the holder's replaces it.
+    /// Whether a third party recorded the entry. The holder's own entry always takes precedence.
     pub reported_by_others: bool,
 }
 
@@ -160,14 +157,14 @@ impl Entry {
     pub fn given_back(row: &Holder) -> Option<Self> {
         let ending = match row.state {
             State::Held | State::Revoked => Ending::Released,
-            // Nobody held it until its end.
+            // The lease expired before this release.
             State::Expired => Ending::Expired,
             State::Closing | State::Done | State::Blocked => return None,
         };
         Some(Self::reported_by_others(row, ending, None))
     }
 
-    /// The reason of a job whose exit status is not 0, but counts as a success.
+    /// The `reason` recorded when a non-zero exit status counts as a success.
     pub(crate) const ACCEPTED: &str = "accepted by --success-exit";
 
     /// Returns whether the job exited with 0, or with another status that counts as a success.
@@ -183,13 +180,13 @@ impl Entry {
     }
 }
 
-/// A selection of endings.
+/// A filter on how leases ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Ends {
-    /// All of them.
+    /// All entries.
     #[default]
     All,
-    /// A job with status 0.
+    /// Successful jobs.
     Succeeded,
     /// Everything except successes, and releases by hand or by a program.
     Failed,
@@ -198,15 +195,15 @@ pub enum Ends {
 /// A query of the history. An entry must match all criteria.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Query {
-    /// The entry has one of these keys; any key if there are none.
+    /// The keys to match; empty matches all keys.
     pub keys: Vec<Key>,
-    /// It is from this host.
+    /// The host to match.
     pub host: Option<String>,
-    /// It ended no longer ago than this, by the store's clock.
+    /// The maximum time since the lease ended, by the store's clock.
     pub since: Option<Duration>,
-    /// It ended in one of these ways.
+    /// The endings to match.
     pub ends: Ends,
-    /// Largest number of entries. Older ones are left out.
+    /// The maximum number of entries. The newest are returned.
     pub limit: u32,
 }
 
@@ -241,7 +238,7 @@ impl Query {
     }
 }
 
-/// The reason why an attempt gave up. Causes sort alphabetically.
+/// The reason for a skipped attempt. Causes sort alphabetically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Cause {
     /// An operator's block.
@@ -253,7 +250,7 @@ pub enum Cause {
     /// A run that had succeeded: see
     /// [`Terms::once_per`](crate::lock::Terms::once_per).
     Done,
-    /// Somebody held the key.
+    /// Another holder.
     Held,
 }
 
@@ -272,7 +269,7 @@ impl Cause {
         }
     }
 
-    /// Returns the cause with this stored name. Any other name means a holder.
+    /// Parses a stored name. Unknown names map to [`Cause::Held`].
     #[must_use]
     pub fn from_store(word: &str) -> Self {
         let known = Self::ALL.into_iter().find(|cause| cause.as_str() == word);
@@ -291,7 +288,7 @@ impl Serialize for Cause {
 pub struct Skip {
     /// The key.
     pub key: Key,
-    /// What prevented the grant.
+    /// The reason the key was busy.
     pub cause: Cause,
     /// The largest token of the key's rows; 0 if there were none.
     pub token: Token,
@@ -316,14 +313,14 @@ impl Skip {
     }
 }
 
-/// The attempts at a key that gave up in the same hour for the same cause.
+/// A counter of skipped attempts for one key, hour and cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Skips {
     /// The key.
     pub key: Key,
-    /// Start of the hour, in milliseconds since 1970 UTC by the store's time of day.
+    /// The start of the hour in Unix milliseconds, by the store's clock.
     pub hour: i64,
-    /// What prevented the grants.
+    /// The reason the key was busy.
     pub cause: Cause,
     /// The largest token that they found.
     pub token: Token,
@@ -336,7 +333,7 @@ pub struct Skips {
 }
 
 impl Skips {
-    /// Returns the counter of an hour without any skip.
+    /// Returns an empty counter for `hour`.
     #[must_use]
     pub fn none(skip: &Skip, hour: i64) -> Self {
         Self {
@@ -368,10 +365,8 @@ impl Skips {
 /// Length of an hour in milliseconds.
 pub const HOUR: i64 = 3_600_000;
 
-/// Returns how many attempts at one key gave up since it was last granted, from its
-/// counters and the token of its newest grant, as far as both are known. An attempt
-/// that was skipped because of an earlier success does not count, because it is no
-/// sign of trouble.
+/// Counts the skipped attempts at a key since its last grant, given its counters and the newest
+/// grant's token, if known. Skips caused by an earlier success are normal and are not counted.
 #[must_use]
 pub fn skipped_in_a_row(counters: &[Skips], granted: Option<Token>) -> u64 {
     let trouble = counters.iter().filter(|skips| skips.cause != Cause::Done);
@@ -413,7 +408,7 @@ mod tests {
         };
         let first = counter(0, Cause::Held, &[7, 7, 9, 9]);
         assert_eq!((first.count, first.in_a_row), (4, 2));
-        // Somebody who had seen an older holder comes late.
+        // An attempt that saw an older holder is reported late.
         let second = counter(HOUR, Cause::Held, &[9, 0, 9]);
         assert_eq!((second.token, second.in_a_row), (Token(9), 3));
         let done = counter(HOUR, Cause::Done, &[11, 11]);

@@ -1,4 +1,4 @@
-//! Locks as people and programs see them: holders, waiters, revocations.
+//! The public view of a lock: holders, waiters and revocations.
 
 use std::fmt;
 use std::time::Duration;
@@ -7,21 +7,20 @@ use serde::{Serialize, Serializer};
 
 use crate::lock::{Claimant, Grant, Key, Kind, Owner, Terms, fit};
 
-/// A row of the lock table at one moment.
+/// A snapshot of a row in the lock table.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Holder {
     /// The row's grant.
     pub grant: Grant,
     /// The state, by the store's clock.
     pub state: State,
-    /// What holds the lease.
+    /// The kind of holder.
     pub kind: Kind,
     /// Number of slots that the holder requested.
     pub slots: u16,
-    /// Who holds it.
+    /// The holding process.
     pub claimant: Claimant,
-    /// Time of the grant in milliseconds since 1970 UTC, for people; `None` if the
-    /// row has an invalid one.
+    /// The grant time in Unix milliseconds, for display; `None` if the stored value is invalid.
     pub acquired_at: Option<i64>,
     /// Time since the grant; zero if it is unknown.
     pub held: Duration,
@@ -31,7 +30,7 @@ pub struct Holder {
     pub ttl: Duration,
     /// Number of renewals so far.
     pub renewals: u64,
-    /// Who revoked the lease, and why.
+    /// The revocation, if the lease was revoked.
     pub revocation: Option<Revocation>,
 }
 
@@ -42,9 +41,9 @@ impl Holder {
         self.state.excludes(terms)
     }
 
-    /// Returns whether this run serves for another one that is due every `every` and has
-    /// `waited` for the key: it has succeeded, or it began less than half an interval
-    /// before the other one came, and still runs. A lease held by hand runs nothing.
+    /// Returns whether this run makes another one redundant, given that run's interval (`every`)
+    /// and how long it has `waited`. True if this run succeeded, or if it is still running and
+    /// started less than half an interval before the other. A lease held by hand is not a run.
     #[must_use]
     pub fn serves(&self, every: Duration, waited: Duration) -> bool {
         match self.state {
@@ -70,13 +69,13 @@ impl Holder {
         self.state == State::Blocked && self.grant.token.0 == 0 && self.acquired_at.is_none()
     }
 
-    /// Returns whether a job runs under this lease, and no renewal is missing.
+    /// Returns whether a job runs under this lease, and no renewal has been missed.
     pub(crate) fn is_running(&self) -> bool {
         self.state == State::Held && self.kind == Kind::Run && self.silent() <= self.ttl * 2 / 3
     }
 }
 
-/// Shows a holder as `web-3 (pid 4242, deploy)`, or `web-3 (by hand, deploy)`.
+/// Formats a holder as `web-3 (pid 4242, deploy)`, or `web-3 (by hand, deploy)`.
 pub(crate) struct Who<'a>(pub(crate) &'a Holder);
 
 impl fmt::Display for Who<'_> {
@@ -84,7 +83,7 @@ impl fmt::Display for Who<'_> {
         let who = &self.0.claimant;
         match self.0.kind {
             Kind::Run => write!(f, "{} (pid {}, {})", who.host, who.pid, who.user),
-            // The process that acquired it has ended long ago.
+            // The acquiring process exited long ago.
             Kind::Acquire => write!(f, "{} (by hand, {})", who.host, who.user),
             Kind::Block => write!(f, "{} on {}", who.user, who.host),
         }
@@ -100,7 +99,7 @@ pub enum Phase {
     Revoked,
     /// The lease was released.
     Released,
-    /// A job that succeeded has released the lease.
+    /// The lease was released after a successful job.
     Done,
     /// The row is a block.
     Blocked,
@@ -119,8 +118,8 @@ impl Phase {
         }
     }
 
-    /// Returns the phase with this stored name. Any other name counts as held, so that
-    /// the row excludes until it expires.
+    /// Parses a stored name. Unknown names count as held, so the row prevents grants until it
+    /// expires.
     #[must_use]
     pub fn from_store(word: &str) -> Self {
         match word {
@@ -138,8 +137,8 @@ impl Phase {
 pub enum State {
     /// The lease has not expired.
     Held,
-    /// An operator has revoked the lease. It cannot be renewed any more, but excludes
-    /// until its holder has stopped or it expires.
+    /// An operator has revoked the lease. It can no longer be renewed, but prevents grants until
+    /// its holder has stopped or it expires.
     Revoked,
     /// The lease has expired and nobody has taken it over.
     Expired,
@@ -176,8 +175,7 @@ impl State {
         matches!(self, Self::Held | Self::Revoked)
     }
 
-    /// Returns whether the slot of a row in this state has a holder, or is kept
-    /// closed by its last one.
+    /// Returns whether a row in this state occupies its slot, either held or kept closed.
     #[must_use]
     pub fn takes_slot(self) -> bool {
         self.is_live() || self == Self::Closing
@@ -215,8 +213,7 @@ pub struct Revocation {
 }
 
 impl Revocation {
-    /// Returns the revocation in a row's columns. In a row of another program, the
-    /// operator may be missing.
+    /// Builds a revocation from a row's columns. Rows written by other programs may lack `by`.
     #[must_use]
     pub fn from_store(phase: Phase, by: Option<String>, reason: Option<String>) -> Option<Self> {
         (phase == Phase::Revoked).then(|| Self {
@@ -225,7 +222,7 @@ impl Revocation {
         })
     }
 
-    /// Cuts its texts like [`Claimant::fitted`].
+    /// Truncates and sanitises the strings, like [`Claimant::fitted`].
     #[must_use]
     pub fn fitted(self) -> Self {
         Self {
@@ -248,7 +245,7 @@ impl fmt::Display for Revocation {
 /// A process that is waiting for a key. Informational: it does not decide who gets the key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Waiter {
-    /// The identity of the wait.
+    /// The id of the queue entry.
     pub id: Owner,
     /// The key.
     pub key: Key,

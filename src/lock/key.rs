@@ -6,21 +6,19 @@ use std::str::FromStr;
 use serde::Serialize;
 use thiserror::Error;
 
-/// Longest key, in bytes of UTF-8. The `lock_key` column of every store has room for
-/// it, whatever the characters are.
+/// The maximum key length, in bytes of UTF-8. Fits every store's `lock_key` column.
 pub const KEY_MAX_BYTES: usize = 255;
 
 /// The name of a lock.
 ///
-/// 1 to 255 bytes of UTF-8, without control characters, and without a blank at either
-/// end. Two keys are the same lock only if their bytes are equal. A blank at the end
-/// is refused because MySQL's `utf8mb4_bin` ignores it in comparisons. The other
-/// rules keep keys readable in tables and log lines.
+/// 1 to 255 bytes of UTF-8, without control characters or surrounding whitespace. Keys are
+/// compared byte by byte. Trailing spaces are rejected because MySQL's `utf8mb4_bin` ignores them
+/// in comparisons. The other rules keep keys readable in tables and logs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
 #[serde(transparent)]
 pub struct Key(String);
 
-/// The reason why a text is not a key.
+/// The error for an invalid key.
 #[derive(Debug, Error, PartialEq, Eq)]
 pub enum KeyError {
     /// The text is empty.
@@ -29,7 +27,7 @@ pub enum KeyError {
     /// The text is longer than [`KEY_MAX_BYTES`]. Contains its length in bytes.
     #[error("a key has at most {KEY_MAX_BYTES} bytes of UTF-8, this one has {0}")]
     TooLong(usize),
-    /// There is a control character at this byte.
+    /// The text has a control character at this byte offset.
     #[error(
         "a key must not contain control characters, such as a Windows line end (there is one at byte {0})"
     )]
@@ -40,7 +38,7 @@ pub enum KeyError {
 }
 
 impl Key {
-    /// Returns the key for `text`.
+    /// Validates `text` as a key.
     ///
     /// # Errors
     ///
@@ -62,8 +60,8 @@ impl Key {
         Ok(Self(text))
     }
 
-    /// Returns the key of a row. Another program may have written one that breaks the
-    /// rules, but people must still be able to see and remove it.
+    /// Wraps a stored key without validating it, so that operators can list and remove invalid
+    /// keys written by other programs.
     #[must_use]
     pub fn from_store(text: String) -> Self {
         Self(text)

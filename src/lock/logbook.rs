@@ -1,5 +1,5 @@
-//! The rules of `run --every`, as pure functions: what a store remembers of a scheduled job,
-//! whether a host has to run it, and when it is overdue.
+//! The rules of `run --every`, as pure functions: the stored state of a scheduled job, whether a
+//! host has to run it, and when it is overdue.
 //!
 //! The logbook is the row of a key's [`Schedule`]. A host reads it after its grant and
 //! writes it before its release, so the lock protects it like any other data.
@@ -55,15 +55,15 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
     };
 }
 
-/// Why a host does not run a job that is due.
+/// The reason for skipping a job that is due.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Excuse {
     /// A run for this due time has succeeded.
     Done {
-        /// Its host.
+        /// The host that ran it.
         host: String,
-        /// Time since its end.
+        /// Time since it finished.
         ago: Duration,
         /// Time until the job is due again.
         next_in: Duration,
@@ -77,8 +77,8 @@ pub enum Excuse {
 }
 
 impl Due {
-    /// Decides whether to run the job, after waiting for `waited`: `None` if it is still to
-    /// be done. `rows` are those that prevent a grant.
+    /// Decides whether to run the job, after waiting for `waited`: `None` means that it still has
+    /// to run. `rows` are the rows that prevent a grant.
     pub(crate) fn excuse(
         &self,
         book: Option<&Logbook>,
@@ -110,7 +110,7 @@ impl Due {
             return Some(Excuse::OutOfTries(failures));
         }
         let run = rows.iter().find(|row| row.is_running())?;
-        // A run from well before this due time may be a late one for the last.
+        // A run that started well before this due time may be a late run for the previous one.
         let is_recent = matches!(self.every, Every::Interval(_))
             || run.held < waited + millis(self.started - self.at) + self.period() / 10;
         if is_recent && self.is_run_by(run, waited) {
@@ -125,8 +125,8 @@ impl Due {
         row.state == State::Held && row.kind == Kind::Run && row.held < window
     }
 
-    /// Returns whether the row that a success has left counts for this start. Such a row is
-    /// all that hosts with an earlier version write and read.
+    /// Returns whether a `done` row covers this invocation. Older versions read and write only
+    /// these rows.
     fn is_done_by(&self, row: &Holder, book: Option<&Logbook>, waited: Duration) -> bool {
         let notes = book
             .map(|book| &book.notes)
@@ -144,18 +144,17 @@ impl Due {
     }
 }
 
-/// Returns whether a run of this length is no cause for alarm, if the job `usually` takes
-/// so long.
+/// Returns whether `held` is a normal duration for a job that `usually` takes the given time.
 pub(crate) fn is_usual(held: Duration, usually: Option<Duration>) -> bool {
     held <= usually.map_or(24 * HOUR, |usual| usual * 3 + MINUTE)
 }
 
-/// Returns how long after a due time of crontab fields a success may take.
+/// Returns the grace period between a cron due time and the expected success.
 fn grace(period: Duration) -> Duration {
     (period / 4).clamp(MINUTE, HOUR)
 }
 
-/// What a store remembers of a scheduled job.
+/// The stored state of a scheduled job.
 #[derive(Clone, Debug, Hash)]
 pub struct Logbook {
     pub(crate) schedule: Schedule,
@@ -179,7 +178,7 @@ impl Logbook {
         }
     }
 
-    /// Returns the logbook in a row, if the row is one.
+    /// Parses a schedule row. Returns `None` for any other row.
     pub(crate) fn of(row: Row, now: Now) -> Option<Self> {
         if row.grant.slot != SCHEDULE_SLOT {
             return None;
@@ -216,7 +215,7 @@ impl Logbook {
         }
     }
 
-    /// Returns the host and the exit status of that failure, as far as they were noted.
+    /// Returns the host and the exit status of that failure, if recorded.
     pub(crate) fn failure(&self) -> (Option<&str>, Option<u8>) {
         match self.failed_at() {
             Some(_) => (self.notes.on.as_deref(), self.notes.exit),
@@ -224,7 +223,7 @@ impl Logbook {
         }
     }
 
-    /// Returns whether a host should have started the job again since a moment.
+    /// Returns whether a host should have started the job again since `moment`.
     pub(crate) fn was_due_after(&self, moment: i64) -> bool {
         let Some(calendar) = &self.calendar else {
             let ago = millis(self.now.saturating_sub(moment));
@@ -252,19 +251,20 @@ impl Logbook {
             return calendar.last(since);
         }
         let first = Due::new(Every::Calendar(calendar.clone()), calendar.next(since));
-        // A host whose clock is ahead ends its run before the store finds it due.
+        // A host with a fast clock may finish before the job is due by the store's clock.
         match self.notes.done && self.notes.cover(&first, self.now) {
             true => first.next,
             false => first.at,
         }
     }
 
-    /// Returns how long ago the job was due, if that is cause for alarm. It is not while a run
-    /// that began on time is taking its usual course.
+    /// Returns the time since the job was due, if it is overdue. A job is not overdue while a run
+    /// that started on time is within its normal duration.
     pub(crate) fn late(&self) -> Option<Duration> {
         let (late, period) = match &self.calendar {
             None => (self.schedule.late()?, self.schedule.every),
-            // Searching a calendar is slow, and one search clears most jobs of a long list.
+            // Searching a calendar is slow, and this one search rules out most jobs in a long
+            // list.
             Some(calendar)
                 if self.schedule.host.is_some() && calendar.next(self.since()) > self.now =>
             {
@@ -281,7 +281,7 @@ impl Logbook {
         (!self.running.is_some_and(is_under_way)).then_some(late)
     }
 
-    /// Returns whether the job has missed its time.
+    /// Returns whether the job is overdue.
     pub(crate) fn is_overdue(&self) -> bool {
         self.late().is_some()
     }

@@ -1,4 +1,4 @@
-//! A request for a lock: who asks, and under which terms.
+//! A lock request, its claimant and its terms.
 
 use std::time::Duration;
 
@@ -6,13 +6,11 @@ use serde::Serialize;
 
 use crate::lock::{Key, Owner, Ttl};
 
-/// What holds a lease: a `dblock run`, which renews it and stops its job if it is
-/// lost; a program that does the same for its own work; or a script that called
-/// `dblock acquire`.
+/// The kind of holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
-    /// Held by `dblock run`, or by a program, and renewed.
+    /// `dblock run` or a program, which renews the lease and stops its work if it is lost.
     Run,
     /// Held by hand, through `dblock acquire` or by a program.
     Acquire,
@@ -31,8 +29,7 @@ impl Kind {
         }
     }
 
-    /// Returns the kind with this stored name. Any other name is not from `dblock run`,
-    /// so nobody renews the lease, and it counts as held by hand.
+    /// Parses a stored name. Unknown names count as held by hand: no `dblock run` renews them.
     #[must_use]
     pub fn from_store(word: &str) -> Self {
         match word {
@@ -50,7 +47,7 @@ pub struct Claimant {
     pub host: String,
     /// Process id of dblock.
     pub pid: u32,
-    /// Name of the user, or the number if it has no name.
+    /// Name of the user, or the uid if there is none.
     pub user: String,
     /// The job's command line, quoted for a shell; empty for `acquire`.
     pub command: String,
@@ -62,9 +59,9 @@ pub struct Claimant {
 pub const TEXT_MAX_CHARS: usize = 255;
 
 impl Claimant {
-    /// Cuts each text to the size of its column ([`TEXT_MAX_CHARS`] characters),
-    /// marks the cut with `…`, and replaces control characters, so that a command
-    /// line cannot manipulate a terminal.
+    /// Truncates each string to the size of its column ([`TEXT_MAX_CHARS`] characters), marks the
+    /// cut with `…`, and replaces control characters, so that a command line cannot manipulate a
+    /// terminal.
     #[must_use]
     pub fn fitted(self) -> Self {
         Self {
@@ -77,7 +74,7 @@ impl Claimant {
     }
 }
 
-/// Returns a text that fits in a column, without control characters.
+/// Truncates a string to the column size and replaces control characters.
 pub(crate) fn fit(text: &str) -> String {
     let shown = text.chars().map(|c| if c.is_control() { ' ' } else { c });
     if text.chars().count() <= TEXT_MAX_CHARS {
@@ -94,8 +91,7 @@ pub struct Terms {
     pub slots: u16,
     /// The slot stays closed for at least this long after the grant.
     pub at_least: Duration,
-    /// No grant if a run that was granted less than this long ago, with the same
-    /// term, has succeeded.
+    /// Refuses the grant if a successful run with this option was granted within this period.
     pub once_per: Option<Duration>,
     /// How long the slot stays closed after the lease has expired.
     pub lock_delay: Duration,
@@ -112,13 +108,13 @@ impl Default for Terms {
     }
 }
 
-/// Largest number of slots under a key.
+/// The maximum number of slots per key.
 pub const SLOTS_MAX: u16 = 1000;
 
-/// The slot number of a block, which nobody can request.
+/// The slot number reserved for a block.
 pub const BLOCK_SLOT: u16 = u16::MAX;
 
-/// The slot number of a schedule, which nobody can request.
+/// The slot number reserved for a schedule.
 pub const SCHEDULE_SLOT: u16 = u16::MAX - 1;
 
 /// Returns the slot for a value: the CRC-32 of its bytes (IEEE 802.3, as in zlib,
@@ -141,17 +137,16 @@ pub struct Request {
     pub ttl: Ttl,
     /// The other terms.
     pub terms: Terms,
-    /// The owner id of this attempt, never used for a second one.
+    /// The owner id, unique to this attempt.
     pub owner: Owner,
     /// Owner ids whose rows the store removes first: those of this process's earlier
     /// attempts with an unknown outcome, and that of a success that no longer counts.
     pub former: Vec<Owner>,
-    /// Whether to give way to those who already wait in the store's queue, if it has
-    /// one.
+    /// Whether to yield to earlier waiters, if the store has a queue.
     pub yields: bool,
-    /// What will hold the lease.
+    /// The kind of holder.
     pub kind: Kind,
-    /// Who requests it.
+    /// The requesting process.
     pub claimant: Claimant,
 }
 

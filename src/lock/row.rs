@@ -1,4 +1,4 @@
-//! A row: a store's data about a slot, and its meaning at a given moment.
+//! The stored data of a slot, and the state derived from it.
 
 use std::time::Duration;
 
@@ -11,48 +11,47 @@ use crate::lock::{
 /// clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Now {
-    /// On the clock that leases use.
+    /// The lease clock.
     pub clock: i64,
-    /// Since 1970 UTC, for people, and for what outlives a reboot of the host.
+    /// Unix time, for display and for deadlines that survive a reboot.
     pub day: i64,
 }
 
-/// A store's data about a slot. Unless noted otherwise, times are milliseconds on the
-/// clock that leases use.
+/// The stored data of a slot. Times are milliseconds on the lease clock unless noted otherwise.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Row {
     /// The row's grant.
     pub grant: Grant,
     /// The row's phase.
     pub phase: Phase,
-    /// What holds the lease.
+    /// The kind of holder.
     pub kind: Kind,
     /// Number of slots that the holder requested.
     pub slots: u16,
-    /// Who holds it.
+    /// The holding process.
     pub claimant: Claimant,
     /// The length of the lease.
     pub ttl: Duration,
     /// Number of renewals so far.
     pub renewals: u64,
-    /// Who revoked the lease, and why.
+    /// The revocation, if the lease was revoked.
     pub revocation: Option<Revocation>,
     /// When it was granted.
     pub granted_at: i64,
-    /// The same moment since 1970 UTC; `None` if the row has an invalid one.
+    /// The grant time in Unix milliseconds; `None` if the stored value is invalid.
     pub acquired_at: Option<i64>,
-    /// When the lease expires; `i64::MAX` for a block without an end.
+    /// When the lease expires; `i64::MAX` for an indefinite block.
     pub expires_at: i64,
     /// How long after its expiry others must wait for the slot, in milliseconds.
     pub delay: i64,
-    /// Until when the slot stays closed.
+    /// The earliest time at which the slot reopens.
     pub keep_until: i64,
-    /// Until when a success counts, since 1970 UTC.
+    /// When a success stops counting, in Unix milliseconds.
     pub done_until: i64,
 }
 
 impl Row {
-    /// Returns a row that is written now and keeps nobody out.
+    /// Returns a new row that does not prevent any grant.
     pub(super) fn released(grant: Grant, claimant: Claimant, now: Now) -> Self {
         Self {
             grant,
@@ -124,8 +123,7 @@ impl Row {
         }
     }
 
-    /// Returns whether the row still matters after a reboot of the host: a block without an
-    /// end, a success that keeps others from running, or a schedule.
+    /// Returns whether the row survives a reboot: an indefinite block, a success or a schedule.
     #[must_use]
     pub fn outlives_reboot(&self) -> bool {
         self.expires_at == i64::MAX || self.phase == Phase::Done || self.grant.slot == SCHEDULE_SLOT
@@ -162,7 +160,7 @@ impl Row {
         Some((state, Duration::from_millis(left)))
     }
 
-    /// Returns the row as people and programs see it, or `None` if it is obsolete.
+    /// Returns the row's public view, or `None` if it is obsolete.
     #[must_use]
     pub fn holder(self, now: Now) -> Option<Holder> {
         let (state, remaining) = self.state(now)?;
@@ -222,7 +220,7 @@ pub(crate) fn after(start: i64, length: Duration) -> i64 {
     start.saturating_add_unsigned(to_millis(length))
 }
 
-/// Returns a number of milliseconds as a duration. A negative number counts as zero.
+/// Converts milliseconds to a duration, clamping negative values to zero.
 #[must_use]
 pub fn millis(number: i64) -> Duration {
     Duration::from_millis(u64::try_from(number).unwrap_or(0))

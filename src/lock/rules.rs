@@ -1,5 +1,5 @@
-//! The rules of a lock: from the rows of a key, a request and the store's time, they
-//! derive the answer and the new rows.
+//! The locking rules: pure functions from a key's rows, a request and the store's time to a
+//! response and the updated rows.
 //!
 //! All stores follow the same rules, and most call these functions. MySQL decides inside the
 //! server, and a property test compares its SQL with them.
@@ -16,7 +16,7 @@ use crate::lock::{
 /// The rows of one key, by slot.
 pub type Rows = BTreeMap<u16, Row>;
 
-/// Returns the rows as people and programs see them.
+/// Returns the public view of the rows, omitting obsolete ones.
 #[must_use]
 pub fn holders(rows: &Rows, now: Now) -> Vec<Holder> {
     let rows = rows.values().cloned();
@@ -114,7 +114,7 @@ pub fn release(rows: &mut Rows, grant: &Grant, end: End, now: Now) -> Released {
     Released::Released
 }
 
-/// Removes what attempts with an unknown outcome may have left.
+/// Removes any rows left by attempts with an unknown outcome.
 pub fn forget(rows: &mut Rows, owners: &[Owner]) {
     rows.retain(|_, row| !owners.contains(&row.grant.owner));
 }
@@ -388,8 +388,7 @@ mod tests {
         assert_eq!(state(i64::MAX, i64::MAX, 0), Some(State::Held));
     }
 
-    // How the tables above are read: a line has a moment in seconds, what is
-    // done then, the answer, and what is left of the key afterwards.
+    // Columns of the tables above: time in seconds, action, response, and the resulting rows.
 
     fn moment(seconds: u64) -> Now {
         at(seconds as f64)
@@ -463,7 +462,7 @@ mod tests {
         }
     }
 
-    /// Does anything but acquire, and returns the answer.
+    /// Performs any action other than an acquire, and returns the response.
     fn carry_out(
         rows: &mut Rows,
         words: &[&str],

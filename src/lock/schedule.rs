@@ -22,15 +22,15 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    /// Returns how long ago the job was due, if it has missed its time. Late starts and
-    /// long runs may take a quarter of the interval.
+    /// Returns the time since the job was due, if it is overdue. A quarter of the interval is
+    /// allowed for late starts and long runs.
     #[must_use]
     pub fn late(&self) -> Option<Duration> {
         let missed = self.ago > self.every + self.every / 4;
         missed.then(|| self.ago - self.every)
     }
 
-    /// Returns whether the job has missed its time.
+    /// Returns whether the job is overdue.
     #[must_use]
     pub fn is_overdue(&self) -> bool {
         self.late().is_some()
@@ -38,7 +38,7 @@ impl Schedule {
 }
 
 impl Row {
-    /// Returns the schedule, if the row is one.
+    /// Converts a schedule row. Returns `None` for any other row.
     #[must_use]
     pub fn as_schedule(self, now: Now) -> Option<Schedule> {
         let ended_at = self.acquired_at.unwrap_or(now.day);
@@ -57,7 +57,7 @@ pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
     if let Some(every) = entry.every.or(known) {
         let row = note(rows, entry, every, now);
         let mut notes = Notes::of(row);
-        // It makes up for the last due time that was tried.
+        // This success also satisfies the last attempted due time.
         if entry.succeeded() && notes.due.is_some() && entry.grant.token.0 > notes.token {
             notes.done = true;
             row.claimant.note = serde_json::to_string(&notes).ok();
@@ -65,7 +65,7 @@ pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
     }
 }
 
-/// Returns the schedule's row after the end of a job. It names no host until a run succeeds,
+/// Updates and returns the schedule row after a job. The row has no host until a run succeeds,
 /// and never affects a grant.
 pub(super) fn note<'a>(
     rows: &'a mut Rows,

@@ -62,7 +62,7 @@ impl Dice {
         options[self.roll(options.len())]
     }
 
-    /// Returns a time up to `most`. A search tries nothing, half and all of it.
+    /// Returns a time up to `most`. A search tries zero, half and the maximum.
     pub(super) fn span(&mut self, most: Duration) -> Duration {
         let steps = if self.random.is_some() { 100 } else { 2 };
         most * self.roll(steps + 1) as u32 / steps as u32
@@ -80,7 +80,7 @@ impl Dice {
     }
 }
 
-/// The way to a state is no part of it.
+/// Ignores the script, so that equal states reached by different paths hash alike.
 impl Hash for Dice {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.faults_left.hash(state);

@@ -4,12 +4,12 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `promises.rs` | what must hold |
-//! | `scenario.rs` | who starts dblock when, with which options |
+//! | `promises.rs` | the invariants |
+//! | `scenario.rs` | hosts, start times and options |
 //! | `world.rs` | the state, and the passing of time |
 //! | `run.rs` | the state of one run |
 //! | `process.rs` | a dblock process, its guard and its job |
-//! | `network.rs` | calls to the store, and what goes wrong with them |
+//! | `network.rs` | store calls and network faults |
 //! | `dice.rs` | the source of all decisions |
 
 #![expect(

@@ -1,4 +1,4 @@
-//! Calls to the store, and what goes wrong with them.
+//! Store calls and network faults.
 
 use std::time::Duration;
 

@@ -112,7 +112,7 @@ impl World {
         self.send(id);
     }
 
-    /// Delivers events. The moment before dblock hears of them is the worst one for a fault.
+    /// Delivers events. Faults are injected just before dblock handles them, the worst moment.
     pub(super) fn wake(&mut self, id: usize, events: Vec<Event>) {
         let run = &mut self.runs[id];
         if run.machine.is_none() {
@@ -150,7 +150,7 @@ impl World {
         }
     }
 
-    /// Lets the machine hear all that has come in, in the order of the real event loop.
+    /// Passes all queued events to the state machine, in the order of the real event loop.
     pub(super) fn resume(&mut self, id: usize) {
         let run = &mut self.runs[id];
         let (mut events, now) = (take(&mut run.inbox), run.clock(self.now));
@@ -294,7 +294,7 @@ impl World {
         } else {
             Event::JobLeft
         });
-        // Processes that are left to themselves need no lease.
+        // Processes that are left running need no lease.
         let are_left = self.options.plan.leftovers == Leftovers::Leave && !job.was_stopped;
         job.is_alive = !is_last && !are_left;
         self.wake(id, reports);

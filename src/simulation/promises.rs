@@ -1,4 +1,4 @@
-//! What must hold, judged by what has really happened.
+//! The invariants, checked against the simulation's ground truth.
 
 use super::run::{Run, Truth};
 use super::world::World;
@@ -39,7 +39,7 @@ impl World {
         (row.grant == *grant).then_some(state)
     }
 
-    /// A slot has one row, so this is also the exclusion.
+    /// A slot has one row, so this also checks mutual exclusion.
     pub(super) fn check_leases(&mut self) {
         let mut working = self.runs.iter().filter(|run| run.needs_lease());
         let holds = working.all(|run| self.state(run.grant()).is_some_and(State::is_live));

@@ -46,7 +46,7 @@ pub(super) struct FakeJob {
     pub(super) deadline: Option<Tick>,
 }
 
-/// What has happened to a run, whether dblock knows it or not.
+/// The ground truth about a run, whether or not dblock knows it.
 #[derive(Clone, Copy, Default, Hash)]
 pub(super) struct Truth {
     /// Any fault has hit it.
@@ -60,8 +60,8 @@ pub(super) struct Truth {
     pub(super) warned_of_loss: bool,
     pub(super) gave_up: bool,
     pub(super) released: bool,
-    /// The copy of its release has found no row, just as after a removal.
+    /// A duplicate of its release found no row, which looks like a removal.
     pub(super) looks_removed: bool,
-    /// When the store heard that the scheduled job had exited, and whether with success.
+    /// When the store recorded the scheduled job's exit, and whether it succeeded.
     pub(super) recorded: Option<(Duration, bool)>,
 }

@@ -1,4 +1,4 @@
-//! Who starts dblock when, with which options.
+//! Scenarios: hosts, start times and options.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::lease::acquire::{Patience, Wanted};
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Due, Every, Kind, Terms, Ttl};
 
-/// How many thousandths the clock of a host may gain. The safety margin has to cover it.
+/// Host clock drifts in parts per thousand, which the safety margin must cover.
 const DRIFTS: [i32; 3] = [0, 5, -5];
 
 impl Options {
@@ -104,8 +104,8 @@ pub(super) fn contention(mut dice: Dice) -> World {
     world
 }
 
-/// The same crontab on hosts whose clocks are apart, for three due times. Near one of them,
-/// the store is down or a host dies. Anything else may fail, too.
+/// The same crontab on hosts with skewed clocks, for three due times. Near one of them, the store
+/// is down or a host dies. Anything else may fail, too.
 pub(super) fn stormy_schedule(mut dice: Dice) -> World {
     let minutes = dice.pick(&[1, 2]);
     let period = minutes * 60 * SECOND;

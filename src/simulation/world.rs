@@ -25,7 +25,7 @@ pub(super) fn key() -> Key {
     Key::from_store("k".into())
 }
 
-/// What all runs of a world have in common.
+/// The options shared by all runs in a world.
 #[derive(Clone, Copy, Debug, Hash)]
 pub(super) struct Options {
     pub(super) ttl: Ttl,
@@ -33,18 +33,18 @@ pub(super) struct Options {
     pub(super) patience: Patience,
     pub(super) plan: RunPlan,
     pub(super) longest_job: Duration,
-    /// Whether the mishaps are so small that no start may end in an error.
+    /// Whether the faults are mild enough that no run may end in an error.
     pub(super) is_ordinary: bool,
 }
 
-/// What can happen to a run.
+/// A simulated event for one run.
 #[derive(Clone, Debug, Hash)]
 pub(super) enum Happening {
     Launch,
     Wake(Event),
     Resume,
     Crash,
-    /// A call reaches the store. If it is answered: when it was sent, and the time of the way back.
+    /// A call reaches the store. If it gets a response: its send time and the return latency.
     Arrival(Box<Call>, Option<(Tick, Duration)>),
     /// The job's first process ends.
     JobEnds(Ended),
@@ -68,7 +68,7 @@ pub(super) struct World {
     pub(super) options: Options,
     /// The true time, which only the store's clock shows.
     pub(super) now: Duration,
-    /// When what happens to which run, the earliest first.
+    /// Scheduled events as (time, run, event), earliest first.
     pub(super) agenda: VecDeque<(Duration, usize, Happening)>,
     pub(super) runs: Vec<Run>,
     pub(super) memory: Memory,
@@ -99,7 +99,7 @@ impl World {
         self.agenda.insert(place, (moment, id, what));
     }
 
-    /// Lets the next thing happen, and returns whether to go on.
+    /// Processes the next event, and returns whether to continue.
     pub(super) fn step(&mut self) -> bool {
         let Some((moment, id, what)) = self.next() else {
             self.check_all_ended();

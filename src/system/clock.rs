@@ -1,10 +1,10 @@
 //! The clock for leases: time since boot, including suspend.
 //!
-//! `std::time::Instant` stops while a machine sleeps, and people and NTP step the
-//! time of day. A lease in the database does neither. `CLOCK_BOOTTIME`
-//! (clock_gettime(2)) is the only clock of a host that runs as the lease does.
+//! `std::time::Instant` stops while a machine sleeps, and people and NTP step the time of day. A
+//! lease in the database does neither. `CLOCK_BOOTTIME` (clock_gettime(2)) is the only host clock
+//! that keeps pace with a lease.
 //!
-//! This module must not know leases.
+//! This module must not depend on leases.
 
 use std::ops::{Add, Sub};
 use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd};
@@ -16,7 +16,7 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::timerfd::{self, TimerFd, TimerFlags};
 use nix::time::{ClockId, clock_gettime};
 
-/// A moment on a host's boot-time clock. Only differences have a meaning.
+/// A timestamp on a host's boot-time clock. Only differences are meaningful.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Tick(Duration);
 
@@ -45,7 +45,7 @@ impl Add<Duration> for Tick {
 impl Sub<Duration> for Tick {
     type Output = Self;
 
-    /// Returns the earlier moment, but none before the boot.
+    /// Subtracts a duration, saturating at boot time.
     fn sub(self, length: Duration) -> Self {
         Self(self.0.saturating_sub(length))
     }
@@ -60,7 +60,7 @@ impl Sub for Tick {
     }
 }
 
-/// Returns the current moment of `CLOCK_BOOTTIME`.
+/// Returns the current time on `CLOCK_BOOTTIME`.
 ///
 /// # Panics
 ///
@@ -71,8 +71,8 @@ pub fn now() -> Tick {
     Tick(read(ClockId::CLOCK_BOOTTIME))
 }
 
-/// Returns the time of day in milliseconds since 1970 UTC, for people, and for what
-/// outlives a reboot. Leases do not use it.
+/// Returns the Unix time in milliseconds, for display and for data that survives a reboot. Leases
+/// do not use it.
 #[must_use]
 pub fn time_of_day() -> i64 {
     let since_1970 = read(ClockId::CLOCK_REALTIME).as_millis();
@@ -107,8 +107,8 @@ pub(crate) fn await_readable(fds: &[BorrowedFd<'_>], limit: Duration) -> nix::Re
     }
 }
 
-/// A descriptor that becomes readable at a moment of this clock (timerfd_create(2)). Unlike
-/// the timeout of poll(2), it counts the time of a suspend.
+/// A descriptor that becomes readable at a deadline on this clock (timerfd_create(2)). Unlike the
+/// timeout of poll(2), it counts the time of a suspend.
 #[derive(Debug)]
 pub(crate) struct Timer(TimerFd);
 
@@ -118,7 +118,7 @@ impl Timer {
         TimerFd::new(timerfd::ClockId::CLOCK_BOOTTIME, flags).map(Self)
     }
 
-    /// Sets the moment, or disarms the timer.
+    /// Sets the deadline, or disarms the timer.
     #[expect(
         unsafe_code,
         reason = "under faketime(1), libc's wrapper shifts the timers of every clock"

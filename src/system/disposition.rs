@@ -1,4 +1,4 @@
-//! What this process does on a signal (sigaction(2)). All of it is async-signal-safe.
+//! Signal dispositions (sigaction(2)). All functions are async-signal-safe.
 
 #![expect(
     unsafe_code,
@@ -24,7 +24,7 @@ pub(super) fn set_ignored(number: i32, ignored: bool) -> io::Result<sigaction> {
     swap(number, Some(&action))
 }
 
-/// Calls `send` with a signal while that has its default action.
+/// Calls `send` with the signal temporarily reset to its default action.
 pub(super) fn with_default(number: i32, send: fn(i32)) {
     let previous = set_ignored(number, false).ok();
     send(number);

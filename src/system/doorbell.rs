@@ -23,7 +23,7 @@ impl Doorbell {
         self.0.recv(&mut [0]).is_ok()
     }
 
-    /// Rings the first `most` of these that exist on this host. Never waits.
+    /// Rings up to `most` of the named doorbells that exist on this host, in order. Never blocks.
     #[cfg(any(feature = "mysql", feature = "postgres"))]
     pub(crate) fn ring(names: &[String], most: usize) -> io::Result<usize> {
         let socket = UnixDatagram::unbound()?;

@@ -4,7 +4,7 @@ use std::io;
 
 use nix::errno::Errno;
 
-/// Returns what is wrong and, if the error alone determines it, what to do.
+/// Describes an error, with a remedy if the error code implies one.
 #[must_use]
 pub fn describe(error: &io::Error) -> String {
     let Some(number) = error.raw_os_error().map(Errno::from_raw) else {

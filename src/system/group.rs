@@ -1,10 +1,9 @@
 //! A process group that may outlive its first process.
 //!
-//! Once that process is reaped, the group's number is free as soon as its last member
-//! ends, and kill(2) may hit a stranger. But the kernel remembers the owner of a
-//! descriptor as the group itself, not as a number, and sends it a signal of our choice
-//! when the descriptor becomes readable (fcntl(2), `F_SETOWN` and `F_SETSIG`). A pidfd
-//! can do the same only since Linux 6.9.
+//! Once that process is reaped, the group id can be reused as soon as the last member exits, so
+//! kill(2) may hit an unrelated group. But the kernel remembers the owner of a descriptor as the
+//! group itself, not as a number, and sends it a signal of our choice when the descriptor becomes
+//! readable (fcntl(2), `F_SETOWN` and `F_SETSIG`). A pidfd can do the same only since Linux 6.9.
 
 use std::io::{self, Read as _, Write as _};
 use std::os::fd::AsRawFd as _;

@@ -35,7 +35,7 @@ pub(crate) struct Keyboard {
 
 impl Keyboard {
     pub(crate) fn take() -> io::Result<Self> {
-        // Unlike standard input, this description shares O_NONBLOCK with nobody.
+        // Opened separately, because O_NONBLOCK on standard input would affect other processes.
         let tty = OpenOptions::new()
             .read(true)
             .custom_flags(libc::O_NONBLOCK | libc::O_NOCTTY)

@@ -1,7 +1,7 @@
-//! Linux, as far as dblock needs it: the clock, signals, the terminal, processes, and
-//! the state in which this process was started.
+//! Linux interfaces: the clock, signals, the terminal, processes, and this process's initial
+//! state.
 //!
-//! Nothing here knows locks.
+//! Nothing here depends on locks.
 
 pub mod clock;
 mod disposition;

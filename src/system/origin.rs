@@ -79,9 +79,8 @@ pub(crate) fn prevent_cores() {
     }
 }
 
-/// Restores in a child between fork and exec what every process of dblock changes for
-/// itself: the reactions to a closed pipe and a full file, and the limits for core
-/// files. Async-signal-safe.
+/// Restores the original SIGPIPE and SIGXFSZ dispositions and core file limits, in a child
+/// between fork and exec. Async-signal-safe.
 pub(crate) fn restore() -> io::Result<()> {
     set_ignored(libc::SIGPIPE, pipe_was_ignored())?;
     set_ignored(libc::SIGXFSZ, file_size_was_ignored())?;
@@ -109,8 +108,7 @@ pub(crate) fn change_command_line(change: impl FnOnce(&mut [u8])) {
     }
 }
 
-/// Gives this process another name and command line, cut to the length of the old
-/// one.
+/// Sets this process's name and command line, truncated to the original length.
 pub(crate) fn rename(name: &CStr) {
     nix::sys::prctl::set_name(name).ok();
     change_command_line(|line| {

@@ -1,15 +1,15 @@
 //! The process tree below this process: its members, and safe ways to signal them.
 //!
-//! The kernel says in one step whether anybody is left ([`has_living_child`]). A
-//! search through `/proc` takes time, and overlooks processes that fork and end
-//! meanwhile. It only finds the processes to signal.
+//! The kernel reports atomically whether any process is left ([`has_living_child`]). Scanning
+//! `/proc` is slow and misses processes that fork and exit meanwhile, so it is used only to find
+//! processes to signal.
 //!
 //! The pid of a child stays reserved until this process waits for it. Any other pid
 //! from `/proc` may belong to another process by the time a signal is sent. So a
 //! pidfd pins the process first (pidfd_open(2)). Then its start time is compared,
 //! and the signal goes through the pidfd.
 //!
-//! This module must not know why anybody is signalled.
+//! This module must not decide when to send signals.
 
 use std::collections::BTreeMap;
 use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
@@ -27,9 +27,9 @@ use crate::system::{clock, signals};
 /// How a process ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Ended {
-    /// With this status.
+    /// It exited with this status.
     Exited(u8),
-    /// By the signal with this number.
+    /// It was killed by this signal.
     Signaled(i32),
 }
 
@@ -91,7 +91,7 @@ impl Entry {
         })
     }
 
-    /// The name in parentheses may itself contain parentheses and blanks.
+    /// The name in parentheses may itself contain parentheses and spaces.
     fn parse(stat: &[u8]) -> Option<Self> {
         let text = String::from_utf8_lossy(stat);
         let (before, after) = text.rsplit_once(')')?;
@@ -108,9 +108,8 @@ impl Entry {
         })
     }
 
-    /// Returns whether the process is dead, even if nobody has waited for it. A
-    /// process whose first thread has ended looks like a zombie, but its other
-    /// threads still run.
+    /// Returns whether the process is dead, reaped or not. A process whose first thread has ended
+    /// looks like a zombie, but its other threads still run.
     #[must_use]
     pub fn is_dead(&self) -> bool {
         match self.state {
@@ -143,7 +142,7 @@ pub(crate) fn is_alive(pid: Pid) -> bool {
 ///
 /// # Errors
 ///
-/// Returns what is wrong with `/proc`, and what to do about it.
+/// Returns a description of the problem with `/proc`, and a remedy.
 pub fn check_view() -> Result<(), &'static str> {
     // A mount from another namespace has other pids (pid_namespaces(7)).
     match fs::read_link("/proc/self") {
@@ -161,7 +160,7 @@ pub fn check_view() -> Result<(), &'static str> {
 /// parents.
 #[must_use]
 pub fn children(parent: Pid) -> Vec<Pid> {
-    // One call shows that there is none; the search takes many.
+    // Fast path: a single system call detects that there are no children.
     if parent == getpid() && wait_id(ALL_CHILDREN, EXISTS) == Err(Errno::ECHILD) {
         return Vec::new();
     }
@@ -212,11 +211,11 @@ pub fn members(group: Pid) -> Vec<Entry> {
     entries
 }
 
-/// Returns the living members of a group whose first process has been reaped, wherever
-/// they are. Do not signal them: the number may have gone to another group.
+/// Returns the living members of a group whose first process has been reaped, wherever they are.
+/// Do not signal them: the group id may have been reused.
 pub(crate) fn remains(group: Pid) -> Vec<Entry> {
-    // One call shows that there is none, but it counts zombies. A new process gets the
-    // number only after the group has ended.
+    // Fast path: killpg(2) detects an empty group, but counts zombies. A new process can reuse
+    // the id only after the group is gone.
     if killpg(group, None) == Err(Errno::ESRCH) || getpgid(Some(group)).is_ok() {
         return Vec::new();
     }
@@ -224,7 +223,7 @@ pub(crate) fn remains(group: Pid) -> Vec<Entry> {
     members.filter(|entry| !entry.is_dead()).collect()
 }
 
-/// Returns those of these processes that may be in another pid namespace.
+/// Returns the entries that may be in another pid namespace.
 pub(crate) fn in_other_namespaces(entries: &[Entry]) -> Vec<Entry> {
     let namespace = |pid: Pid| fs::read_link(format!("/proc/{pid}/ns/pid")).ok();
     let own = namespace(getpid());
@@ -232,13 +231,13 @@ pub(crate) fn in_other_namespaces(entries: &[Entry]) -> Vec<Entry> {
     others.copied().collect()
 }
 
-/// Returns those of these processes that still live, and their descendants, each once.
+/// Returns the `known` processes that are still alive, and their descendants, without duplicates.
 pub(crate) fn families(known: &[Entry]) -> Vec<Entry> {
     let mut found = BTreeMap::new();
     for entry in known {
         if !found.contains_key(&entry.pid) {
             let family = below(entry.pid, &[]);
-            // Afterwards, to prove that the pid was this process's during the search.
+            // Checked afterwards, to prove that the pid was not reused during the scan.
             if let Some(head) = entry.again() {
                 found.extend(family.into_iter().chain([head]).map(|one| (one.pid, one)));
             }
@@ -276,12 +275,11 @@ fn below(top: Pid, left_out: &[Pid]) -> Vec<Entry> {
     found
 }
 
-/// Returns whether this process has a living child, or one in this process group.
-/// Assumes so if the kernel does not answer.
+/// Returns whether this process has a living child, or one in this process group. Assumes so if
+/// waitid(2) fails.
 ///
-/// The kernel answers in one step, whoever forks or ends meanwhile. In a subreaper,
-/// "no" means that nobody at all lives below it, because a process whose parent ends
-/// becomes its child at that moment.
+/// The check is atomic with respect to forks and exits. In a subreaper, `false` means that no
+/// descendant is alive, because orphans are reparented to it immediately.
 #[must_use]
 pub fn has_living_child(group: Option<Pid>) -> bool {
     let which = group.map_or(ALL_CHILDREN, |group| (libc::P_PGID, group));
@@ -328,7 +326,7 @@ pub enum Fate {
     Ended(Ended),
 }
 
-/// A question about a child.
+/// The state change to check a child for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
     /// Was it stopped since the last call?
@@ -341,8 +339,8 @@ pub enum Question {
     Reap,
 }
 
-/// Checks the state of a child without waiting for it. `None` means no, also if there
-/// is no such child.
+/// Checks the state of a child without waiting for it. Returns `None` if the change has not
+/// happened or there is no such child.
 ///
 /// # Errors
 ///
@@ -399,8 +397,7 @@ fn wait_id((kind, id): (libc::idtype_t, Pid), options: i32) -> Result<(i32, i32,
     }
 }
 
-/// Sends a signal to a process, unless its pid now belongs to another one than the
-/// entry.
+/// Sends a signal to a process, unless its pid has been reused.
 ///
 /// # Errors
 ///
@@ -420,7 +417,7 @@ pub fn signal(entry: &Entry, number: i32) -> io::Result<()> {
     }
 }
 
-/// Signals each of these processes that can be signalled.
+/// Signals each process, ignoring errors.
 pub(crate) fn signal_all<'a>(entries: impl IntoIterator<Item = &'a Entry>, number: i32) {
     for entry in entries {
         signal(entry, number).ok();

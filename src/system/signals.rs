@@ -1,8 +1,8 @@
 //! Signals as typed events. The only user of signal-hook and ctrlc.
 //!
-//! A command that holds or is about to hold a lease installs a [`Relay`] as
-//! its first act. The two crates must not both be installed in one process:
-//! whichever comes second may take signals away from the first.
+//! A command that holds or is about to hold a lease installs a [`Relay`] before anything else.
+//! The two crates must not both be installed in one process: whichever comes second may take
+//! signals away from the first.
 //!
 //! This module must not decide anything.
 
@@ -21,7 +21,7 @@ use signal_hook::iterator::exfiltrator::SignalOnly;
 use crate::system::disposition::{is_ignored, set_ignored, with_default};
 use crate::system::origin;
 
-/// A signal that dblock passes on or acts on.
+/// A signal that dblock forwards or handles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Sig {
     /// SIGTERM.
@@ -120,9 +120,9 @@ pub struct Relay {
 }
 
 impl Relay {
-    /// Installs the handlers. A signal that was ignored at the start stays ignored,
-    /// here and in the job (`nohup`, `&`). SIGCHLD is the exception, because without
-    /// it nobody can wait for children.
+    /// Installs the handlers. A signal that was ignored at the start stays ignored, here and in
+    /// the job (`nohup`, `&`). SIGCHLD is the exception, because it is needed to wait for
+    /// children.
     ///
     /// # Errors
     ///
@@ -213,9 +213,8 @@ pub fn heed_children() -> io::Result<()> {
     set_ignored(libc::SIGCHLD, false).map(drop)
 }
 
-/// Ends this process by the signal itself, without a core file, so that its parent
-/// sees how the job died. Returns only if that is impossible, as for the first
-/// process of a container.
+/// Terminates this process with the given signal, without a core file, so that its parent sees
+/// how the job died. Returns only if that is impossible, as for the first process of a container.
 pub fn die_of(number: i32) {
     // The kernel writes no core of a process that is not dumpable, not even
     // through a pipe in core_pattern, which ignores the limit (core(5)).
@@ -226,9 +225,8 @@ pub fn die_of(number: i32) {
     unblock_and_raise(number);
 }
 
-/// Stops this process by a job control signal, until somebody continues it. Returns
-/// at once if nobody could: the kernel discards these signals in an orphaned process
-/// group.
+/// Stops this process with a job control signal until it is continued. Returns immediately in an
+/// orphaned process group, where the kernel discards these signals.
 pub fn stop_self(number: i32) {
     with_default(number, unblock_and_raise);
 }
@@ -239,8 +237,7 @@ pub fn stop_group(number: i32) {
     with_default(number, send_to_group);
 }
 
-/// Continues the others in the process group of this process, which itself runs
-/// already and does not get the signal.
+/// Continues the rest of this process's group, without invoking its own SIGCONT handler.
 pub fn continue_group() {
     with_default(libc::SIGCONT, send_to_group);
 }
@@ -250,8 +247,8 @@ pub fn send_to_group(number: i32) {
     send(Pid::from_raw(0), number).ok();
 }
 
-/// Sends a signal as kill(2) does. A target that has ended is no error. EPERM means that
-/// it has changed its user.
+/// Sends a signal as kill(2) does. A target that has exited is not an error. EPERM means that it
+/// has changed its user.
 pub(crate) fn send(target: Pid, number: i32) -> io::Result<()> {
     match Signal::try_from(number).map(|signal| kill(target, signal)) {
         Ok(Err(error)) if error != nix::Error::ESRCH => Err(error.into()),
@@ -275,8 +272,8 @@ fn unblock_and_raise(number: i32) {
     }
 }
 
-/// Catches Ctrl-C for a command that only displays something, so that it can tidy up
-/// the terminal. SIGTERM keeps its default action.
+/// Catches Ctrl-C for a command that only displays something, so that it can restore the
+/// terminal. SIGTERM keeps its default action.
 #[derive(Debug)]
 pub struct Interrupt {
     receiver: std::sync::mpsc::Receiver<()>,
@@ -297,7 +294,7 @@ impl Interrupt {
         Ok(Self { receiver })
     }
 
-    /// Waits up to `pause`, and returns whether Ctrl-C came in that time.
+    /// Waits up to `pause`, and returns whether Ctrl-C was pressed.
     pub fn wait(&self, pause: std::time::Duration) -> bool {
         self.receiver.recv_timeout(pause).is_ok()
     }

@@ -79,10 +79,9 @@ pub fn in_pipeline() -> bool {
     is_pipe(io::stdin().as_fd()) || is_pipe(io::stdout().as_fd())
 }
 
-/// Returns whether this process's group is orphaned (setpgid(2)): nobody in the
-/// session could continue it, so the kernel does not stop it when it uses the
-/// terminal. This is so below cron and sshd, and for the first process of a
-/// container.
+/// Returns whether this process's group is orphaned (setpgid(2)): nobody in the session could
+/// continue it, so the kernel does not stop it when it uses the terminal. This is the case under
+/// cron and sshd, and for the first process of a container.
 ///
 /// This checks only the parents, and not the other members of the group, which matter
 /// if the parents have ended.

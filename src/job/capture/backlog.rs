@@ -1,5 +1,4 @@
-//! Output that has not been passed on yet: the older part in an unnamed file, the rest in
-//! memory.
+//! Buffered output: the older part in an unlinked file, the rest in memory.
 
 use std::collections::VecDeque;
 use std::fs::{self, File};
@@ -9,7 +8,7 @@ use std::path::Path;
 
 use nix::unistd::mkstemp;
 
-/// Up to this many bytes need no file.
+/// The number of bytes to buffer before spilling to a file.
 const IN_MEMORY: usize = 64 << 10;
 
 /// Bytes of one stream: 0 is standard output, 1 is standard error.
@@ -42,7 +41,7 @@ impl Backlog {
         }
     }
 
-    /// Moves the pieces to a file in `directory` if they take much memory. An error loses
+    /// Moves the pieces to a file in `directory` if they exceed [`IN_MEMORY`]. An error loses
     /// nothing.
     pub(super) fn spill(&mut self, directory: &Path) -> io::Result<()> {
         if self.bytes_in_memory <= IN_MEMORY {

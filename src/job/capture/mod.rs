@@ -1,9 +1,9 @@
-//! The job's output on its way through `lock-output`, which remembers the last lines and can
-//! hold everything back until the job has failed.
+//! Output capture. The `lock-output` process relays the job's output, keeps its last lines, and
+//! can withhold it unless the job fails.
 //!
-//! That is a process of its own, beside the guard and not below it. So a slow reader or disk
-//! delays no renewal and no kill, the output survives a killed dblock, and a daemon that has
-//! kept the job's descriptors can go on writing.
+//! It is a separate process outside the guard's tree, so a slow reader or disk cannot delay a
+//! renewal or a kill, the output survives if dblock is killed, and a daemon that inherited the
+//! job's descriptors can keep writing.
 //!
 //! The job gets pipes and not a file, which `echo >/dev/stderr` would truncate.
 
@@ -38,7 +38,7 @@ pub(crate) struct Pipes {
 }
 
 impl Pipes {
-    /// Makes them the output of this process, for the job to inherit.
+    /// Installs them as this process's stdout and stderr, for the job to inherit.
     pub(crate) fn install(self) {
         // This cannot fail with open descriptors in a single thread (dup(2)).
         dup2_stdout(self.stdout).ok();
@@ -91,7 +91,7 @@ impl AsFd for Capture {
 impl Drop for Capture {
     fn drop(&mut self) {
         shutdown(self.as_fd().as_raw_fd(), Shutdown::Write).ok();
-        // It stays as long as a daemon needs it.
+        // The process keeps running while a daemon holds the pipes open.
         fork::join(self.process);
     }
 }

@@ -16,21 +16,21 @@ use crate::system::fork::{self, Channel};
 /// One read of this size empties a pipe, even an enlarged one (pipe(7), pipe-max-size).
 const WHOLE_PIPE: usize = 1 << 20;
 
-/// What `lock-output` reports after the job's end, in this order.
+/// The messages that `lock-output` sends after the job ends, in this order.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum OutputReport {
-    /// The last lines, fit to be stored.
+    /// The last lines, sanitised for storage.
     Tail(String),
-    /// Everything that the job wrote has been dealt with.
+    /// All of the job's output has been written or discarded.
     Done(Faults),
 }
 
-/// What went wrong with the output.
+/// Errors in handling the output.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Faults {
-    /// Why it was passed on although it was to be held back.
+    /// The error that prevented withholding the output.
     pub(crate) not_held: Option<String>,
-    /// Why some of it did not arrive.
+    /// The error that caused output to be lost.
     pub(crate) lost: Option<String>,
 }
 
@@ -48,7 +48,7 @@ struct Pump {
     /// The channel to dblock, until the last report.
     channel: Option<Channel>,
     has_ended: bool,
-    /// By stream, as long as they are in use.
+    /// Indexed by stream; `None` once closed.
     pipes: [Option<PipeReader>; 2],
     outlets: [Option<OwnedFd>; 2],
     handling: Handling,
@@ -117,8 +117,8 @@ impl Pump {
         self.outlets[stream].as_ref().map(AsFd::as_fd)
     }
 
-    /// Waits for one thing to do, and does it. Nothing is read while a piece waits, so that
-    /// a slow reader slows the job down as it would without dblock.
+    /// Waits for one event and handles it. Nothing is read while a piece waits, so that a slow
+    /// reader slows the job down as it would without dblock.
     fn step(&mut self) -> io::Result<()> {
         let readable = |descriptor| PollFd::new(descriptor, PollFlags::POLLIN);
         let channel = self.channel.as_ref().filter(|_| !self.has_ended);
@@ -143,7 +143,7 @@ impl Pump {
         Ok(())
     }
 
-    /// All that the job wrote is in the pipes by now. A daemon may keep them open for ever.
+    /// Handles the job's end. Its output is all in the pipes, but a daemon may keep them open.
     fn end(&mut self, succeeded: bool) {
         self.has_ended = true;
         if self.handling == Handling::Hold && succeeded {
@@ -171,8 +171,8 @@ impl Pump {
         }
     }
 
-    /// Passes the output on if there is no room to hold it: a needless mail is better than
-    /// a missing one.
+    /// Spills withheld output to disk, or passes it on if that fails: a needless mail is better
+    /// than a missing one.
     fn spill(&mut self) {
         if self.handling != Handling::Hold {
             return;

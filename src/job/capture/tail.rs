@@ -1,8 +1,8 @@
 //! The last lines of a job's output, as plain text. Pure.
 
-/// The longest text, in bytes.
+/// The maximum length of the tail, in bytes.
 const KEPT: usize = 4096;
-/// How many bytes it is made from: colours and progress bars take room.
+/// The number of raw bytes to keep, allowing for colour codes and progress bars.
 const RAW: usize = 4 * KEPT;
 
 #[derive(Debug, Default)]
@@ -16,7 +16,7 @@ impl Tail {
         }
     }
 
-    /// Returns the last lines that fit, without a final line end.
+    /// Returns the last lines that fit, without a trailing newline.
     pub(super) fn lines(&self) -> String {
         let lines: Vec<_> = String::from_utf8_lossy(&self.0)
             .lines()
@@ -29,7 +29,7 @@ impl Tail {
         }
         let end = (text.len() - KEPT..text.len()).find_map(|start| text.get(start..));
         let end = end.unwrap_or_default();
-        // The end of a very long line says more than the few words after it.
+        // The end of a very long line is more useful than the few words after it.
         match end.split_once('\n') {
             Some((cut, whole)) if cut.len() < KEPT / 4 => whole.to_owned(),
             _ => end.to_owned(),

@@ -22,7 +22,7 @@ use crate::system::processes::Ended;
 use crate::system::signals::{self, Inherited};
 use crate::system::terminal::Terminal;
 
-/// What to start.
+/// The command and environment of a job.
 #[derive(Debug)]
 pub struct JobSpec {
     /// The command, looked up in `PATH` unless it has a slash.
@@ -35,8 +35,7 @@ pub struct JobSpec {
     pub path: Option<OsString>,
     /// The signal mask and dispositions that the job must get.
     pub inherited: Inherited,
-    /// The process group whose place in the terminal's foreground the job
-    /// takes from its start on, if it is there.
+    /// If this process group is in the terminal's foreground, the job takes its place at startup.
     pub heir_of: Option<Pid>,
 }
 
@@ -77,8 +76,8 @@ pub(super) fn start(
                 tcsetpgrp(terminal, getpid()).ok();
             }
             restore(inherited)?;
-            // The last step before the job's first one, because the machine may
-            // have been suspended since the order.
+            // Checked right before exec, because the machine may have been suspended since the
+            // start was requested.
             if clock::now() >= deadline {
                 return Err(TOO_LATE.into());
             }
@@ -119,8 +118,8 @@ fn execute(mut command: Command) -> io::Result<Pid> {
     fault.map_or(Ok(child), Err)
 }
 
-/// Replaces this process by the command, and returns what is wrong with the command
-/// if that fails. None of dblock's state may be left in this process.
+/// Replaces this process with the command, and returns only on failure. None of dblock's state
+/// may be left in this process.
 #[expect(unsafe_code, reason = "the set-up has to follow that of std")]
 pub fn replace(spec: &JobSpec, set: &[(String, String)]) -> StartFault {
     nix::sys::prctl::set_child_subreaper(false).ok();
@@ -141,7 +140,7 @@ fn command(program: &OsStr, remove: &[&str], set: &[(impl AsRef<OsStr>, String)]
     command
 }
 
-/// A shell command next to the job, in a process group of its own.
+/// A hook: a shell command that runs outside the job, in its own process group.
 #[derive(Debug)]
 pub struct Helper(Child);
 
@@ -158,7 +157,7 @@ impl Helper {
         remove: &[&str],
         set: &[(&'static str, String)],
     ) -> io::Result<Self> {
-        // Otherwise nobody could see its end.
+        // Its exit status would be lost if SIGCHLD were ignored.
         signals::heed_children()?;
         let mut command = command(OsStr::new("/bin/sh"), remove, set);
         command
@@ -192,7 +191,7 @@ impl Helper {
     ///
     /// Returns the error of waitpid(2).
     pub fn kill(mut self) -> io::Result<()> {
-        // The number belongs to the group until somebody waits for the process.
+        // The group id stays reserved until the process is reaped.
         let pid = i32::try_from(self.0.id()).map_err(io::Error::other)?;
         signals::send(Pid::from_raw(-pid), libc::SIGKILL).ok();
         self.0.wait().map(drop)
@@ -211,8 +210,8 @@ fn restore(inherited: Inherited) -> io::Result<()> {
     inherited.restore()
 }
 
-/// Returns what is wrong with a command that did not start. A script with a missing
-/// interpreter causes the same error as a missing script.
+/// Explains why a command did not start. A script with a missing interpreter causes the same
+/// error as a missing script.
 fn start_fault(spec: &JobSpec, error: &io::Error) -> StartFault {
     let name = spec.command.to_string_lossy();
     let fault = |kind, text| StartFault { kind, text };
@@ -221,7 +220,7 @@ fn start_fault(spec: &JobSpec, error: &io::Error) -> StartFault {
             Unstarted::TooLate,
             "the lease expired before the job could be started".to_owned(),
         ),
-        // The system has no free process; the command is not at fault.
+        // The system is out of processes or memory; the command is not at fault.
         Some(Errno::EAGAIN | Errno::ENOMEM) => fault(
             Unstarted::NoProcess,
             format!("cannot start a process for {name}: {error}"),

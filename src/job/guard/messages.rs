@@ -23,9 +23,9 @@ pub(super) enum Order {
     Terminate(Scope),
     /// Kill the group or the whole tree, until nothing is left of it.
     Kill(Scope),
-    /// Report the processes that keep the job from being over.
+    /// Report the job's remaining processes.
     Name,
-    /// Make the job's process group an orphaned one.
+    /// Orphan the job's process group.
     Orphan,
     /// There is nothing left to guard.
     Leave,
@@ -44,7 +44,7 @@ pub enum Report {
     Stopped(Option<i32>),
     /// The job was continued.
     Continued,
-    /// The keyboard sent the job the signal that killed it.
+    /// The job was killed by this signal from the keyboard.
     Interrupted(i32),
     /// The job's first process ended.
     Ended(Ended),
@@ -54,7 +54,7 @@ pub enum Report {
     Expired,
     /// The remaining processes of the job.
     Survivors(Vec<i32>),
-    /// Nothing of the job is left. The guard ends.
+    /// No process of the job is left. The guard exits.
     Gone,
     /// The guard itself is gone.
     Dead,

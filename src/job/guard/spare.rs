@@ -13,9 +13,9 @@ use crate::job::guard::watch;
 use crate::system::fork::{self, Channel};
 use crate::system::{clock, processes};
 
-/// Forks the guard, and waits for it to end. If the guard was killed, this process inherits
-/// the job's processes, and kills them. So two deaths in a row do not leave the job
-/// unwatched.
+/// Forks the guard, and waits for it to end. If the guard was killed, this process inherits the
+/// job's processes, and kills them. This covers dblock and the guard being killed in quick
+/// succession.
 pub(super) fn run(channel: Channel, dblock: Pid, spec: JobSpec) -> io::Result<()> {
     fork::detach()?;
     let (guard, ()) = fork::spawn(c"lock-guard", (), |_| watch::run(channel, dblock, spec))?;

@@ -35,7 +35,7 @@ struct GuardState {
     deadline: Option<Tick>,
     /// Whether the deadline accounts for the number of processes.
     counted: bool,
-    /// What to kill until nothing is left, and since when.
+    /// The scope and start time of a kill in progress.
     killing: Option<(Scope, Tick)>,
     ended: bool,
     /// Whether the job's process group has to be orphaned.
@@ -85,7 +85,7 @@ impl GuardState {
         check.into_iter().chain(deadline).min()
     }
 
-    /// Carries out the orders of dblock, and returns whether to stay.
+    /// Executes dblock's pending orders, and returns whether to keep running.
     fn take_orders(&mut self, spec: &JobSpec) -> bool {
         while let Some(channel) = &self.channel {
             match channel.receive() {
@@ -93,7 +93,7 @@ impl GuardState {
                 Ok(Some(order)) => self.execute(order, spec),
                 Ok(None) => {
                     self.channel = None;
-                    // Near the deadline it has been done, and there is no time for it.
+                    // Near the deadline, the tree is already scanned, and time is short.
                     if let Some(job) = self.job.as_mut().filter(|_| !self.counted) {
                         job.survey();
                     }
@@ -158,13 +158,13 @@ impl GuardState {
         let Some(job) = self.job.as_ref().filter(|_| self.orphans) else {
             return;
         };
-        // The leader of a group cannot leave its session. This works, or has already
-        // been done.
+        // A group leader cannot call setsid(2), so join another group first. These calls fail
+        // only if the session has already been left.
         if let Ok(other) = getpgid(Some(getppid())) {
             setpgid(Pid::from_raw(0), other).ok();
         }
         setsid().ok();
-        // The kernel may have stopped somebody until now.
+        // The kernel may already have stopped some members.
         job.wake(Scope::Group);
     }
 
@@ -180,7 +180,7 @@ impl GuardState {
     fn report_survivors(&self) {
         if let Some(job) = &self.job {
             let survivors = job.survivors();
-            // As many as fit in a message, and as a reader can take in.
+            // Limit the list, to fit in one message and stay readable.
             let named = survivors.iter().take(100).map(|pid| pid.as_raw()).collect();
             self.report(&Report::Survivors(named));
         }
@@ -213,7 +213,7 @@ impl GuardState {
         if let Some((scope, _)) = self.killing {
             job.kill(scope);
         }
-        // An error of the system is no reason to lose track of the job.
+        // Keep watching the job even if a system call fails.
         let changes = job.changes().unwrap_or_default();
         let gone = changes.contains(&Change::Gone);
         for change in changes {

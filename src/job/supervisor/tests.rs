@@ -1,4 +1,4 @@
-//! Sequences of events, chosen and random.
+//! Fixtures for the tests of the supervisor.
 
 use super::*;
 use crate::job::outcome::Accepted;
@@ -25,8 +25,7 @@ fn at(millis: u64) -> Tick {
     Tick::from_boot(Duration::from_millis(1_000_000 + millis))
 }
 
-/// How the lease is given back: after a success, after anything else, and
-/// after a job that never ran.
+/// The release after a success, after a failure, and for a job that never ran.
 const SUCCEEDED: Action = Action::Release(End::Finished { succeeded: true });
 const FAILED: Action = Action::Release(End::Finished { succeeded: false });
 const DROPPED: Action = Action::Release(End::Dropped);
@@ -82,7 +81,7 @@ fn released(answer: Result<Released, StoreError>) -> Event {
     Event::Answer(at(0), Reply::Released(answer))
 }
 
-/// Without what is only said, and without later deadlines for the guard.
+/// Filters out messages and deadline extensions.
 fn effects(actions: Vec<Action>) -> Vec<Action> {
     actions
         .into_iter()
@@ -150,7 +149,7 @@ fn a_blip_is_ridden_out_with_one_warning() {
     let actions = machine.step(extended(now), at(now + 1));
     assert!(actions.contains(&Action::Say(Note::Recovered)));
     assert_eq!(effects(actions), []);
-    // One failure alone is no incident: the retry follows at once.
+    // A single failure causes no warning, and is retried immediately.
     let mut machine = running();
     assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
     let actions = machine.step(failed(4000), at(4001));
@@ -436,7 +435,7 @@ fn a_suspended_job_goes_on_only_under_a_proven_lease() {
     assert_eq!(actions, [Action::Renew]);
     assert_eq!(effects(machine.step(lost(3000), at(3001))), [TREE]);
 
-    // An answer that was under way proves nothing about the time since.
+    // A renewal that was already in flight does not confirm the lease.
     let mut machine = running();
     assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
     let actions = machine.step(Event::JobStopped(Some(20)), at(4001));
@@ -616,14 +615,14 @@ fn who_was_stopped_for_the_job_goes_on_with_it() {
     let mut machine = running();
     let actions = machine.step(Event::JobStopped(Some(20)), at(1000));
     assert_eq!(actions, [Action::StopGroup(20)]);
-    // Somebody has let the job go on, and the guard has woken dblock.
+    // Another process continued the job, and the guard woke dblock.
     let actions = machine.step(Event::Signal(Sig::Cont), at(2000));
     assert_eq!(actions, [Action::Renew]);
     let actions = machine.step(Event::JobContinued, at(2000));
     assert_eq!(actions, [Action::ContinueGroup]);
     assert_eq!(effects(machine.step(extended(2000), at(2001))), []);
 
-    // What dblock itself lets go on is no news.
+    // No action is needed if dblock itself continued the job.
     let actions = machine.step(Event::JobStopped(Some(20)), at(3000));
     assert_eq!(actions, [Action::StopGroup(20)]);
     let actions = machine.step(Event::Signal(Sig::Cont), at(4000));
@@ -711,7 +710,7 @@ fn the_job_may_believe_what_was_granted_from_the_question_on() {
     let held = |sent: u64| JobLease::Held(at(sent + 12_000));
     let mut machine = running();
     assert_eq!(machine.standing(), held(0));
-    // Sent at 4 s, answered at 5 s: the answer's time counts for nothing.
+    // Sent at 4 s, answered at 5 s: only the send time counts.
     drop(machine.step(Event::Timer, at(4000)));
     drop(machine.step(extended(4000), at(5000)));
     assert_eq!(machine.standing(), held(4000));
@@ -746,7 +745,7 @@ fn the_job_learns_of_a_loss_before_it_is_asked_to_end() {
         "{actions:?}"
     );
     assert_eq!(machine.standing(), JobLease::Lost);
-    // A renewal that comes too late does not take it back.
+    // A renewal that comes too late does not undo the loss.
     drop(machine.step(extended(8399), at(8500)));
     assert_eq!(machine.standing(), JobLease::Lost);
     drop(machine.step(Event::JobEnded(Ended::Exited(0)), at(8600)));
@@ -803,7 +802,7 @@ proptest! {
         let mut told = 0;
         let mut last_grant = 0;
         for (what, pause) in script {
-            // The shell never sleeps past the moment that it was told.
+            // The event loop never sleeps past `wake_at`.
             now = match machine.wake_at() {
                 Some(wake) if wake < at(now + pause) => {
                     u64::try_from((wake - at(0)).as_millis()).expect("small").max(now)

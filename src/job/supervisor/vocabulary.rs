@@ -10,12 +10,12 @@ use crate::system::clock::Tick;
 use crate::system::processes::{Ended, Scope};
 use crate::system::signals::Sig;
 
-/// What happened.
+/// An input to the supervisor.
 #[derive(Clone, Debug, Hash)]
 pub(crate) enum Event {
     /// A signal reached dblock.
     Signal(Sig),
-    /// The store thread answered a call that was sent at this moment.
+    /// A store call's send time and its response.
     Answer(Tick, Reply),
     /// The job was started.
     Started,
@@ -25,7 +25,7 @@ pub(crate) enum Event {
     JobStopped(Option<i32>),
     /// The job was continued.
     JobContinued,
-    /// The keyboard sent the job the signal that killed it.
+    /// The job was killed by this signal from the keyboard.
     JobInterrupted(i32),
     /// The job's first process ended.
     JobEnded(Ended),
@@ -37,7 +37,7 @@ pub(crate) enum Event {
     GuardDied,
     /// No process of the job is left.
     JobGone,
-    /// The moment of `Supervisor::wake_at` has come.
+    /// The time given by `Supervisor::wake_at` has been reached.
     Timer,
 }
 
@@ -69,9 +69,9 @@ pub(crate) enum Action {
     /// Stop dblock and the others in its process group, as the terminal would have
     /// done.
     StopGroup(i32),
-    /// Continue the processes around dblock that were stopped together with it.
+    /// Continue the rest of dblock's process group.
     ContinueGroup,
-    /// Send the processes around dblock the signal that the keyboard sent the job.
+    /// Forward the job's keyboard signal to dblock's process group.
     SignalGroup(i32),
     /// Continue the stopped job.
     Resume,
@@ -81,7 +81,7 @@ pub(crate) enum Action {
     Finish(Outcome),
 }
 
-/// Why processes are reported.
+/// The reason for listing processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Naming {
     /// The job's first process has ended, and these hold the lock.
@@ -90,8 +90,7 @@ pub(crate) enum Naming {
     Unkillable,
 }
 
-/// What to do with the processes in the job's own group that are left when its first
-/// process ends.
+/// The policy for processes that remain in the job's group after its first process exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Leftovers {
     /// Hold the lock until they end.
@@ -111,7 +110,7 @@ pub(crate) struct RunPlan {
     pub(crate) timeout: Option<Duration>,
     /// What to do with the processes that the job leaves behind.
     pub(crate) leftovers: Leftovers,
-    /// The other exit statuses of a success.
+    /// The non-zero exit statuses that count as a success.
     pub(crate) accepted: Accepted,
     /// Whether another host repeats a success that the store has not recorded.
     pub(crate) runs_once: bool,

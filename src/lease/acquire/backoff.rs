@@ -1,22 +1,22 @@
-//! The lengths of the pauses between attempts.
+//! Backoff intervals between attempts.
 
 use std::time::Duration;
 
 use super::Patience;
 use crate::store::{Place, Turn, Waited};
 
-/// First and longest pause between looks at a busy key.
+/// The initial and maximum polling interval for a busy key.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_millis(3200));
-/// First and longest pause between looks of the first waiter in a queue.
+/// The initial and maximum polling interval at the head of the queue.
 const PAUSE_FIRST: (Duration, Duration) = (Duration::from_millis(80), Duration::from_millis(500));
-/// The same where nobody wakes it: of several holders none can keep the baton.
+/// The same for a key with several slots. No holder can keep the baton, so none wakes the waiter.
 const PAUSE_FIRST_FOR_SLOTS: (Duration, Duration) =
     (Duration::from_millis(40), Duration::from_millis(70));
-/// Pause of a waiter that nobody wakes, per waiter ahead of it.
+/// The polling interval per queue position, for waiters that the store does not wake.
 const PAUSE_PER_PLACE: Duration = PAUSE_FIRST.1;
-/// Its shortest and longest pause. The first one looks more often if it has a connection.
+/// The bounds of that interval. The first waiter polls more often if it has a connection.
 const PAUSE_FAR: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(20));
-/// First and longest pause after a transient error, and the longest for a caller that waits.
+/// The initial and maximum delay after a transient error, and the maximum for a waiting caller.
 const RETRY: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(640));
 const RETRY_WAITING: Duration = Duration::from_millis(3200);
 /// Longest sleep in the store's queue, and the longest if the key seemed free.
@@ -32,7 +32,7 @@ pub(super) fn in_queue(place: Option<Place>, expiry: Option<Duration>) -> Durati
     }
 }
 
-/// Returns the pause of a waiter that has found the key busy `looks` times.
+/// Returns the pause of a waiter that has found the key busy `polls` times.
 pub(super) fn while_busy(waited: Waited, slots: u16, polls: u32) -> Duration {
     let times = polls.saturating_sub(1);
     match waited.turn {
@@ -49,7 +49,7 @@ pub(super) fn while_busy(waited: Waited, slots: u16, polls: u32) -> Duration {
     }
 }
 
-/// Returns the pause after so many failures in a row.
+/// Returns the pause after `times` consecutive failures.
 pub(super) fn after_failures(times: u32, patience: Patience) -> Duration {
     // A caller with time to wait need not add to the load of a struggling server.
     let longest = match patience {

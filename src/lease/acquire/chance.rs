@@ -1,4 +1,4 @@
-//! The random choices of an acquisition. They have one source, so that a seed repeats them.
+//! The random choices of an acquisition, drawn from one generator so that a seed reproduces them.
 
 use std::hash::{Hash, Hasher};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::lock::{Holder, Owner};
 #[derive(Clone, Debug)]
 pub(crate) struct Chance {
     random: fastrand::Rng,
-    /// Goes into each owner id: the generator's 64 bits are too few to make ids unique.
+    /// Mixed into each owner id: the generator's 64 bits are too few to make ids unique.
     seed: u128,
 }
 
@@ -30,12 +30,12 @@ impl Chance {
         Owner::from_random((self.seed ^ self.random.u128(..)).to_be_bytes())
     }
 
-    /// Varies a pause by up to a quarter, so that many waiters do not come at once.
+    /// Varies a pause by up to a quarter, so that waiters do not retry in lockstep.
     pub(super) fn jitter(&mut self, pause: Duration) -> Duration {
         pause.mul_f64(0.75 + self.random.f64() / 2.0)
     }
 
-    /// Returns the slot for a blind attempt. Hosts that come at once should try different ones.
+    /// Picks a slot without knowing the rows, at random so that concurrent hosts spread out.
     pub(super) fn any_slot(&mut self, wanted: &Wanted) -> u16 {
         self.free_slot(wanted, &[]).unwrap_or(0)
     }

@@ -1,4 +1,4 @@
-//! When an acquisition gives up, and how it cleans up.
+//! Deadlines, error handling and cleanup of an acquisition.
 
 use std::time::Duration;
 
@@ -11,8 +11,8 @@ use crate::store::{Call, StoreError};
 use crate::system::clock::Tick;
 
 impl Acquisition {
-    /// Returns when a call that is made now is given up: a waiter's last look
-    /// is still waited for, a first contact is not.
+    /// Returns the deadline of a call made now. A waiter's final poll gets extra time; the first
+    /// contact does not.
     pub(super) fn call_deadline(&self, now: Tick) -> Option<Tick> {
         let extra = if self.answered {
             FINAL_WAIT
@@ -22,9 +22,9 @@ impl Acquisition {
         self.deadline().map(|moment| moment.max(now) + extra)
     }
 
-    /// Returns until when errors are ridden out. The first contact has its
-    /// own limit; a waiter that has had an answer is patient to the end, and so is a
-    /// scheduled job, which nobody would start again.
+    /// Returns the deadline for retrying errors. The first contact has its own timeout. After a
+    /// response, a waiter retries for its whole wait. A scheduled job always does, because
+    /// nothing would restart it.
     pub(super) fn deadline(&self) -> Option<Tick> {
         let end = match self.wanted.patience {
             Patience::For(length) if self.wanted.due.is_some() => {
@@ -38,8 +38,8 @@ impl Acquisition {
         settled.max(Some(end))
     }
 
-    /// Returns when the time for waiting is over. Everybody waits once for a server that
-    /// settles: that begins with the first request, so a lone nightly job would be skipped.
+    /// Returns when the wait ends. Every caller waits once for a settling server: settling starts
+    /// with the first request, so a lone nightly job would otherwise be skipped.
     pub(super) fn wait_ends_at(&self) -> Option<Tick> {
         let end = match self.wanted.patience {
             Patience::None => self.started,
@@ -49,7 +49,7 @@ impl Acquisition {
         self.settling().and(self.settled).max(Some(end))
     }
 
-    /// Returns how long the server still settles, unless an operator has blocked the key anyway.
+    /// Returns the server's remaining settling time, unless an operator has blocked the key.
     pub(crate) fn settling(&self) -> Option<Duration> {
         let block = self
             .holders
@@ -67,7 +67,7 @@ impl Acquisition {
             self.last_error.get_or_insert(error);
             return self.give_up(now);
         }
-        // A server that says "not now" has answered.
+        // A transient error still counts as a response.
         self.answered |= matches!(error, StoreError::Transient(_));
         // A caller that does not wait gives up if it cannot connect. Any other temporary
         // error is retried within the connect timeout.
@@ -99,7 +99,7 @@ impl Acquisition {
         self.pause(self.failures, now)
     }
 
-    /// Waits before the next attempt, longer each time.
+    /// Backs off before the next attempt.
     pub(super) fn pause(&mut self, times: u32, now: Tick) -> Step {
         let pause = backoff::after_failures(times, self.wanted.patience);
         let pause = self.chance.jitter(pause);
@@ -127,7 +127,7 @@ impl Acquisition {
         }))
     }
 
-    /// Ends, after removing whatever earlier attempts have left.
+    /// Gives up, after removing any rows left by earlier attempts.
     pub(super) fn end(&mut self, refusal: Refusal, now: Tick) -> Step {
         self.former
             .extend(self.waiter.take().map(|waiter| waiter.id));

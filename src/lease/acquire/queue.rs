@@ -8,7 +8,7 @@ use crate::store::{Call, Turn, Waited};
 use crate::system::clock::Tick;
 
 impl Acquisition {
-    /// Waits in the store's queue for as long as nothing else is due.
+    /// Waits in the store's queue until the next deadline.
     pub(super) fn queue(&mut self, now: Tick) -> Step {
         self.yields = false;
         let claimant = &self.wanted.claimant;

@@ -1,4 +1,4 @@
-//! Sequences of events, chosen and random.
+//! Fixtures for the tests of the acquisition.
 
 use super::*;
 use crate::lock::{Claimant, Due, Key, Kind, Terms, Token, Ttl};
@@ -82,7 +82,7 @@ fn granted(request: &Request) -> Reply {
     })))
 }
 
-/// Answers a waiter's question for a queue: there is none.
+/// Answers a wait request like a store without a queue.
 fn queueless(machine: &mut Acquisition, step: Step, now: Tick) -> Step {
     assert!(matches!(step, Step::Ask(Call::Wait(..))), "{step:?}");
     machine.answer(now, waited(Turn::NoQueue, 0), now)
@@ -132,7 +132,7 @@ fn a_waiter_sleeps_no_longer_than_the_lease_or_its_time() {
             matches!(&step, Step::Ask(Call::Wait(_, limit)) if *limit == expected * SECOND),
             "{step:?}"
         );
-        // Behind others it need not see the lease end.
+        // Only the first waiter has to notice the expiry.
         let step = machine.answer(at(0), waited(Turn::Look, 3), at(0));
         assert!(matches!(step, Step::Ask(Call::Look(_))));
         let step = machine.answer(at(0), looked_busy(left * SECOND), at(0));
@@ -141,7 +141,7 @@ fn a_waiter_sleeps_no_longer_than_the_lease_or_its_time() {
             matches!(&step, Step::Ask(Call::Wait(_, limit)) if *limit == longest * SECOND),
             "{step:?}"
         );
-        // Woken, it looks before it tries.
+        // After a wake-up, it polls before it tries.
         let step = machine.answer(at(0), waited(Turn::Look, 0), at(3));
         assert!(matches!(step, Step::Ask(Call::Look(_))));
     }
@@ -172,7 +172,7 @@ fn who_comes_to_wait_does_not_overtake() {
     let queued = |rows| Reply::Acquired(Ok(Acquired::Queued(rows)));
     let (mut machine, first) = begin(Patience::Forever);
     assert!(first.yields);
-    // What is free is for those who wait; they may have gone, though.
+    // A free key goes to earlier waiters, though they may have left.
     let step = machine.answer(at(0), queued(Vec::new()), at(1));
     assert!(
         matches!(&step, Step::Ask(Call::Wait(_, limit)) if *limit == SECOND),
@@ -188,7 +188,7 @@ fn who_comes_to_wait_does_not_overtake() {
     let step = machine.answer(at(0), queued(rows), at(1));
     assert!(matches!(&step, Step::Ask(Call::Wait(_, limit)) if *limit == 9 * SECOND));
 
-    // Without time to wait it tries.
+    // With no time left to wait, it tries anyway.
     let (mut machine, _) = begin(Patience::For(Duration::ZERO));
     let step = machine.answer(at(0), queued(Vec::new()), at(1));
     assert!(!request(step).yields);
@@ -213,7 +213,7 @@ fn the_first_in_the_queue_looks_often_and_the_last_seldom() {
 
 #[test]
 fn a_far_waiter_that_is_called_asks_for_its_place_at_once() {
-    // The second one would pause until its last look.
+    // The second one would pause until its final poll.
     for patience in [Patience::Forever, Patience::For(10 * SECOND)] {
         let (mut machine, _) = begin(patience);
         machine.answer(at(0), busy(900 * SECOND), at(0));
@@ -312,7 +312,7 @@ fn what_has_been_done_is_not_waited_for() {
     let rows = vec![beside(State::Done, 0, 1)];
     let step = machine.answer(at(0), Reply::Acquired(Ok(Acquired::Busy(rows))), at(1));
     assert!(matches!(step, Step::End(Refusal::Busy(_))));
-    // It stands in the way of nobody else.
+    // The row does not affect other requests.
     let (mut machine, _) = begin(Patience::None);
     let rows = vec![beside(State::Done, 0, 1)];
     request(machine.answer(at(0), Reply::Acquired(Ok(Acquired::Busy(rows))), at(1)));
@@ -451,7 +451,7 @@ fn waiting_ends_in_time_with_a_last_look() {
         step = machine.answer(now, looked_busy(1000 * SECOND), now);
     }
     assert_eq!(now, at(1000));
-    // The wait is taken out of the table.
+    // The queue entry is removed.
     let step = machine.answer(now, Reply::Forgot(Ok(())), now);
     assert!(matches!(step, Step::End(Refusal::Busy(_))));
 }
@@ -568,7 +568,7 @@ fn a_server_that_does_not_answer_is_given_up() {
         Step::End(Refusal::Failed(StoreError::Unreachable(_)))
     ));
 
-    // What the dropped call may have left is removed.
+    // Any row left by the cancelled call is removed.
     let (mut machine, dropped) = begin(Patience::None);
     assert!(matches!(machine.timer(at(5000)), Step::Cancel));
     let step = machine.answer(at(0), lost_reply(), at(5100));

@@ -1,4 +1,4 @@
-//! What an acquisition is asked for, and what comes of it.
+//! The parameters and results of an acquisition.
 
 use std::time::Duration;
 
@@ -10,11 +10,11 @@ use crate::system::signals::Sig;
 /// How long to wait for a key that is busy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Patience {
-    /// Not at all.
+    /// Do not wait.
     None,
-    /// Up to this time from the start on.
+    /// Wait up to this long, counted from the first attempt.
     For(Duration),
-    /// Until it is free.
+    /// Wait indefinitely.
     Forever,
 }
 
@@ -26,17 +26,17 @@ pub(crate) struct Wanted {
     pub terms: Terms,
     /// The due time that the lease is for, if the job is a scheduled one.
     pub due: Option<Due>,
-    /// The one slot to take; without it any that is free.
+    /// A specific slot, or `None` for any free one.
     pub slot: Option<u16>,
     pub kind: Kind,
     pub claimant: Claimant,
     pub patience: Patience,
-    /// How long the database may take to answer at all while nothing is held.
+    /// The timeout for the store's first response.
     pub contact: Duration,
 }
 
 impl Wanted {
-    /// Returns the same for a scheduled job, whose due time decides how long to wait.
+    /// Adapts the request to a scheduled job, whose due time determines how long to wait.
     pub(crate) fn scheduled(mut self, due: Due) -> Self {
         self.terms.once_per = Some(due.remaining());
         self.patience = Patience::For(due.patience());
@@ -58,18 +58,18 @@ pub struct Granted {
     pub waiter: Option<Owner>,
 }
 
-/// Why there is no lease.
+/// The reason a lock was not acquired.
 #[derive(Clone, Debug, Hash)]
 pub enum Refusal {
     /// Others hold the key, or it is kept closed.
     Busy(Vec<Holder>),
-    /// A scheduled job is not to be run here. These rows prevent a grant, if any do.
+    /// A scheduled job is skipped. Contains any rows that prevent a grant.
     Excused(Excuse, Vec<Holder>),
-    /// Others use the key with another number of slots.
+    /// Others use the key with a different number of slots.
     SlotsDiffer(Vec<Holder>),
     /// The store has failed.
     Failed(StoreError),
-    /// A signal came first.
+    /// A signal interrupted the attempt.
     Interrupted(Sig),
     /// The store thread has ended.
     ThreadDied,

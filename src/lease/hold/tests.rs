@@ -1,4 +1,4 @@
-//! Sequences of events, chosen and random.
+//! Hand-written and random event sequences.
 
 use super::*;
 use crate::lock::Ttl;
@@ -241,7 +241,7 @@ fn event() -> impl Strategy<Value = LeaseEvent> {
 }
 
 proptest! {
-    /// Whatever happens in whatever order.
+    /// The invariants hold for any order of events.
     #[test]
     fn what_always_holds(
         begin in 0u64..40_000,
