@@ -1,0 +1,93 @@
+//! Random event sequences.
+
+use proptest::prelude::*;
+
+use super::*;
+
+fn events() -> impl Strategy<Value = Vec<(u8, u64)>> {
+    proptest::collection::vec((0u8..22, 0u64..3000), 0..60)
+}
+
+proptest! {
+    #[test]
+    fn the_invariants_hold_in_any_order(script in events(), timeout in proptest::option::of(0u64..20_000)) {
+        let timeout = timeout.map(Duration::from_millis);
+        let (mut machine, first) = begin(timeout, 0);
+        prop_assert_eq!(first, [Action::Start(at(11_400))]);
+        let mut now = 0;
+        let (mut ended, mut gone, mut finished, mut killed) = (false, false, false, false);
+        let mut told = 0;
+        let mut last_grant = 0;
+        for (what, pause) in script {
+            // The event loop never sleeps past `wake_at`.
+            now = match machine.wake_at() {
+                Some(wake) if wake < at(now + pause) => {
+                    u64::try_from((wake - at(0)).as_millis()).expect("small").max(now)
+                }
+                _ => now + pause,
+            };
+            let event = match what {
+                0 => Event::Signal(Sig::Term),
+                1 => Event::Signal(Sig::Cont),
+                2 => Event::Signal(Sig::Usr1),
+                3 => { last_grant = last_grant.max(now.saturating_sub(500)); extended(now.saturating_sub(500)) }
+                4 => failed(now),
+                5 => lost(now),
+                6 => released(Ok(Released::Released)),
+                7 => released(Ok(Released::NotHeld)),
+                8 => released(Err(unavailable())),
+                9 => Event::JobStopped(Some(20)),
+                10 if !ended => { ended = true; Event::JobEnded(Ended::Exited(1)) }
+                11 if ended && !gone => { gone = true; Event::JobGone }
+                12 => Event::Answer(at(now), Reply::Gone),
+                13 => Event::GuardExpired,
+                14 => Event::GuardDied,
+                15 if ended => Event::JobLeft,
+                16 => revoked(now),
+                17 => Event::JobStopped(None),
+                18 => Event::JobContinued,
+                19 => Event::Signal(Sig::Tstp),
+                _ => Event::Timer,
+            };
+            for action in machine.step(event, at(now)) {
+                prop_assert!(!finished, "{:?} after the end", action);
+                match action {
+                    Action::Release(_) => {
+                        told += 1;
+                        prop_assert!(gone);
+                    }
+                    Action::Record(_) => told += 1,
+                    Action::Forward(_)
+                    | Action::Terminate(_)
+                    | Action::Kill(_)
+                    | Action::Resume
+                    | Action::Extend(_) => {
+                        prop_assert!(!gone, "{:?} after the job is gone", action);
+                        killed |= matches!(action, Action::Kill(_));
+                    }
+                    Action::Finish(outcome) => {
+                        // Only a job that cannot be killed is left behind.
+                        let left = matches!(outcome, Outcome::Lost(_, None)) && killed;
+                        prop_assert!(gone || left, "{:?}", outcome);
+                        prop_assert!(told > 0, "nobody tells of {:?}", outcome);
+                        finished = true;
+                    }
+                    Action::Start(_) => prop_assert!(false, "a second start"),
+                    _ => {}
+                }
+            }
+            match machine.standing() {
+                JobLease::Held(until) => {
+                    prop_assert!(!gone && !finished);
+                    prop_assert_eq!(until, line().expires_at(at(last_grant)));
+                }
+                JobLease::Lost => prop_assert!(!finished),
+                JobLease::Over => prop_assert!(gone || finished),
+            }
+            // By S + ttl - margin the job is gone or was killed.
+            if at(now) >= line().kill_at(at(last_grant)) && !gone && !finished {
+                prop_assert!(killed);
+            }
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! Signals and job control.
+
+use super::*;
+
+#[test]
+fn a_second_stop_signal_shortens_the_grace_and_never_restarts_it() {
+    let mut machine = running();
+    let actions = machine.step(Event::Signal(Sig::Int), at(1000));
+    assert_eq!(actions, [Action::Forward(Sig::Int)]);
+    assert_eq!(machine.wake_at(), Some(at(4000)), "grace and renewal");
+    let actions = machine.step(Event::Signal(Sig::Term), at(2000));
+    assert_eq!(actions, [Action::Forward(Sig::Term)]);
+    assert_eq!(machine.wake_at(), Some(at(3000)));
+    assert_eq!(effects(machine.step(Event::Timer, at(3000))), [TREE]);
+    assert_eq!(
+        machine.step(Event::JobEnded(Ended::Signaled(9)), at(3001)),
+        []
+    );
+    assert_eq!(machine.step(Event::JobGone, at(3001)), [FAILED]);
+    let end = machine.step(released(Ok(Released::Released)), at(3002));
+    assert_eq!(end, [Action::Finish(Outcome::Ended(Ended::Signaled(9)))]);
+}
+
+#[test]
+fn other_signals_are_passed_on_and_end_nothing() {
+    let mut machine = running();
+    for sig in [
+        Sig::Usr1,
+        Sig::Usr2,
+        Sig::Alrm,
+        Sig::Winch,
+        Sig::Tstp,
+        Sig::Cont,
+    ] {
+        let actions = machine.step(Event::Signal(sig), at(1000));
+        assert_eq!(actions, [Action::Forward(sig)]);
+    }
+    assert_eq!(machine.wake_at(), Some(at(4000)));
+}
+
+#[test]
+fn a_suspended_job_goes_on_only_under_a_proven_lease() {
+    let mut machine = running();
+    assert_eq!(
+        machine.step(Event::JobStopped(Some(20)), at(1000)),
+        [Action::StopGroup(20)]
+    );
+    let actions = machine.step(Event::Signal(Sig::Cont), at(3000));
+    assert_eq!(actions, [Action::Renew]);
+    assert_eq!(
+        effects(machine.step(extended(3000), at(3001))),
+        [Action::Resume]
+    );
+
+    let mut machine = running();
+    assert_eq!(
+        machine.step(Event::JobStopped(Some(20)), at(1000)),
+        [Action::StopGroup(20)]
+    );
+    let actions = machine.step(Event::Signal(Sig::Cont), at(3000));
+    assert_eq!(actions, [Action::Renew]);
+    assert_eq!(effects(machine.step(lost(3000), at(3001))), [TREE]);
+
+    // A renewal that was already in flight does not confirm the lease.
+    let mut machine = running();
+    assert_eq!(machine.step(Event::Timer, at(4000)), [Action::Renew]);
+    let actions = machine.step(Event::JobStopped(Some(20)), at(4001));
+    assert_eq!(actions, [Action::StopGroup(20)]);
+    assert_eq!(machine.step(Event::Signal(Sig::Cont), at(8000)), []);
+    let actions = effects(machine.step(extended(4000), at(8001)));
+    assert_eq!(actions, [Action::Renew]);
+    let actions = effects(machine.step(extended(8001), at(8002)));
+    assert_eq!(actions, [Action::Resume]);
+
+    // Longer than the lease: killed without another instruction.
+    let mut machine = running();
+    assert_eq!(
+        machine.step(Event::JobStopped(Some(20)), at(1000)),
+        [Action::StopGroup(20)]
+    );
+    let actions = effects(machine.step(Event::Signal(Sig::Cont), at(60_000)));
+    assert_eq!(actions, [TREE, Action::Renew]);
+}
+
+#[test]
+fn only_keyboard_signals_reach_the_group_of_dblock() {
+    let number = Sig::Int.number();
+    for by_keyboard in [true, false] {
+        let mut machine = running();
+        if by_keyboard {
+            let actions = machine.step(Event::JobInterrupted(number), at(100));
+            assert_eq!(actions, []);
+        }
+        let interrupted = Ended::Signaled(number);
+        assert_eq!(machine.step(Event::JobEnded(interrupted), at(100)), []);
+        assert_eq!(machine.step(Event::JobGone, at(100)), [FAILED]);
+        let end = machine.step(released(Ok(Released::Released)), at(101));
+        let tells = end.contains(&Action::SignalGroup(number));
+        assert_eq!(tells, by_keyboard, "{end:?}");
+        assert_eq!(
+            end.last(),
+            Some(&Action::Finish(Outcome::Ended(interrupted)))
+        );
+    }
+    // A stop that somebody sent to dblock alone stops dblock alone.
+    let mut machine = running();
+    let actions = machine.step(Event::Signal(Sig::Tstp), at(50));
+    assert_eq!(actions, [Action::Forward(Sig::Tstp)]);
+    let actions = machine.step(Event::JobStopped(None), at(51));
+    assert_eq!(actions, [Action::StopSelf]);
+}
+
+#[test]
+fn a_job_that_somebody_pauses_keeps_its_lease() {
+    let mut machine = running();
+    assert_eq!(machine.step(Event::JobStopped(None), at(100)), []);
+    for now in [4000, 8000, 12_000] {
+        assert_eq!(machine.step(Event::Timer, at(now)), [Action::Renew]);
+        assert_eq!(effects(machine.step(extended(now), at(now))), []);
+    }
+    assert_eq!(machine.step(Event::JobContinued, at(12_100)), []);
+    // A signal that was passed on long ago has nothing to do with it.
+    let actions = machine.step(Event::Signal(Sig::Tstp), at(12_200));
+    assert_eq!(actions, [Action::Forward(Sig::Tstp)]);
+    assert_eq!(machine.step(Event::JobStopped(None), at(15_000)), []);
+}
+
+#[test]
+fn processes_stopped_with_the_job_continue_with_it() {
+    let mut machine = running();
+    let actions = machine.step(Event::JobStopped(Some(20)), at(1000));
+    assert_eq!(actions, [Action::StopGroup(20)]);
+    // Another process continued the job, and the guard woke dblock.
+    let actions = machine.step(Event::Signal(Sig::Cont), at(2000));
+    assert_eq!(actions, [Action::Renew]);
+    let actions = machine.step(Event::JobContinued, at(2000));
+    assert_eq!(actions, [Action::ContinueGroup]);
+    assert_eq!(effects(machine.step(extended(2000), at(2001))), []);
+
+    // No action is needed if dblock itself continued the job.
+    let actions = machine.step(Event::JobStopped(Some(20)), at(3000));
+    assert_eq!(actions, [Action::StopGroup(20)]);
+    let actions = machine.step(Event::Signal(Sig::Cont), at(4000));
+    assert_eq!(actions, [Action::Renew]);
+    let actions = effects(machine.step(extended(4000), at(4001)));
+    assert_eq!(actions, [Action::Resume]);
+    assert_eq!(machine.step(Event::JobContinued, at(4002)), []);
+}

@@ -1,0 +1,251 @@
+//! Store errors, unknown outcomes and signals.
+
+use super::*;
+
+#[test]
+fn a_waiter_retries_transient_errors() {
+    let (mut machine, _) = begin(Patience::For(30 * SECOND));
+    let mut now = at(0);
+    let deadlock = || Reply::Acquired(Err(StoreError::Transient("1205".into())));
+    while now < at(20_000) {
+        assert!(matches!(machine.answer(now, deadlock(), now), Step::Wait));
+        now = machine.wake_at().expect("a moment");
+        request(machine.timer(now));
+    }
+}
+
+#[test]
+fn read_only_is_waited_out_for_a_first_contact_unless_it_was_seen_to_be_otherwise() {
+    let read_only = || StoreError::ReadOnly("a replica".into());
+    let (mut machine, _) = begin(Patience::None);
+    let step = machine.answer(at(0), Reply::Acquired(Err(read_only())), at(1));
+    assert!(matches!(step, Step::End(Refusal::Failed(_))), "at once");
+
+    let (mut machine, _) = begin(Patience::Forever);
+    let first = Reply::Acquired(Err(StoreError::Transient("the first host".into())));
+    assert!(matches!(machine.answer(at(0), first, at(1)), Step::Wait));
+    let mut now = at(1);
+    loop {
+        now = machine.wake_at().unwrap_or(now);
+        request(machine.timer(now));
+        match machine.answer(now, Reply::Acquired(Err(read_only())), now) {
+            Step::Wait => {}
+            Step::End(Refusal::Failed(StoreError::ReadOnly(_))) => break,
+            other => panic!("{other:?}"),
+        }
+    }
+    assert!(now >= at(5000) && now < at(10_000), "{now:?}");
+
+    let (mut machine, _) = begin(Patience::Forever);
+    let step = machine.answer(at(0), busy(SECOND), at(0));
+    queueless(&mut machine, step, at(0));
+    let now = machine.wake_at().expect("a moment");
+    machine.timer(now);
+    let step = machine.answer(now, Reply::Looked(Err(read_only())), now);
+    assert!(matches!(step, Step::Wait), "a failover passes");
+}
+
+#[test]
+fn errors_end_by_the_time_of_a_first_contact() {
+    let (mut machine, _) = begin(Patience::None);
+    let mut now = at(0);
+    loop {
+        let deadlock = Reply::Acquired(Err(StoreError::Transient("1213".into())));
+        match machine.answer(now, deadlock, now) {
+            Step::Wait => now = machine.wake_at().expect("a moment"),
+            Step::End(Refusal::Failed(StoreError::Transient(_))) => break,
+            other => panic!("{other:?}"),
+        }
+        request(machine.timer(now));
+    }
+    assert!(now >= at(5000) && now < at(6000), "{now:?}");
+}
+
+#[test]
+fn a_permanent_error_is_final() {
+    for error in [
+        StoreError::Denied(String::new()),
+        StoreError::Schema(String::new()),
+    ] {
+        let (mut machine, _) = begin(Patience::Forever);
+        let step = machine.answer(at(0), Reply::Acquired(Err(error)), at(1));
+        assert!(matches!(step, Step::End(Refusal::Failed(_))));
+    }
+}
+
+#[test]
+fn a_server_that_does_not_answer_is_given_up() {
+    let (mut machine, _) = begin(Patience::Forever);
+    assert_eq!(machine.wake_at(), Some(at(5000)));
+    assert!(matches!(machine.timer(at(5000)), Step::Cancel));
+    assert_eq!(machine.wake_at(), Some(at(6000)));
+    let step = machine.timer(at(6000));
+    assert!(matches!(
+        step,
+        Step::End(Refusal::Failed(StoreError::Unreachable(_)))
+    ));
+
+    // Any row left by the cancelled call is removed.
+    let (mut machine, dropped) = begin(Patience::None);
+    assert!(matches!(machine.timer(at(5000)), Step::Cancel));
+    let step = machine.answer(at(0), lost_reply(), at(5100));
+    assert!(matches!(step, Step::Ask(Call::Forget(_, owners)) if owners == [dropped.owner]));
+
+    // A grant that comes too late is given back.
+    let (mut machine, request) = begin(Patience::None);
+    assert!(matches!(machine.timer(at(5000)), Step::Cancel));
+    let step = machine.answer(at(0), granted(&request), at(5100));
+    assert!(matches!(step, Step::Ask(Call::Release(..))));
+}
+
+#[test]
+fn a_waiter_rides_out_an_outage() {
+    let (mut machine, _) = begin(Patience::Forever);
+    let step = machine.answer(at(0), busy(SECOND), at(0));
+    assert!(matches!(queueless(&mut machine, step, at(0)), Step::Wait));
+    let mut now = machine.wake_at().expect("a moment");
+    assert!(matches!(machine.timer(now), Step::Ask(Call::Look(_))));
+    let mut reply = Reply::Looked(Err(StoreError::Unreachable("down".into())));
+    for _ in 0..100 {
+        assert!(matches!(machine.answer(now, reply, now), Step::Wait));
+        now = machine.wake_at().expect("a moment");
+        request(machine.timer(now));
+        reply = Reply::Acquired(Err(StoreError::Unreachable("down".into())));
+    }
+    assert!(now > at(30_000));
+}
+
+#[test]
+fn an_unknown_outcome_is_tried_anew_and_cleaned_up() {
+    let (mut machine, first) = begin(Patience::None);
+    assert!(matches!(
+        machine.answer(at(0), lost_reply(), at(5)),
+        Step::Wait
+    ));
+    let now = machine.wake_at().expect("a moment");
+    let second = request(machine.timer(now));
+    assert_eq!(second.former, std::slice::from_ref(&first.owner));
+    assert_ne!(second.owner, first.owner);
+    // Its own leftover is not "busy".
+    let own = Reply::Acquired(Ok(Acquired::Busy(vec![row(&first.owner, SECOND)])));
+    let third = request(machine.answer(now, own, now));
+    assert_eq!(third.former, std::slice::from_ref(&first.owner));
+    // Before it gives up it removes what it may have left.
+    let step = machine.answer(now, busy(SECOND), now);
+    assert!(matches!(step, Step::Ask(Call::Forget(_, owners)) if owners == [first.owner]));
+    let step = machine.answer(now, Reply::Forgot(Ok(())), now);
+    assert!(matches!(step, Step::End(Refusal::Busy(_))));
+}
+
+#[test]
+fn its_own_row_is_recognised() {
+    let (mut machine, first) = begin(Patience::None);
+    let own = Reply::Acquired(Ok(Acquired::Busy(vec![row(&first.owner, SECOND)])));
+    let second = request(machine.answer(at(0), own, at(5)));
+    assert_eq!(second.former, [first.owner]);
+}
+
+#[test]
+fn a_grant_that_cannot_be_given_back_is_removed_by_the_next_attempt() {
+    let (mut machine, first) = begin(Patience::Forever);
+    let Reply::Acquired(Ok(Acquired::Granted(grant))) = granted(&first) else {
+        panic!("granted");
+    };
+    let rows = vec![beside(State::Blocked, crate::lock::BLOCK_SLOT, 0)];
+    machine.answer(
+        at(0),
+        Reply::Acquired(Ok(Acquired::Contested(grant, rows))),
+        at(1),
+    );
+    let cut = Reply::Released(Err(StoreError::Unavailable("cut".into())));
+    let step = machine.answer(at(1), cut, at(2));
+    assert!(matches!(step, Step::Ask(Call::Wait(..))));
+    machine.answer(at(2), waited(Turn::Look, 0), at(3));
+    let next = request(machine.answer(at(3), Reply::Looked(Ok(Vec::new())), at(4)));
+    assert_eq!(next.former, [first.owner]);
+}
+
+#[test]
+fn the_late_copy_of_a_refused_attempt_is_not_waited_for() {
+    let (mut machine, first) = begin(Patience::Forever);
+    machine.answer(at(0), busy(SECOND), at(0));
+    machine.answer(at(0), waited(Turn::Look, 0), at(1000));
+    let own = Reply::Looked(Ok(vec![row(&first.owner, SECOND)]));
+    let second = request(machine.answer(at(1000), own, at(1000)));
+    assert_eq!(second.former, [first.owner]);
+}
+
+#[test]
+fn the_row_of_a_lost_answer_is_not_busy_at_the_deadline() {
+    let (mut machine, _) = begin(Patience::For(SECOND));
+    let lost = request(machine.answer(at(0), busy(Duration::ZERO), at(0)));
+    machine.answer(at(0), lost_reply(), at(5));
+    request(machine.timer(at(500)));
+    let own = Reply::Acquired(Ok(Acquired::Queued(vec![row(&lost.owner, SECOND)])));
+    let last = request(machine.answer(at(500), own, at(1000)));
+    assert_eq!(last.former, [lost.owner]);
+}
+
+#[test]
+fn a_signal_ends_the_waiting_and_gives_a_late_grant_back() {
+    let (mut machine, _) = begin(Patience::Forever);
+    let step = machine.answer(at(0), busy(SECOND), at(0));
+    assert!(matches!(queueless(&mut machine, step, at(0)), Step::Wait));
+    let step = machine.signal(Sig::Term, at(1));
+    assert!(matches!(step, Step::Ask(Call::Forget(_, ids)) if ids.len() == 1));
+    let step = machine.answer(at(1), Reply::Forgot(Ok(())), at(2));
+    assert!(matches!(step, Step::End(Refusal::Interrupted(Sig::Term))));
+
+    let (mut machine, request) = begin(Patience::Forever);
+    assert!(matches!(machine.signal(Sig::Int, at(1)), Step::Cancel));
+    assert_eq!(machine.wake_at(), Some(at(1001)));
+    let step = machine.answer(at(0), granted(&request), at(500));
+    assert!(matches!(step, Step::Ask(Call::Release(..))));
+    let step = machine.answer(
+        at(500),
+        Reply::Released(Ok(crate::store::Released::Released)),
+        at(501),
+    );
+    assert!(matches!(step, Step::End(Refusal::Interrupted(Sig::Int))));
+
+    // The connection may be dropped just when the lease is given back.
+    let (mut machine, request) = begin(Patience::Forever);
+    assert!(matches!(machine.signal(Sig::Int, at(1)), Step::Cancel));
+    let step = machine.answer(at(0), granted(&request), at(2));
+    assert!(matches!(step, Step::Ask(Call::Release(..))));
+    let cut = Reply::Released(Err(StoreError::Unavailable("killed".into())));
+    let step = machine.answer(at(2), cut, at(3));
+    assert!(matches!(step, Step::Ask(Call::Release(..))));
+
+    let (mut machine, dropped) = begin(Patience::Forever);
+    assert!(matches!(machine.signal(Sig::Int, at(1)), Step::Cancel));
+    let step = machine.answer(at(0), lost_reply(), at(300));
+    assert!(matches!(step, Step::Ask(Call::Forget(_, owners)) if owners == [dropped.owner]));
+
+    let (mut machine, _) = begin(Patience::Forever);
+    assert!(matches!(machine.signal(Sig::Int, at(1)), Step::Cancel));
+    let step = machine.timer(at(1001));
+    assert!(matches!(step, Step::End(Refusal::Interrupted(Sig::Int))));
+}
+
+#[test]
+fn a_batch_loses_no_call_and_cancels_none_that_is_over() {
+    let (mut machine, _) = begin(Patience::Forever);
+    let batch = vec![
+        AcquireEvent::Answer(at(0), busy(SECOND)),
+        AcquireEvent::Signal(Sig::Term),
+    ];
+    let steps = machine.handle_all(batch, at(5));
+    assert!(matches!(
+        steps[..],
+        [Step::Ask(Call::Wait(..)), Step::Cancel]
+    ));
+
+    let (mut machine, first) = begin(Patience::Forever);
+    let batch = vec![
+        AcquireEvent::Signal(Sig::Term),
+        AcquireEvent::Answer(at(0), granted(&first)),
+    ];
+    let steps = machine.handle_all(batch, at(5));
+    assert!(matches!(steps[..], [Step::Ask(Call::Release(..))]));
+}

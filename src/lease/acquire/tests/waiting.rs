@@ -1,0 +1,202 @@
+//! Queueing and backoff while a key is busy.
+
+use super::*;
+
+#[test]
+fn without_patience_busy_is_final() {
+    let (mut machine, _) = begin(Patience::None);
+    let step = machine.answer(at(0), busy(9 * SECOND), at(5));
+    assert!(matches!(step, Step::End(Refusal::Busy(rows)) if rows.len() == 1));
+}
+
+#[test]
+fn a_waiter_sleeps_no_longer_than_the_lease_or_its_time() {
+    for (patience, left, expected) in [
+        (Patience::Forever, 9, 9),
+        (Patience::Forever, 900, 60),
+        (Patience::For(4 * SECOND), 9, 4),
+    ] {
+        let (mut machine, _) = begin(patience);
+        let step = machine.answer(at(0), busy(left * SECOND), at(0));
+        assert!(
+            matches!(&step, Step::Ask(Call::Wait(_, limit)) if *limit == expected * SECOND),
+            "{step:?}"
+        );
+        // Only the first waiter has to notice the expiry.
+        let step = machine.answer(at(0), waited(Turn::Look, 3), at(0));
+        assert!(matches!(step, Step::Ask(Call::Look(_))));
+        let step = machine.answer(at(0), looked_busy(left * SECOND), at(0));
+        let longest = if patience == Patience::Forever { 60 } else { 4 };
+        assert!(
+            matches!(&step, Step::Ask(Call::Wait(_, limit)) if *limit == longest * SECOND),
+            "{step:?}"
+        );
+        // After a wake-up, it polls before it tries.
+        let step = machine.answer(at(0), waited(Turn::Look, 0), at(3));
+        assert!(matches!(step, Step::Ask(Call::Look(_))));
+    }
+}
+
+#[test]
+fn everybody_waits_once_for_a_server_that_settles() {
+    let settling = || {
+        let mut row = beside(State::Blocked, u16::MAX, 0);
+        (row.grant.token, row.remaining) = (Token(0), 60 * SECOND);
+        Reply::Acquired(Ok(Acquired::Busy(vec![row])))
+    };
+    for patience in [Patience::None, Patience::For(SECOND)] {
+        // A holder has restored its lease, or the server has lost data again.
+        for (now, reply) in [(at(9000), busy(SECOND)), (at(61_000), settling())] {
+            let (mut machine, _) = begin(patience);
+            let step = machine.answer(at(0), settling(), at(0));
+            assert!(matches!(step, Step::Ask(Call::Wait(..))), "{step:?}");
+            assert!(machine.wake_at() > Some(at(60_000)));
+            let step = machine.answer(now, reply, now);
+            assert!(matches!(step, Step::Ask(Call::Forget(..))), "{step:?}");
+        }
+    }
+}
+
+#[test]
+fn a_new_waiter_does_not_jump_the_queue() {
+    let queued = |rows| Reply::Acquired(Ok(Acquired::Queued(rows)));
+    let (mut machine, first) = begin(Patience::Forever);
+    assert!(first.yields);
+    // A free key goes to earlier waiters, though they may have left.
+    let step = machine.answer(at(0), queued(Vec::new()), at(1));
+    assert!(
+        matches!(&step, Step::Ask(Call::Wait(_, limit)) if *limit == SECOND),
+        "{step:?}"
+    );
+    let step = machine.answer(at(1), waited(Turn::Look, 0), at(2));
+    assert!(matches!(step, Step::Ask(Call::Look(_))));
+    let next = request(machine.answer(at(2), Reply::Looked(Ok(Vec::new())), at(3)));
+    assert!(!next.yields, "it has queued");
+
+    let (mut machine, _) = begin(Patience::Forever);
+    let rows = vec![row(&Owner::generate(), 9 * SECOND)];
+    let step = machine.answer(at(0), queued(rows), at(1));
+    assert!(matches!(&step, Step::Ask(Call::Wait(_, limit)) if *limit == 9 * SECOND));
+
+    // With no time left to wait, it tries anyway.
+    let (mut machine, _) = begin(Patience::For(Duration::ZERO));
+    let step = machine.answer(at(0), queued(Vec::new()), at(1));
+    assert!(!request(step).yields);
+    let (_, first) = begin(Patience::None);
+    assert!(!first.yields, "who does not wait has no place to lose");
+}
+
+#[test]
+fn the_first_waiter_polls_often_and_the_last_rarely() {
+    let (mut machine, _) = begin(Patience::Forever);
+    machine.answer(at(0), busy(900 * SECOND), at(0));
+    machine.answer(at(0), waited(Turn::First, 0), at(0));
+    assert!(machine.wake_at().expect("a moment") <= at(100));
+    assert!(matches!(machine.timer(at(100)), Step::Ask(Call::Look(_))));
+    machine.answer(at(100), looked_busy(900 * SECOND), at(100));
+    machine.answer(at(100), waited(Turn::Far, 70), at(100));
+    let wake = machine.wake_at().expect("a moment");
+    assert!(wake >= at(15_000) && wake <= at(26_000), "{wake:?}");
+    // It asks for its place again, and does not try before those ahead.
+    assert!(matches!(machine.timer(wake), Step::Ask(Call::Wait(..))));
+}
+
+#[test]
+fn a_far_waiter_that_is_called_asks_for_its_place_at_once() {
+    // The second one would pause until its final poll.
+    for patience in [Patience::Forever, Patience::For(10 * SECOND)] {
+        let (mut machine, _) = begin(patience);
+        machine.answer(at(0), busy(900 * SECOND), at(0));
+        assert!(machine.far_waiter().is_none());
+        machine.answer(at(0), waited(Turn::Far, 70), at(0));
+        machine.move_up(at(5));
+        assert!(matches!(machine.timer(at(5)), Step::Ask(Call::Wait(..))));
+        machine.answer(at(5), waited(Turn::First, 0), at(5));
+        assert!(machine.far_waiter().is_none());
+    }
+}
+
+#[test]
+fn a_row_that_just_went_is_tried_again_at_once() {
+    let (mut machine, first) = begin(Patience::None);
+    let second = request(machine.answer(at(0), busy(Duration::ZERO), at(5)));
+    assert_ne!(first.owner, second.owner, "an owner id is for one attempt");
+    assert!(second.former.is_empty(), "busy is an answer");
+}
+
+#[test]
+fn holders_who_are_never_seen_do_not_make_it_spin() {
+    let (mut machine, _) = begin(Patience::None);
+    let mut now = at(0);
+    let mut attempts = 1;
+    let mut step = machine.answer(now, busy(Duration::ZERO), now);
+    while !matches!(step, Step::End(_)) {
+        if let Step::Wait = step {
+            now = machine.wake_at().expect("a moment");
+            step = machine.timer(now);
+        }
+        request(step);
+        attempts += 1;
+        step = machine.answer(now, busy(Duration::ZERO), now);
+    }
+    assert!(matches!(step, Step::End(Refusal::Busy(_))));
+    assert!(attempts < 30 && now < at(6000), "{attempts} by {now:?}");
+}
+
+#[test]
+fn pauses_double_and_never_outlast_the_holder() {
+    let (mut machine, _) = begin(Patience::Forever);
+    let mut now = at(0);
+    let mut pauses = Vec::new();
+    let mut reply = busy(1000 * SECOND);
+    for _ in 0..8 {
+        let step = machine.answer(now, reply, now);
+        assert!(matches!(queueless(&mut machine, step, now), Step::Wait));
+        let wake = machine.wake_at().expect("a moment");
+        pauses.push((wake - now).as_millis());
+        now = wake;
+        assert!(matches!(machine.timer(now), Step::Ask(Call::Look(_))));
+        reply = looked_busy(1000 * SECOND);
+    }
+    for (pause, whole) in pauses
+        .iter()
+        .zip([200, 400, 800, 1600, 3200, 3200, 3200, 3200])
+    {
+        assert!(
+            (whole * 3 / 4..=whole * 5 / 4).contains(pause),
+            "{pauses:?}"
+        );
+    }
+    let step = machine.answer(now, looked_busy(SECOND), now);
+    assert!(matches!(queueless(&mut machine, step, now), Step::Wait));
+    assert!(machine.wake_at().expect("a moment") <= now + SECOND + SECOND / 100);
+}
+
+#[test]
+fn waiting_ends_on_time_with_a_final_poll() {
+    let (mut machine, _) = begin(Patience::For(SECOND));
+    let mut now = at(0);
+    let mut step = machine.answer(now, busy(1000 * SECOND), now);
+    while !matches!(step, Step::Ask(Call::Forget(..))) {
+        assert!(matches!(queueless(&mut machine, step, now), Step::Wait));
+        now = machine.wake_at().expect("a moment");
+        assert!(now <= at(1000));
+        assert!(matches!(machine.timer(now), Step::Ask(Call::Look(_))));
+        step = machine.answer(now, looked_busy(1000 * SECOND), now);
+    }
+    assert_eq!(now, at(1000));
+    // The queue entry is removed.
+    let step = machine.answer(now, Reply::Forgot(Ok(())), now);
+    assert!(matches!(step, Step::End(Refusal::Busy(_))));
+}
+
+#[test]
+fn a_poll_that_finds_the_key_free_leads_to_an_attempt() {
+    let (mut machine, _) = begin(Patience::Forever);
+    let step = machine.answer(at(0), busy(SECOND), at(0));
+    assert!(matches!(queueless(&mut machine, step, at(0)), Step::Wait));
+    let now = machine.wake_at().expect("a moment");
+    assert!(matches!(machine.timer(now), Step::Ask(Call::Look(_))));
+    let step = machine.answer(now, Reply::Looked(Ok(Vec::new())), now);
+    request(step);
+}
