@@ -377,9 +377,7 @@ impl Renewer {
             StoreRequest::Release(end) => {
                 // A server may yet execute earlier attempts whose outcome is unknown.
                 let former = std::mem::take(&mut self.granted.former);
-                if !former.is_empty() {
-                    self.events.ask(Call::Forget(grant.key.clone(), former));
-                }
+                self.events.forget(&grant.key, former);
                 Call::Release(grant, end, Some(self.history_entry()))
             }
         };

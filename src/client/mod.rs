@@ -147,9 +147,7 @@ use crate::lease::acquire::{Patience, Wanted};
 use crate::lease::events::Events;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Grant, Key, Kind, SLOTS_MAX, Terms, Ttl, slot_of};
-use crate::store::{
-    self, Call, Endpoint, Limits, Need, Released, Renewed, Revive, Secret, Store, retry,
-};
+use crate::store::{self, Endpoint, Limits, Need, Released, Renewed, Revive, Secret, Store, retry};
 use crate::system::clock::{self, Tick};
 
 pub use crate::lease::hold::Loss;
@@ -441,9 +439,7 @@ impl Lock {
             Ok(granted) => granted,
             Err(refusal) => return refused(refusal),
         };
-        if !granted.former.is_empty() {
-            events.ask(Call::Forget(key, granted.former));
-        }
+        events.forget(&key, granted.former);
         // The caller must have time to use the lease.
         if !line.may_start(granted.sent, clock::now()) {
             give_back_unused(&granted.grant, &mut events, self.client.connect_timeout);
