@@ -109,7 +109,7 @@ enum AbortReason {
     /// A signal arrived.
     Signal(Sig),
     /// The call timed out.
-    Late,
+    Timeout,
 }
 
 #[derive(Clone, Debug, Hash)]
