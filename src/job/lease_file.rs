@@ -33,7 +33,6 @@ use crate::system::clock::{self, Tick};
 use crate::system::processes::Entry;
 
 pub(crate) use LeaseFacts as Record;
-pub(crate) use NotHeld as Ended;
 
 /// The file's name, which is visible only in `/proc`.
 const NAME: &str = "dblock-lease";

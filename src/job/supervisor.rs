@@ -172,10 +172,6 @@ impl Supervisor {
         actions
     }
 
-    pub(crate) fn hear(&mut self, events: Vec<Event>, now: Tick) -> Vec<Action> {
-        self.handle_all(events, now)
-    }
-
     fn handle(&mut self, event: Event, now: Tick, actions: &mut Vec<Action>) {
         match event {
             Event::Signal(sig) => self.signal(sig, now, actions),

@@ -21,7 +21,6 @@ use nix::unistd::{Pid, dup2_stderr, dup2_stdout};
 
 pub(crate) use self::pump::{Faults, OutputReport};
 use crate::system::fork::{self, Channel};
-pub(crate) use OutputReport as Report;
 
 /// dblock's end of `lock-output`.
 #[derive(Debug)]
