@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::notes::Notes;
 pub use super::request::SCHEDULE_SLOT;
-use super::rules::Rows;
-use super::{Claimant, Entry, Grant, Key, Now, Owner, Row, millis};
+use super::rules::{self, Rows};
+use super::{Claimant, End, Entry, Grant, Key, Now, Owner, Released, Row, millis};
 
 /// A job that is due at regular intervals.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -49,6 +49,21 @@ impl Row {
             ago: millis(now.day.saturating_sub(ended_at)),
         })
     }
+}
+
+/// Releases a lease and, if the row was still its own, records the end of its job in the schedule.
+pub(crate) fn release(
+    rows: &mut Rows,
+    grant: &Grant,
+    end: End,
+    entry: Option<&Entry>,
+    now: Now,
+) -> Released {
+    let released = rules::release(rows, grant, end, now);
+    if let Some(entry) = entry.filter(|_| released == Released::Released) {
+        note_end(rows, entry, now);
+    }
+    released
 }
 
 /// Records the end of a job in its key's schedule. Any success counts, even an unscheduled one.
