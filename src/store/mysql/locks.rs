@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use super::link::Link;
-use super::packet::StatementResult;
 use super::schema::{LOCKS, Missing};
 use super::sql::{NOW, SQL, assertion, read};
-use crate::lock::{Claimant, Grant, Holder, Key, Now, Owner, Request, Revive, Row, SCHEDULE_SLOT};
-use crate::store::sql::{Assignment, Result, Schedules, read_now, read_row};
+use crate::lock::{Claimant, Grant, Key, Now, Request, Revive, Row};
+use crate::store::sql::{Assignment, Result, Schedules, read_as, read_now};
 
 /// The error number of a counter that has run out: ER_AUTOINC_READ_FAILED. Two
 /// clients that use the counter at the same time may get it as well.
@@ -32,19 +31,11 @@ pub(super) fn take(request: &Request, missing: &Missing) -> [String; 3] {
     // The lease's token is the next number of the counter, drawn under the lock of the row.
     let mut lease = missing.without(LOCKS, SQL.lease_columns(request));
     lease.push(acquired_now());
-    [lock, delete(&clear), insert_once(lease)]
+    [lock, SQL.delete_locks(&clear), Link::insert_once(lease)]
 }
 
 fn acquired_now() -> Assignment {
     ("acquired_at", Link::ACQUIRED_NOW.to_owned())
-}
-
-/// Inserts a row unless the slot has one. The form with SELECT raises the server's counter
-/// of tokens in both cases, and writes nothing to the binary log if there is one.
-fn insert_once(row: Vec<Assignment>) -> String {
-    let (names, values): (Vec<_>, Vec<_>) = row.into_iter().unzip();
-    let (names, values) = (names.join(","), values.join(","));
-    format!("INSERT INTO dblock_lock ({names}) SELECT {values} ON DUPLICATE KEY UPDATE slot=slot")
 }
 
 /// Inserts or updates the block of a key.
@@ -56,57 +47,30 @@ impl Schedules for Link {
     const ACQUIRED_NOW: &str = "UTC_TIMESTAMP(3)";
 
     fn schedule(&mut self, key: &Key) -> Result<(Option<Row>, Now)> {
-        let queries = [schedules(Some(key)), format!("SELECT {NOW} AS now_ms")];
-        let answers = self.exchange_all(&queries)?;
-        let row = read_as(&answers[0], |row, _| Some(row))?.pop();
+        let schedule = select(&SQL.of_schedules(Some(key)));
+        let answers = self.exchange_all(&[schedule, format!("SELECT {NOW} AS now_ms")])?;
+        let row = read_as(&answers[0].rows, |row, _| Some(row))?.pop();
         Ok((row, read(&answers[1], read_now)?.pop().unwrap_or_default()))
     }
 
+    /// The form with SELECT raises the server's token counter even if the slot has a row, and
+    /// then writes nothing to the binary log.
     fn insert_once(row: Vec<Assignment>) -> String {
-        insert_once(row)
+        let (names, values): (Vec<_>, Vec<_>) = row.into_iter().unzip();
+        let (names, values) = (names.join(","), values.join(","));
+        format!(
+            "INSERT INTO dblock_lock ({names}) SELECT {values} ON DUPLICATE KEY UPDATE slot=slot"
+        )
     }
 }
 
-pub(super) fn delete(which: &str) -> String {
-    format!("DELETE FROM dblock_lock WHERE {which}")
-}
-
-/// Deletes the rows that earlier attempts may have left under the key.
-pub(super) fn forget(key: &Key, ids: &[Owner]) -> String {
-    let (key, ids) = (SQL.of_keys([key]), SQL.owners(ids));
-    delete(&format!("{key} AND owner_id IN ({ids})"))
-}
-
-/// Selects rows for [`read_row`], without locking any.
+/// Selects rows for [`read_as`], without locking any.
 pub(super) fn select(which: &str) -> String {
     format!(
         "SELECT *, {NOW} AS now_ms, \
          TIMESTAMPDIFF(MICROSECOND,'1970-01-01',acquired_at) DIV 1000 AS acquired_ms \
          FROM dblock_lock WHERE {which} ORDER BY lock_key, slot"
     )
-}
-
-/// Selects the schedule of a key, or of all keys.
-pub(super) fn schedules(key: Option<&Key>) -> String {
-    select(&format!("slot={SCHEDULE_SLOT} AND {}", SQL.of_keys(key)))
-}
-
-/// Selects the lease of a slot if it expired without a release.
-pub(super) fn expired(key: &Key, slot: u16) -> String {
-    select(&SQL.is_expired(key, slot))
-}
-
-/// Reads the rows that `view` accepts.
-pub(super) fn read_as<T>(
-    answer: &StatementResult,
-    view: fn(Row, Now) -> Option<T>,
-) -> Result<Vec<T>> {
-    let rows = read(answer, read_row)?.into_iter();
-    Ok(rows.filter_map(|(row, now)| view(row, now)).collect())
-}
-
-pub(super) fn holders(answer: &StatementResult) -> Result<Vec<Holder>> {
-    read_as(answer, Row::holder)
 }
 
 /// Fails with error 1242 unless the lease is held, and prevents a takeover of the row
@@ -124,7 +88,7 @@ pub(in crate::store) fn fence(table: &str, grant: &Grant) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lock::{Kind, Terms, Ttl};
+    use crate::lock::{Kind, Owner, Terms, Ttl};
 
     /// What an operator reads in the server's log.
     #[test]

@@ -5,19 +5,18 @@ use std::time::Duration;
 
 use super::database::Database;
 use super::link::Link;
-use super::locks::{self, holders, read_as};
 use super::packet::{Exchange, Handle, Packet};
 use super::queue::{self, Queue};
 use super::row_lock::RowLock;
 use super::schema::{self, Missing};
 use super::sql::{ASSERTION_FAILED, NOW, SQL, read};
-use super::{blockers, doctor, examine, history};
+use super::{blockers, doctor, examine, history, locks};
 use crate::lock::rules::Rows;
 use crate::lock::{
     BLOCK_SLOT, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query,
     Request, Revocation, Row, SCHEDULE_SLOT, Skip, Skips, Ttl, Waiter, logbook, schedule,
 };
-use crate::store::sql::{self, Result, Schedules, Tables, read_row};
+use crate::store::sql::{self, Result, Schedules, Tables, holders, read_as, read_row};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
     Released, Renewed, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
@@ -116,13 +115,15 @@ impl MysqlStore {
         self.queue.ask_for(request);
         let (key, mut packet) = (&request.key, Packet::default());
         let described = (self.checked == Checked::Nothing).then(|| schema::describe(&mut packet));
-        packet.extend((!request.former.is_empty()).then(|| locks::forget(key, &request.former)));
+        if !request.former.is_empty() {
+            packet.push(SQL.delete_locks(&SQL.of_owners(key, &request.former)));
+        }
         let nobody_waits = self.queue.yielding(request).map(|sql| packet.push(sql));
         let [lock, clear, insert] = locks::take(request, &self.missing);
         let begin = packet.push(BEGIN);
         packet.push(lock);
-        let records = self.history != History::Off;
-        let expired = records.then(|| packet.push(locks::expired(key, request.slot)));
+        let expired = locks::select(&SQL.is_expired(key, request.slot));
+        let expired = (self.history != History::Off).then(|| packet.push(expired));
         packet.push(clear);
         let insert = packet.push(insert);
         let commit = packet.push(COMMIT);
@@ -139,7 +140,7 @@ impl MysqlStore {
             if missing.is_err() && has_begun {
                 // By owner alone, because the keys are unreliable. The refusal stands anyway.
                 let own = format!("owner_id={}", SQL.text(request.owner.as_str()));
-                self.link.ask(locks::delete(&own)).ok();
+                self.link.ask(SQL.delete_locks(&own)).ok();
             }
             let is_complete = missing?.is_empty();
             self.checked = Checked::Locks;
@@ -177,7 +178,7 @@ impl MysqlStore {
         expired: Option<Handle>,
     ) -> Result<Acquired> {
         // A Galera node may refuse the first query after a commit that others have delayed.
-        let found = match exchange.answer(rows).and_then(holders) {
+        let found = match exchange.answer(rows).and_then(|it| holders(&it.rows)) {
             Err(StoreError::Transient(_)) => self.holders(Some(&request.key)),
             found => found,
         };
@@ -189,9 +190,10 @@ impl MysqlStore {
         };
         self.link.set_holding(true);
         // The grant counts even if the rest cannot be read.
-        let schedules = exchange.get(rows).map(|it| read_as(it, Row::as_schedule));
+        let schedules = exchange.get(rows);
+        let schedules = schedules.map(|it| read_as(&it.rows, Row::as_schedule));
         self.is_scheduled = !matches!(schedules, Some(Ok(none)) if none.is_empty());
-        if let Some(row) = expired.and_then(|it| holders(exchange.get(it)?).ok()?.pop()) {
+        if let Some(row) = expired.and_then(|it| holders(&exchange.get(it)?.rows).ok()?.pop()) {
             self.predecessor = Some(Entry::reported_by_others(&row, Ending::Expired, None));
         }
         Ok(Acquired::granted(grant, request, found))
@@ -211,7 +213,7 @@ impl MysqlStore {
             self.predecessor = None;
         }
         let extended = exchange.answer(renewal)?.affected > 0;
-        let rows = match exchange.answer(rows).and_then(holders) {
+        let rows = match exchange.answer(rows).and_then(|it| holders(&it.rows)) {
             Ok(rows) => rows,
             Err(_) if extended => return Ok(Renewed::Extended),
             Err(error) => return Err(error),
@@ -283,7 +285,7 @@ impl Store for MysqlStore {
         packet.extend(records.then(|| BEGIN.to_owned()));
         let record = |entry| packet.push(self.record_of(entry));
         let entries: Vec<_> = entries.into_iter().map(record).collect();
-        let deletion = packet.push(locks::delete(&SQL.is_freed_by(grant, end)));
+        let deletion = packet.push(SQL.delete_locks(&SQL.is_freed_by(grant, end)));
         let commit = records.then(|| packet.push(COMMIT));
         if self.queue.keeps_baton() {
             packet.push(queue::pass_baton(&grant.key, self.link.lacks()));
@@ -341,7 +343,7 @@ impl Store for MysqlStore {
         if owners.is_empty() {
             return Ok(());
         }
-        let mut packet = vec![locks::forget(key, owners)];
+        let mut packet = vec![SQL.delete_locks(&SQL.of_owners(key, owners))];
         packet.extend(self.queue.forget(owners));
         let passes = self.link.has_baton() && !self.queue.keeps_baton();
         packet.extend(passes.then(|| queue::pass_baton(key, self.link.lacks())));
@@ -355,7 +357,7 @@ impl Store for MysqlStore {
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
         let query = locks::select(&SQL.of_keys(key));
-        holders(&self.queue.ask_and_refresh(&mut self.link, query)?)
+        holders(&self.queue.ask_and_refresh(&mut self.link, query)?.rows)
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
@@ -376,13 +378,14 @@ impl Store for MysqlStore {
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        let any = locks::delete(&SQL.of_slot(key, BLOCK_SLOT));
+        let any = SQL.delete_locks(&SQL.of_slot(key, BLOCK_SLOT));
         let in_force = format!("{any} AND expire_at>{NOW}");
         Ok(self.link.exchange_all(&[in_force, any])?[0].affected > 0)
     }
 
     fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
-        read_as(&self.link.ask(locks::schedules(key))?, Logbook::of)
+        let answer = self.link.ask(locks::select(&SQL.of_schedules(key)))?;
+        read_as(&answer.rows, Logbook::of)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
@@ -393,7 +396,7 @@ impl Store for MysqlStore {
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
         let schedule = SQL.of_slot(key, SCHEDULE_SLOT);
-        Ok(self.link.execute(&locks::delete(&schedule))? > 0)
+        Ok(self.link.execute(&SQL.delete_locks(&schedule))? > 0)
     }
 
     fn record(&mut self, entry: &Entry) -> Result<()> {
@@ -460,7 +463,7 @@ impl Store for MysqlStore {
         for (row, _) in &found {
             // By primary key, because a search would lock the rows of others.
             let which = format!("{} AND {is_over}", SQL.of_grant(&row.grant));
-            statements.push(locks::delete(&which));
+            statements.push(SQL.delete_locks(&which));
         }
         let counts = self.transact(statements)?;
         let (others, of_locks) = counts.split_at(counts.len() - found.len());

@@ -6,12 +6,11 @@
 use std::time::Duration;
 
 use super::link::Link;
-use super::packet::StatementResult;
 use super::schema::LOCKS;
 use super::sql::{NOW, SQL};
-use crate::lock::{Claimant, Grant, Holder, Key, Now, Owner, Request, Revive, Row, SCHEDULE_SLOT};
+use crate::lock::{Claimant, Grant, Key, Now, Request, Revive, Row, SCHEDULE_SLOT};
 use crate::store::SWEEP;
-use crate::store::sql::{Assignment, Dialect, Result, Schedules, into, join, read_now, read_row};
+use crate::store::sql::{Assignment, Dialect, Result, Schedules, into, join, read_as, read_now};
 
 /// The least token of a new grant, so that tokens rise even after a failover that lost commits,
 /// TRUNCATE or an old dump.
@@ -57,16 +56,6 @@ pub(super) fn vacate(which: &str) -> String {
     format!("UPDATE {LOCKS} SET {VACATE} WHERE {which} AND NOT {IS_VACANT}")
 }
 
-/// Vacates the rows that earlier attempts may have left under the key.
-pub(super) fn forget(key: &Key, ids: &[Owner]) -> String {
-    let (key, ids) = (SQL.of_keys([key]), SQL.owners(ids));
-    vacate(&format!("{key} AND owner_id IN ({ids})"))
-}
-
-pub(super) fn delete(key: &Key, slot: u16) -> String {
-    format!("DELETE FROM {LOCKS} WHERE {}", SQL.of_slot(key, slot))
-}
-
 /// Deletes some old vacant rows; then vacates some obsolete ones, and selects them as they were.
 /// Neither statement waits for a row.
 pub(super) fn sweep() -> [String; 2] {
@@ -84,7 +73,7 @@ pub(super) fn sweep() -> [String; 2] {
     ]
 }
 
-/// Selects rows for [`read_row`], without locking any.
+/// Selects rows for [`read_as`], without locking any.
 pub(super) fn select(which: &str) -> String {
     format!(
         "SELECT *, {NOW} AS now_ms, acquired_at AS acquired_ms FROM {LOCKS} \
@@ -92,31 +81,13 @@ pub(super) fn select(which: &str) -> String {
     )
 }
 
-/// Selects the schedule of a key, or of all keys.
-pub(super) fn schedules(key: Option<&Key>) -> String {
-    select(&format!("slot={SCHEDULE_SLOT} AND {}", SQL.of_keys(key)))
-}
-
-/// Reads the rows that `view` accepts.
-pub(super) fn read_as<T>(
-    answer: &StatementResult,
-    view: fn(Row, Now) -> Option<T>,
-) -> Result<Vec<T>> {
-    let rows = answer.read(read_row)?.into_iter();
-    Ok(rows.filter_map(|(row, now)| view(row, now)).collect())
-}
-
-pub(super) fn holders(answer: &StatementResult) -> Result<Vec<Holder>> {
-    read_as(answer, Row::holder)
-}
-
 impl Schedules for Link {
     const ACQUIRED_NOW: &str = NOW;
 
     fn schedule(&mut self, key: &Key) -> Result<(Option<Row>, Now)> {
-        let queries = [schedules(Some(key)), format!("SELECT {NOW} AS now_ms")];
-        let answers = self.exchange_all(&queries)?;
-        let row = read_as(&answers[0], |row, _| Some(row))?.pop();
+        let schedule = select(&SQL.of_schedules(Some(key)));
+        let answers = self.exchange_all(&[schedule, format!("SELECT {NOW} AS now_ms")])?;
+        let row = read_as(&answers[0].rows, |row, _| Some(row))?.pop();
         Ok((row, answers[1].read(read_now)?.pop().unwrap_or_default()))
     }
 

@@ -14,7 +14,7 @@ use super::locks;
 use super::packet::{Handle, Packet, StatementResult};
 use super::sql::{NOW, SQL, UNFLUSHED, begin_chores, identifier};
 use crate::lock::{Holder, Key, Owner, Request, State, Terms, Waiter};
-use crate::store::sql::Result;
+use crate::store::sql::{Result, holders};
 use crate::store::{Place, StoreError, Turn, Waited};
 use crate::system::clock::{self, Tick};
 use crate::system::doorbell::Doorbell;
@@ -246,7 +246,7 @@ impl Queue {
         ));
         let rows = packet.push(locks::select(&key));
         let exchange = link.exchange(&packet);
-        let mut taken = locks::holders(exchange.answer(rows)?)?;
+        let mut taken = holders(&exchange.answer(rows)?.rows)?;
         taken.retain(|row| row.excludes(&self.terms));
         let mut line = exchange.answer(line)?.read(|row| {
             Ok((

@@ -6,16 +6,15 @@ use std::time::Duration;
 
 use super::database::Database;
 use super::link::Link;
-use super::locks::{self, holders, read_as};
 use super::packet::{Exchange, Handle, Packet};
 use super::queue::{self, Queue};
 use super::sql::{IMPATIENT, NOW, SQL, UNFLUSHED, begin_chores};
-use super::{examine, history, schema, session_lock};
+use super::{examine, history, locks, schema, session_lock};
 use crate::lock::{
     BLOCK_SLOT, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Owner, Query, Request,
     Revocation, Row, SCHEDULE_SLOT, Skip, Skips, Ttl, Waiter, logbook, schedule,
 };
-use crate::store::sql::{self, Result, Schedules, Tables, read_row};
+use crate::store::sql::{self, Result, Schedules, Tables, holders, read_as, read_row};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
     Released, Renewed, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
@@ -63,7 +62,9 @@ impl PostgresStore {
         let described = (!self.is_checked).then(|| schema::describe().map(|it| packet.push(it)));
         packet.commit();
         // A transaction of its own, because one that locks two rows could deadlock.
-        packet.extend((!request.former.is_empty()).then(|| locks::forget(key, &request.former)));
+        if !request.former.is_empty() {
+            packet.push(locks::vacate(&SQL.of_owners(key, &request.former)));
+        }
         packet.commit();
         let others_wait = self.queue.ask_for(request);
         let queued = (others_wait.as_ref()).map(|it| packet.push(format!("SELECT 1 WHERE {it}")));
@@ -99,7 +100,7 @@ impl PostgresStore {
         }
         exchange.answer(take)?;
         // The slot may be ours, so any error leaves the outcome unknown.
-        let found = exchange.answer(rows).and_then(holders);
+        let found = exchange.answer(rows).and_then(|it| holders(&it.rows));
         let found = found.map_err(|error| StoreError::Unavailable(error.to_string()))?;
         let own = found.iter().find(|row| row.grant.owner == request.owner);
         let Some(grant) = own.map(|row| row.grant.clone()) else {
@@ -109,8 +110,8 @@ impl PostgresStore {
             });
         };
         self.link.set_holding(true);
-        self.is_scheduled = !read_as(exchange.answer(rows)?, Row::as_schedule)?.is_empty();
-        if let Some(row) = expired.and_then(|it| holders(exchange.get(it)?).ok()?.pop()) {
+        self.is_scheduled = !read_as(&exchange.answer(rows)?.rows, Row::as_schedule)?.is_empty();
+        if let Some(row) = expired.and_then(|it| holders(&exchange.get(it)?.rows).ok()?.pop()) {
             self.predecessor = Some(Entry::reported_by_others(&row, Ending::Expired, None));
         }
         Ok(Acquired::granted(grant, request, found))
@@ -219,7 +220,7 @@ impl Store for PostgresStore {
             let taken = session_lock::take(&mut self.link, key, grant.slot, ttl);
             self.locked_by = session.filter(|_| matches!(taken, Ok(true)));
         }
-        match exchange.answer(rows).and_then(holders) {
+        match exchange.answer(rows).and_then(|it| holders(&it.rows)) {
             Err(_) if extended => Ok(Renewed::Extended),
             rows => sql::renewed(grant, revive, extended, rows?, &self.link),
         }
@@ -257,7 +258,7 @@ impl Store for PostgresStore {
             return Ok(());
         }
         let mut packet = Packet::default();
-        let vacated = packet.push(locks::forget(key, owners));
+        let vacated = packet.push(locks::vacate(&SQL.of_owners(key, owners)));
         let waiter = self
             .queue
             .shown_as
@@ -272,7 +273,7 @@ impl Store for PostgresStore {
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        holders(&self.link.ask(locks::select(&SQL.of_keys(key)))?)
+        holders(&self.link.ask(locks::select(&SQL.of_keys(key)))?.rows)
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
@@ -293,7 +294,8 @@ impl Store for PostgresStore {
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
-        let (any, mut packet) = (locks::delete(key, BLOCK_SLOT), Packet::default());
+        let any = SQL.delete_locks(&SQL.of_slot(key, BLOCK_SLOT));
+        let mut packet = Packet::default();
         let in_force = packet.push(format!("{any} AND expire_at>{NOW}"));
         packet.push(any);
         let woken = queue::wake(key, 1, &mut packet);
@@ -303,7 +305,8 @@ impl Store for PostgresStore {
     }
 
     fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
-        read_as(&self.link.ask(locks::schedules(key))?, Logbook::of)
+        let answer = self.link.ask(locks::select(&SQL.of_schedules(key)))?;
+        read_as(&answer.rows, Logbook::of)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
@@ -314,7 +317,8 @@ impl Store for PostgresStore {
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        Ok(self.link.execute(&locks::delete(key, SCHEDULE_SLOT))? > 0)
+        let schedule = SQL.of_slot(key, SCHEDULE_SLOT);
+        Ok(self.link.execute(&SQL.delete_locks(&schedule))? > 0)
     }
 
     fn record(&mut self, entry: &Entry) -> Result<()> {

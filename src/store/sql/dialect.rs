@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::lock::{Grant, Key, Owner, to_millis};
+use crate::lock::{Grant, Key, Owner, SCHEDULE_SLOT, to_millis};
 
 /// How a database spells what is not portable.
 #[derive(Debug)]
@@ -80,7 +80,7 @@ impl Dialect {
         format!("{}-{}", self.now, self.millis(length))
     }
 
-    pub(crate) fn owners(&self, ids: &[Owner]) -> String {
+    pub(super) fn owners(&self, ids: &[Owner]) -> String {
         join(ids.iter().map(|id| self.text(id.as_str())), ",")
     }
 
@@ -96,6 +96,17 @@ impl Dialect {
 
     pub(crate) fn of_slot(&self, key: &Key, slot: u16) -> String {
         format!("{} AND slot={slot}", self.of_keys([key]))
+    }
+
+    /// Matches the rows that these attempts may have left under the key.
+    pub(crate) fn of_owners(&self, key: &Key, ids: &[Owner]) -> String {
+        let (key, ids) = (self.of_keys([key]), self.owners(ids));
+        format!("{key} AND owner_id IN ({ids})")
+    }
+
+    /// Matches the schedule of a key, or of all keys.
+    pub(crate) fn of_schedules(&self, key: Option<&Key>) -> String {
+        format!("slot={SCHEDULE_SLOT} AND {}", self.of_keys(key))
     }
 
     /// Matches the history entry of a grant by its primary key.

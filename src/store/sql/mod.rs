@@ -20,6 +20,7 @@ mod tables;
 pub(super) use columns::{Columns, Datum, Result};
 pub(super) use dialect::{Assignment, Dialect, into, join};
 pub(super) use server::{
-    Schedules, read_now, read_row, renewed, schema_finding, statements, still_held, turn_to_trim,
+    Schedules, holders, read_as, read_now, read_row, renewed, schema_finding, statements,
+    still_held, turn_to_trim,
 };
 pub(super) use tables::{LATEST_FIRST, Tables, ended, page};

@@ -64,11 +64,8 @@ fn write_schedule<T: Schedules + ?Sized>(row: &Row, before: Option<&Row>) -> Str
         ]);
         return T::insert_once(values);
     };
-    let (table, changes, which) = (
-        sql.table("lock"),
-        assign(&values),
-        sql.of_grant(&before.grant),
-    );
+    let (table, changes) = (sql.table("lock"), assign(&values));
+    let which = sql.of_grant(&before.grant);
     let same_note = match &before.claimant.note {
         Some(note) => format!("note={}", sql.text(note)),
         None => "note IS NULL".to_owned(),
@@ -88,6 +85,18 @@ pub(crate) fn read_row(columns: &dyn Columns) -> Result<(Row, Now)> {
     // Stays in range whatever another program has written.
     row.expires_at = row.expires_at.max(0);
     Ok((row, now))
+}
+
+/// Reads the rows that `view` accepts.
+pub(crate) fn read_as<T>(rows: &[impl Columns], view: fn(Row, Now) -> Option<T>) -> Result<Vec<T>> {
+    let read = |row| read_row(row).map(|(row, now)| view(row, now));
+    rows.iter()
+        .filter_map(|row| read(row).transpose())
+        .collect()
+}
+
+pub(crate) fn holders(rows: &[impl Columns]) -> Result<Vec<Holder>> {
+    read_as(rows, Row::holder)
 }
 
 /// Judges a renewal by whether it `extended` a row, and by the key's rows after it.

@@ -85,6 +85,10 @@ impl Dialect {
         )
     }
 
+    pub(crate) fn delete_locks(&self, which: &str) -> String {
+        format!("DELETE FROM {} WHERE {which}", self.table("lock"))
+    }
+
     /// Inserts or updates the block of a key, with columns of the store's own.
     pub(crate) fn block(
         &self,
@@ -103,12 +107,8 @@ impl Dialect {
             ("expire_at", until.unwrap_or(i64::MAX.to_string())),
         ]);
         // Key and slot stay the same.
-        self.upsert(
-            &self.table("lock"),
-            "lock_key,slot",
-            &row,
-            &assign(&row[2..]),
-        )
+        let changes = assign(&row[2..]);
+        self.upsert(&self.table("lock"), "lock_key,slot", &row, &changes)
     }
 
     /// Matches the rows after a position in the primary key.
@@ -135,12 +135,8 @@ impl Dialect {
             ("user_name", self.text(&waiter.user)),
         ];
         row.extend(own);
-        self.upsert(
-            &self.table("waiter"),
-            "waiter_id",
-            &row,
-            &format!("seen={clock}"),
-        )
+        let changes = format!("seen={clock}");
+        self.upsert(&self.table("waiter"), "waiter_id", &row, &changes)
     }
 
     /// Matches the current waiters of a key, or of all keys.
