@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use super::{Acquired, Connected, End, Released, Renewed, Revive, Store, StoreError, Waited};
+use super::{
+    Acquired, Connected, End, Released, Renewed, Result, Revive, Store, StoreError, Waited,
+};
 use crate::lock::{Due, Entry, Grant, Holder, Key, Logbook, Owner, Request, Skip, Ttl, Waiter};
 use crate::system::clock::Tick;
 
@@ -73,7 +75,7 @@ fn release(
     grant: &Grant,
     end: End,
     entry: Option<&Entry>,
-) -> Result<Released, StoreError> {
+) -> Result<Released> {
     let answer = store.release(grant, end, entry)?;
     if answer == Released::NotHeld
         && end != End::Dropped
@@ -89,23 +91,23 @@ fn release(
 #[derive(Clone, Debug, Hash)]
 pub enum Reply {
     /// To [`Call::Acquire`].
-    Acquired(Result<Acquired, StoreError>),
+    Acquired(Result<Acquired>),
     /// To [`Call::Look`].
-    Looked(Result<Vec<Holder>, StoreError>),
+    Looked(Result<Vec<Holder>>),
     /// To [`Call::Renew`].
-    Renewed(Result<Renewed, StoreError>),
+    Renewed(Result<Renewed>),
     /// To [`Call::Release`] and [`Call::Conclude`].
-    Released(Result<Released, StoreError>),
+    Released(Result<Released>),
     /// To [`Call::Logbook`].
-    Logbook(Result<Option<Box<Logbook>>, StoreError>),
+    Logbook(Result<Option<Box<Logbook>>>),
     /// To [`Call::Record`] and [`Call::KeepOutput`].
-    Recorded(Result<(), StoreError>),
+    Recorded(Result<()>),
     /// To [`Call::Skip`].
-    Skipped(Result<(), StoreError>),
+    Skipped(Result<()>),
     /// To [`Call::Wait`].
-    Waited(Result<Waited, StoreError>),
+    Waited(Result<Waited>),
     /// To [`Call::Forget`].
-    Forgot(Result<(), StoreError>),
+    Forgot(Result<()>),
     /// The thread has ended, because it was dismissed or failed.
     Gone,
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::answers::{Connected, Initialized, Page, Swept, Turn, Waited};
 #[cfg(doc)]
 use super::endpoint::{Endpoint, Limits};
-use super::error::StoreError;
+use super::error::{Result, StoreError};
 use super::finding::Finding;
 use super::history::{HistoryPage, Recent, Span};
 use crate::lock::{
@@ -44,38 +44,33 @@ use crate::lock::{
 pub trait Store: Debug + Send {
     /// Tries to take a slot of the key, after removing what the request's earlier
     /// attempts may have left. Refuses a table that does not exclude.
-    fn acquire(&mut self, request: &Request) -> Result<Acquired, StoreError>;
+    fn acquire(&mut self, request: &Request) -> Result<Acquired>;
 
     /// Extends a lease to `ttl` from now, by the store's clock.
-    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed, StoreError>;
+    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed>;
 
     /// Releases a lease, and records its end in the history and in the key's schedule.
     /// The history may be off; see [`Limits::history`].
-    fn release(
-        &mut self,
-        grant: &Grant,
-        end: End,
-        entry: Option<&Entry>,
-    ) -> Result<Released, StoreError>;
+    fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released>;
 
     /// Revokes a lease: it cannot be renewed any more, and its holder learns of this
     /// at the next renewal. It still excludes until the holder releases it or it
     /// expires. Returns whether the lease was held. A lease that was already revoked
     /// does not change.
-    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool, StoreError>;
+    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool>;
 
     /// Removes the rows under a key that attempts with an unknown outcome may have
     /// left, each with its own owner id, and waiters with these ids.
-    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<(), StoreError>;
+    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()>;
 
     /// Returns the rows of one key, or of all keys, by key and slot. They include
     /// expired rows that nobody has taken over.
-    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>, StoreError>;
+    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>>;
 
     /// Returns up to `limit` rows of all keys after a position, by key and slot, like
     /// [`holders`](Store::holders). A store that may have many rows does not keep
     /// more of them in memory.
-    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page, StoreError> {
+    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
         let place = |row: &Holder| (row.grant.key.clone(), row.grant.slot);
         let mut rows = self.holders(None)?;
         rows.retain(|row| after.is_none_or(|after| place(row) > *after));
@@ -88,7 +83,7 @@ pub trait Store: Debug + Send {
     /// Registers a waiter for a key. Returns when the key may be free, when
     /// `limit` has passed, or earlier. The waiter must call again, or it is forgotten
     /// after [`WAITER_FORGOTTEN`].
-    fn wait(&mut self, _waiter: &Waiter, _limit: Duration) -> Result<Waited, StoreError> {
+    fn wait(&mut self, _waiter: &Waiter, _limit: Duration) -> Result<Waited> {
         Ok(Waited {
             turn: Turn::NoQueue,
             place: None,
@@ -96,81 +91,76 @@ pub trait Store: Debug + Send {
     }
 
     /// Returns the waiters of a key, or of all keys, by key and order of arrival.
-    fn waiters(&mut self, _key: Option<&Key>) -> Result<Vec<Waiter>, StoreError> {
+    fn waiters(&mut self, _key: Option<&Key>) -> Result<Vec<Waiter>> {
         Ok(Vec::new())
     }
 
     /// Blocks new grants of a key, or changes the length and the reason (the
     /// claimant's note) of its block.
-    fn block(
-        &mut self,
-        _key: &Key,
-        _length: Option<Duration>,
-        _claimant: &Claimant,
-    ) -> Result<(), StoreError> {
+    fn block(&mut self, _key: &Key, _length: Option<Duration>, _claimant: &Claimant) -> Result<()> {
         Err(StoreError::not_offered("blocks"))
     }
 
     /// Removes the block of a key. Returns whether there was one.
-    fn unblock(&mut self, _key: &Key) -> Result<bool, StoreError> {
+    fn unblock(&mut self, _key: &Key) -> Result<bool> {
         Ok(false)
     }
 
     /// Returns the logbook of a key, or of all keys, by key.
-    fn logbooks(&mut self, _key: Option<&Key>) -> Result<Vec<Logbook>, StoreError> {
+    fn logbooks(&mut self, _key: Option<&Key>) -> Result<Vec<Logbook>> {
         Ok(Vec::new())
     }
 
     /// Notes the end of a scheduled run in the logbook of its key, before the release.
-    fn note_run(&mut self, _entry: &Entry, _due: &Due) -> Result<(), StoreError> {
+    fn note_run(&mut self, _entry: &Entry, _due: &Due) -> Result<()> {
         Ok(())
     }
 
     /// Returns the schedule in each of [`logbooks`](Store::logbooks).
-    fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Schedule>, StoreError> {
+    fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Schedule>> {
         let books = self.logbooks(key)?.into_iter();
         Ok(books.map(|book| book.schedule).collect())
     }
 
     /// Removes the schedule of a key. Returns whether there was one.
-    fn retire(&mut self, _key: &Key) -> Result<bool, StoreError> {
+    fn retire(&mut self, _key: &Key) -> Result<bool> {
         Ok(false)
     }
 
     /// Records the end of a lease that is already over.
-    fn record(&mut self, _entry: &Entry) -> Result<(), StoreError> {
+    fn record(&mut self, _entry: &Entry) -> Result<()> {
         Ok(())
     }
 
     /// Returns the latest history entries that match, in the order of their ends.
-    fn history(&mut self, _query: &Query) -> Result<Vec<Entry>, StoreError> {
+    fn history(&mut self, _query: &Query) -> Result<Vec<Entry>> {
         Err(StoreError::not_offered("a history"))
     }
 
     /// Does the same for the next page of `span`, in a time that does not depend on the size
     /// of the history. The query's limit applies to this page.
-    fn history_page(&mut self, _query: &Query, _span: Span) -> Result<HistoryPage, StoreError> {
+    fn history_page(&mut self, _query: &Query, _span: Span) -> Result<HistoryPage> {
         Err(StoreError::not_offered("a history"))
     }
 
     /// Returns the last `per_key` entries and successes of each of these keys that has any.
     /// A key whose last entries were all released by hand has no successes.
-    fn recent(&mut self, _keys: &[Key], _per_key: u32) -> Result<HashMap<Key, Recent>, StoreError> {
+    fn recent(&mut self, _keys: &[Key], _per_key: u32) -> Result<HashMap<Key, Recent>> {
         Ok(HashMap::new())
     }
 
     /// Returns the first `limit` keys with a history that come after a key, in order.
-    fn known_keys(&mut self, _after: Option<&Key>, _limit: u32) -> Result<Vec<Key>, StoreError> {
+    fn known_keys(&mut self, _after: Option<&Key>, _limit: u32) -> Result<Vec<Key>> {
         Ok(Vec::new())
     }
 
     /// Adds the last lines of a job to its history entry, if that has been recorded.
-    fn keep_output(&mut self, _grant: &Grant, _text: &str) -> Result<(), StoreError> {
+    fn keep_output(&mut self, _grant: &Grant, _text: &str) -> Result<()> {
         Ok(())
     }
 
     /// Returns the lines that were kept for these grants.
-    fn outputs(&mut self, _grants: &[Grant]) -> Result<HashMap<Grant, String>, StoreError> {
+    fn outputs(&mut self, _grants: &[Grant]) -> Result<HashMap<Grant, String>> {
         Ok(HashMap::new())
     }
 
@@ -180,7 +170,7 @@ pub trait Store: Debug + Send {
 
     /// Counts an attempt that gave up because the key was busy. Does nothing without
     /// a history.
-    fn skip(&mut self, _skip: &Skip) -> Result<(), StoreError> {
+    fn skip(&mut self, _skip: &Skip) -> Result<()> {
         Ok(())
     }
 
@@ -192,7 +182,7 @@ pub trait Store: Debug + Send {
         _keys: &[Key],
         _since: Option<Duration>,
         _limit: u32,
-    ) -> Result<Vec<Skips>, StoreError> {
+    ) -> Result<Vec<Skips>> {
         Ok(Vec::new())
     }
 
@@ -200,44 +190,44 @@ pub trait Store: Debug + Send {
     /// are gone, and history entries and skip counters older than `keep`. Call it
     /// until nothing is left. Each row is checked again as it is deleted, and no
     /// other row is locked.
-    fn sweep(&mut self, _keep: Duration) -> Result<Swept, StoreError> {
+    fn sweep(&mut self, _keep: Duration) -> Result<Swept> {
         Ok(Swept::default())
     }
 
     /// Creates the tables, or upgrades those of an earlier version while dblocks of
     /// both versions use them. Leaves correct tables alone. Several clients may call
     /// it at once.
-    fn init(&mut self) -> Result<Initialized, StoreError> {
+    fn init(&mut self) -> Result<Initialized> {
         Ok(Initialized::Unchanged)
     }
 
     /// Checks everything about the store that affects locks. Changes nothing.
-    fn examine(&mut self) -> Result<Vec<Finding>, StoreError> {
+    fn examine(&mut self) -> Result<Vec<Finding>> {
         Ok(Vec::new())
     }
 
     /// Returns the store's clock in milliseconds since 1970 UTC, so that people can
     /// compare it with others. `None` if it is the host's own.
-    fn time(&mut self) -> Result<Option<i64>, StoreError> {
+    fn time(&mut self) -> Result<Option<i64>> {
         Ok(None)
     }
 
     /// Identifies the server or cluster that shares these locks. `None` if the store
     /// is one file.
-    fn cluster_id(&mut self) -> Result<Option<String>, StoreError> {
+    fn cluster_id(&mut self) -> Result<Option<String>> {
         Ok(None)
     }
 
     /// The former name of [`cluster_id`](Store::cluster_id).
     #[deprecated(since = "0.2.0", note = "use `cluster_id`")]
-    fn realm(&mut self) -> Result<Option<String>, StoreError> {
+    fn realm(&mut self) -> Result<Option<String>> {
         self.cluster_id()
     }
 
     /// Describes the sessions that currently block the tables, one line each. If none
     /// is visible and some queries were refused, [`StoreError::Denied`] names the
     /// missing privileges.
-    fn blockers(&mut self) -> Result<Vec<String>, StoreError> {
+    fn blockers(&mut self) -> Result<Vec<String>> {
         Ok(Vec::new())
     }
 
@@ -286,32 +276,27 @@ mod tests {
     struct Plain(Vec<Holder>);
 
     impl Store for Plain {
-        fn acquire(&mut self, _: &Request) -> Result<Acquired, StoreError> {
+        fn acquire(&mut self, _: &Request) -> Result<Acquired> {
             Ok(Acquired::Busy(self.0.clone()))
         }
 
-        fn renew(&mut self, _: &Grant, _: Ttl, _: Revive) -> Result<Renewed, StoreError> {
+        fn renew(&mut self, _: &Grant, _: Ttl, _: Revive) -> Result<Renewed> {
             Ok(Renewed::Lost(self.0.clone()))
         }
 
-        fn release(
-            &mut self,
-            _: &Grant,
-            _: End,
-            _: Option<&Entry>,
-        ) -> Result<Released, StoreError> {
+        fn release(&mut self, _: &Grant, _: End, _: Option<&Entry>) -> Result<Released> {
             Ok(Released::NotHeld)
         }
 
-        fn revoke(&mut self, _: &Grant, _: &Revocation) -> Result<bool, StoreError> {
+        fn revoke(&mut self, _: &Grant, _: &Revocation) -> Result<bool> {
             Ok(false)
         }
 
-        fn forget(&mut self, _: &Key, _: &[Owner]) -> Result<(), StoreError> {
+        fn forget(&mut self, _: &Key, _: &[Owner]) -> Result<()> {
             Ok(())
         }
 
-        fn holders(&mut self, _: Option<&Key>) -> Result<Vec<Holder>, StoreError> {
+        fn holders(&mut self, _: Option<&Key>) -> Result<Vec<Holder>> {
             Ok(self.0.clone())
         }
     }

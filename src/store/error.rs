@@ -2,6 +2,8 @@
 
 use thiserror::Error;
 
+pub(crate) type Result<T, E = StoreError> = std::result::Result<T, E>;
+
 /// Why a call has no answer. The texts never contain a secret.
 #[derive(Clone, Debug, Error, Hash)]
 pub enum StoreError {

@@ -7,8 +7,7 @@ use std::ops::DerefMut;
 use std::time::Duration;
 
 use super::{
-    Acquired, End, Place, Released, Renewed, Revive, Store, StoreError, Turn, WAITER_FORGOTTEN,
-    Waited,
+    Acquired, End, Place, Released, Renewed, Result, Revive, Store, Turn, WAITER_FORGOTTEN, Waited,
 };
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
@@ -43,11 +42,7 @@ impl Access for &mut Memory {
 pub struct MemoryStore<A>(pub A);
 
 impl Memory {
-    fn apply<T>(
-        &mut self,
-        key: &Key,
-        rule: impl FnOnce(&mut Rows, Now) -> T,
-    ) -> Result<T, StoreError> {
+    fn apply<T>(&mut self, key: &Key, rule: impl FnOnce(&mut Rows, Now) -> T) -> Result<T> {
         Ok(rule(self.keys.entry(key.clone()).or_default(), self.now))
     }
 
@@ -73,7 +68,7 @@ impl Memory {
 }
 
 impl<A: Access> Store for MemoryStore<A> {
-    fn acquire(&mut self, request: &Request) -> Result<Acquired, StoreError> {
+    fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         let (mut memory, key) = (self.0.lock(), &request.key);
         if request.yields && memory.queue(Some(key)).next().is_some() {
             return Ok(Acquired::Queued(memory.read(Some(key), Row::holder)));
@@ -82,17 +77,12 @@ impl<A: Access> Store for MemoryStore<A> {
         memory.apply(key, |rows, now| rules::acquire(rows, request, token, now).0)
     }
 
-    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed, StoreError> {
+    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
         let renew = |rows: &mut Rows, now| rules::renew(rows, grant, ttl, revive, now);
         self.0.lock().apply(&grant.key, renew)
     }
 
-    fn release(
-        &mut self,
-        grant: &Grant,
-        end: End,
-        entry: Option<&Entry>,
-    ) -> Result<Released, StoreError> {
+    fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
         self.0.lock().apply(&grant.key, |rows, now| {
             let released = rules::release(rows, grant, end, now);
             if let Some(entry) = entry.filter(|_| released == Released::Released) {
@@ -102,22 +92,22 @@ impl<A: Access> Store for MemoryStore<A> {
         })
     }
 
-    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool, StoreError> {
+    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
         let revoke = |rows: &mut Rows, now| rules::revoke(rows, grant, revocation, now);
         self.0.lock().apply(&grant.key, revoke)
     }
 
-    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<(), StoreError> {
+    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
         let mut memory = self.0.lock();
         memory.waiters.retain(|(one, _)| !owners.contains(&one.id));
         memory.apply(key, |rows, _| rules::forget(rows, owners))
     }
 
-    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>, StoreError> {
+    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
         Ok(self.0.lock().read(key, Row::holder))
     }
 
-    fn wait(&mut self, waiter: &Waiter, _limit: Duration) -> Result<Waited, StoreError> {
+    fn wait(&mut self, waiter: &Waiter, _limit: Duration) -> Result<Waited> {
         let mut memory = self.0.lock();
         let (now, waiters) = (memory.now.clock, &mut memory.waiters);
         match waiters.iter_mut().find(|(one, _)| one.id == waiter.id) {
@@ -134,18 +124,13 @@ impl<A: Access> Store for MemoryStore<A> {
         })
     }
 
-    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>, StoreError> {
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
         let mut waiters: Vec<Waiter> = self.0.lock().queue(key).cloned().collect();
         waiters.sort_by(|a, b| a.key.cmp(&b.key));
         Ok(waiters)
     }
 
-    fn block(
-        &mut self,
-        key: &Key,
-        length: Option<Duration>,
-        claimant: &Claimant,
-    ) -> Result<(), StoreError> {
+    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
         let mut memory = self.0.lock();
         let token = memory.next_token();
         memory.apply(key, |rows, now| {
@@ -153,20 +138,20 @@ impl<A: Access> Store for MemoryStore<A> {
         })
     }
 
-    fn unblock(&mut self, key: &Key) -> Result<bool, StoreError> {
+    fn unblock(&mut self, key: &Key) -> Result<bool> {
         self.0.lock().apply(key, rules::unblock)
     }
 
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>, StoreError> {
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
         Ok(self.0.lock().read(key, Logbook::of))
     }
 
-    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<(), StoreError> {
+    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
         let note = |rows: &mut Rows, now| logbook::note_run(rows, entry, due, now);
         self.0.lock().apply(&entry.grant.key, note)
     }
 
-    fn retire(&mut self, key: &Key) -> Result<bool, StoreError> {
+    fn retire(&mut self, key: &Key) -> Result<bool> {
         self.0.lock().apply(key, |rows, _| schedule::retire(rows))
     }
 }

@@ -75,7 +75,7 @@ pub use finding::{CLUSTER, Finding, Severity, WRITABLE};
 pub use history::{HistoryPage, Recent, Span};
 pub use offers::{Feature, Need, Offers};
 
-use {answers::SWEEP, fields::UrlFields};
+use {answers::SWEEP, error::Result, fields::UrlFields};
 pub(crate) use {fields::Extra, finding::ORIGIN, passwords::Passwords};
 
 /// The statements that create the tables in MySQL.

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::lock::{Entry, Grant};
-use crate::store::{End, Released, Store, StoreError};
+use crate::store::{End, Released, Result, Store, StoreError};
 use crate::system::clock;
 
 /// Repeats a call until it is answered, within the time limit for a connection.
@@ -13,10 +13,7 @@ use crate::system::clock;
 /// # Errors
 ///
 /// Returns the error of the last attempt.
-pub fn retry_until<T>(
-    limit: Duration,
-    mut call: impl FnMut(bool) -> Result<T, StoreError>,
-) -> Result<T, StoreError> {
+pub fn retry_until<T>(limit: Duration, mut call: impl FnMut(bool) -> Result<T>) -> Result<T> {
     let give_up = clock::now() + limit;
     let mut doubtful = false;
     loop {
@@ -46,7 +43,7 @@ pub fn give_back(
     end: End,
     entry: Option<&Entry>,
     limit: Duration,
-) -> Result<Released, StoreError> {
+) -> Result<Released> {
     retry_until(limit, |doubtful| {
         match store.release(grant, end, entry)? {
             _ if doubtful => Ok(Released::Released),
@@ -61,11 +58,7 @@ pub fn give_back(
 /// # Errors
 ///
 /// Returns the error of the last attempt.
-pub fn release(
-    store: &mut dyn Store,
-    grant: &Grant,
-    limit: Duration,
-) -> Result<Released, StoreError> {
+pub fn release(store: &mut dyn Store, grant: &Grant, limit: Duration) -> Result<Released> {
     let rows = retry_until(limit, |_| store.holders(Some(&grant.key)))?;
     let Some(row) = rows.iter().find(|row| row.grant.owner == grant.owner) else {
         return Ok(Released::NotHeld);

@@ -6,15 +6,13 @@ use std::time::Duration;
 
 use crate::lock::{Key, Owner};
 use crate::store::net::Dialer;
-use crate::store::{Finding, StoreError};
-
-pub(in crate::store) type Result<T, E = StoreError> = std::result::Result<T, E>;
+use crate::store::{Finding, Result};
 
 /// A server that keeps named texts, in groups by key.
 ///
 /// Errors mean the same as those of a [`Store`](crate::store::Store): after
-/// [`StoreError::Unavailable`] a change may have been made, after any other it was not.
-pub(in crate::store) trait Cells: Debug + Send {
+/// `Unavailable` a change may have been made, after any other it was not.
+pub(crate) trait Cells: Debug + Send {
     /// Returns the dialer, which keeps the time limit of the current operation.
     fn dialer(&self) -> Option<&Dialer>;
 
@@ -49,7 +47,7 @@ pub(in crate::store) trait Cells: Debug + Send {
 
 /// The name of a cell under its key. As text: `slot:0`, `waiter:UUID`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::store) enum Name {
+pub(crate) enum Name {
     Slot(u16),
     Waiter(Owner),
 }
@@ -77,49 +75,49 @@ impl FromStr for Name {
 
 /// A cell. Times are in milliseconds since 1970 UTC, by the server's clock.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::store) struct Cell {
-    pub(in crate::store) name: Name,
-    pub(in crate::store) text: String,
+pub(crate) struct Cell {
+    pub(crate) name: Name,
+    pub(crate) text: String,
     /// Larger than the marks of all cells that were made before.
-    pub(in crate::store) mark: u64,
+    pub(crate) mark: u64,
     /// Differs after each change.
-    pub(in crate::store) version: u64,
-    pub(in crate::store) made_at: i64,
+    pub(crate) version: u64,
+    pub(crate) made_at: i64,
     /// When the cell was made or last renewed.
-    pub(in crate::store) renewed_at: i64,
+    pub(crate) renewed_at: i64,
     /// The server's own countdown of the lease, while it runs. No step of a clock can end such
     /// a lease.
-    pub(in crate::store) timer: Option<Countdown>,
+    pub(crate) timer: Option<Countdown>,
     /// The cell as it is stored, for a server whose versions may repeat. Otherwise empty.
-    pub(in crate::store) stored: Vec<u8>,
+    pub(crate) stored: Vec<u8>,
 }
 
 /// A countdown on the server. Its fields are 0 where the client does not need them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::store) struct Countdown {
-    pub(in crate::store) id: i64,
+pub(crate) struct Countdown {
+    pub(crate) id: i64,
     /// The requested time after each renewal.
-    pub(in crate::store) seconds: u64,
+    pub(crate) seconds: u64,
 }
 
 /// The cells of a key at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::store) struct Seen {
-    pub(in crate::store) key: Key,
+pub(crate) struct Seen {
+    pub(crate) key: Key,
     /// The moment, in milliseconds since 1970 UTC, by the server's clock.
-    pub(in crate::store) now: i64,
+    pub(crate) now: i64,
     /// How long the server grants nothing, because it may have lost leases that have
     /// not expired.
-    pub(in crate::store) closed: Duration,
-    pub(in crate::store) cells: Vec<Cell>,
+    pub(crate) closed: Duration,
+    pub(crate) cells: Vec<Cell>,
     /// The version of all cells together, if the server has one.
-    pub(in crate::store) revision: Option<i64>,
-    pub(in crate::store) basis: Basis,
+    pub(crate) revision: Option<i64>,
+    pub(crate) basis: Basis,
 }
 
 /// How reliable a [`Seen`] is, from least to most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::store) enum Basis {
+pub(crate) enum Basis {
     /// An assumption, an entry of a list, or an answer from before a sleep or an error.
     Guess,
     /// The answer to an earlier operation.
@@ -130,7 +128,7 @@ pub(in crate::store) enum Basis {
 
 impl Seen {
     /// Returns the answer of an open server.
-    pub(in crate::store) fn new(key: Key, now: i64, cells: Vec<Cell>) -> Self {
+    pub(crate) fn new(key: Key, now: i64, cells: Vec<Cell>) -> Self {
         Self {
             key,
             now,
@@ -149,18 +147,18 @@ impl Seen {
         }
     }
 
-    pub(in crate::store) fn cell(&self, name: &Name) -> Option<&Cell> {
+    pub(crate) fn cell(&self, name: &Name) -> Option<&Cell> {
         self.cells.iter().find(|cell| cell.name == *name)
     }
 
     /// Returns whether all cells are as the changes expect.
-    pub(in crate::store) fn fits(&self, changes: &[Change]) -> bool {
+    pub(crate) fn fits(&self, changes: &[Change]) -> bool {
         let version = |name| self.cell(name).map(|cell| cell.version);
         changes.iter().all(|one| version(&one.name) == one.expected)
     }
 
     /// Returns the cell of the waiter directly ahead of this one.
-    pub(in crate::store) fn ahead_of(&self, waiter: &Owner) -> Option<&Cell> {
+    pub(crate) fn ahead_of(&self, waiter: &Owner) -> Option<&Cell> {
         let own = self.cell(&Name::Waiter(waiter.clone()))?;
         let ahead = |cell: &&Cell| matches!(cell.name, Name::Waiter(_)) && cell.mark < own.mark;
         self.cells.iter().filter(ahead).max_by_key(|cell| cell.mark)
@@ -168,34 +166,29 @@ impl Seen {
 }
 
 /// The answer to [`Cells::change`]: whether any changes were made, and the key afterwards.
-pub(in crate::store) type Changed = (bool, Seen);
+pub(crate) type Changed = (bool, Seen);
 
 /// A change of one cell.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::store) struct Change {
-    pub(in crate::store) name: Name,
+pub(crate) struct Change {
+    pub(crate) name: Name,
     /// The version that the cell must have. `None` if there must be no such cell.
-    pub(in crate::store) expected: Option<u64>,
-    pub(in crate::store) to: To,
+    pub(crate) expected: Option<u64>,
+    pub(crate) to: To,
     /// How long the server has to keep the cell. `None` means forever.
-    pub(in crate::store) keep: Option<Duration>,
+    pub(crate) keep: Option<Duration>,
     /// The rest of the lease, for servers that count it ([`Cell::timer`]). `None` if the cell
     /// is not a lease.
-    pub(in crate::store) lease: Option<Duration>,
+    pub(crate) lease: Option<Duration>,
 }
 
 impl Change {
-    pub(in crate::store) fn grants(&self) -> bool {
+    pub(crate) fn grants(&self) -> bool {
         matches!(self.to, To::Granted(_))
     }
 
     /// Returns the cell that this change makes of `old`, as `version` at the time `now`.
-    pub(in crate::store) fn apply(
-        &self,
-        old: Option<&Cell>,
-        version: u64,
-        now: i64,
-    ) -> Option<Cell> {
+    pub(crate) fn apply(&self, old: Option<&Cell>, version: u64, now: i64) -> Option<Cell> {
         let timer = Some(Countdown::default());
         let (text, mark, made_at, renewed_at, timer) = match &self.to {
             To::Granted(text) | To::New(text) => (text, version, now, now, timer),
@@ -219,7 +212,7 @@ impl Change {
 
 /// What becomes of a cell.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::store) enum To {
+pub(crate) enum To {
     /// A new lease, in place of an old cell if there is one.
     Granted(String),
     /// The same, but for a cell that is not a lease.

@@ -26,6 +26,6 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-pub(super) use contract::{Basis, Cell, Cells, Change, Changed, Countdown, Name, Result, Seen, To};
+pub(super) use contract::{Basis, Cell, Cells, Change, Changed, Countdown, Name, Seen, To};
 pub(super) use quorum::Quorum;
 pub(super) use store::CellStore;

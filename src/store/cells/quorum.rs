@@ -14,7 +14,7 @@ use std::slice;
 use std::thread;
 use std::time::Duration;
 
-use super::contract::{Cells, Result};
+use super::contract::Cells;
 use super::store::CellStore;
 use crate::lock::{
     Claimant, Due, Entry, Grant, Holder, Key, Kind, Logbook, Owner, Request, Revocation, Terms,
@@ -22,8 +22,8 @@ use crate::lock::{
 };
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
 use crate::store::{
-    Acquired, Canceller, Connected, End, Finding, Released, Renewed, Revive, Store, StoreError,
-    Swept, Waited,
+    Acquired, Canceller, Connected, End, Finding, Released, Renewed, Result, Revive, Store,
+    StoreError, Swept, Waited,
 };
 use crate::system::clock;
 
@@ -33,14 +33,14 @@ const ROUNDS: usize = 5;
 
 /// A store of several servers.
 #[derive(Debug)]
-pub(in crate::store) struct Quorum<C> {
+pub(crate) struct Quorum<C> {
     servers: Vec<CellStore<C>>,
     /// Longest time for an attempt.
     limit: Duration,
 }
 
 impl<C: Cells> Quorum<C> {
-    pub(in crate::store) fn new(servers: Vec<CellStore<C>>, limit: Duration) -> Self {
+    pub(crate) fn new(servers: Vec<CellStore<C>>, limit: Duration) -> Self {
         Self { servers, limit }
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::contract::{Basis, Cells, Change, Result, Seen};
+use super::contract::{Basis, Cells, Change, Seen};
 use super::record::UNKNOWN;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
@@ -10,8 +10,8 @@ use crate::lock::{
     SCHEDULE_SLOT, State, Token, Ttl, Waiter, logbook, schedule, to_millis,
 };
 use crate::store::{
-    Acquired, Canceller, Connected, End, Finding, Page, Place, Released, Renewed, Revive, SWEEP,
-    Store, StoreError, Swept, Turn, WAITER_FORGOTTEN, Waited,
+    Acquired, Canceller, Connected, End, Finding, Page, Place, Released, Renewed, Result, Revive,
+    SWEEP, Store, StoreError, Swept, Turn, WAITER_FORGOTTEN, Waited,
 };
 use crate::system::clock::{self, Tick};
 
@@ -25,7 +25,7 @@ const PER_PLACE: Duration = Duration::from_secs(2);
 
 /// A store made of cells.
 #[derive(Debug)]
-pub(in crate::store) struct CellStore<C> {
+pub(crate) struct CellStore<C> {
     pub(super) cells: C,
     /// The last key that was read or changed, and when. Servers' modules keep no copy.
     last: Option<(Seen, Tick)>,
@@ -34,7 +34,7 @@ pub(in crate::store) struct CellStore<C> {
 }
 
 impl<C: Cells> CellStore<C> {
-    pub(in crate::store) fn new(cells: C) -> Self {
+    pub(crate) fn new(cells: C) -> Self {
         Self {
             cells,
             last: None,

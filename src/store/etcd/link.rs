@@ -10,9 +10,8 @@ use super::http::{self, HttpResponse};
 use super::json::{Body, encoded};
 use super::moment::ServerClock;
 use super::{keys, watch};
-use crate::store::cells::Result;
 use crate::store::net::{Dial, Dialer, Failure, Peer, Server, Stream, is_timeout};
-use crate::store::{Limits, Secret, StoreError};
+use crate::store::{Limits, Result, Secret, StoreError};
 use crate::system::clock::{self, Tick};
 
 /// A client of etcd's JSON gateway.

@@ -10,9 +10,9 @@ use super::link::Gateway;
 use super::txn::{LeaseAction, action, txn};
 use super::{fault, keys, watch};
 use crate::lock::{Key, Owner};
-use crate::store::cells::{Basis, Cells, Change, Changed, Countdown, Result, Seen};
+use crate::store::cells::{Basis, Cells, Change, Changed, Countdown, Seen};
 use crate::store::net::{Dialer, Server};
-use crate::store::{Finding, Limits, StoreError, WAITER_FORGOTTEN};
+use crate::store::{Finding, Limits, Result, StoreError, WAITER_FORGOTTEN};
 
 /// Number of etcd's keys in an answer when all are read.
 const PAIRS: u32 = 1000;

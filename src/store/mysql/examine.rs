@@ -7,7 +7,7 @@ use super::link::Link;
 use super::packet::StatementResult;
 use super::schema::{self, HISTORY, LOCKS};
 use super::sql::NOW;
-use crate::store::{Finding, StoreError, sql};
+use crate::store::{Finding, Result, StoreError, sql};
 
 /// The table of sessions that every server has. MySQL cannot read it (error 3854)
 /// while any session sends a four-byte character.
@@ -31,7 +31,7 @@ const FOREIGN_KEYS: &str = "information_schema.referential_constraints \
      OR unique_constraint_schema=DATABASE() AND referenced_table_name='dblock_lock'";
 
 /// See [`Store::examine`](crate::store::Store::examine).
-pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>, StoreError> {
+pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>> {
     let facts = facts(link)?;
     let mut findings = doctor::judge(&facts);
     // An account that may not use a table cannot see its definition.
@@ -45,7 +45,7 @@ pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>, StoreError> {
 }
 
 /// Returns the server's clock.
-pub(super) fn time(link: &mut Link) -> Result<Option<i64>, StoreError> {
+pub(super) fn time(link: &mut Link) -> Result<Option<i64>> {
     Ok(cell(&link.ask(format!("SELECT {NOW}"))?, 0))
 }
 
@@ -55,7 +55,7 @@ pub(super) fn cell<T: FromValue>(answer: &StatementResult, column: usize) -> Opt
 }
 
 /// Reads variables and status counters. A node that has lost its cluster answers nothing else.
-pub(super) fn values(link: &mut Link) -> Result<Values, StoreError> {
+pub(super) fn values(link: &mut Link) -> Result<Values> {
     let variables = show_global("VARIABLES", &[doctor::VARIABLES, doctor::READ_ONLY]);
     let counters = show_global("STATUS", &[doctor::COUNTERS]);
     Ok(read_global(&link.exchange_all(&[variables, counters])?))
@@ -78,7 +78,7 @@ pub(super) fn read_global(answers: &[StatementResult]) -> Values {
 }
 
 /// Collects the facts that the account may read.
-fn facts(link: &mut Link) -> Result<ServerFacts, StoreError> {
+fn facts(link: &mut Link) -> Result<ServerFacts> {
     let values = values(link)?;
     let has_groups = values.contains_key("group_replication_single_primary_mode");
     let mut facts = ServerFacts {
@@ -113,7 +113,7 @@ fn facts(link: &mut Link) -> Result<ServerFacts, StoreError> {
 }
 
 /// Finds the tables that the account may not use as required.
-fn privileges(link: &mut Link, facts: &mut ServerFacts) -> Result<(), StoreError> {
+fn privileges(link: &mut Link, facts: &mut ServerFacts) -> Result<()> {
     let login = link.ask("SELECT DATABASE(), CURRENT_USER()")?;
     for (table, statement) in privilege_checks(facts.is_mariadb()) {
         let (why, grant) = match link.ask(statement) {

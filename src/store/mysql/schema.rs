@@ -15,7 +15,7 @@ use std::sync::LazyLock;
 use super::link::Link;
 use super::packet::{Exchange, Handle, Packet, StatementResult};
 use crate::store::sql::{Assignment, statements};
-use crate::store::{Initialized, StoreError};
+use crate::store::{Initialized, Result, StoreError};
 
 /// The statements that create the tables.
 pub(super) const SCHEMA: &str = include_str!("../../../schema.sql");
@@ -224,7 +224,7 @@ pub(super) fn describe(packet: &mut Packet) -> Described {
 }
 
 /// Reads the definition of a table, with its token counter, if the account can see one.
-fn show(link: &mut Link, table: &str) -> Result<Option<TableSchema>, StoreError> {
+fn show(link: &mut Link, table: &str) -> Result<Option<TableSchema>> {
     let shown = link.ask_if_possible(format!("SHOW CREATE TABLE {table}"))?;
     Ok(shown.and_then(|shown| TableSchema::parse(&field(&shown, 1))))
 }
@@ -234,7 +234,7 @@ fn show(link: &mut Link, table: &str) -> Result<Option<TableSchema>, StoreError>
 pub(super) fn judge(
     exchange: &Exchange,
     Described { version, shown }: Described,
-) -> Option<Result<Missing, StoreError>> {
+) -> Option<Result<Missing>> {
     let (version, shown) = (exchange.get(version)?, exchange.get(shown)?);
     let found = check_version(&field(version, 0)).and_then(|()| {
         let table = TableSchema::parse(&field(shown, 1)).ok_or("dblock_lock is not a table")?;
@@ -256,7 +256,7 @@ fn missing(want: &TableSchema, table: &TableSchema) -> Missing {
 
 /// Brings the tables up to date: creates missing tables, and adds missing columns one
 /// after the other.
-pub(super) fn init(link: &mut Link) -> Result<Initialized, StoreError> {
+pub(super) fn init(link: &mut Link) -> Result<Initialized> {
     let (mut upgrades, mut all_exist, mut suffices) = (Vec::new(), true, true);
     for want in TABLES.iter() {
         let table = show(link, &want.name)?;
@@ -305,7 +305,7 @@ pub(super) fn init(link: &mut Link) -> Result<Initialized, StoreError> {
 
 /// Reads the definitions of the tables, judges the lock table, and returns the
 /// columns that it and the history lack.
-pub(super) fn look(link: &mut Link) -> Result<Missing, StoreError> {
+pub(super) fn look(link: &mut Link) -> Result<Missing> {
     let mut packet = Packet::default();
     let described = describe(&mut packet);
     let mut exchange = link.exchange(&packet);
@@ -319,7 +319,7 @@ pub(super) fn look(link: &mut Link) -> Result<Missing, StoreError> {
 
 /// Fails if the lock table has run out of tokens. Whoever may write to the table can use
 /// them up, with a single row that has the largest one.
-pub(super) fn check_tokens(link: &mut Link) -> Result<(), StoreError> {
+pub(super) fn check_tokens(link: &mut Link) -> Result<()> {
     let next = show(link, LOCKS)?.and_then(|table| table.option("AUTO_INCREMENT=")?.parse().ok());
     if next.unwrap_or(0) < LAST_TOKEN {
         return Ok(());

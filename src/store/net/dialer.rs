@@ -12,7 +12,7 @@ use super::site::{Peer, Site};
 use super::sleeper::Sleeper;
 use super::stream::Stream;
 use super::url::Host;
-use crate::store::{Canceller, Connected, Limits, StoreError};
+use crate::store::{Canceller, Connected, Limits, Result, StoreError};
 use crate::system::clock::{self, Tick};
 
 /// The shortest lease that gives up its connection: a shorter one is renewed so often that
@@ -162,7 +162,7 @@ impl Dialer {
         &mut self,
         connection: &mut C,
         wait: impl FnOnce(&mut C) -> io::Result<T>,
-    ) -> Result<Option<T>, StoreError> {
+    ) -> Result<Option<T>> {
         let may_sleep = self.sleeper.begin(connection.as_mut());
         let result = may_sleep.then(|| wait(connection));
         match self.sleeper.end() {
@@ -181,7 +181,7 @@ impl Dialer {
         &mut self,
         mut kept: Option<C>,
         log_in: impl Fn(&Dial<'_>) -> Result<C, Failure>,
-    ) -> Result<C, StoreError> {
+    ) -> Result<C> {
         let kept = kept.take_if(|kept| !kept.as_mut().is_closed());
         let mut connection = kept.map_or_else(|| self.connect(log_in), Ok)?;
         connection.as_mut().set_deadline(self.deadline);
@@ -195,7 +195,7 @@ impl Dialer {
     pub(crate) fn connect<T>(
         &mut self,
         log_in: impl Fn(&Dial<'_>) -> Result<T, Failure>,
-    ) -> Result<T, StoreError> {
+    ) -> Result<T> {
         let begun = clock::now();
         let end = match self.is_holding {
             true => self.deadline,

@@ -9,9 +9,9 @@ use redis::{Cmd, FromRedisValue, Value, cmd};
 use super::health::{self, RedisOptions};
 use super::{fault, link};
 use crate::lock::{Key, Owner, millis, to_millis};
-use crate::store::cells::{Cell, Cells, Change, Changed, Result, Seen, To};
+use crate::store::cells::{Cell, Cells, Change, Changed, Seen, To};
 use crate::store::net::{Dialer, Server, Stream};
-use crate::store::{Finding, Limits, StoreError};
+use crate::store::{Finding, Limits, Result, StoreError};
 use crate::system::clock;
 
 const CHANGE: &str = include_str!("change.lua");

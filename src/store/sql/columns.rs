@@ -10,9 +10,7 @@ use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, Key, Kind, Owner, Phase, Request, Revocation, Row,
     Skips, Token, Waiter,
 };
-use crate::store::StoreError;
-
-pub(crate) type Result<T> = std::result::Result<T, StoreError>;
+use crate::store::error::{Result, StoreError};
 
 /// The value of a column. A text protocol sends numbers as text, too.
 pub(crate) enum Datum<'a> {

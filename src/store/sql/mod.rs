@@ -17,7 +17,8 @@ mod server;
 mod statements;
 mod tables;
 
-pub(super) use columns::{Columns, Datum, Result};
+pub(super) use super::error::Result;
+pub(super) use columns::{Columns, Datum};
 pub(super) use dialect::{Assignment, Dialect, into, join};
 pub(super) use server::{
     Schedules, holders, read_as, read_now, read_row, renewed, schema_finding, statements,

@@ -3,12 +3,12 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use super::columns::{Columns, Result};
+use super::columns::Columns;
 use super::dialect::{Assignment, assign};
 use super::tables::Tables;
 use crate::lock::rules::Rows;
 use crate::lock::{Grant, Holder, Key, Now, Renewed, Revive, Row, SCHEDULE_SLOT, State};
-use crate::store::{Finding, StoreError};
+use crate::store::{Finding, Result, StoreError};
 
 /// Access to the rows of schedules.
 pub(crate) trait Schedules: Tables {

@@ -4,10 +4,10 @@ use std::collections::HashMap;
 use std::slice;
 use std::time::Duration;
 
-use super::columns::{Columns, Result};
+use super::columns::Columns;
 use super::dialect::{Dialect, join};
 use crate::lock::{Ending, Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, State, Waiter};
-use crate::store::{HistoryPage, Page, Recent, SWEEP, Span, Swept};
+use crate::store::{HistoryPage, Page, Recent, Result, SWEEP, Span, Swept};
 
 /// How many entries a store examines for one page.
 const PAGE: usize = 4000;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::fault::{self, SESSION_EXPIRED, SESSION_MOVED};
 use super::wire::{self, EVENT, Op, OpResult, Welcome};
 use crate::lock::millis;
-use crate::store::cells::Result;
+use crate::store::Result;
 use crate::store::net::{self, Dial, Dialer, Failure, Stream, is_timeout};
 use crate::system::clock::{self, Tick};
 

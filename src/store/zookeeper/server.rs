@@ -10,9 +10,9 @@ use super::nodes::{self, BASE};
 use super::wire::{CreateMode, NodeStat, Op, OpResult};
 use super::{examine, fault};
 use crate::lock::{Key, Owner};
-use crate::store::cells::{Basis, Cell, Cells, Change, Changed, Name, Result, Seen, To};
+use crate::store::cells::{Basis, Cell, Cells, Change, Changed, Name, Seen, To};
 use crate::store::net::{Dialer, Server};
-use crate::store::{Finding, Limits, StoreError};
+use crate::store::{Finding, Limits, Result, StoreError};
 use crate::system::clock::{self, Tick};
 
 /// The length of sessions that keep nothing for long.
