@@ -6,7 +6,7 @@ use percent_encoding::percent_decode_str;
 
 use super::backends::{BACKENDS, Backend, Login, own_scheme};
 use super::endpoint::Endpoint;
-use super::fields::{Field, Fields, Secret, UrlError};
+use super::fields::{Field, Fields, Secret, UrlError, normalise};
 
 /// A parsed URL: the kind of store, and its fields.
 #[derive(Clone, Debug)]
@@ -67,12 +67,11 @@ impl Address {
         let Some((place, query)) = url.split_once('?') else {
             return Ok(url.to_owned());
         };
-        let plain = |name: &str| name.to_ascii_lowercase().replace(['-', '_'], "");
         let mut others = Vec::new();
         for pair in query.split('&') {
             let (name, value) = pair.split_once('=').unwrap_or_default();
             let mut known = self.backend.extras.iter();
-            if let Some(extra) = known.find(|extra| plain(extra.name()) == plain(name)) {
+            if let Some(extra) = known.find(|extra| normalise(extra.name()) == normalise(name)) {
                 let value = percent_decode_str(value).decode_utf8_lossy();
                 Secret::rule_out(&value).map_err(UrlError::new)?;
                 self.fields.set_extra(*extra, &value, origin);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 #[cfg(doc)]
 use super::contract::Store;
-use crate::lock::{Holder, Key};
+use crate::lock::{Holder, Key, Waiter};
 
 /// The answer to [`Store::wait`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -37,6 +37,14 @@ pub struct Place {
     pub ahead: u64,
     /// Number of all waiters.
     pub waiting: u64,
+}
+
+impl Place {
+    pub(super) fn of(waiter: &Waiter, queue: &[Waiter]) -> Self {
+        let ahead = queue.iter().take_while(|other| other.id != waiter.id);
+        let (ahead, waiting) = (ahead.count() as u64, queue.len() as u64);
+        Self { ahead, waiting }
+    }
 }
 
 /// The answer to [`Store::page`].

@@ -11,6 +11,11 @@ use super::passwords::Passwords;
 
 pub(super) type UrlFields = Vec<(Field, String)>;
 
+/// Normalises the name of a URL parameter, which clients spell in many ways.
+pub(super) fn normalise(name: &str) -> String {
+    name.to_ascii_lowercase().replace(['-', '_'], "")
+}
+
 /// A password: never shown, not even by `{:?}`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);

@@ -53,12 +53,13 @@ impl Memory {
             .collect()
     }
 
-    fn queue(&self, key: Option<&Key>) -> impl Iterator<Item = &Waiter> {
+    fn queue(&self, key: Option<&Key>) -> Vec<Waiter> {
         self.waiters
             .iter()
             .filter(|(_, seen)| millis(self.now.clock - seen) < WAITER_FORGOTTEN)
-            .map(|(waiter, _)| waiter)
-            .filter(move |waiter| key.is_none_or(|key| waiter.key == *key))
+            .filter(|(waiter, _)| key.is_none_or(|key| waiter.key == *key))
+            .map(|(waiter, _)| waiter.clone())
+            .collect()
     }
 
     fn next_token(&mut self) -> Token {
@@ -70,7 +71,7 @@ impl Memory {
 impl<A: Access> Store for MemoryStore<A> {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         let (mut memory, key) = (self.0.lock(), &request.key);
-        if request.yields && memory.queue(Some(key)).next().is_some() {
+        if request.yields && !memory.queue(Some(key)).is_empty() {
             return Ok(Acquired::Queued(memory.read(Some(key), Row::holder)));
         }
         let token = memory.next_token();
@@ -114,18 +115,14 @@ impl<A: Access> Store for MemoryStore<A> {
             Some((_, seen)) => *seen = now,
             None => waiters.push((waiter.clone(), now)),
         }
-        let queue = || memory.queue(Some(&waiter.key));
         Ok(Waited {
             turn: Turn::NoQueue,
-            place: Some(Place {
-                ahead: queue().take_while(|one| one.id != waiter.id).count() as u64,
-                waiting: queue().count() as u64,
-            }),
+            place: Some(Place::of(waiter, &memory.queue(Some(&waiter.key)))),
         })
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        let mut waiters: Vec<Waiter> = self.0.lock().queue(key).cloned().collect();
+        let mut waiters = self.0.lock().queue(key);
         waiters.sort_by(|a, b| a.key.cmp(&b.key));
         Ok(waiters)
     }

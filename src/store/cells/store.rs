@@ -305,10 +305,8 @@ impl<C: Cells> Store for CellStore<C> {
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
         let before = self.begin().remembered(&waiter.key);
         let ((), mut seen) = self.decide(&waiter.key, |seen| ((), vec![seen.enqueue(waiter)]))?;
-        let waiters = seen.waiters();
-        let ahead = waiters.iter().take_while(|other| other.id != waiter.id);
-        let (ahead, waiting) = (ahead.count() as u64, waiters.len() as u64);
-        let longest = match u32::try_from(ahead) {
+        let place = Place::of(waiter, &seen.waiters());
+        let longest = match u32::try_from(place.ahead) {
             Ok(ahead @ 1..) => (PER_PLACE * ahead).min(WAITER_FORGOTTEN / 3),
             _ => WAITER_FORGOTTEN / 3,
         };
@@ -325,7 +323,7 @@ impl<C: Cells> Store for CellStore<C> {
         }
         Ok(Waited {
             turn: Turn::Look,
-            place: Some(Place { ahead, waiting }),
+            place: Some(place),
         })
     }
 

@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use percent_encoding::percent_decode_str;
 
 use super::trust::TlsMode;
-use crate::store::{Field, Secret, UrlError, UrlFields};
+use crate::store::fields::{Field, Secret, UrlError, UrlFields, normalise};
 
 pub(crate) const TLS_PARAMETERS: &[Field] =
     &[Field::SslMode, Field::SslCa, Field::SslCert, Field::SslKey];
@@ -83,8 +83,7 @@ impl UrlSyntax {
     /// Returns the field of a parameter, also under other clients' names for it, or `None` if it
     /// only concerns an application's data. An unknown name may be part of a password.
     fn parameter(&self, name: &str) -> Result<Option<Field>, String> {
-        let plain = |name: &str| name.to_ascii_lowercase().replace(['-', '_'], "");
-        let name = plain(name);
+        let name = normalise(name);
         let name = match name.as_str() {
             "user" | "username" => return Ok(Some(Field::User)),
             "password" => return Ok(Some(Field::Password)),
@@ -102,7 +101,7 @@ impl UrlSyntax {
             other => other,
         };
         let names = || self.parameters.iter().map(|field| field.name());
-        let known = names().find(|known| plain(known) == name);
+        let known = names().find(|known| normalise(known) == name);
         known.map(Field::named).ok_or_else(|| {
             let names = Vec::from_iter(names()).join(", ");
             format!("unknown parameter after '?'; supported are {names}")

@@ -1,8 +1,8 @@
 //! The URLs of libpq, and what other clients and hosted services add to them. Pure.
 
 use crate::store::Field::{self, Database, Host, Lock, Port, SslCa, SslCert, SslKey, SslMode};
+use crate::store::fields::{Secret, UrlError, UrlFields, normalise};
 use crate::store::net::{UrlSyntax, decode, parse_pair, parse_port, split};
-use crate::store::{Secret, UrlError, UrlFields};
 
 pub(super) const URL: UrlSyntax = UrlSyntax {
     form: "postgres://USER@HOST[:PORT]/DATABASE",
@@ -32,7 +32,7 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
     let mut named_hosts = Vec::new();
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
         let (name, value) = parse_pair(pair)?;
-        match (&*name.to_ascii_lowercase().replace(['-', '_'], ""), &*value) {
+        match (&*normalise(&name), &*value) {
             ("host", _) => named_hosts.push(value),
             ("port", _) => own.push((Port, value)),
             ("dbname", _) => own.push((Database, value)),

@@ -127,10 +127,7 @@ impl SqliteStore {
             tx.waiters(Some(&waiter.key))
         })?;
         self.shown_at = Some(clock::now());
-        Ok(Some(Place {
-            ahead: all.iter().take_while(|one| one.id != waiter.id).count() as u64,
-            waiting: all.len() as u64,
-        }))
+        Ok(Some(Place::of(waiter, &all)))
     }
 }
 
