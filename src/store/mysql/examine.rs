@@ -6,7 +6,6 @@ use super::doctor::{self, Member, NEEDED, ServerFacts, Unusable, Values};
 use super::link::Link;
 use super::packet::StatementResult;
 use super::schema::{self, HISTORY, LOCKS};
-use super::sql::NOW;
 use crate::store::{Finding, Result, StoreError, sql};
 
 /// The table of sessions that every server has. MySQL cannot read it (error 3854)
@@ -42,11 +41,6 @@ pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>> {
     let looked = looked.and_then(|missing| schema::check_tokens(link).map(|()| missing.advice()));
     findings.push(sql::schema_finding(looked)?);
     Ok(findings)
-}
-
-/// Returns the server's clock.
-pub(super) fn time(link: &mut Link) -> Result<Option<i64>> {
-    Ok(cell(&link.ask(format!("SELECT {NOW}"))?, 0))
 }
 
 /// Returns a column of the first row.

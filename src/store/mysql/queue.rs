@@ -104,10 +104,9 @@ impl Queue {
     /// waiters in order where that is possible.
     pub(super) fn new(sleeps: bool) -> Self {
         Self {
-            wake: if sleeps {
-                Wake::Sleeps { refusals: 0 }
-            } else {
-                Wake::Polls
+            wake: match sleeps {
+                true => Wake::Sleeps { refusals: 0 },
+                false => Wake::Polls,
             },
             slots: 1,
             kind: Kind::Acquire,
@@ -248,9 +247,8 @@ impl Queue {
     /// the queue. An account without the privilege waits unseen.
     fn show(&mut self, link: &mut Link, waiter: &Waiter) -> Result<Option<QueueView>> {
         let age = |at| clock::now() - at;
-        if let Some((at, far)) = self
-            .shown
-            .take_if(|(_, view)| view.is_far() && !link.has_baton())
+        let is_far = |view: &QueueView| view.is_far() && !link.has_baton();
+        if let Some((at, far)) = self.shown.take_if(|(_, view)| is_far(view))
             && far.has_room
             && age(at) < WAITER_FORGOTTEN / 2
         {

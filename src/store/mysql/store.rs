@@ -24,6 +24,8 @@ use crate::store::{
 
 /// The error number of ER_LOCK_DEADLOCK, after which the server has already rolled back.
 const DEADLOCK: u16 = 1213;
+/// The error number of ER_BAD_FIELD_ERROR.
+const NO_COLUMN: u16 = 1054;
 
 const BEGIN: &str = "START TRANSACTION";
 const COMMIT: &str = "COMMIT";
@@ -427,7 +429,15 @@ impl Store for MysqlStore {
         if self.history == History::Off {
             return Ok(());
         }
-        history::keep_output(&mut self.link, grant, text)
+        let mut packet = Packet::default();
+        let update = packet.push(SQL.keep_output(grant, text));
+        let mut exchange = self.link.exchange(&packet);
+        if exchange.failed_at(update) == Some(NO_COLUMN) {
+            let why =
+                "the tables lack dblock_history.output: run 'dblock init' as an administrator";
+            return Err(StoreError::Schema(why.to_owned()));
+        }
+        exchange.answer(update).map(drop)
     }
 
     fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>> {
@@ -485,7 +495,7 @@ impl Store for MysqlStore {
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        examine::time(&mut self.link)
+        Ok(examine::cell(&self.link.ask(format!("SELECT {NOW}"))?, 0))
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {

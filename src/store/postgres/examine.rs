@@ -4,7 +4,6 @@
 use super::doctor::{self, MissingRights, Quota, ServerFacts, Transaction};
 use super::link::Link;
 use super::schema;
-use super::sql::NOW;
 use crate::store::net::quote;
 use crate::store::sql::{Columns, Result, schema_finding};
 use crate::store::{Finding, ORIGIN, Severity};
@@ -98,12 +97,6 @@ pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>> {
     }
     findings.push(tables);
     Ok(findings)
-}
-
-/// Returns the server's clock.
-pub(super) fn time(link: &mut Link) -> Result<Option<i64>> {
-    let answer = link.ask(format!("SELECT {NOW} AS now_ms"))?;
-    Ok(answer.read(|row| row.number("now_ms"))?.pop())
 }
 
 /// Identifies the running server. The system identifier would hide a split brain, because a

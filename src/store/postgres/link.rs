@@ -12,7 +12,7 @@ use super::protocol::{Connection, SessionKey};
 use crate::store::StoreError::{self, Denied, ReadOnly, Schema, Transient, Unavailable};
 use crate::store::net::{self, Dial, Dialer};
 use crate::store::sql::Result;
-use crate::store::{Canceller, Connected, Limits};
+use crate::store::{Canceller, Limits};
 use crate::system::clock;
 
 /// The connections in use and their limit, for the server, the database and the role. Needs no
@@ -35,8 +35,8 @@ pub(super) enum Woken {
 
 #[derive(Debug)]
 pub(super) struct Link {
-    database: Database,
-    dialer: Dialer,
+    pub(super) database: Database,
+    pub(super) dialer: Dialer,
     open: Option<Connection>,
     /// Why [`Self::prepare`] failed, until a call has returned it.
     early_error: Option<StoreError>,
@@ -63,10 +63,6 @@ impl Link {
         }
     }
 
-    pub(super) fn database(&self) -> &Database {
-        &self.database
-    }
-
     pub(super) fn canceller(&self) -> Box<dyn Canceller> {
         Box::new(LinkCanceller {
             database: self.database.clone(),
@@ -74,14 +70,6 @@ impl Link {
             sleep: self.dialer.canceller(),
             shared: Arc::clone(&self.shared),
         })
-    }
-
-    pub(super) fn take_connected(&mut self) -> Option<Connected> {
-        self.dialer.take_connected()
-    }
-
-    pub(super) fn set_holding(&mut self, is_holding: bool) {
-        self.dialer.is_holding = is_holding;
     }
 
     /// Connects ahead of the first call. That call returns any error, so that a wrong password

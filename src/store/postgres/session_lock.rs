@@ -8,10 +8,10 @@ use ring::digest::{SHA256, digest};
 
 use super::link::Link;
 use crate::lock::{Key, Ttl};
-use crate::store::StoreError;
-use crate::store::sql::{Result, Tables};
+use crate::store::{Result, StoreError};
 
-/// Tries to lock a slot, and returns whether this session has it now.
+/// Tries to lock a slot, and returns whether this session has the lock. The server then ends the
+/// session after `ttl` of silence, so that a host that loses power frees its slot with its lease.
 pub(super) fn take(link: &mut Link, key: &Key, slot: u16, ttl: Ttl) -> Result<bool> {
     if link.is_pooled()? {
         return Err(StoreError::Denied(format!(
@@ -19,18 +19,12 @@ pub(super) fn take(link: &mut Link, key: &Key, slot: u16, ttl: Ttl) -> Result<bo
              server itself, or remove it from the URL"
         )));
     }
-    let got = link.select(&[lock(key, slot, ttl)], |_| Ok(()))?;
-    Ok(!got.is_empty())
-}
-
-/// Selects a row if the session has or gets the lock. The server then ends the session once it
-/// is silent for `ttl`, so that the slot of a host without power is free when its lease is.
-fn lock(key: &Key, slot: u16, ttl: Ttl) -> String {
     let idle = ttl.get().as_millis().min(i32::MAX.unsigned_abs().into());
-    format!(
+    let lock = format!(
         "SELECT set_config('idle_session_timeout','{idle}',false) WHERE pg_try_advisory_lock({})",
         number(key, slot)
-    )
+    );
+    Ok(!link.ask(lock)?.rows.is_empty())
 }
 
 /// Unlocks, however often the session has locked.

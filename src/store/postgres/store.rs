@@ -53,10 +53,6 @@ impl PostgresStore {
         }
     }
 
-    fn locks_session(&self) -> bool {
-        self.link.database().locks_session
-    }
-
     fn acquire_lease(&mut self, request: &Request) -> Result<Acquired> {
         let (key, mut packet) = (&request.key, Packet::default());
         let described = (!self.is_checked).then(|| schema::describe().map(|it| packet.push(it)));
@@ -109,7 +105,7 @@ impl PostgresStore {
                 None => Acquired::Busy(found),
             });
         };
-        self.link.set_holding(true);
+        self.link.dialer.is_holding = true;
         self.is_scheduled = !read_as(&exchange.answer(rows)?.rows, Row::as_schedule)?.is_empty();
         if let Some(row) = expired.and_then(|it| holders(&exchange.get(it)?.rows).ok()?.pop()) {
             self.predecessor = Some(Entry::reported_by_others(&row, Ending::Expired, None));
@@ -123,7 +119,9 @@ impl PostgresStore {
         let mut packet = Packet::default();
         // Newcomers still find the lease, and its release wakes the waiters.
         packet.extend(
-            self.locks_session()
+            self.link
+                .database
+                .locks_session
                 .then(|| session_lock::UNLOCK.to_owned()),
         );
         packet.extend(entries.first().map(|_| IMPATIENT.to_owned()));
@@ -180,7 +178,7 @@ impl Store for PostgresStore {
     }
 
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
-        if !self.locks_session() {
+        if !self.link.database.locks_session {
             return self.acquire_lease(request);
         }
         self.locked_by = None;
@@ -215,7 +213,7 @@ impl Store for PostgresStore {
         }
         let extended = exchange.answer(renewal)?.affected > 0;
         let session = exchange.process.map(|process| (process, ttl));
-        if self.locks_session() && extended && self.locked_by != session {
+        if self.link.database.locks_session && extended && self.locked_by != session {
             // The lease decides, so a refusal is no loss.
             let taken = session_lock::take(&mut self.link, key, grant.slot, ttl);
             self.locked_by = session.filter(|_| matches!(taken, Ok(true)));
@@ -242,7 +240,7 @@ impl Store for PostgresStore {
             }
             self.trim(entry).ok();
         }
-        self.link.set_holding(false);
+        self.link.dialer.is_holding = false;
         Ok(match was_held {
             true => Released::Released,
             false => Released::NotHeld,
@@ -406,7 +404,8 @@ impl Store for PostgresStore {
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        examine::time(&mut self.link)
+        let answer = self.link.ask(format!("SELECT {NOW} AS now_ms"))?;
+        Ok(answer.read(|row| row.number("now_ms"))?.pop())
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {
@@ -418,11 +417,11 @@ impl Store for PostgresStore {
     }
 
     fn take_connected(&mut self) -> Option<Connected> {
-        self.link.take_connected()
+        self.link.dialer.take_connected()
     }
 
     fn rest(&mut self) {
-        if !self.locks_session() {
+        if !self.link.database.locks_session {
             self.link.rest();
         }
     }

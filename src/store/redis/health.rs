@@ -54,11 +54,8 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
         Some((policy, is_limited)) => {
             let seen = format!("maxmemory-policy is {policy}");
             let why = "with a memory limit, the server may delete locks";
-            Finding::warning("eviction", seen, why, NO_EVICTION).fail_if(
-                is_limited,
-                why,
-                NO_EVICTION,
-            )
+            let warning = Finding::warning("eviction", seen, why, NO_EVICTION);
+            warning.fail_if(is_limited, why, NO_EVICTION)
         }
     };
     let settle = humantime::format_duration(options.settle);

@@ -8,16 +8,16 @@ use crate::store::endpoint::Driver;
 use crate::store::{Endpoint, Feature, Field, Fields, Limits, Offers, Store, UrlError, UrlFields};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
-    offers: OFFERS,
+    offers: Offers {
+        // A job's own transaction cannot reach a lock file.
+        lacks: &[Feature::Sql],
+        ..Offers::everything(&["SQLite"])
+    },
     read_url,
     endpoint,
 };
 
-/// A job's own transaction cannot reach a lock file.
-const OFFERS: Offers = Offers {
-    lacks: &[Feature::Sql],
-    ..Offers::everything(&["SQLite"])
-};
+const NO_PATH: &str = "the path is missing: expected sqlite:PATH";
 
 struct LockFile(PathBuf);
 
@@ -30,7 +30,7 @@ impl fmt::Debug for LockFile {
 /// Parses the part of a `sqlite:` URL after the colon: a path.
 fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
     if rest.is_empty() {
-        return Err(UrlError::new("the path is missing: expected sqlite:PATH"));
+        return Err(UrlError::new(NO_PATH));
     }
     // `sqlite://name` looks as if `name` were a host, and `//name` as a path is
     // `/name`: neither is what the user meant.
@@ -42,11 +42,8 @@ fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
     Ok(vec![(Field::Path, rest.to_owned())])
 }
 
-/// Returns the endpoint that these fields describe.
 fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
-    let path = fields
-        .get(Field::Path)
-        .ok_or_else(|| UrlError::new("the path is missing: expected sqlite:PATH"))?;
+    let path = fields.get(Field::Path).ok_or(UrlError::new(NO_PATH))?;
     Ok(Box::new(LockFile(PathBuf::from(path))))
 }
 
@@ -56,7 +53,7 @@ impl Endpoint for LockFile {
     }
 
     fn offers(&self) -> Offers {
-        OFFERS
+        DRIVER.offers
     }
 }
 

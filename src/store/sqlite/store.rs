@@ -188,11 +188,8 @@ impl Store for SqliteStore {
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
-        self.locked(false, |tx| {
-            tx.apply(&grant.key, |rows, now| {
-                rules::revoke(rows, grant, revocation, now)
-            })
-        })
+        let rule = |rows: &mut _, now| rules::revoke(rows, grant, revocation, now);
+        self.locked(false, |tx| tx.apply(&grant.key, rule))
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
@@ -216,11 +213,8 @@ impl Store for SqliteStore {
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        self.locked((), |tx| {
-            tx.apply(&entry.grant.key, |rows, now| {
-                logbook::note_run(rows, entry, due, now)
-            })
-        })
+        let rule = |rows: &mut _, now| logbook::note_run(rows, entry, due, now);
+        self.locked((), |tx| tx.apply(&entry.grant.key, rule))
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
