@@ -61,10 +61,8 @@ impl Database {
         let mut server = Server::new(&fields, &URL, false)?;
         server.tls.check_key()?;
         let own_name = || Some(User::from_uid(geteuid()).ok()??.name);
-        let user = server
-            .user
-            .filter(|user| !user.is_empty())
-            .or_else(own_name);
+        let named = server.user.filter(|user| !user.is_empty());
+        let user = named.or_else(own_name);
         server.user = Some(user.ok_or_else(|| URL.missing(Field::User))?);
         Ok(Self {
             server,
@@ -89,29 +87,23 @@ impl Database {
             },
         };
         let given = self.server.password().filter(|text| !text.is_empty());
-        let stored = || {
-            self.fields
-                .passwords
-                .find([host, &port, &self.name, self.user()])
-        };
+        let login = [host, &port, &self.name, self.user()];
+        let stored = || self.fields.passwords.find(login);
         given.map(str::to_owned).or_else(stored)
     }
 
     /// Returns the parameters that open a session.
     pub(super) fn startup(&self) -> impl Iterator<Item = (&str, &str)> {
         let extra = |which| self.fields.extra(which).map(|(text, _)| text);
+        let application = extra(Extra::ApplicationName).unwrap_or("dblock");
+        let options = extra(Extra::Options).map(|text| ("options", text));
         let always = [
             ("user", self.user()),
             ("database", &self.name),
             ("client_encoding", "UTF8"),
-            (
-                "application_name",
-                extra(Extra::ApplicationName).unwrap_or("dblock"),
-            ),
+            ("application_name", application),
         ];
-        always
-            .into_iter()
-            .chain(Some("options").zip(extra(Extra::Options)))
+        always.into_iter().chain(options)
     }
 }
 
@@ -123,9 +115,8 @@ fn derive(fields: &mut Fields, field: Field, text: &str, source: Field) {
 
 fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
     let authority = fields.filled(SslCa);
-    let given = fields
-        .get(SslMode)
-        .map(|name| name.to_ascii_lowercase().replace('_', "-"));
+    let given = fields.get(SslMode);
+    let given = given.map(|name| name.to_ascii_lowercase().replace('_', "-"));
     let mode = match (given.as_deref(), authority) {
         (Some("verify-full" | "verify-identity"), _) | (None, Some(_)) => "verify-identity",
         // Anybody can get some certificate from a public authority.
@@ -172,11 +163,8 @@ fn translate_place(fields: &mut Fields) -> Result<(), UrlError> {
         }
         (_, [_]) => {}
         _ => {
-            let pairs = hosts
-                .iter()
-                .zip(ports)
-                .map(|(host, port)| format!("{host}:{port}"));
-            let list = Vec::from_iter(pairs).join(",");
+            let with_port = |(host, port)| format!("{host}:{port}");
+            let list = Vec::from_iter(hosts.iter().zip(ports).map(with_port)).join(",");
             derive(fields, Host, &list, Host);
             fields.unset(Port);
         }

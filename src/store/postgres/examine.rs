@@ -123,6 +123,7 @@ fn facts(link: &mut Link) -> Result<ServerFacts> {
     let settings = link.ask(SETTINGS)?;
     let get = |name| settings.rows.first()?.get(name).map(quote);
     let is = |name| get(name).is_some_and(|value| value == "1");
+    let on_tables = |query| format!("{TABLES} {query}");
     Ok(ServerFacts {
         version: get("version").unwrap_or_default(),
         imitation: get("imitation"),
@@ -139,11 +140,9 @@ fn facts(link: &mut Link) -> Result<ServerFacts> {
         quotas: visible(link, QUOTAS, quota)?,
         transactions: visible(link, &format!("{OTHERS} {HOLDING_BACK}"), transaction)?,
         blockers: visible(link, &blocking(ROW_BLOCKERS), transaction)?,
-        triggers: link.ask(format!("{TABLES} {TRIGGERS}"))?.read(name)?,
-        foreign_keys: link.ask(format!("{TABLES} {FOREIGN_KEYS}"))?.read(name)?,
-        missing_rights: link
-            .ask(format!("{TABLES} {MISSING_RIGHTS}"))?
-            .read(rights)?,
+        triggers: link.ask(on_tables(TRIGGERS))?.read(name)?,
+        foreign_keys: link.ask(on_tables(FOREIGN_KEYS))?.read(name)?,
+        missing_rights: link.ask(on_tables(MISSING_RIGHTS))?.read(rights)?,
     })
 }
 

@@ -10,9 +10,8 @@ const HISTORY: &str = "dblock.history";
 /// vice versa.
 pub(super) fn record(entry: &Entry) -> String {
     let row = SQL.entry_columns(entry);
-    let replace = row
-        .iter()
-        .map(|(name, _)| format!("{name}=excluded.{name}"));
+    let names = row.iter().map(|(name, _)| name);
+    let replace = names.map(|name| format!("{name}=excluded.{name}"));
     match entry.reported_by_others {
         true => format!("INSERT {} ON CONFLICT DO NOTHING", into(HISTORY, &row)),
         false => SQL.upsert(HISTORY, "token,owner_id", &row, &join(replace, ",")),

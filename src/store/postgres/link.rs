@@ -176,10 +176,8 @@ impl Link {
             return Ok(self.shared.pause(limit));
         };
         open.stream.set_deadline(clock::now() + limit);
-        let woken = match self
-            .dialer
-            .sleep(&mut open, |open| Ok(open.notification()))?
-        {
+        let listen = |open: &mut Connection| Ok(open.notification());
+        let woken = match self.dialer.sleep(&mut open, listen)? {
             None => return Ok(Woken::Cancelled),
             Some(Ok(())) => Woken::Notified,
             Some(Err(Fault::Io(error))) if net::is_timeout(&error) => Woken::TimedOut,
@@ -200,9 +198,8 @@ impl Link {
         self.early_error.take().map_or(Ok(()), Err)?;
         self.is_pooled = None;
         self.dialer.begin(self.dialer.is_holding);
-        let open = self
-            .dialer
-            .connect(|dial| login::connect(&self.database, dial))?;
+        let log_in = |dial: &Dial<'_>| login::connect(&self.database, dial);
+        let open = self.dialer.connect(log_in)?;
         if let Some(report) = &mut self.dialer.report {
             report.encrypted = open.key.is_encrypted;
         }
@@ -245,10 +242,8 @@ impl SharedActivity {
 
     fn pause(&self, limit: Duration) -> Woken {
         let goes_on = |activity: &mut Activity| !activity.is_cancelled;
-        match self
-            .cancelled
-            .wait_timeout_while(self.lock(), limit, goes_on)
-        {
+        let activity = self.lock();
+        match self.cancelled.wait_timeout_while(activity, limit, goes_on) {
             Ok((_, wait)) if wait.timed_out() => Woken::TimedOut,
             _ => Woken::Cancelled,
         }
@@ -301,17 +296,14 @@ impl LinkCanceller {
         for _ in 0..5 {
             drop(running()?);
             let mut second = Connection::new(dial.open_plain().ok()?, &dial);
-            if key.is_encrypted {
-                second
-                    .ask_for_tls(&dial)
-                    .ok()
-                    .filter(|()| second.key.is_encrypted)?;
+            if key.is_encrypted && (second.ask_for_tls(&dial).is_err() || !second.key.is_encrypted)
+            {
+                return None;
             }
             // While this is held, the link cannot send a next packet for the request to hit.
             let held = running()?;
-            second
-                .stream
-                .set_deadline(clock::now() + Duration::from_millis(800));
+            let deadline = clock::now() + Duration::from_millis(800);
+            second.stream.set_deadline(deadline);
             second.cancel(key);
             drop(held);
             clock::pause(Duration::from_millis(100));

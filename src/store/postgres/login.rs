@@ -197,9 +197,8 @@ fn fingerprint(der: &[u8]) -> Option<Vec<u8>> {
         // RSA-PSS names the function in its first parameter.
         [Some([10]), _] => {
             let inner = |der, tag| Some(element(der, tag)?.0);
-            let named = [0x30, 0xa0, 0x30, 6]
-                .into_iter()
-                .try_fold(parameters, inner)?;
+            let tags = [0x30, 0xa0, 0x30, 6];
+            let named = tags.into_iter().try_fold(parameters, inner)?;
             match named.strip_prefix(SHA2)? {
                 [1] => &SHA256,
                 [2] => &SHA384,
@@ -220,9 +219,8 @@ fn scram(open: &mut Connection, mechanism: &str, mut scram: ScramSha256) -> Resu
     };
     let why = "sent an unusable SCRAM challenge; set the password with scram_iterations of at \
                most 100000";
-    scram
-        .update(challenge.data())
-        .map_err(|_| unsuitable(why))?;
+    let updated = scram.update(challenge.data());
+    updated.map_err(|_| unsuitable(why))?;
     open.send(|output| frontend::sasl_response(scram.message(), output))?;
     match step(open)? {
         Message::AuthenticationSaslFinal(proof) if scram.finish(proof.data()).is_ok() => Ok(()),

@@ -66,14 +66,12 @@ impl Connection {
         // Exactly one byte: more plain text must not be read as if it had come through TLS.
         let mut answer = [0];
         self.stream.read_exact(&mut answer)?;
+        let tls = &dial.server.tls;
+        let refusal = "it accepts no connection now; see its log";
         match &answer {
-            b"S" => self
-                .stream
-                .set_tls(dial.server.tls.client(&dial.peer, false)?),
+            b"S" => self.stream.set_tls(tls.client(&dial.peer, false)?),
             b"N" => {}
-            b"E" => Err(io::Error::other(
-                "it accepts no connection now; see its log",
-            ))?,
+            b"E" => Err(io::Error::other(refusal))?,
             _ => return Err(Fault::Invalid),
         }
         self.key.is_encrypted = self.stream.is_encrypted();
@@ -146,9 +144,8 @@ impl Connection {
         loop {
             match self.receive()? {
                 Message::RowDescription(body) => {
-                    let columns = body
-                        .fields()
-                        .map(|it| Ok((it.name().to_owned(), it.type_oid())));
+                    let fields = body.fields();
+                    let columns = fields.map(|it| Ok((it.name().to_owned(), it.type_oid())));
                     let columns: (Vec<_>, _) = columns.unzip().map_err(invalid)?;
                     (names, types) = (columns.0.into(), columns.1);
                 }

@@ -197,12 +197,8 @@ impl Queue {
             }
             // A caller that does not know its place yet waits until the lease expires, which is
             // the moment for the first one alone.
-            let end = begun
-                + if is_new && ahead > 0 {
-                    limit / 2
-                } else {
-                    limit
-                };
+            let returns_early = is_new && ahead > 0;
+            let end = begun + if returns_early { limit / 2 } else { limit };
             let left = end - clock::now();
             if left.is_zero() {
                 // Those ahead may be dead, so the caller gets a free slot when its time is up.
@@ -249,16 +245,12 @@ impl Queue {
         let mut taken = holders(&exchange.answer(rows)?.rows)?;
         taken.retain(|row| row.excludes(&self.terms));
         let mut line = exchange.answer(line)?.read(|row| {
-            Ok((
-                row.number("waiting")?,
-                row.number("ahead")?,
-                row.optional("token")?,
-            ))
+            let token = row.optional("token")?;
+            Ok((row.number("waiting")?, row.number("ahead")?, token))
         })?;
         let (waiting, ahead, token) = line.pop().unwrap_or_default();
-        let place = Place { ahead, waiting };
         Ok(View {
-            place,
+            place: Place { ahead, waiting },
             token,
             taken,
         })

@@ -38,11 +38,9 @@ pub(super) fn script(database: &str, user: Option<&str>) -> String {
     let name = identifier(database);
     let new = format!("CREATE DATABASE {name} ENCODING UTF8 TEMPLATE template0");
     let new = create(new, "pg_database WHERE datname", database);
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
     // psql has its own syntax for arguments, and takes a name with `=` for a list of settings.
-    let connect = match database
-        .bytes()
-        .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
-    {
+    let connect = match database.bytes().all(is_plain) {
         true => format!("\\connect {name}"),
         false => {
             let escaped = database.replace('\\', "\\\\").replace('\'', "\\'");
@@ -56,14 +54,11 @@ pub(super) fn script(database: &str, user: Option<&str>) -> String {
         return begin + SCHEMA;
     };
     let role = identifier(user);
+    let new_role = format!("CREATE ROLE {role} LOGIN");
     format!(
         "{begin}{tables}{}\nGRANT CONNECT ON DATABASE {name} TO {role};{}\n\
          -- If the account is new and needs a password, set it in psql:\n-- \\password {}\n",
-        create(
-            format!("CREATE ROLE {role} LOGIN"),
-            "pg_roles WHERE rolname",
-            user
-        ),
+        create(new_role, "pg_roles WHERE rolname", user),
         rights.replace("-- ", "").replace("\"USER\"", &role),
         role.replace(char::is_control, "?"),
     )
@@ -215,10 +210,8 @@ fn key_fault(found: &[Record], columns: &[Record]) -> Option<String> {
     };
     let names = |key: &Record| join(key.get("indkey").unwrap_or("").split(' ').map(name), ", ");
     for (key, otherwise) in KEYS {
-        if !found
-            .iter()
-            .any(|it| is(it, "is_sound") && names(it) == key)
-        {
+        let mut sound = found.iter().filter(|it| is(it, "is_sound"));
+        if !sound.any(|it| names(it) == key) {
             return Some(format!(
                 "the table {LOCKS} needs a valid unique key ({key}), or {otherwise}"
             ));
@@ -261,10 +254,9 @@ fn missing(link: &mut Link) -> Result<Missing> {
         let add = format!("ALTER TABLE {table} ADD COLUMN IF NOT EXISTS {name} {definition}");
         (format!("{table}.{name}"), add)
     };
+    let create = |statement: &String| (SQL.table(created_by(statement)), statement.clone());
     Ok(Missing {
-        objects: objects
-            .map(|it| (SQL.table(created_by(it)), it.clone()))
-            .collect(),
+        objects: objects.map(create).collect(),
         columns: columns.map(add).collect(),
     })
 }

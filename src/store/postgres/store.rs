@@ -66,10 +66,8 @@ impl PostgresStore {
         let queued = (others_wait.as_ref()).map(|it| packet.push(format!("SELECT 1 WHERE {it}")));
         let expired = locks::select(&SQL.is_expired(key, request.slot));
         let expired = self.has_history.then(|| packet.push(expired));
-        let take = packet.push(locks::take(
-            request,
-            others_wait.as_deref().unwrap_or("FALSE"),
-        ));
+        let unless = others_wait.as_deref().unwrap_or("FALSE");
+        let take = packet.push(locks::take(request, unless));
         // After the commit, so that of two grants that forbid each other, one sees the other.
         packet.commit();
         let rows = packet.push(locks::select(&SQL.of_keys([key])));
@@ -118,12 +116,9 @@ impl PostgresStore {
     fn end_lease(&mut self, grant: &Grant, end: End, entries: &[String]) -> Result<bool> {
         let mut packet = Packet::default();
         // Newcomers still find the lease, and its release wakes the waiters.
-        packet.extend(
-            self.link
-                .database
-                .locks_session
-                .then(|| session_lock::UNLOCK.to_owned()),
-        );
+        if self.link.database.locks_session {
+            packet.push(session_lock::UNLOCK);
+        }
         packet.extend(entries.first().map(|_| IMPATIENT.to_owned()));
         // The key's row comes last, so that nobody else waits for a locked history.
         let recorded: Vec<_> = entries.iter().map(|entry| packet.push(entry)).collect();
@@ -141,10 +136,8 @@ impl PostgresStore {
 
         let was_impatient =
             exchange.get(vacated).is_none() && exchange.code.as_deref() == Some(LOCKED);
-        if recorded
-            .iter()
-            .any(|it| was_impatient || exchange.failed_at(*it).is_some())
-        {
+        let has_failed = |entry| was_impatient || exchange.failed_at(entry).is_some();
+        if recorded.into_iter().any(has_failed) {
             // The history is no reason to keep a lock, or to report that the release failed.
             let was_held = self.end_lease(grant, end, &[])?;
             self.link.exchange_all(entries).ok();
@@ -226,10 +219,7 @@ impl Store for PostgresStore {
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
         let entries = entry.into_iter().chain(&self.predecessor);
-        let entries: Vec<_> = entries
-            .filter(|_| self.has_history)
-            .map(history::record)
-            .collect();
+        let entries = Vec::from_iter(entries.filter(|_| self.has_history).map(history::record));
         let was_held = self.end_lease(grant, end, &entries)?;
         self.predecessor = None;
         // The lease is released, whatever becomes of the rest.
@@ -257,11 +247,7 @@ impl Store for PostgresStore {
         }
         let mut packet = Packet::default();
         let vacated = packet.push(locks::vacate(&SQL.of_owners(key, owners)));
-        let waiter = self
-            .queue
-            .shown_as
-            .as_ref()
-            .filter(|id| owners.contains(id));
+        let waiter = self.queue.shown_as.iter().find(|id| owners.contains(id));
         let left = waiter.and_then(|_| self.queue.leave(key, &mut packet));
         let woken = left.is_none().then(|| queue::wake(key, 1, &mut packet));
         let exchange = self.link.exchange(&packet);
@@ -339,9 +325,8 @@ impl Store for PostgresStore {
     }
 
     fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
-        self.link
-            .ask(history::keys(after, limit))?
-            .read(|row| row.key())
+        let query = history::keys(after, limit);
+        self.link.select(&[query], |row| row.key())
     }
 
     fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<()> {
@@ -389,8 +374,8 @@ impl Store for PostgresStore {
         swept.more |= deleted == u64::from(SWEEP);
         if self.has_history && !swept.expired.is_empty() {
             let end = |row| history::record(&Entry::reported_by_others(row, Ending::Expired, None));
-            self.link
-                .exchange_all(&Vec::from_iter(swept.expired.iter().map(end)))?;
+            let entries: Vec<_> = swept.expired.iter().map(end).collect();
+            self.link.exchange_all(&entries)?;
         }
         Ok(swept)
     }
