@@ -17,7 +17,7 @@ use crate::store::{
 
 /// What goes wrong with the next exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fault {
+enum InjectedFault {
     /// The request does not arrive.
     Unheard,
     /// The answer does not arrive.
@@ -33,14 +33,14 @@ struct FakeServer {
     /// Whether the server counts leases by itself, and none is over.
     live: bool,
     keys: BTreeMap<String, Vec<Cell>>,
-    faults: Vec<Option<Fault>>,
+    faults: Vec<Option<InjectedFault>>,
     exchanges: u32,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Memory(Arc<Mutex<FakeServer>>);
+struct FakeCells(Arc<Mutex<FakeServer>>);
 
-impl Memory {
+impl FakeCells {
     fn server(&self) -> MutexGuard<'_, FakeServer> {
         self.0.lock().expect("no panic")
     }
@@ -54,7 +54,7 @@ impl Memory {
     }
 
     /// Makes the next exchanges fail in these ways.
-    fn fail(&self, faults: &[Option<Fault>]) {
+    fn fail(&self, faults: &[Option<InjectedFault>]) {
         self.server().faults = faults.iter().rev().copied().collect();
     }
 
@@ -128,7 +128,7 @@ impl FakeServer {
     }
 }
 
-impl Cells for Memory {
+impl Cells for FakeCells {
     fn dialer(&self) -> Option<&Dialer> {
         None
     }
@@ -145,14 +145,14 @@ impl Cells for Memory {
         let mut server = self.server();
         server.exchanges += 1;
         let fault = server.faults.pop().flatten();
-        if fault == Some(Fault::Unheard) {
+        if fault == Some(InjectedFault::Unheard) {
             return Err(StoreError::Unreachable("it is away".into()));
         }
         let done = server.fits(key.as_str(), changes);
         for change in changes.iter().filter(|_| done) {
             server.make(key.as_str(), change);
         }
-        if fault == Some(Fault::Unanswered) {
+        if fault == Some(InjectedFault::Unanswered) {
             return Err(StoreError::Unavailable("it went away".into()));
         }
         let seen = server.seen(key.as_str());
@@ -220,7 +220,7 @@ const DONE: End = End::Finished { succeeded: true };
 
 #[test]
 fn a_lease_costs_one_exchange_a_step() {
-    let memory = Memory::default();
+    let memory = FakeCells::default();
     let (mut store, mut other) = (memory.open(), memory.open());
     let grant = acquire(&mut store);
     assert_eq!(memory.exchanges(), 1, "a grant");
@@ -237,9 +237,9 @@ fn a_lease_costs_one_exchange_a_step() {
 
 #[test]
 fn an_attempt_of_unknown_outcome_is_removed_by_the_next() {
-    let memory = Memory::default();
+    let memory = FakeCells::default();
     let mut store = memory.open();
-    memory.fail(&[Some(Fault::Unanswered)]);
+    memory.fail(&[Some(InjectedFault::Unanswered)]);
     let first = request(Terms::default());
     let error = store.acquire(&first).expect_err("no answer");
     assert!(error.outcome_unknown());
@@ -254,10 +254,10 @@ fn an_attempt_of_unknown_outcome_is_removed_by_the_next() {
 
 #[test]
 fn a_renewal_of_unknown_outcome_can_be_repeated() {
-    let memory = Memory::default();
+    let memory = FakeCells::default();
     let mut store = memory.open();
     let grant = acquire(&mut store);
-    for fault in [Fault::Unanswered, Fault::Unheard] {
+    for fault in [InjectedFault::Unanswered, InjectedFault::Unheard] {
         memory.fail(&[Some(fault)]);
         let renew = |store: &mut CellStore<_>| store.renew(&grant, ttl(10), Revive::Allowed);
         assert!(renew(&mut store).is_err());
@@ -269,7 +269,7 @@ fn a_renewal_of_unknown_outcome_can_be_repeated() {
 /// and takes living leases back.
 #[test]
 fn a_holder_restores_what_the_server_has_lost() {
-    let memory = Memory::default();
+    let memory = FakeCells::default();
     let (mut store, mut other) = (memory.open(), memory.open());
     let grant = acquire(&mut store);
     let lose = |closed: i64| {
@@ -299,7 +299,7 @@ fn a_holder_restores_what_the_server_has_lost() {
 
 #[test]
 fn a_lease_replaces_an_earlier_one_whose_release_was_lost() {
-    let memory = Memory::default();
+    let memory = FakeCells::default();
     let (mut first, mut second) = (memory.open(), memory.open());
     let earlier = acquire(&mut first);
     let replica = memory.server().keys.clone();
@@ -316,7 +316,7 @@ fn a_lease_replaces_an_earlier_one_whose_release_was_lost() {
 /// Whoever compares clocks can be wrong: they are stepped, and another host's differs.
 #[test]
 fn a_clock_ends_no_lease_that_the_server_counts() {
-    let memory = Memory::default();
+    let memory = FakeCells::default();
     let (mut store, mut other) = (memory.open(), memory.open());
     let grant = acquire(&mut store);
     memory.server().live = true;
@@ -331,7 +331,7 @@ fn a_clock_ends_no_lease_that_the_server_counts() {
 
 #[test]
 fn a_closed_server_still_takes_notes() {
-    let memory = Memory::default();
+    let memory = FakeCells::default();
     let mut store = memory.open();
     let grant = acquire(&mut store);
     memory.server().closed_until = 60_000;
@@ -352,7 +352,7 @@ fn a_closed_server_still_takes_notes() {
 
 #[test]
 fn an_expired_lease_is_swept_and_told_once() {
-    let memory = Memory::default();
+    let memory = FakeCells::default();
     let mut store = memory.open();
     let grant = acquire(&mut store);
     let mut sweep = || store.sweep(Duration::ZERO).expect("an answer").expired;
@@ -368,7 +368,7 @@ fn an_expired_lease_is_swept_and_told_once() {
 
 #[test]
 fn waiters_are_known_until_they_stay_away() {
-    let memory = Memory::default();
+    let memory = FakeCells::default();
     let mut store = memory.open();
     acquire(&mut store);
     let waiter = |pid| Waiter {
@@ -401,7 +401,7 @@ fn waiters_are_known_until_they_stay_away() {
 
 #[test]
 fn a_text_of_another_program_is_a_lease_without_an_end() {
-    let memory = Memory::default();
+    let memory = FakeCells::default();
     let mut store = memory.open();
     acquire(&mut store);
     for text in ["", "{}", "[1]", "mine"] {
@@ -423,12 +423,12 @@ fn a_text_of_another_program_is_a_lease_without_an_end() {
 }
 
 /// Three servers, and a store of all of them for each client.
-fn three() -> [Memory; 3] {
-    [(); 3].map(|()| Memory::default())
+fn three() -> [FakeCells; 3] {
+    [(); 3].map(|()| FakeCells::default())
 }
 
-fn quorum(servers: &[Memory; 3]) -> Quorum<Memory> {
-    let servers = servers.iter().map(Memory::open);
+fn quorum(servers: &[FakeCells; 3]) -> Quorum<FakeCells> {
+    let servers = servers.iter().map(FakeCells::open);
     Quorum::new(servers.collect(), Duration::from_secs(1))
 }
 
@@ -438,7 +438,7 @@ fn most_of_the_servers_grant_a_lease() {
     let (mut store, mut other) = (quorum(&servers), quorum(&servers));
     let grant = acquire(&mut store);
     assert!(is_busy(&mut other));
-    servers[0].fail(&[Some(Fault::Unheard); 50]);
+    servers[0].fail(&[Some(InjectedFault::Unheard); 50]);
     let renewed = store.renew(&grant, ttl(10), Revive::Allowed);
     assert_eq!(renewed.expect("an answer"), Renewed::Extended);
     assert!(is_busy(&mut other));
@@ -447,24 +447,24 @@ fn most_of_the_servers_grant_a_lease() {
     // The first server still has the lease, and is the first that everybody asks.
     let next = acquire(&mut other);
     assert!(next.token > grant.token);
-    servers[1].fail(&[Some(Fault::Unheard); 50]);
+    servers[1].fail(&[Some(InjectedFault::Unheard); 50]);
     let renewed = other.renew(&next, ttl(10), Revive::Allowed);
     assert!(renewed.expect_err("one is left").may_pass());
 }
 
 /// Returns servers, a holder, and its lease, which the last server has missed until it was
 /// renewed.
-fn missed_by_one() -> ([Memory; 3], Quorum<Memory>, Grant) {
+fn missed_by_one() -> ([FakeCells; 3], Quorum<FakeCells>, Grant) {
     let servers = three();
     let mut store = quorum(&servers);
-    servers[2].fail(&[Some(Fault::Unheard); 50]);
+    servers[2].fail(&[Some(InjectedFault::Unheard); 50]);
     let grant = acquire(&mut store);
     servers[2].fail(&[]);
     extend(&mut store, &grant);
     (servers, store, grant)
 }
 
-fn extend(store: &mut Quorum<Memory>, grant: &Grant) {
+fn extend(store: &mut Quorum<FakeCells>, grant: &Grant) {
     let renewed = store.renew(grant, ttl(10), Revive::Allowed);
     assert_eq!(renewed.expect("an answer"), Renewed::Extended);
 }
@@ -492,7 +492,7 @@ fn a_server_that_was_away_gets_the_lease_with_a_renewal() {
 #[test]
 fn a_lease_goes_on_with_other_servers_than_have_granted_it() {
     let (servers, mut store, grant) = missed_by_one();
-    servers[1].fail(&[Some(Fault::Unheard); 50]);
+    servers[1].fail(&[Some(InjectedFault::Unheard); 50]);
     extend(&mut store, &grant);
     assert!(is_busy(&mut quorum(&servers)));
 }
@@ -502,18 +502,18 @@ fn what_one_server_may_have_done_is_not_known() {
     let servers = three();
     let mut store = quorum(&servers);
     let grant = acquire(&mut store);
-    let mut release = |faults: [Fault; 3]| {
+    let mut release = |faults: [InjectedFault; 3]| {
         for (server, fault) in servers.iter().zip(faults) {
             server.fail(&[Some(fault)]);
         }
         let released = store.release(&grant, DONE, None);
         released.expect_err("no answer").outcome_unknown()
     };
-    assert!(!release([Fault::Unheard; 3]));
+    assert!(!release([InjectedFault::Unheard; 3]));
     assert!(release([
-        Fault::Unheard,
-        Fault::Unanswered,
-        Fault::Unanswered
+        InjectedFault::Unheard,
+        InjectedFault::Unanswered,
+        InjectedFault::Unanswered
     ]));
 }
 
@@ -528,7 +528,7 @@ fn tokens_rise_whichever_servers_have_granted_the_lease() {
         let released = store.release(&last, DONE, None).expect("an answer");
         assert_eq!(released, Released::Released);
         servers.iter().for_each(|server| server.fail(&[]));
-        servers[away].fail(&[Some(Fault::Unheard); 50]);
+        servers[away].fail(&[Some(InjectedFault::Unheard); 50]);
         let next = acquire(&mut store);
         assert!(next.token > last.token, "{next:?} after {last:?}");
         last = next;
@@ -554,7 +554,7 @@ fn too_few_grants_are_given_back() {
 /// Hosts of other versions read and write the same text.
 #[test]
 fn the_stored_text_stays_the_same() {
-    let memory = Memory::default();
+    let memory = FakeCells::default();
     let mut request = request(Terms::default());
     request.owner = Owner::from_store("o".into());
     request.claimant = Claimant {

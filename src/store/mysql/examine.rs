@@ -37,9 +37,9 @@ pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>> {
     if facts.has_lost_its_cluster() || !facts.can_lock() {
         return Ok(findings);
     }
-    let looked = schema::look(link);
-    let looked = looked.and_then(|missing| schema::check_tokens(link).map(|()| missing.advice()));
-    findings.push(sql::schema_finding(looked)?);
+    let found = schema::inspect(link);
+    let found = found.and_then(|missing| schema::check_tokens(link).map(|()| missing.advice()));
+    findings.push(sql::schema_finding(found)?);
     Ok(findings)
 }
 

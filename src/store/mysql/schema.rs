@@ -278,7 +278,7 @@ pub(super) fn init(link: &mut Link) -> Result<Initialized> {
     }
     // Correct tables are left alone, so that an account without the privilege to
     // create tables can repeat `dblock init`.
-    let state = match look(link) {
+    let state = match inspect(link) {
         Ok(_) if all_exist && upgrades.is_empty() => Initialized::Unchanged,
         Ok(_) if all_exist && suffices => match link.exchange_all(&steps) {
             Err(StoreError::Denied(_) | StoreError::ReadOnly(_)) => Initialized::Unchanged,
@@ -286,7 +286,7 @@ pub(super) fn init(link: &mut Link) -> Result<Initialized> {
         },
         Ok(_) | Err(StoreError::Schema(_)) => {
             link.exchange_all(&steps)?;
-            look(link)?;
+            inspect(link)?;
             changed
         }
         Err(other) => return Err(other),
@@ -305,7 +305,7 @@ pub(super) fn init(link: &mut Link) -> Result<Initialized> {
 
 /// Reads the definitions of the tables, judges the lock table, and returns the
 /// columns that it and the history lack.
-pub(super) fn look(link: &mut Link) -> Result<Missing> {
+pub(super) fn inspect(link: &mut Link) -> Result<Missing> {
     let mut packet = Packet::default();
     let described = describe(&mut packet);
     let mut exchange = link.exchange(&packet);

@@ -88,7 +88,7 @@ impl MysqlStore {
     /// they lack columns, so that a retry without these makes sense.
     fn finds_missing(&mut self) -> bool {
         if self.checked != Checked::All
-            && let Ok(missing) = schema::look(&mut self.link)
+            && let Ok(missing) = schema::inspect(&mut self.link)
         {
             self.link.advise(missing.advice());
             (self.checked, self.missing) = (Checked::All, missing);

@@ -19,9 +19,9 @@ pub(super) struct ServerFacts {
     pub(super) standbys: Option<Vec<String>>,
     pub(super) quotas: Vec<Quota>,
     /// The open transactions that hold back vacuum, oldest first.
-    pub(super) transactions: Vec<Transaction>,
+    pub(super) transactions: Vec<OpenTransaction>,
     /// The transactions for whose row locks somebody is waiting.
-    pub(super) blockers: Vec<Transaction>,
+    pub(super) blockers: Vec<OpenTransaction>,
     /// The names of the triggers on the lock table.
     pub(super) triggers: Vec<String>,
     /// The names of the foreign keys from and to the lock table.
@@ -40,7 +40,7 @@ pub(super) struct Quota {
 
 /// Somebody else's open transaction.
 #[derive(Debug)]
-pub(super) struct Transaction {
+pub(super) struct OpenTransaction {
     /// Who it is, as far as the account can see.
     pub(super) description: String,
     /// The statement that ends it.
@@ -226,7 +226,7 @@ fn contention(facts: &ServerFacts) -> Finding {
     Finding::warning("contention", &blocker.description, why, end(blocker))
 }
 
-fn end(transaction: &Transaction) -> String {
+fn end(transaction: &OpenTransaction) -> String {
     let statement = &transaction.ending;
     format!("let that transaction finish, or end it as an administrator:\n{statement}")
 }

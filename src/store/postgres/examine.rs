@@ -1,7 +1,7 @@
 //! Collects the facts about a server that [`doctor`] judges. The queries read only catalogs, so
 //! they need no privileges and do not wait for a locked table.
 
-use super::doctor::{self, MissingRights, Quota, ServerFacts, Transaction};
+use super::doctor::{self, MissingRights, OpenTransaction, Quota, ServerFacts};
 use super::link::Link;
 use super::schema;
 use crate::store::net::quote;
@@ -90,7 +90,7 @@ pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>> {
     let origin = "SELECT 'system identifier '||system_identifier AS name FROM pg_control_system()";
     let origin = visible(link, origin, name)?.pop();
     findings.extend(origin.map(|seen| Finding::fine(ORIGIN, seen)));
-    let mut tables = schema_finding(schema::look(link))?;
+    let mut tables = schema_finding(schema::inspect(link))?;
     // `dblock init` only adds what is missing.
     if tables.severity == Severity::Failure && !tables.seen.contains("run 'dblock init'") {
         tables.remedy = "ask an administrator to correct this; 'dblock init' cannot".into();
@@ -164,12 +164,12 @@ fn quota(row: &dyn Columns) -> Result<Quota> {
     })
 }
 
-fn transaction(row: &dyn Columns) -> Result<Transaction> {
+fn transaction(row: &dyn Columns) -> Result<OpenTransaction> {
     let seconds = row.count("seconds").ok();
     let mut description = row.text("who")?;
     description.extend(seconds.map(|seconds| format!(", for {seconds} s")));
     description.extend(row.text("doing").map(|doing| format!(": {doing}")));
-    Ok(Transaction {
+    Ok(OpenTransaction {
         description: quote(&description),
         ending: row.text("ending")?,
         seconds,

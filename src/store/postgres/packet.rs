@@ -161,7 +161,7 @@ impl Exchange {
 #[derive(Debug, Default)]
 pub(super) struct StatementResult {
     pub(super) affected: u64,
-    pub(super) rows: Vec<Record>,
+    pub(super) rows: Vec<ResultRow>,
 }
 
 impl StatementResult {
@@ -172,12 +172,12 @@ impl StatementResult {
 
 /// A row of a result. Booleans are 1 and 0, as in the other SQL stores.
 #[derive(Clone, Debug)]
-pub(super) struct Record {
+pub(super) struct ResultRow {
     pub(super) names: Arc<[String]>,
     pub(super) values: Vec<Option<String>>,
 }
 
-impl Record {
+impl ResultRow {
     /// Returns `None` if the column is NULL or missing.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         self.value(name)?.as_deref()
@@ -189,7 +189,7 @@ impl Record {
     }
 }
 
-impl Columns for Record {
+impl Columns for ResultRow {
     fn datum(&self, name: &str) -> Option<Datum<'_>> {
         let text = self.value(name)?.as_ref();
         Some(text.map_or(Datum::Null, |text| Datum::Text(text.into())))

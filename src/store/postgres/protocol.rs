@@ -11,7 +11,7 @@ use postgres_protocol::message::backend::{DataRowBody, Header, Message};
 use postgres_protocol::message::frontend;
 
 use super::fault::{Fault, ServerError, invalid};
-use super::packet::{Record, StatementResult};
+use super::packet::{ResultRow, StatementResult};
 use crate::store::net::{Dial, Peer, Stream};
 use crate::system::clock;
 
@@ -149,7 +149,7 @@ impl Connection {
                     let columns: (Vec<_>, _) = columns.unzip().map_err(invalid)?;
                     (names, types) = (columns.0.into(), columns.1);
                 }
-                Message::DataRow(body) => rows.push(Record {
+                Message::DataRow(body) => rows.push(ResultRow {
                     names: Arc::clone(&names),
                     values: values(&body, &types).ok_or(Fault::Invalid)?,
                 }),

@@ -64,14 +64,14 @@ struct Opening {
 
 /// The key and its queue as a waiter sees them.
 #[derive(Debug)]
-struct View {
+struct QueueView {
     place: Place,
     token: Option<i64>,
     /// The rows that exclude the waiter.
     taken: Vec<Holder>,
 }
 
-impl View {
+impl QueueView {
     fn opening(&self, slots: u16) -> Option<Opening> {
         let has = |state| self.taken.iter().any(|row| row.state == state);
         let free = match (has(State::Done), has(State::Blocked)) {
@@ -99,7 +99,7 @@ impl View {
 
 /// What a waiter does about what it sees.
 #[derive(Debug, PartialEq, Eq)]
-enum Step {
+enum WaitStep {
     Sleep,
     Try,
     /// Pass those ahead, who have left a slot free for so long.
@@ -187,9 +187,9 @@ impl Queue {
                 continue;
             }
             match self.decide(view.opening(self.terms.slots), clock::now()) {
-                Step::Pass(idle) if pass(link, waiter, idle)? => continue,
-                Step::Pass(_) | Step::Try => return answer(Turn::Look),
-                Step::Sleep => {}
+                WaitStep::Pass(idle) if pass(link, waiter, idle)? => continue,
+                WaitStep::Pass(_) | WaitStep::Try => return answer(Turn::Look),
+                WaitStep::Sleep => {}
             }
             if is_far {
                 link.part();
@@ -212,21 +212,21 @@ impl Queue {
         }
     }
 
-    fn decide(&mut self, opening: Option<Opening>, now: Tick) -> Step {
+    fn decide(&mut self, opening: Option<Opening>, now: Tick) -> WaitStep {
         let known = self.opening.filter(|(known, _)| Some(*known) == opening);
         self.opening = known.or(opening.map(|opening| (opening, now)));
         let was_offered = self.offered.take() == opening;
         let step = match self.opening.filter(|_| !was_offered) {
-            Some((it, _)) if it.ahead < it.free => Step::Try,
-            Some((_, since)) if now - since >= GRACE => Step::Pass(now - since),
-            _ => return Step::Sleep,
+            Some((it, _)) if it.ahead < it.free => WaitStep::Try,
+            Some((_, since)) if now - since >= GRACE => WaitStep::Pass(now - since),
+            _ => return WaitStep::Sleep,
         };
         self.offered = opening;
         step
     }
 
     /// Updates the waiter's row, and then reads its view.
-    fn show(&self, link: &mut Link, waiter: &Waiter, listens: bool) -> Result<View> {
+    fn show(&self, link: &mut Link, waiter: &Waiter, listens: bool) -> Result<QueueView> {
         let (key, mut packet) = (SQL.of_keys([&waiter.key]), Packet::default());
         let backend = if listens { "pg_backend_pid()" } else { "NULL" };
         let show = SQL.show_waiter(waiter, Some(("backend", backend.to_owned())));
@@ -249,7 +249,7 @@ impl Queue {
             Ok((row.number("waiting")?, row.number("ahead")?, token))
         })?;
         let (waiting, ahead, token) = line.pop().unwrap_or_default();
-        Ok(View {
+        Ok(QueueView {
             place: Place { ahead, waiting },
             token,
             taken,
@@ -315,7 +315,7 @@ pub(super) fn ring(woken: Option<&StatementResult>) {
 mod tests {
     use super::*;
 
-    fn decide(queue: &mut Queue, token: i64, ahead: u64, second: u64) -> Step {
+    fn decide(queue: &mut Queue, token: i64, ahead: u64, second: u64) -> WaitStep {
         let (token, free) = (Some(token), 1);
         let now = Tick::from_boot(Duration::from_secs(second));
         queue.decide(Some(Opening { token, free, ahead }), now)
@@ -325,16 +325,19 @@ mod tests {
     fn a_slot_that_the_caller_does_not_want_causes_no_busy_loop() {
         let queue = &mut Queue::new(true);
         let steps = [1, 1, 1, 2].map(|token| decide(queue, token, 0, 0));
-        assert_eq!(steps, [Step::Try, Step::Sleep, Step::Try, Step::Try]);
+        assert_eq!(
+            steps,
+            [WaitStep::Try, WaitStep::Sleep, WaitStep::Try, WaitStep::Try]
+        );
     }
 
     #[test]
     fn only_a_queue_that_stands_still_is_passed() {
         let queue = &mut Queue::new(true);
-        assert_eq!(decide(queue, 1, 2, 0), Step::Sleep);
-        assert_eq!(decide(queue, 2, 2, 5), Step::Sleep, "another grant");
-        assert_eq!(decide(queue, 2, 1, 10), Step::Sleep, "another place");
-        assert_eq!(decide(queue, 2, 1, 11), Step::Sleep);
-        assert_eq!(decide(queue, 2, 1, 12), Step::Pass(GRACE));
+        assert_eq!(decide(queue, 1, 2, 0), WaitStep::Sleep);
+        assert_eq!(decide(queue, 2, 2, 5), WaitStep::Sleep, "another grant");
+        assert_eq!(decide(queue, 2, 1, 10), WaitStep::Sleep, "another place");
+        assert_eq!(decide(queue, 2, 1, 11), WaitStep::Sleep);
+        assert_eq!(decide(queue, 2, 1, 12), WaitStep::Pass(GRACE));
     }
 }

@@ -6,7 +6,7 @@
 use std::sync::LazyLock;
 
 use super::link::Link;
-use super::packet::{Packet, Record, StatementResult};
+use super::packet::{Packet, ResultRow, StatementResult};
 use super::sql::{IMPATIENT, SQL, identifier};
 use crate::store::sql::{Result, join, statements};
 use crate::store::{Initialized, StoreError};
@@ -94,7 +94,7 @@ impl Column {
     }
 
     /// Returns what is wrong with the column that the server has.
-    fn fault(&self, found: &Record) -> Option<String> {
+    fn fault(&self, found: &ResultRow) -> Option<String> {
         let kind = self.definition.split(' ').next()?;
         // The server may have quote_all_identifiers.
         let must = if found.get("type").map(|it| it.trim_matches('"')) != Some(kind) {
@@ -118,7 +118,7 @@ fn created_by(statement: &str) -> &str {
     name.trim_start_matches(SQL.prefix)
 }
 
-fn is(row: &Record, column: &str) -> bool {
+fn is(row: &ResultRow, column: &str) -> bool {
     row.get(column) == Some("1")
 }
 
@@ -165,7 +165,7 @@ pub(super) fn judge([table, columns, keys]: [&StatementResult; 3]) -> Result<()>
     }
 }
 
-fn table_fault(table: &Record) -> Option<String> {
+fn table_fault(table: &ResultRow) -> Option<String> {
     let fault = match (table.get("relkind"), table.get("relpersistence")) {
         _ if is(table, "relrowsecurity") => {
             "has row security, which may hide leases: DISABLE ROW LEVEL SECURITY"
@@ -177,7 +177,7 @@ fn table_fault(table: &Record) -> Option<String> {
     Some(format!("{LOCKS} {fault}"))
 }
 
-fn column_fault(found: &[Record]) -> Option<String> {
+fn column_fault(found: &[ResultRow]) -> Option<String> {
     let wanted: Vec<_> = Column::all().filter(|it| it.table == "lock").collect();
     let of_wanted = |want: &Column| {
         let name = want.name;
@@ -189,7 +189,7 @@ fn column_fault(found: &[Record]) -> Option<String> {
             None => Some(format!("the table {LOCKS} has no column {name}")),
         }
     };
-    let of_other = |found: &Record| {
+    let of_other = |found: &ResultRow| {
         let name = found.get("attname")?;
         let has_default = is(found, "atthasdef") || found.get("attidentity") != Some("");
         let is_needed = is(found, "attnotnull") && !has_default;
@@ -202,13 +202,13 @@ fn column_fault(found: &[Record]) -> Option<String> {
 }
 
 /// Tolerates an invalid copy of a key, which REINDEX CONCURRENTLY has while it runs.
-fn key_fault(found: &[Record], columns: &[Record]) -> Option<String> {
+fn key_fault(found: &[ResultRow], columns: &[ResultRow]) -> Option<String> {
     let name = |number: &str| {
         let column = columns.iter().find(|it| it.get("attnum") == Some(number));
         let name = column.and_then(|it| it.get("attname"));
         name.unwrap_or("an expression").to_owned()
     };
-    let names = |key: &Record| join(key.get("indkey").unwrap_or("").split(' ').map(name), ", ");
+    let names = |key: &ResultRow| join(key.get("indkey").unwrap_or("").split(' ').map(name), ", ");
     for (key, otherwise) in KEYS {
         let mut sound = found.iter().filter(|it| is(it, "is_sound"));
         if !sound.any(|it| names(it) == key) {
@@ -262,7 +262,7 @@ fn missing(link: &mut Link) -> Result<Missing> {
 }
 
 /// Judges the lock table, and returns advice if anything else is missing.
-pub(super) fn look(link: &mut Link) -> Result<Option<String>> {
+pub(super) fn inspect(link: &mut Link) -> Result<Option<String>> {
     check(link)?;
     let Missing { objects, columns } = missing(link)?;
     let names = join(objects.into_iter().chain(columns).map(|it| it.0), ", ");

@@ -166,8 +166,8 @@ pub(crate) fn statements(schema: &str) -> Vec<String> {
 }
 
 /// Turns the check of the tables, with its advice about missing columns, into a finding.
-pub(crate) fn schema_finding(looked: Result<Option<String>>) -> Result<Finding> {
-    Ok(match looked {
+pub(crate) fn schema_finding(found: Result<Option<String>>) -> Result<Finding> {
+    Ok(match found {
         Ok(None) => Finding::fine("schema", "the tables are up to date"),
         Ok(Some(text)) => Finding::warning(
             "schema",
