@@ -24,7 +24,7 @@ impl Address {
     /// Returns an error, without any secret in it, if the scheme is unknown or not in
     /// this build, or if the rest does not fit the scheme.
     pub fn read(url: &str, origin: &str) -> Result<Self, UrlError> {
-        // `echo` adds a line end to a secret or variable.
+        // `echo` adds a newline to a secret or variable.
         let url = url.strip_suffix('\n').unwrap_or(url);
         let url = url.strip_suffix('\r').unwrap_or(url);
         let url = url.trim_start_matches(Self::is_padding);
@@ -51,7 +51,7 @@ impl Address {
             address.fields.set(Field::SslMode, mode, origin);
         }
         let rest = match address.login() {
-            // The name of an existing lock file may end with a blank.
+            // The name of an existing lock file may end with a space.
             Login::None => rest,
             _ => rest.trim_end(),
         };
@@ -62,7 +62,7 @@ impl Address {
         Ok(address)
     }
 
-    /// Reads the parameters that are no [`Field`], and returns the URL without them.
+    /// Reads the parameters that are not a [`Field`], and returns the URL without them.
     fn take_extras(&mut self, url: &str, origin: &str) -> Result<String, UrlError> {
         let Some((place, query)) = url.split_once('?') else {
             return Ok(url.to_owned());

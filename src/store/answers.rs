@@ -1,4 +1,4 @@
-//! What a store returns.
+//! The results of a store's operations.
 
 use std::time::Duration;
 
@@ -9,13 +9,13 @@ use crate::lock::{Holder, Key, Waiter};
 /// The answer to [`Store::wait`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Waited {
-    /// What to do.
+    /// The waiter's next step.
     pub turn: Turn,
     /// The waiter's position, if the store has looked it up.
     pub place: Option<Place>,
 }
 
-/// What a waiter does next.
+/// A waiter's next step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Turn {
     /// Something may have changed: check the key, then wait again.
@@ -50,8 +50,7 @@ impl Place {
 /// The answer to [`Store::page`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
-    /// The rows. Fewer than requested, or even none, is not the end: obsolete rows
-    /// are left out.
+    /// The rows. A short or empty page need not be the last, because obsolete rows are left out.
     pub rows: Vec<Holder>,
     /// Key and slot of the last row, if there may be more after it.
     pub next: Option<(Key, u16)>,
@@ -62,7 +61,7 @@ pub struct Page {
 pub struct Swept {
     /// Leases whose holders never released them. They are now in the history.
     pub expired: Vec<Holder>,
-    /// Number of other rows of locks.
+    /// Number of other lock rows.
     pub closed: u64,
     /// Number of waiters that were gone.
     pub waiters: u64,
@@ -75,7 +74,7 @@ pub struct Swept {
 /// How many rows of a kind [`Store::sweep`] removes at a time.
 pub(super) const SWEEP: u32 = 100;
 
-/// What [`Store::init`] found.
+/// The result of [`Store::init`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Initialized {
     /// Tables were created.

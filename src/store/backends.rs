@@ -19,7 +19,7 @@ pub enum Login {
     OptionFiles,
 }
 
-/// A scheme of URLs and the store behind it.
+/// A URL scheme and the store behind it.
 #[derive(Debug)]
 pub(super) struct Backend {
     /// Also the name of the Cargo feature.
@@ -29,7 +29,7 @@ pub(super) struct Backend {
     /// The form of its URLs.
     pub(super) form: &'static str,
     pub(super) login: Login,
-    /// The parameters of its URLs that the driver's parser does not get.
+    /// URL parameters that are removed before the driver parses the URL.
     pub(super) extras: &'static [Extra],
     /// `None` if it is not in this build.
     driver: Option<Driver>,
@@ -85,7 +85,7 @@ pub(super) const BACKENDS: &[Backend] = &[
     },
 ];
 
-/// Returns dblock's name for a scheme of other clients. Only drivers may follow a `+`:
+/// Returns dblock's name for another client's scheme. Only drivers may follow a `+`:
 /// `+srv`, `+sentinel` or `+ssl` would change the meaning.
 pub(super) fn own_scheme(scheme: &str) -> String {
     const DRIVERS: &str = "pymysql mysqldb mysqlconnector mariadbconnector aiomysql asyncmy \

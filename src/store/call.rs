@@ -19,13 +19,13 @@ pub enum Call {
     Renew(Grant, Ttl),
     /// Release the lease, and record its end.
     Release(Grant, End, Option<Box<Entry>>),
-    /// Note the end of a scheduled run, and then do the same.
+    /// Write the end of a scheduled run to the logbook, then release the lease.
     Conclude(Box<Due>, End, Box<Entry>),
     /// Read the key's logbook.
     Logbook(Key),
     /// Record the end of a lease that is already over.
     Record(Box<Entry>),
-    /// Add the last lines of a job to its entry in the history.
+    /// Add the last lines of a job's output to its history entry.
     KeepOutput(Grant, String),
     /// Count an attempt that gave up.
     Skip(Skip),
@@ -68,8 +68,8 @@ impl Call {
     }
 }
 
-/// Releases a lease. If something on the way sends the release twice, the answer is that of
-/// the copy. A row that the first has closed tells this from a lease that was removed.
+/// Releases a lease. If a proxy sends the release twice, the answer belongs to the duplicate. A
+/// row that the first one closed distinguishes this from a removed lease.
 fn release(
     store: &mut dyn Store,
     grant: &Grant,

@@ -26,7 +26,7 @@ use crate::lock::{
 ///   most one is granted it while a lease lasts. Two keys are the same lock only if
 ///   their bytes are equal.
 /// - **Tokens rise.** Each grant of a key has a larger token than all earlier ones,
-///   also after a release, takeover or restart.
+///   even after a release, takeover or restart.
 /// - **Owner check.** [`renew`](Store::renew) and [`release`](Store::release) change
 ///   nothing unless the row belongs to the grant.
 /// - **Answers are not errors.** Busy, lost and not held are answers. The variant of
@@ -35,7 +35,7 @@ use crate::lock::{
 /// - **No call retries by itself.** Each ends within the limits given to
 ///   [`Endpoint::open`], even if the database blocks it. The callers retry.
 /// - **The store manages its connections.** It connects when a call needs it, and
-///   drops a connection that may be out of step. A caller that retries after an error
+///   drops a connection that may be out of sync. A caller that retries after an error
 ///   gets a new one.
 ///
 /// Exclusion needs only the first six methods. The others have defaults for a store
@@ -43,7 +43,7 @@ use crate::lock::{
 /// method returns a [`StoreError`] if there is no answer.
 pub trait Store: Debug + Send {
     /// Tries to take a slot of the key, after removing what the request's earlier
-    /// attempts may have left. Refuses a table that does not exclude.
+    /// attempts may have left. Refuses a table that cannot guarantee exclusion.
     fn acquire(&mut self, request: &Request) -> Result<Acquired>;
 
     /// Extends a lease to `ttl` from now, by the store's clock.
@@ -54,7 +54,7 @@ pub trait Store: Debug + Send {
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released>;
 
     /// Revokes a lease: it cannot be renewed any more, and its holder learns of this
-    /// at the next renewal. It still excludes until the holder releases it or it
+    /// at the next renewal. It still keeps others out until the holder releases it or it
     /// expires. Returns whether the lease was held. A lease that was already revoked
     /// does not change.
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool>;
@@ -154,7 +154,7 @@ pub trait Store: Debug + Send {
         Ok(Vec::new())
     }
 
-    /// Adds the last lines of a job to its history entry, if that has been recorded.
+    /// Adds the last lines of a job's output to its history entry, if that has been recorded.
     fn keep_output(&mut self, _grant: &Grant, _text: &str) -> Result<()> {
         Ok(())
     }
@@ -164,7 +164,7 @@ pub trait Store: Debug + Send {
         Ok(HashMap::new())
     }
 
-    /// Lets releases and skips from now on delete some of their key's entries and counters
+    /// Makes later releases and skips delete some of their key's entries and counters
     /// that are older than `keep`, but never its last success.
     fn set_retention(&mut self, _keep: Duration) {}
 
@@ -231,7 +231,7 @@ pub trait Store: Debug + Send {
         Ok(Vec::new())
     }
 
-    /// Returns each new connection once, for a message about it. A store without a
+    /// Returns the details of each new connection once, for logging. A store without a
     /// server has none.
     fn take_connected(&mut self) -> Option<Connected> {
         None
@@ -241,8 +241,8 @@ pub trait Store: Debug + Send {
     /// Requests no lock.
     fn prepare(&mut self) {}
 
-    /// Tells the store that no call has come for a moment, so that it may give up what
-    /// others need more, such as its connection to a server that has few left.
+    /// Tells the store that it is idle, so that it may free scarce resources, such as its
+    /// connection to a server that has few left.
     fn rest(&mut self) {}
 
     /// Returns an object that cancels the current call from another thread. A store
@@ -256,9 +256,8 @@ pub trait Store: Debug + Send {
 /// statement behind, which may be executed when nobody waits for it.
 pub trait Canceller: Debug + Send {
     /// Tries once, within the store's limit for a connection. Does nothing if there
-    /// is no connection. The call itself returns its outcome, after the server has
-    /// ended it, so that the next call finds all that it has left, unless the server
-    /// takes most of a second for it.
+    /// is no connection. The cancelled call returns its outcome only after the server has ended
+    /// it, so that the next call sees all its effects, unless that takes most of a second.
     fn cancel(&self);
 }
 
@@ -271,7 +270,7 @@ mod tests {
     use super::*;
     use crate::lock::{Kind, State, Token};
 
-    /// A store that offers nothing beyond the promise.
+    /// A store with only the required methods.
     #[derive(Debug)]
     struct Plain(Vec<Holder>);
 

@@ -9,7 +9,7 @@ use super::offers::Offers;
 use crate::lock::Grant;
 use crate::system::clock::Tick;
 
-/// What a store's module exports.
+/// The entry points of a store's module.
 #[derive(Debug)]
 pub(super) struct Driver {
     pub(super) offers: Offers,

@@ -4,7 +4,7 @@ use thiserror::Error;
 
 pub(crate) type Result<T, E = StoreError> = std::result::Result<T, E>;
 
-/// Why a call has no answer. The texts never contain a secret.
+/// A failed call to a store. The texts never contain a secret.
 #[derive(Clone, Debug, Error, Hash)]
 pub enum StoreError {
     /// Not executed, but a retry makes sense soon: a deadlock, a lock wait timeout,

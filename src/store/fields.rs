@@ -1,4 +1,4 @@
-//! The values that say where a store is, each with its source, and the precedence of
+//! A store's connection settings, each with its source, and the precedence of
 //! the sources. The store itself interprets the values.
 
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ impl Secret {
         &self.0
     }
 
-    /// Returns a property of the password that its owner may have missed.
+    /// Describes stray whitespace or quotes in the password, which are easy to miss.
     pub(crate) fn oddity(&self) -> Option<&'static str> {
         let text = self.reveal();
         let is_quoted = |quote| text.len() > 1 && text.starts_with(quote) && text.ends_with(quote);
@@ -227,7 +227,7 @@ struct FieldValue {
 pub struct Fields {
     values: BTreeMap<Field, FieldValue>,
     extras: BTreeMap<Extra, FieldValue>,
-    /// For the hosts of a login without a password. Set after the sources are merged.
+    /// Per-host passwords, used if none is given. Set after the sources are merged.
     pub(crate) passwords: Passwords,
 }
 
@@ -315,7 +315,7 @@ impl Fields {
         }
     }
 
-    /// Takes over the values of a stronger source.
+    /// Overwrites values with those of a stronger source.
     pub fn overrule(&mut self, stronger: &Self) {
         self.values.extend(stronger.values.clone());
         self.extras.extend(stronger.extras.clone());

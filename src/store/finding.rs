@@ -12,7 +12,7 @@ pub enum Severity {
     Ok,
     /// It may cause problems.
     Warning,
-    /// Locks do not work, or do not exclude.
+    /// Locks do not work, or are not exclusive.
     Failure,
 }
 

@@ -1,4 +1,4 @@
-//! What a store returns from its history.
+//! The results of history queries.
 
 use crate::lock::Entry;
 
@@ -41,13 +41,13 @@ impl Span {
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct HistoryPage {
-    /// The entries, in the order of their ends. An empty page need not be the last.
+    /// The entries, sorted by end time. An empty page need not be the last.
     pub entries: Vec<Entry>,
     /// What is left to read.
     pub rest: Option<Span>,
 }
 
-/// The recent past of a key. Both lists are in the order of their ends.
+/// The recent history of a key. Both lists are sorted by end time.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Recent {

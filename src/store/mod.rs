@@ -15,7 +15,7 @@
 //! | `cells/` | locks on servers that have no tables |
 //! | `net/` | connections to servers |
 //! | `call.rs`, `retry.rs` | calls as values, and calls with retries |
-//! | `history.rs` | pages of the history, and the recent past of a key |
+//! | `history.rs` | pages of the history, and a key's recent entries |
 //! | `finding.rs` | the findings of `dblock doctor` |
 
 #![cfg_attr(

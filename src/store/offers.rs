@@ -1,4 +1,4 @@
-//! What a store offers besides exclusive locks. It is known before any connection, so
+//! A store's capabilities besides exclusive locks. They are known before any connection, so
 //! that an option that the store does not support is a usage error.
 
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub enum Feature {
     Sql,
 }
 
-/// What an option or a command needs from the store.
+/// A requirement that an option or a command places on the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
     /// This feature.
@@ -28,7 +28,7 @@ pub enum Need {
     Ttl(Ttl),
 }
 
-/// What a store offers.
+/// A store's capabilities.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Offers {
     /// The names of its servers, such as `etcd`.

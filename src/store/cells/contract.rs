@@ -8,7 +8,7 @@ use crate::lock::{Key, Owner};
 use crate::store::net::Dialer;
 use crate::store::{Finding, Result};
 
-/// A server that keeps named texts, in groups by key.
+/// A server that keeps named strings (cells), grouped by key.
 ///
 /// Errors mean the same as those of a [`Store`](crate::store::Store): after
 /// `Unavailable` a change may have been made, after any other it was not.
@@ -78,14 +78,14 @@ impl FromStr for Name {
 pub(crate) struct Cell {
     pub(crate) name: Name,
     pub(crate) text: String,
-    /// Larger than the marks of all cells that were made before.
+    /// A sequence number, larger than that of any earlier cell. A lease's mark is its token.
     pub(crate) mark: u64,
     /// Differs after each change.
     pub(crate) version: u64,
     pub(crate) made_at: i64,
     /// When the cell was made or last renewed.
     pub(crate) renewed_at: i64,
-    /// The server's own countdown of the lease, while it runs. No step of a clock can end such
+    /// The server's own countdown of the lease, while it runs. No clock jump can end such
     /// a lease.
     pub(crate) timer: Option<Countdown>,
     /// The cell as it is stored, for a server whose versions may repeat. Otherwise empty.
@@ -127,7 +127,7 @@ pub(crate) enum Basis {
 }
 
 impl Seen {
-    /// Returns the answer of an open server.
+    /// Returns a current answer from a server that is not closed.
     pub(crate) fn new(key: Key, now: i64, cells: Vec<Cell>) -> Self {
         Self {
             key,
@@ -177,8 +177,8 @@ pub(crate) struct Change {
     pub(crate) to: To,
     /// How long the server has to keep the cell. `None` means forever.
     pub(crate) keep: Option<Duration>,
-    /// The rest of the lease, for servers that count it ([`Cell::timer`]). `None` if the cell
-    /// is not a lease.
+    /// The lease's remaining time, for servers that count it down ([`Cell::timer`]). `None` if
+    /// the cell is not a lease.
     pub(crate) lease: Option<Duration>,
 }
 
@@ -187,7 +187,7 @@ impl Change {
         matches!(self.to, To::Granted(_))
     }
 
-    /// Returns the cell that this change makes of `old`, as `version` at the time `now`.
+    /// Applies this change to `old`, and returns the new cell with `version` at the time `now`.
     pub(crate) fn apply(&self, old: Option<&Cell>, version: u64, now: i64) -> Option<Cell> {
         let timer = Some(Countdown::default());
         let (text, mark, made_at, renewed_at, timer) = match &self.to {
@@ -210,7 +210,7 @@ impl Change {
     }
 }
 
-/// What becomes of a cell.
+/// The new state of a cell.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum To {
     /// A new lease, in place of an old cell if there is one.
@@ -221,9 +221,8 @@ pub(crate) enum To {
     Renewed(String),
     /// The same cell with this text.
     Rewritten(String),
-    /// A cell with this mark and moment when it was made: the expected one, with a larger
-    /// mark than before, or one that the server has lost, which it only takes back while it
-    /// grants nothing.
+    /// A cell with this mark and creation time. Either it raises the mark of the expected cell,
+    /// or it restores a lost one, which the server accepts only while it is closed.
     Restored(String, u64, i64),
     /// No cell. This wakes the first waiter, and so does [`To::Rewritten`].
     Removed,

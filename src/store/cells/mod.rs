@@ -1,4 +1,4 @@
-//! Locks on servers that keep named texts instead of tables.
+//! Locks on servers that keep named strings instead of tables.
 //!
 //! A key has a cell for each slot, and one for each waiter. A store's own module
 //! implements [`Cells`]: it reads a key's cells, and changes some of them if nobody else
@@ -15,7 +15,7 @@
 //! | `contract.rs` | the interface to a server |
 //! | `record.rs` | the texts in the cells |
 //! | `store.rs` | the operations |
-//! | `quorum.rs` | several servers, most of which have to agree |
+//! | `quorum.rs` | several servers, of which a majority must agree |
 
 mod contract;
 #[cfg(test)]

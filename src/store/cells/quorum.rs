@@ -1,10 +1,10 @@
-//! One store of several independent servers, most of which have to agree.
+//! A store made of several independent servers, of which a majority must agree.
 //!
 //! Each server keeps its own locks by the usual rules, and a lease counts when more than
 //! half of them have granted it. Two holders would need a server that has granted the same
 //! slot to both.
 //!
-//! A lease gets the largest token of all its servers, and is granted once most of them know
+//! A lease gets the largest token of all its servers, and is granted once a majority has stored
 //! it. The next holder needs one of these, so its token is larger.
 
 use std::cmp::Reverse;
@@ -27,8 +27,8 @@ use crate::store::{
 };
 use crate::system::clock;
 
-/// How often clients compete for the same server before they try another one, which has
-/// no lease that its holder could not release.
+/// Number of attempts at one lead server before clients move on to the next, in case this one has
+/// a lease that its holder could not release.
 const ROUNDS: usize = 5;
 
 /// A store of several servers.
@@ -44,7 +44,7 @@ impl<C: Cells> Quorum<C> {
         Self { servers, limit }
     }
 
-    /// Returns how many servers are more than half.
+    /// Returns the size of a majority.
     fn needed(&self) -> usize {
         self.servers.len() / 2 + 1
     }
@@ -169,7 +169,7 @@ impl<C: Cells> Quorum<C> {
         Ok(Acquired::Busy(common(busy.collect(), 1)))
     }
 
-    /// Gives a lease to the servers that lack it, because they were away when it was granted,
+    /// Gives a lease to the servers that lack it, because they were down when it was granted,
     /// or have lost it to a client that the others refused.
     fn spread(&mut self, grant: &Grant, lacking: &[usize]) {
         let mut known = self.servers.iter().filter_map(|server| server.own.clone());

@@ -20,12 +20,12 @@ const LEFTOVER: Duration = Duration::from_secs(24 * 3600);
 /// server's own timer still runs.
 const OVERDUE: i64 = 500;
 
-/// Stands for a token until the server has made the cell, whose mark is the token.
+/// A placeholder token until the server has created the cell, whose mark is the token.
 pub(super) const UNKNOWN: Token = Token(0);
 
 /// The text of a slot's cell, in JSON. Durations are in milliseconds.
 ///
-/// A text that another program wrote is the default: a lease without an end, which an
+/// Text that another program wrote reads as the default: a lease without an end, which an
 /// operator can see and remove.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -107,7 +107,7 @@ impl SlotRecord {
         let until = |term| if term == 0 { 0 } else { after_grant(term) };
         let lasts = |length| cell.renewed_at.saturating_add_unsigned(length);
         let expires_at = match self.lasts.map_or(i64::MAX, lasts) {
-            // What is released must not come back for a reader whose clock is behind.
+            // A released lease must not come back for a reader whose clock is behind.
             end if matches!(phase, Phase::Released | Phase::Done) => end.min(seen.now),
             end if cell.timer.is_some() && end <= seen.now => seen.now.saturating_add(OVERDUE),
             end => end,
@@ -137,7 +137,7 @@ impl SlotRecord {
 }
 
 impl Seen {
-    /// Returns the moment for the rules. The server has one clock for everything.
+    /// Returns the current time for the rules. The server has one clock for everything.
     pub(super) fn moment(&self) -> Now {
         Now {
             clock: self.now,
@@ -145,7 +145,7 @@ impl Seen {
         }
     }
 
-    /// Returns the slots, as the rules know them.
+    /// Returns the slots as rows for the rules.
     pub(super) fn rows(&self) -> Rows {
         let row = |cell: &Cell| match cell.name {
             Name::Slot(slot) => {
@@ -161,7 +161,7 @@ impl Seen {
         rules::holders(&self.rows(), self.moment())
     }
 
-    /// Returns the waiters that still show up, or those that have stopped.
+    /// Returns the cells of either the active waiters or the stale ones.
     pub(super) fn waiter_cells(&self, active: bool) -> impl Iterator<Item = (&Owner, &Cell)> {
         let is_active = |cell: &Cell| self.since(cell.renewed_at) < WAITER_FORGOTTEN;
         self.cells.iter().filter_map(move |cell| match &cell.name {

@@ -15,12 +15,12 @@ use crate::store::{
 };
 use crate::system::clock::{self, Tick};
 
-/// Number of keys in an answer when all are read.
+/// The page size for listing keys.
 const KEYS: u32 = 500;
 /// How often a change is retried because other clients have changed the key.
 const ATTEMPTS: u32 = 20;
-/// How long a waiter sleeps for each one ahead of it. Whoever is ahead may have died, and
-/// would be woken in vain.
+/// How long a waiter sleeps for each one ahead of it. Those may have died, and their wake-up
+/// would be lost.
 const PER_PLACE: Duration = Duration::from_secs(2);
 
 /// A store made of cells.
@@ -77,8 +77,8 @@ impl<C: Cells> CellStore<C> {
         Ok(seen)
     }
 
-    /// Changes a key as `decide` says, which runs again if the key was not as remembered.
-    /// Returns its last answer, and the key afterwards.
+    /// Applies the changes that `decide` returns, and calls it again if the key was not as
+    /// remembered. Returns its last answer, and the key afterwards.
     fn decide<T>(
         &mut self,
         key: &Key,
@@ -130,7 +130,7 @@ impl<C: Cells> CellStore<C> {
             if rows.get(&slot).is_none_or(|old| is_over(old, now)) {
                 let mut new = row.clone();
                 new.expires_at = now.clock.saturating_add_unsigned(to_millis(row.ttl));
-                // A server that grants nothing takes back what it has lost.
+                // A closed server lets a lost lease be restored with its token.
                 if seen.closed.is_zero() {
                     new.grant.token = UNKNOWN;
                 }
@@ -316,7 +316,7 @@ impl<C: Cells> Store for CellStore<C> {
             |(slot, old): (u16, Row)| rows.get(&slot).is_some_and(|new| new.phase == old.phase);
         // To a server, a limit of zero milliseconds may mean forever.
         if before.rows().into_iter().all(stays) && to_millis(limit) > 0 {
-            // A server that can replay changes starts where the caller last looked.
+            // A server that can replay changes starts at the caller's last read.
             seen.revision = before.revision.or(seen.revision);
             self.demote(Basis::Guess);
             self.cells.sleep(&seen, &waiter.id, limit.min(longest))?;

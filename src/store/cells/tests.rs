@@ -266,7 +266,7 @@ fn a_renewal_of_unknown_outcome_can_be_repeated() {
 }
 
 /// A server that comes back empty grants nothing until all that it has granted is over,
-/// and takes living leases back.
+/// and lets holders restore live leases.
 #[test]
 fn a_holder_restores_what_the_server_has_lost() {
     let memory = FakeCells::default();
@@ -313,7 +313,7 @@ fn a_lease_replaces_an_earlier_one_whose_release_was_lost() {
     assert!(matches!(renewed, Ok(Renewed::Lost(_))), "{renewed:?}");
 }
 
-/// Whoever compares clocks can be wrong: they are stepped, and another host's differs.
+/// Comparing clocks is unreliable: they jump, and differ between hosts.
 #[test]
 fn a_clock_ends_no_lease_that_the_server_counts() {
     let memory = FakeCells::default();
@@ -517,7 +517,7 @@ fn what_one_server_may_have_done_is_not_known() {
     ]));
 }
 
-/// The servers have counted differently far.
+/// The servers' token counters differ.
 #[test]
 fn tokens_rise_whichever_servers_have_granted_the_lease() {
     let servers = three();

@@ -1,4 +1,4 @@
-//! The meaning of errors.
+//! Turns the server's errors into store errors with advice.
 
 use std::io;
 use std::io::ErrorKind::{ConnectionReset, InvalidData, UnexpectedEof};
@@ -17,7 +17,7 @@ const PORT: &str = "name the client port (2379), or that of --listen-client-http
 /// How many characters of an unknown reason are quoted.
 const QUOTED: usize = 120;
 
-// Codes of gRPC, which etcd uses behind its gateway.
+// gRPC status codes, which etcd uses behind its gateway.
 const INVALID: i32 = 3;
 const NOT_FOUND: i32 = 5;
 const FORBIDDEN: i32 = 7;
@@ -99,7 +99,7 @@ pub(super) fn at_login(server: &Server, error: &io::Error) -> Failure {
     Failure { error, cause }
 }
 
-/// Returns the text for an answer that no etcd gives.
+/// Returns the message for a response that cannot be from etcd.
 pub(super) fn not_etcd(server: &Server) -> String {
     format!("{server} does not answer like etcd's JSON gateway: {PORT}")
 }

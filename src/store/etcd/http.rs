@@ -1,5 +1,5 @@
-//! Requests and answers. The connection, with its deadline and TLS, is that of all
-//! stores, so the library only writes to memory and reads from it.
+//! HTTP requests and responses. The connection, with its deadline and TLS, comes from
+//! `store/net`, so the library only works on buffers.
 
 use std::io::{self, Read, Write};
 

@@ -91,7 +91,7 @@ pub(super) fn value(mark: u64, made_at: i64, renewed_at: i64, text: &str) -> Str
     format!("{mark} {made_at} {renewed_at} {text}")
 }
 
-/// Reverses [`value`]. What another program wrote is a cell whose text means nothing.
+/// Reverses [`value`]. Another program's value becomes a cell with meaningless text.
 fn cell(name: Name, pair: &KeyValue, timer: Option<Countdown>) -> Cell {
     let value = String::from_utf8_lossy(&pair.value);
     let mut parts = value.splitn(4, ' ');

@@ -172,7 +172,7 @@ fn log_in(dial: &Dial<'_>) -> Result<HttpConnection, Failure> {
         return Err(StoreError::Unreachable(fault::not_etcd(dial.server)).into());
     }
     // From now on a member without a leader refuses at once and ends its watches, which
-    // leaves time for the others. The login does without, so that it waits out an election.
+    // leaves time for the others. The login omits this header, so that it waits out an election.
     let header = ("grpc-metadata-hasleader", Secret::new("true".to_owned()));
     open.headers.push(header);
     open.stream.set_logged_in();

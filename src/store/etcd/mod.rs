@@ -3,11 +3,10 @@
 //! etcd makes several changes at once, or none if a cell is not as expected, and answers
 //! with all cells of the key. [`crate::store::cells`] builds the locks on that.
 //!
-//! A lock has two records. The cell of its slot holds everything about it, and for how
-//! long. Beside it, a key is attached to an etcd lease. While that key exists, the lock is
-//! held, whatever any clock says. When it is gone, the cell and the clock decide. So a
-//! lease that etcd ends too early, as some versions do after a change of leader, frees
-//! nothing.
+//! A lock has two records. The cell of its slot holds all its data, including the lease's length.
+//! Beside it, a key is attached to an etcd lease. While that key exists, the lock is held,
+//! whatever any clock says. When it is gone, the cell and the clock decide. So a lease that etcd
+//! ends too early, as some versions do after a change of leader, frees nothing.
 //!
 //! | file | contents |
 //! |---|---|
@@ -18,7 +17,7 @@
 //! | `keys.rs` | cells as etcd's keys and values |
 //! | `txn.rs` | changes as etcd's transactions |
 //! | `server.rs` | the operations on cells |
-//! | `watch.rs` | what a waiter waits for |
+//! | `watch.rs` | the events that wake a waiter |
 //! | `examine.rs` | the checks of `dblock doctor` |
 //! | `fault.rs` | the meaning of errors |
 

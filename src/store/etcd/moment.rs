@@ -25,7 +25,7 @@ impl ServerClock {
         Some(Self { time, here })
     }
 
-    /// Returns the current time, however this host's time of day has been set since.
+    /// Returns the current time, even if this host's clock has been set since.
     pub(super) fn now(self) -> i64 {
         let passed = to_millis(clock::now() - self.here);
         self.time.saturating_add_unsigned(passed)

@@ -14,13 +14,13 @@ use crate::store::cells::{Basis, Cells, Change, Changed, Countdown, Seen};
 use crate::store::net::{Dialer, Server};
 use crate::store::{Finding, Limits, Result, StoreError, WAITER_FORGOTTEN};
 
-/// Number of etcd's keys in an answer when all are read.
+/// The page size for listing etcd's keys.
 const PAIRS: u32 = 1000;
 
 /// Number of changes in a transaction. etcd allows 128 requests by default.
 const CHANGES: usize = 60;
 
-/// The cells of an etcd.
+/// The cells in an etcd cluster.
 #[derive(Debug)]
 pub(super) struct EtcdCells(Gateway);
 

@@ -1,4 +1,4 @@
-//! What a waiter waits for. Pure.
+//! The events that wake a waiter. Pure.
 //!
 //! The first waiter watches the slots, and each other one only the waiter ahead of it, so
 //! that a release wakes one of them.

@@ -5,7 +5,7 @@ use super::link::Link;
 use crate::store::StoreError;
 use crate::store::net::quote;
 
-/// Where a server shows its locks on rows, on tables, and on everything (FLUSH TABLES WITH READ
+/// The views of a server's row locks, table locks and global lock (FLUSH TABLES WITH READ
 /// LOCK). In the SQL, `b` is the blocking transaction, and `p` its session.
 struct LockViews {
     sessions: &'static str,

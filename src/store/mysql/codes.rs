@@ -1,6 +1,6 @@
 //! What the server's error codes mean, and what to do about them. Pure.
 
-/// What an error says about the statement.
+/// The class of an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Meaning {
     /// Not executed, but a retry may succeed soon.

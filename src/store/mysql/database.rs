@@ -49,7 +49,7 @@ impl Database {
         let is_localhost =
             fields.get(Field::Host) == Some("localhost") && fields.get(Field::Protocol).is_none();
         // Debian's files name a socket even on hosts without a server, and released versions
-        // keep the locks of `localhost` with TLS behind its port.
+        // reach `localhost` over TCP if TLS is required.
         let source = |field| fields.origin(field)?.split(", line ").next();
         let tls_on_socket = !is_localhost || source(Field::Host) == source(Field::Socket);
         let sockets = match fields.get(Field::Socket) {

@@ -82,7 +82,7 @@ impl ServerFacts {
     }
 }
 
-/// The variables to read, separated by blanks.
+/// The variables to read, separated by spaces.
 pub(super) const VARIABLES: &str = "hostname port server_uuid version version_comment \
     innodb_flush_log_at_trx_commit log_bin sync_binlog max_connections \
     rpl_semi_sync_master_timeout rpl_semi_sync_source_timeout \

@@ -1,4 +1,4 @@
-//! What is known about MySQL before there is a connection.
+//! The driver and endpoint for MySQL.
 
 use super::database::{Database, URL};
 use super::store::MysqlStore;

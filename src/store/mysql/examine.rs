@@ -55,7 +55,7 @@ pub(super) fn values(link: &mut Link) -> Result<Values> {
     Ok(read_global(&link.exchange_all(&[variables, counters])?))
 }
 
-/// Selects global variables or status counters. Blanks also separate names.
+/// Selects global variables or status counters. Each item may hold several space-separated names.
 pub(super) fn show_global(kind: &str, names: &[&str]) -> String {
     let names = names.join(" ").replace(' ', "','");
     format!("SHOW GLOBAL {kind} WHERE Variable_name IN ('{names}')")
@@ -116,14 +116,14 @@ fn privileges(link: &mut Link, facts: &mut ServerFacts) -> Result<()> {
                 Some(grant) => ("privileges are missing".to_owned(), Some(grant)),
                 None => (text, None),
             },
-            // The check of the schema says more.
+            // The schema check gives a better message.
             Err(StoreError::Schema(_) | StoreError::Transient(_)) if NEEDED.contains(&table) => {
                 continue;
             }
             Err(StoreError::Schema(text)) => (text, None),
             // On a read-only server, EXPLAIN fails for every account.
             Err(StoreError::ReadOnly(_)) => break,
-            // Somebody locks the tables. A later check finds out who.
+            // The tables are locked. A later check names the session.
             Err(StoreError::Transient(text)) => {
                 facts.hindrance = Some(text);
                 break;

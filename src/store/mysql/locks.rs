@@ -16,9 +16,9 @@ pub(super) const NO_TOKEN: u16 = 1467;
 /// lock, and wait for nothing else. The slot belongs to the owner of the row that remains.
 pub(super) fn take(request: &Request, missing: &Missing) -> [String; 3] {
     let (key, slot) = (SQL.text(request.key.as_str()), request.slot);
-    // Locks the slot's row, and makes an obsolete one if there is none. An INSERT takes
+    // Locks the slot's row, and inserts an obsolete one if there is none. An INSERT takes
     // the exclusive lock at once, where others would deadlock. Its token is the current
-    // time in microseconds, also if the row exists: this raises the server's counter, so
+    // time in microseconds, even if the row exists: this raises the server's counter, so
     // that tokens rise even after a failover that lost commits, TRUNCATE or an old dump.
     let lock = format!(
         "INSERT INTO dblock_lock (lock_key,slot,token,\

@@ -10,9 +10,9 @@
 //! |---|---|
 //! | `store.rs` | the operations: their packets, and the meaning of the answers |
 //! | `locks.rs`, `queue.rs`, `history.rs` | what each table needs beyond `store/sql` |
-//! | `schema.sql`, `schema.rs` | the tables, the check that they exclude, their upgrades |
+//! | `schema.sql`, `schema.rs` | the tables, their validation, their upgrades |
 //! | `row_lock.rs` | a user-level lock beside the lease, for `lock=row` |
-//! | `examine.rs`, `doctor.rs` | queries about the server, and the judgement of the answers |
+//! | `examine.rs`, `doctor.rs` | the queries and checks of `dblock doctor` |
 //! | `sql.rs`, `session.rs`, `packet.rs` | the dialect, settings and packets |
 //! | `database.rs` | the server's address and login |
 //! | `public_key.rs` | the server's key for passwords without TLS |
@@ -21,8 +21,8 @@
 //! | `blockers.rs` | the sessions that block dblock's tables |
 //! | `protocol.rs` | the login and the exchange of packets |
 //!
-//! None of them prints a secret. None sleeps or retries, except to connect to a server
-//! that was too busy to notice.
+//! None of them prints a secret. None sleeps or retries, except when a busy server drops a new
+//! connection.
 
 mod blockers;
 mod codes;

@@ -17,7 +17,7 @@ pub(super) enum ServerKey {
     None,
     /// The one that a server on this host sends: no network lies in between.
     RequestedOnLoopback,
-    /// The one that the server sends, whoever that is.
+    /// The one that the server sends, unverified.
     Requested,
     /// The one that the user has named.
     Known(Arc<PublicKey>),

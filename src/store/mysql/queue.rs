@@ -21,7 +21,7 @@ use crate::store::{Place, StoreError, Turn, WAITER_FORGOTTEN, Waited, net};
 use crate::system::clock::{self, Tick};
 use crate::system::doorbell::Doorbell;
 
-/// A client's knowledge of the queue for its key.
+/// A client's state in the queue for its key.
 #[derive(Debug)]
 pub(super) struct Queue {
     wake: Wake,
@@ -176,7 +176,7 @@ impl Queue {
         let first_polls = self.wake == Wake::FirstPolls;
         let far = view.filter(|at| at.is_far() || (first_polls && at.place.ahead > 0));
         // The waiters ahead may all be far as well, or gone, so whoever finds a slot free
-        // twice takes it. In between, the first one had the time to do so.
+        // twice takes it. In between, the first one had time to do so.
         let is_free = far.is_some_and(|far| far.taken < self.slots.into());
         let is_first = view.is_some_and(|at| at.place.ahead == 0);
         let is_left = is_free && (self.saw_free || is_first);
@@ -211,7 +211,7 @@ impl Queue {
     }
 
     /// Wakes waiters on this host that have reached the front without knowing it. If that
-    /// fails, they come after their pause.
+    /// fails, they check again after their pause.
     fn wake_next(&self, link: &mut Link, key: &Key) {
         if let (Some(front), Wake::Sleeps { .. }) = (self.front, self.wake)
             && let query = format!("{} LIMIT {front}", SQL.waiters(Some(key)))

@@ -21,7 +21,7 @@ use crate::lock::{Grant, Key, Ttl};
 use crate::store::sql::Result;
 use crate::store::{Limits, StoreError};
 
-/// What decides whether a user-level lock excludes all clients of the server.
+/// The variables that determine whether a user-level lock excludes all clients of the server.
 const SETTINGS: [&str; 5] = [
     "read_only",
     "wsrep_on",
@@ -35,7 +35,7 @@ const SETTINGS: [&str; 5] = [
 pub(super) struct RowLock {
     database: Database,
     limits: Limits,
-    /// With the name of the lock.
+    /// The connection that holds the lock, and the lock's name.
     held: Option<(Connection, String)>,
 }
 
@@ -50,7 +50,7 @@ impl RowLock {
 
     /// Locks a slot on the server that accepts writes, within the limit of a new
     /// connection. Returns whether it is locked now. It stays so until [`RowLock::release`],
-    /// until the connection breaks, or until the server has heard nothing for `ttl`.
+    /// until the connection breaks, or until the session has been idle for `ttl`.
     pub(super) fn take(&mut self, key: &Key, slot: u16, ttl: Ttl) -> Result<bool> {
         self.take_within(name(key, slot), ttl, self.limits.connect)
     }
@@ -107,7 +107,7 @@ impl RowLock {
         }
         // Unlocking would wait for a connection that does not answer.
         self.held = None;
-        // The lease decides, so a failure is no loss.
+        // The lease decides, so a failure here does not lose the lock.
         self.take_within(name, ttl, limit).ok();
     }
 

@@ -22,7 +22,7 @@ pub(super) const SCHEMA: &str = include_str!("../../../schema.sql");
 
 /// Returns the statements that also create the account of `user`, who logs in from
 /// `host`, and grant its rights. The account is locked until somebody sets its password,
-/// which belongs in no script. Without a user, that part stays a comment.
+/// which does not belong in a script. Without a user, that part stays a comment.
 pub(super) fn script(database: &str, user: Option<&str>, host: &str) -> String {
     let database = format!("`{}`", database.replace('`', "``"));
     let begin = format!("CREATE DATABASE IF NOT EXISTS {database};\nUSE {database};\n\n");
@@ -67,9 +67,9 @@ static TABLES: LazyLock<Vec<TableSchema>> = LazyLock::new(|| {
 struct TableSchema {
     name: String,
     columns: Vec<Column>,
-    /// The keys and constraints, a line each, without quotes and blanks.
+    /// The keys and constraints, a line each, without quotes and spaces.
     keys: Vec<String>,
-    /// What follows the columns and keys.
+    /// The table options, such as the engine.
     options: String,
 }
 
@@ -77,13 +77,13 @@ struct TableSchema {
 #[derive(Debug)]
 struct Column {
     name: String,
-    /// What follows the name, without the comment.
+    /// The type and attributes, without the comment.
     definition: String,
-    /// The same in capitals.
+    /// The same in upper case.
     capitals: String,
 }
 
-/// How lines that define no column begin.
+/// The first words of lines that define a key or constraint.
 const KEYS: [&str; 6] = [
     "PRIMARY",
     "UNIQUE",
@@ -163,7 +163,7 @@ impl Column {
     }
 
     /// Returns the collation. A server shows it only if it differs from that of the table,
-    /// or from the usual one of the character set, which is not exact.
+    /// or from the character set's default, which does not compare bytewise.
     fn collation<'a>(&'a self, table: &'a TableSchema) -> &'a str {
         let own = self.after("COLLATE ").or(self.after("CHARACTER SET "));
         own.or(table.option("COLLATE=")).unwrap_or_default()
@@ -177,7 +177,7 @@ impl Column {
         !self.has("NOT NULL")
     }
 
-    /// Returns whether a row can do without a value for it.
+    /// Returns whether an INSERT may omit it.
     fn can_be_left_out(&self) -> bool {
         self.is_nullable() || ["DEFAULT", " AS "].iter().any(|word| self.has(word))
     }
@@ -349,7 +349,7 @@ fn check_version(found: &str) -> Result<(), String> {
     }
 }
 
-/// Fails if a table does not guarantee that locks exclude, or would refuse a lease.
+/// Fails if a table does not guarantee mutual exclusion, or would refuse a lease.
 fn check_table(want: &TableSchema, table: &TableSchema) -> Result<(), String> {
     let engine = table.option("ENGINE=").unwrap_or_default();
     if !engine.eq_ignore_ascii_case("InnoDB") {

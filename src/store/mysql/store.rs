@@ -39,7 +39,7 @@ pub(super) struct MysqlStore {
     retention: Option<Duration>,
     /// The history entry of an expired predecessor, until it is recorded.
     predecessor: Option<Entry>,
-    /// Whether the key of the last grant has a schedule that does not know of its end yet.
+    /// Whether the key of the last grant has a schedule in which this run is not yet recorded.
     is_scheduled: bool,
     queue: Queue,
     /// The user-level lock beside the lease, with `lock=row`.
@@ -135,7 +135,7 @@ impl MysqlStore {
         }
         let mut exchange = self.link.exchange(&packet);
 
-        // A failure must not pass for a busy key. The table comes first, because a wrong one
+        // A failure must not be mistaken for a busy key. The table comes first, because a wrong one
         // may also make the attempt fail, and this cause is more useful than the error.
         let has_begun = exchange.get(begin).is_some();
         if let Some(missing) = described.and_then(|it| schema::judge(&exchange, it)) {
@@ -321,7 +321,7 @@ impl Store for MysqlStore {
         if let Some(entry) = entry.filter(|_| released)
             && (self.is_scheduled || entry.every.is_some())
         {
-            // The lease is released, whatever becomes of this.
+            // The lease is released, even if this fails.
             self.change_schedule(&grant.key, |rows, now| schedule::note_end(rows, entry, now))
                 .ok();
         }

@@ -127,9 +127,10 @@ impl Dialer {
         fault::lost(&self.server, error)
     }
 
-    /// Leaves a host, and returns what its error means for the server as a whole. That is
-    /// read-only only if every host is: a silent host may be the writable one, and another may
-    /// be about to take its place. A writable host's error is more useful than a replica's.
+    /// Leaves a host, and returns what its error means for the server as a whole. The server
+    /// counts as read-only only if every host is: a silent host may be the writable one, and
+    /// another may be about to take its place. A writable host's error is more useful than a
+    /// replica's.
     pub(crate) fn fail_over(&mut self, error: StoreError) -> StoreError {
         let (host, count) = (self.host, self.server.site.count());
         self.leave();

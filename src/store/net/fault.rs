@@ -12,7 +12,7 @@ use crate::system::errors;
 /// Longest quotation, in characters.
 const LONGEST: usize = 300;
 
-/// Why there is no connection.
+/// A failed attempt to connect.
 pub(crate) struct Failure {
     pub(crate) error: StoreError,
     pub(crate) cause: FailureKind,
@@ -21,9 +21,9 @@ pub(crate) struct Failure {
 /// Whether another attempt may soon succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FailureKind {
-    /// A server has forgotten the connection. It may keep the next one.
+    /// The server has reset the connection. It may accept the next one.
     Forgotten,
-    /// The server accepts nobody now, usually because of a connection limit.
+    /// The server accepts no clients at the moment, usually because of a connection limit.
     Full,
     /// The server and dblock cannot agree on TLS, or it is a standby. Another host may do.
     Mismatch,

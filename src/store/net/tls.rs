@@ -86,7 +86,7 @@ impl Tls {
         self.is_required() || self.mode == TlsMode::Preferred && matches!(peer, Peer::Address(..))
     }
 
-    /// Returns the client's side of a connection. `on_trial`, it accepts any self-signed
+    /// Returns the client's side of a connection. With `on_trial`, it accepts any self-signed
     /// certificate, which the caller has to verify, and no other connection resumes its session.
     pub(crate) fn client(&self, peer: &Peer, on_trial: bool) -> io::Result<ClientConnection> {
         let mut config = self.config();

@@ -1,5 +1,5 @@
-//! Whom a TLS connection trusts: the authorities in `ssl-ca` alone, or those of
-//! browsers if there is no such file.
+//! Certificate verification. It trusts only the authorities in `ssl-ca`, or those that browsers
+//! trust if there is no such file.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -89,7 +89,7 @@ impl KeyFile {
 
     fn read(path: PathBuf) -> io::Result<Self> {
         let mut text = fs::read(&path)?;
-        // `cat` joins files with their byte order marks, and adds no missing line end.
+        // `cat` joins files with their byte order marks, and adds no missing newline.
         let pem = String::from_utf8_lossy(&as_text(&text))
             .replace('\u{feff}', "")
             .replace("----------BEGIN", "-----\n-----BEGIN");

@@ -17,9 +17,9 @@ pub(crate) const TLS_PARAMETERS: &[Field] =
 /// The URLs of one kind of server.
 pub(crate) struct UrlSyntax {
     pub(crate) form: &'static str,
-    /// The default.
+    /// The default port.
     pub(crate) port: u16,
-    /// What may follow the `?`.
+    /// The supported query parameters.
     pub(crate) parameters: &'static [Field],
 }
 

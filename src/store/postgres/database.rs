@@ -131,7 +131,7 @@ fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
         }
     };
     if authority == Some("system") {
-        // Without one, the built-in authorities count.
+        // Without one, the built-in authorities are used.
         let bundle = BUNDLES.into_iter().find(|path| Path::new(path).exists());
         derive(fields, SslCa, bundle.unwrap_or_default(), SslCa);
     }

@@ -20,7 +20,7 @@ pub(super) struct ServerFacts {
     pub(super) quotas: Vec<Quota>,
     /// The open transactions that hold back vacuum, oldest first.
     pub(super) transactions: Vec<OpenTransaction>,
-    /// The transactions for whose row locks somebody is waiting.
+    /// The transactions whose row locks block other sessions.
     pub(super) blockers: Vec<OpenTransaction>,
     /// The names of the triggers on the lock table.
     pub(super) triggers: Vec<String>,
@@ -38,10 +38,10 @@ pub(super) struct Quota {
     pub(super) limit: u64,
 }
 
-/// Somebody else's open transaction.
+/// Another session's open transaction.
 #[derive(Debug)]
 pub(super) struct OpenTransaction {
-    /// Who it is, as far as the account can see.
+    /// Its session and activity, as far as the account can see.
     pub(super) description: String,
     /// The statement that ends it.
     pub(super) ending: String,

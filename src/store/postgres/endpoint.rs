@@ -1,4 +1,4 @@
-//! What is known about PostgreSQL before there is a connection.
+//! The driver and endpoint for PostgreSQL.
 
 use super::database::Database;
 use super::store::PostgresStore;

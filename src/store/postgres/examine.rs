@@ -14,7 +14,8 @@ const SETTINGS: &str = "SELECT current_setting('server_version') AS version, \
     current_setting('fsync', true)::bool AS fsync, current_setting('server_encoding') AS encoding, \
     current_setting('synchronous_standby_names', true) AS synchronous";
 
-/// Backups and logical subscribers never take over, so they count only if commits may wait for them.
+/// Backups and logical subscribers never take over, so they count only if commits may wait for
+/// them.
 const STANDBYS: &str = "SELECT application_name AS name FROM pg_stat_replication r \
     WHERE application_name<>'pg_basebackup' AND (current_setting('synchronous_standby_names')<>'' \
     OR application_name<>'pg_receivewal' AND NOT EXISTS \
@@ -74,12 +75,12 @@ const LOCKS: &str = "locks AS (SELECT * FROM pg_locks), \
     waits AS (SELECT pid, locktype FROM locks WHERE NOT granted AND pid IN (SELECT pid FROM ours) \
     AND ((to_jsonb(locks)->>'waitstart')::timestamptz>clock_timestamp()-interval '0.2 s') IS NOT TRUE)";
 
-/// Those at the head of a queue for a row.
+/// The sessions at the head of a queue for a row lock.
 const ROW_BLOCKERS: &str = "SELECT unnest(pg_blocking_pids(pid)) FROM waits \
     WHERE locktype='transactionid' INTERSECT SELECT COALESCE(pid, 0) FROM ours \
     EXCEPT SELECT pid FROM locks WHERE NOT granted";
 
-/// Whoever holds or wants a table lock that stops writers, and those that it is waiting for.
+/// The sessions that hold or await a table lock that stops writers, and their own blockers.
 const TABLE_BLOCKERS: &str = "SELECT unnest(COALESCE(pid, 0)||pg_blocking_pids(pid)) FROM ours \
     WHERE locktype='relation' \
     AND mode IN ('ShareLock','ShareRowExclusiveLock','ExclusiveLock','AccessExclusiveLock')";
@@ -146,7 +147,7 @@ fn facts(link: &mut Link) -> Result<ServerFacts> {
     })
 }
 
-/// Reads statistics, which a provider or an administrator may have closed to ordinary accounts.
+/// Reads statistics, which a provider or an administrator may have hidden from ordinary accounts.
 fn visible<T>(link: &mut Link, query: &str, read: fn(&dyn Columns) -> Result<T>) -> Result<Vec<T>> {
     let answer = link.ask_if_possible(query)?;
     answer.map_or(Ok(Vec::new()), |answer| answer.read(read))

@@ -18,7 +18,7 @@ pub(super) enum Fault {
     Sent(ServerError),
     /// A COMMIT succeeded with a warning, as after a cancelled wait for a synchronous standby.
     Unconfirmed(ServerError),
-    /// Why dblock does not go on. The text follows the server's name.
+    /// dblock refuses to continue. The text follows the server's name.
     Unsuitable(String),
 }
 
@@ -28,7 +28,7 @@ impl From<io::Error> for Fault {
     }
 }
 
-/// Tells the errors of the library's parsers from those of the network.
+/// Converts a parse error of the library, which would otherwise look like a network error.
 pub(super) fn invalid(_: io::Error) -> Fault {
     Fault::Invalid
 }

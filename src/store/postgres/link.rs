@@ -90,8 +90,8 @@ impl Link {
         Ok(self.is_pooled != Some(false))
     }
 
-    /// Returns whether an idle connection is in nobody's way. Behind a pool the server's numbers
-    /// do not tell.
+    /// Returns whether the server has room for an idle connection. Behind a pool, the server's
+    /// numbers are irrelevant.
     pub(super) fn has_room(&mut self) -> Result<bool> {
         let limits = self.ask_if_possible(ROOM)?.unwrap_or_default();
         let rooms = limits.read(|row| Ok(net::has_room(row.number("used")?, row.number("most")?)));
@@ -220,7 +220,7 @@ impl Link {
     }
 }
 
-/// What a link shares with its cancellers.
+/// The state that a link shares with its cancellers.
 #[derive(Debug, Default)]
 struct SharedActivity {
     activity: Mutex<Activity>,

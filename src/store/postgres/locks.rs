@@ -1,7 +1,7 @@
 //! The lock table: its statements and rows.
 //!
 //! A slot keeps its row after a release, so that its tokens rise whatever the clock does, and
-//! the table needs little vacuuming. Such a row is *vacant*, and nobody is shown it.
+//! the table needs little vacuuming. Such a row is *vacant*, and is never listed.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::lock::{Claimant, Grant, Key, Now, Request, Revive, Row, SCHEDULE_SLOT
 use crate::store::SWEEP;
 use crate::store::sql::{Assignment, Dialect, Result, Schedules, into, join, read_as, read_now};
 
-/// The least token of a new grant, so that tokens rise even after a failover that lost commits,
+/// The minimum token of a new grant, so that tokens rise even after a failover that lost commits,
 /// TRUNCATE or an old dump.
 const MICROS: &str = "(date_part('epoch',clock_timestamp())*1000000)::bigint";
 
@@ -22,8 +22,9 @@ const IS_VACANT: &str = "(state='released' AND expire_at<=0 AND keep_until<=0)";
 /// How long after its grant a vacant row may be deleted, in milliseconds.
 const KEPT: u64 = 86_400_000;
 
-/// Takes a slot if it is free, `unless` a condition holds. The slot is judged twice: the first
-/// time spares a refused client the row lock and the commit, and the second decides under that lock.
+/// Takes a slot if it is free, `unless` a condition holds. The slot is checked twice: the first
+/// time spares a refused client the row lock and the commit, and the second decides under that
+/// lock.
 pub(super) fn take(request: &Request, unless: &str) -> String {
     let (key, slot) = (SQL.of_keys([&request.key]), request.slot);
     // All times of the lease come from one reading of the clock.

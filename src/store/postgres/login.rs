@@ -43,7 +43,7 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
     if may_be_tls && open.key.is_encrypted && !needs_tls {
         open = Connection::new(dial.open_plain()?, dial);
         match log_in(&mut open, database, dial, false) {
-            // The first error says more, such as that LDAP has refused the password.
+            // The first error is more useful, for example if LDAP has refused the password.
             Err(Fault::Unsuitable(why)) if why == UNPROTECTED => {}
             Err(fault) if fault.code() == REJECTED => {}
             second => result = second,
@@ -58,7 +58,7 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
     Ok(open)
 }
 
-/// The login reports this too, but a pool repeats what it heard before a failover.
+/// The login reports this too, but a pool repeats the value from before a failover.
 fn is_read_only(open: &mut Connection) -> Result<bool, Fault> {
     let mut results = Vec::new();
     open.query("SHOW transaction_read_only", &mut results)?;

@@ -8,9 +8,9 @@
 //! |---|---|
 //! | `store.rs` | the operations: their packets, and the meaning of the answers |
 //! | `locks.rs`, `queue.rs`, `history.rs` | what each table needs beyond `store/sql` |
-//! | `schema.sql`, `schema.rs` | the tables, the check that they exclude, their upgrades |
+//! | `schema.sql`, `schema.rs` | the tables, their validation, their upgrades |
 //! | `session_lock.rs` | an advisory lock beside the lease, for `lock=session` |
-//! | `examine.rs`, `doctor.rs` | queries about the server, and the judgement of the answers |
+//! | `examine.rs`, `doctor.rs` | the queries and checks of `dblock doctor` |
 //! | `sql.rs`, `packet.rs` | the dialect, and transactions with their settings |
 //! | `url.rs`, `database.rs`, `endpoint.rs` | the server's address and account |
 //! | `link.rs`, `fault.rs` | connections, and the meaning of errors |

@@ -62,7 +62,7 @@ impl Packet {
             ("lock_timeout", &format!("'{}'", limit / 2)),
             ("statement_timeout", &format!("'{}'", limit * 9 / 10)),
             ("synchronous_commit", durable),
-            // Only a warning tells that no standby has confirmed a commit.
+            // Only a warning reveals that no standby has confirmed a commit.
             ("client_min_messages", "'warning'"),
             // A policy then causes an error instead of hiding a holder.
             ("row_security", "'off'"),
@@ -110,7 +110,7 @@ impl Packet {
     }
 }
 
-/// Where the results of a packet end.
+/// How far the server got with a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Progress {
     Complete,

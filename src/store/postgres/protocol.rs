@@ -17,7 +17,7 @@ use crate::system::clock;
 
 /// Longest message in bytes. The text of another protocol reads as a far longer one.
 const LONGEST: usize = 8 << 20;
-/// The time limit for what should need no waiting.
+/// The time limit for I/O that should not block.
 const MOMENT: Duration = Duration::from_millis(100);
 /// The OID of the type.
 const BOOLEAN: u32 = 16;
@@ -221,7 +221,7 @@ impl AsMut<Stream> for Connection {
     }
 }
 
-/// Says goodbye, or the server would log a broken connection.
+/// Sends Terminate, or the server would log a broken connection.
 impl Drop for Connection {
     fn drop(&mut self) {
         if self.is_ready {

@@ -4,8 +4,8 @@
 //! release before it looks for waiters. So either the waiter sees the free key, or it is notified.
 //! Behind a pool, a notification would reach another client, and waiters poll.
 //!
-//! A waiter is passed over while the session that listened for it is gone, or after it has left
-//! a free slot alone. It keeps its place in case it returns.
+//! A waiter is passed over while the session that listened for it is gone, or after it has failed
+//! to take a free slot. It keeps its place in case it returns.
 
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ const CONNECTED_TO_POOL: u64 = 8;
 /// The columns of a statement that wakes the waiters that it finds, and names them for [`ring()`].
 const NOTIFY: &str = "waiter_id, pg_notify('dblock_'||waiter_id,'')";
 
-/// A client's knowledge of the queue for its key.
+/// A client's state in the queue for its key.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     /// Whether waiters keep an order: as configured, and only if the account may use their table.
@@ -49,11 +49,11 @@ pub(super) struct Queue {
     is_out_of_turn: bool,
     /// A free slot that nobody has taken, and since when.
     opening: Option<(Opening, Tick)>,
-    /// The opening that the caller has been told of. It may want another slot.
+    /// The opening last reported to the caller, who may want another slot.
     offered: Option<Opening>,
 }
 
-/// Tells one chance of a grant from the next.
+/// A chance of a grant. Its fields distinguish it from the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Opening {
     /// The key's latest token.
@@ -84,7 +84,7 @@ impl QueueView {
         (free > 0).then_some(Opening { token, free, ahead })
     }
 
-    /// Returns the time until the next look. Even a waiter that listens has to look, because
+    /// Returns the time until the next check. Even a waiter that listens has to poll, because
     /// nobody announces an expiry, a row deleted by hand, or the death of those ahead.
     fn pause(&self, listens: bool) -> Duration {
         let ahead = self.place.ahead;
@@ -97,12 +97,12 @@ impl QueueView {
     }
 }
 
-/// What a waiter does about what it sees.
+/// A waiter's next action.
 #[derive(Debug, PartialEq, Eq)]
 enum WaitStep {
     Sleep,
     Try,
-    /// Pass those ahead, who have left a slot free for so long.
+    /// Overtake the waiters ahead, who have left a slot free for this long.
     Pass(Duration),
 }
 
@@ -146,7 +146,7 @@ impl Queue {
     ) -> Result<Waited> {
         self.is_out_of_turn = false;
         match self.wait_in_line(link, waiter, limit) {
-            // An account without the right waits unseen.
+            // An account without the privilege waits unseen.
             Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
                 self.shown_as = None;
                 let (turn, place) = (Turn::NoQueue, None);
@@ -195,8 +195,8 @@ impl Queue {
                 link.part();
                 return answer(Turn::Far);
             }
-            // A caller that does not know its place yet waits until the lease expires, which is
-            // the moment for the first one alone.
+            // A caller that does not know its place yet waits until the lease expires, when only
+            // the first waiter should try.
             let returns_early = is_new && ahead > 0;
             let end = begun + if returns_early { limit / 2 } else { limit };
             let left = end - clock::now();
@@ -275,7 +275,7 @@ fn is_ahead_of(waiter: &Owner) -> String {
     format!("place<(SELECT place FROM dblock.waiter WHERE waiter_id={id})")
 }
 
-/// Marks the waiters ahead that have not looked for `idle`. Returns whether there were any.
+/// Marks the waiters ahead that have been inactive for `idle`. Returns whether there were any.
 fn pass(link: &mut Link, waiter: &Waiter, idle: Duration) -> Result<bool> {
     let mut packet = Packet::default();
     begin_chores(&mut packet);
@@ -292,7 +292,8 @@ fn pass(link: &mut Link, waiter: &Waiter, idle: Duration) -> Result<bool> {
     Ok(exchange.answer(passed)?.affected > 0)
 }
 
-/// Commits what a packet has so far, and then wakes the first waiters. The result is for [`ring()`].
+/// Commits what a packet has so far, and then wakes the first waiters. The result is for
+/// [`ring()`].
 pub(super) fn wake(key: &Key, count: u8, packet: &mut Packet) -> Handle {
     begin_chores(packet);
     packet.push(format!(
@@ -302,7 +303,7 @@ pub(super) fn wake(key: &Key, count: u8, packet: &mut Packet) -> Handle {
 }
 
 /// Wakes those of the notified waiters that are on this host and have no connection. If that
-/// fails, they come after their pause.
+/// fails, they check again after their pause.
 pub(super) fn ring(woken: Option<&StatementResult>) {
     if let Some(Ok(ids)) = woken.map(|woken| woken.read(|row| row.text("waiter_id")))
         && !ids.is_empty()

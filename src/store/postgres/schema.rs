@@ -29,7 +29,7 @@ const KEYS: [(&str, &str); 2] = [
 static STATEMENTS: LazyLock<Vec<String>> = LazyLock::new(|| statements(SCHEMA));
 
 /// Returns a script for psql that creates the database, the tables, and the account of `user`
-/// with its rights. A new account has no password, which belongs in no script.
+/// with its rights. A new account has no password, because that does not belong in a script.
 pub(super) fn script(database: &str, user: Option<&str>) -> String {
     let create = |statement: String, catalog: &str, name: &str| {
         let (statement, name) = (SQL.text(&statement), SQL.text(name));
@@ -122,7 +122,7 @@ fn is(row: &ResultRow, column: &str) -> bool {
     row.get(column) == Some("1")
 }
 
-/// Returns the queries for [`judge`]. They lock no table of dblock's and need no right. They
+/// Returns the queries for [`judge`]. They lock no table of dblock's and need no privilege. They
 /// avoid joins, which take a new session longer to plan than the whole attempt.
 pub(super) fn describe() -> [String; 3] {
     let class = "FROM pg_class WHERE relname='lock' AND relnamespace=to_regnamespace('dblock')";
@@ -143,7 +143,7 @@ pub(super) fn describe() -> [String; 3] {
     ]
 }
 
-/// Fails if the lock table does not guarantee that locks exclude, or would refuse a lease.
+/// Fails if the lock table does not guarantee mutual exclusion, or would refuse a lease.
 pub(super) fn judge([table, columns, keys]: [&StatementResult; 3]) -> Result<()> {
     let refuse = |text| Err(StoreError::Schema(text));
     let Some(table) = table.rows.first() else {
@@ -229,7 +229,7 @@ fn check(link: &mut Link) -> Result<()> {
     judge([&answers[0], &answers[1], &answers[2]])
 }
 
-/// What a database lacks, each with its name and the statement that adds it.
+/// The missing objects and columns, each with its name and the statement that adds it.
 struct Missing {
     objects: Vec<(String, String)>,
     columns: Vec<(String, String)>,

@@ -32,10 +32,10 @@ pub(super) struct PostgresStore {
     retention: Option<Duration>,
     /// The history entry of an expired predecessor, until it is recorded.
     predecessor: Option<Entry>,
-    /// Whether the key of the last grant has a schedule that does not know of its end yet.
+    /// Whether the key of the last grant has a schedule in which this run is not yet recorded.
     is_scheduled: bool,
     queue: Queue,
-    /// With `lock=session`, the server process that a renewal knows to have the lock.
+    /// With `lock=session`, the server process that held the advisory lock at the last renewal.
     locked_by: Option<(i32, Ttl)>,
 }
 
@@ -207,7 +207,7 @@ impl Store for PostgresStore {
         let extended = exchange.answer(renewal)?.affected > 0;
         let session = exchange.process.map(|process| (process, ttl));
         if self.link.database.locks_session && extended && self.locked_by != session {
-            // The lease decides, so a refusal is no loss.
+            // The lease decides, so a refusal here does not lose the lock.
             let taken = session_lock::take(&mut self.link, key, grant.slot, ttl);
             self.locked_by = session.filter(|_| matches!(taken, Ok(true)));
         }
@@ -222,7 +222,7 @@ impl Store for PostgresStore {
         let entries = Vec::from_iter(entries.filter(|_| self.has_history).map(history::record));
         let was_held = self.end_lease(grant, end, &entries)?;
         self.predecessor = None;
-        // The lease is released, whatever becomes of the rest.
+        // The lease is released, even if the rest fails.
         if let Some(entry) = entry {
             if was_held && (self.is_scheduled || entry.every.is_some()) {
                 let rule = |rows: &mut _, now| schedule::note_end(rows, entry, now);
@@ -347,7 +347,7 @@ impl Store for PostgresStore {
     fn skip(&mut self, skip: &Skip) -> Result<()> {
         if self.has_history {
             let mut packet = Packet::default();
-            // A crowd at the full minute would queue for this row, one disk flush each.
+            // Many jobs that start on the minute would queue for this row, one disk flush each.
             packet.push(UNFLUSHED);
             let counted = packet.push(SQL.count_skip(skip));
             if let Some(keep) = sql::turn_to_trim(self.retention) {

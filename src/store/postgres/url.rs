@@ -58,7 +58,7 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
     own.retain(|(_, text)| !text.is_empty());
     own.iter()
         .try_for_each(|(_, text)| Secret::rule_out(text))?;
-    // The common parser only checks the hosts, and knows no port without one.
+    // The common parser only checks the hosts, and rejects a port without a host.
     let stand_in = if hosts.starts_with(':') { "h" } else { "" };
     let common = format!("//{login}@{stand_in}{hosts}/{path}?{}", others.join("&"));
     let mut fields = URL.read(&common).map_err(|error| error.to_string())?;

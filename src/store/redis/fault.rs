@@ -1,4 +1,4 @@
-//! The meaning of errors.
+//! Turns the server's errors into store errors with advice.
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind};

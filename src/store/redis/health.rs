@@ -75,7 +75,7 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
     findings
 }
 
-/// A primary and the replicas that confirm have to be most of the servers.
+/// A primary and the replicas that confirm have to be a majority.
 fn replication(asked: u32, info: &str) -> Finding {
     if entry(info, "role") == Some("slave") {
         let remedy = "name the primary in the URL";

@@ -58,7 +58,7 @@ pub(super) fn log_in(
     };
     // First, because a Sentinel also refuses the password and the database.
     health::admit(dial, &info).map_err(failed)?;
-    // A server that answers INFO needs no password, whatever it says of a name taken for one.
+    // A server that answers INFO needs no password, even if it rejects a user name sent as one.
     let is_name = server.user.is_some() && server.password.is_none() && !info.is_empty();
     for answer in answers.iter().skip(is_name.into()) {
         if let Value::ServerError(error) = answer {

@@ -28,7 +28,7 @@ const CONFIRMED: Duration = Duration::from_millis(500);
 /// The cells of a key as the scripts return them, by name.
 type Hash = BTreeMap<String, Vec<u8>>;
 
-/// The cells of a Redis.
+/// The cells in a Redis server.
 #[derive(Debug)]
 pub(super) struct RedisCells {
     dialer: Dialer,

@@ -176,7 +176,7 @@ impl Dialect {
         ]
     }
 
-    /// Returns the columns that say who has which slot, beginning with key and slot.
+    /// Returns the columns that identify a slot and its holder, beginning with key and slot.
     pub(crate) fn holder_columns(
         &self,
         (key, slot): (&Key, u16),

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use crate::lock::{Grant, Key, Owner, SCHEDULE_SLOT, to_millis};
 
-/// How a database spells what is not portable.
+/// A database's syntax for the parts of SQL that are not portable.
 #[derive(Debug)]
 pub(crate) struct Dialect {
-    /// What the name of each table begins with.
+    /// The prefix of table names.
     pub prefix: &'static str,
     /// The time of day in milliseconds since 1970 UTC, constant within a statement.
     pub now: &'static str,

@@ -1,4 +1,4 @@
-//! What the stores share whose server decides about leases.
+//! Code shared by MySQL and PostgreSQL, where the server decides about leases.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -135,8 +135,8 @@ pub(crate) fn renewed(
 /// The remaining time reported for an expired lease whose slot is still locked.
 const OVERDUE: Duration = Duration::from_millis(500);
 
-/// Returns the rows of a key to somebody who cannot lock a slot: by the server's
-/// clock, its lease may have expired.
+/// Shows a slot as held to a client that failed to lock it, even if its lease has expired by the
+/// server's clock.
 pub(crate) fn still_held(mut rows: Vec<Holder>, slot: u16) -> Vec<Holder> {
     let expired = |row: &&mut Holder| row.grant.slot == slot && row.state == State::Expired;
     if let Some(row) = rows.iter_mut().find(expired) {

@@ -96,7 +96,7 @@ pub(crate) trait Tables {
         let mut incomplete = Vec::new();
         for (key, past) in &mut found {
             let entries = || past.entries.iter();
-            // A search would read the whole past of a key that is only ever held by hand.
+            // A search would read the whole history of a key that is only ever held by hand.
             let is_job = entries().any(|entry| entry.ending != Ending::Released);
             if is_job && entries().len() == per_key as usize && !entries().all(Entry::succeeded) {
                 incomplete.push(key.clone());
@@ -126,8 +126,8 @@ pub(crate) trait Tables {
     }
 
     /// Deletes what [`Dialect::oldest`] found after `latest` was recorded, except the entry
-    /// that may be the key's last success. It uses the primary key, so that no gap is locked
-    /// in which others record.
+    /// that may be the key's last success. It uses the primary key, so that it locks no gap that
+    /// others insert into.
     fn trim(&mut self, mut old: Vec<Entry>, latest: &Entry) -> Result<()> {
         let table = Self::SQL.table("history");
         old.retain(|entry| entry.grant != latest.grant);
@@ -164,7 +164,7 @@ pub(crate) trait Tables {
     }
 }
 
-/// Returns the parts of a query that an index has in the order of time: each key, or all.
+/// Returns the parts of a query that an index keeps in time order: each key, or all.
 fn lanes(query: &Query) -> impl Iterator<Item = &[Key]> {
     let all = query.keys.is_empty().then_some(&query.keys[..]);
     query.keys.iter().map(slice::from_ref).chain(all)

@@ -111,11 +111,11 @@ impl Transaction<'_> {
         Ok((row.after_reboot(self.now()), boot_id))
     }
 
-    /// Returns whether a row with another boot id is still of this boot, because a
+    /// Returns whether a row with another boot id still belongs to this boot, because a
     /// container may have a boot id of its own.
     ///
-    /// It is if a living process has marked the grant. A lease held by hand has no
-    /// process: it is of this boot if its age by the time of day equals its age by
+    /// It does if a live process has marked the grant. A lease held by hand has no
+    /// process: it belongs to this boot if its age by the time of day equals its age by
     /// the boot-time clock.
     fn is_of_this_boot(&self, row: &Row) -> bool {
         let since_boot = self.clock.saturating_sub(row.granted_at);
@@ -234,7 +234,7 @@ mod tests {
         };
         assert!(acquire("a", None), "the first token of a boot");
         assert!(!acquire("b", None));
-        // A lease is none of it, but its success may be.
+        // A lease need not reach the disk, but its success may have to.
         assert!(!acquire("c", Some(Duration::from_secs(3600))));
         assert!(lasts(&path, |file| file.apply(&key("c"), |rows, now| {
             let grant = rows[&0].grant.clone();

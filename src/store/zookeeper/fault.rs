@@ -1,4 +1,4 @@
-//! The meaning of errors.
+//! Turns the server's errors into store errors with advice.
 
 use std::io;
 use std::time::Duration;

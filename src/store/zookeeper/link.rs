@@ -97,8 +97,8 @@ impl ZkSession {
         Ok((open, welcome))
     }
 
-    /// Sends requests on the existing connection, and returns an answer to each. The only errors
-    /// among them are those of nodes that are not as expected.
+    /// Sends requests on the existing connection, and returns an answer to each. An error code in
+    /// an answer only means that a node was not as expected.
     pub(super) fn send(
         &mut self,
         dialer: &mut Dialer,
@@ -181,7 +181,7 @@ impl ZkConnection {
         Ok(())
     }
 
-    /// Returns the next packet. A part of it is kept if time is up.
+    /// Returns the next packet. A partial packet survives a timeout.
     fn packet(&mut self) -> io::Result<Vec<u8>> {
         loop {
             if let Some(packet) = wire::take_packet(&mut self.read).map_err(|()| invalid())? {

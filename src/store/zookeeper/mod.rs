@@ -1,9 +1,8 @@
 //! Locks in ZooKeeper.
 //!
 //! A cell is a node. The lease in it is an ephemeral child of that node, which ZooKeeper
-//! deletes when the session of its holder ends. The leader counts the time of a session
-//! without any time of day, so that no step of a clock ends a lease. When the child is
-//! gone, the times in the cell decide.
+//! deletes when the session of its holder ends. The leader times sessions without the time of
+//! day, so that no clock jump ends a lease. When the child is gone, the times in the cell decide.
 //!
 //! ```text
 //! /dblock/1f                       one of 64 nodes, chosen by the hash of a key
@@ -14,7 +13,7 @@
 //!
 //! Each change is one transaction, which also changes the node above the cells and expects
 //! the version of it that was read before. These nodes are never deleted, so that no version
-//! comes twice.
+//! repeats.
 //!
 //! | file | contents |
 //! |---|---|

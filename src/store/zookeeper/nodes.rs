@@ -24,7 +24,7 @@ const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'=')
     .remove(b',');
 
-/// Returns the path of the node whose version tells whether a key has changed.
+/// Returns the path of the node whose version shows whether a key has changed.
 pub(super) fn group(root: &str, key: &Key) -> String {
     let number = crc32fast::hash(key.as_str().as_bytes()) % GROUPS;
     format!("{root}{BASE}/{number:02x}")
@@ -50,7 +50,7 @@ pub(super) fn parse(node: &str) -> Option<(Key, Name)> {
 }
 
 /// Reads the cell in a node: when it was made, when it was renewed, and its text. `-` stands for
-/// the time of the write, which only the server knows. What another program wrote is all text.
+/// the time of the write, which only the server knows. Another program's data is read as text only.
 pub(super) fn cell(name: Name, node: &str, stat: &NodeStat) -> Cell {
     let time = |time: &str, own| match time {
         "-" => Some(own),

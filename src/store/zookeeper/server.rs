@@ -25,7 +25,7 @@ const CLOCK_KEPT: Duration = Duration::from_secs(60);
 /// The paths and names of cells, by key.
 type NodesByKey = BTreeMap<Key, Vec<(String, Name)>>;
 
-/// The cells of a ZooKeeper.
+/// The cells in a ZooKeeper ensemble.
 #[derive(Debug)]
 pub(super) struct ZooKeeperCells {
     dialer: Dialer,
@@ -170,7 +170,7 @@ impl ZooKeeperCells {
     /// Reads a key. Its revision is the version of its group, if that exists.
     fn read(&mut self, key: &Key) -> Result<Seen> {
         let group = nodes::group(&self.root, key);
-        // The version first: a change after it is noticed.
+        // Read the version first, so that any later change is detected.
         let requests = [Op::Sync, Op::Get, Op::Children].map(|op| op(group.clone()));
         let replies = self.ask(&requests)?;
         let (mut revision, mut nodes) = (None, None);
@@ -246,7 +246,7 @@ impl Cells for ZooKeeperCells {
     fn change(&mut self, seen: &Seen, changes: &[Change]) -> Result<Changed> {
         let path = |change: &Change| nodes::path(&self.root, &seen.key, &change.name);
         let paths: Vec<String> = changes.iter().map(path).collect();
-        // This server is never closed, so it takes no lost lease back.
+        // This server is never closed, so it never restores a lost lease.
         let restores = changes.iter().any(|one| matches!(one.to, To::Restored(..)));
         self.within(&paths, changes.iter().filter_map(lease).max(), |cells| {
             cells.session.connect(&mut cells.dialer, &cells.root)?;

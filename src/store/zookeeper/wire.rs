@@ -53,7 +53,7 @@ pub(super) struct NodeStat {
     /// The transactions that created and last changed it.
     pub(super) created: i64,
     pub(super) changed: i64,
-    /// When these were, by the leader's time of day in milliseconds.
+    /// Their times, by the leader's time of day in milliseconds.
     pub(super) created_at: i64,
     pub(super) changed_at: i64,
     /// Number of changes.
@@ -183,7 +183,7 @@ pub(super) fn take_packet(read: &mut Vec<u8>) -> Result<Option<Vec<u8>>, ()> {
     Ok(is_complete.then(|| read.drain(..4 + length).skip(4).collect()))
 }
 
-/// What is left to read of a packet.
+/// The unread part of a packet.
 struct Decoder<'a>(&'a [u8]);
 
 impl<'a> Decoder<'a> {
