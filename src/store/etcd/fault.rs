@@ -154,7 +154,7 @@ pub(super) fn refused(server: &Server, refusal: &GatewayError) -> StoreError {
             transient("is full: compact and defragment it, then run 'etcdctl alarm disarm'")
         }
         _ if says("no leader") => {
-            transient("has no leader: more than half of the cluster's members must run")
+            transient("has no leader: more than half of the cluster's members must be up")
         }
         EXHAUSTED | NOT_FOUND | NOT_READY => Transient(trouble(server, refusal)),
         INVALID => Denied(trouble(server, refusal)),

@@ -85,7 +85,7 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
         3098 => schema,               // the table does not suit Group Replication
 
         1021 | 1114 => Unknown.with("free some space on the server's disk"),
-        1047 => Unknown.with("the node is not in step with its cluster: list all nodes in the URL"),
+        1047 => Unknown.with("the node is not in sync with its cluster: list all nodes in the URL"),
         1053 => Unknown.with("try again when it is back"),
         // Such as a killed statement (1317, 1927, 1969, 3024), a failed commit (1180), and a
         // proxy's own errors (9001).

@@ -191,7 +191,7 @@ pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
                  certificate, or let it offer ECDHE with AES-GCM",
             ),
             other => passing(&format!(
-                "it broke off with TLS alert {}; see the server's log",
+                "it aborted with TLS alert {}; see the server's log",
                 u8::from(*other)
             )),
         },
@@ -239,7 +239,7 @@ fn flaw(why: &CertificateError) -> String {
             "is older than X.509 version 3, and no authority in ssl-ca has signed it with SHA-2; \
              add its direct issuer, or get a new one"
         }
-        _ if is("CaUsedAsEndEntity") => return replace("is that of an authority (CA:TRUE)"),
+        _ if is("CaUsedAsEndEntity") => return replace("belongs to an authority (CA:TRUE)"),
         _ if is("EndEntityUsedAsCa") => return replace("has an issuer that is no authority"),
         _ if is("SignatureAlgorithm") => return replace("has an unsupported kind of signature"),
         _ if is("CriticalExtension") => return replace("has an unknown critical extension"),

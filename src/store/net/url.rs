@@ -190,7 +190,7 @@ impl Host {
         match decode(name)? {
             name if name.is_empty() => Err("a host name is missing".into()),
             name if name.contains(|c: char| c.is_whitespace() || c.is_control()) => {
-                Err("a host name must not contain blanks".into())
+                Err("a host name must not contain spaces".into())
             }
             name => Ok(Self { name, port }),
         }

@@ -67,7 +67,7 @@ impl Connection {
         let mut answer = [0];
         self.stream.read_exact(&mut answer)?;
         let tls = &dial.server.tls;
-        let refusal = "it accepts no connection now; see its log";
+        let refusal = "it is not accepting connections; see its log";
         match &answer {
             b"S" => self.stream.set_tls(tls.client(&dial.peer, false)?),
             b"N" => {}
@@ -83,7 +83,7 @@ impl Connection {
         encode: impl FnOnce(&mut BytesMut) -> io::Result<()>,
     ) -> Result<(), Fault> {
         let mut output = BytesMut::new();
-        let why = "accepts no text with a NUL character; remove it";
+        let why = "does not accept text with a NUL character; remove it";
         encode(&mut output).map_err(|_| Fault::Unsuitable(why.into()))?;
         self.is_ready = false;
         self.stream.write_all(&output)?;

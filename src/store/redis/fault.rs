@@ -35,7 +35,7 @@ const MEANINGS: &[KnownRefusal] = &[
     ("MISCONF", Transient, "cannot save its data, and refuses all writes: check its disk"),
     ("NOREPLICAS", Transient, "has fewer replicas than its min-replicas-to-write: start them"),
     ("LOADING", Transient, "is loading its data: try again later"),
-    ("BUSY", Transient, "is busy with a long script: wait, or end that with SCRIPT KILL"),
+    ("BUSY", Transient, "is busy with a long script: wait, or stop it with SCRIPT KILL"),
     ("max number of clients", Transient, "has no connection left: raise its maxclients"),
 ];
 
@@ -68,7 +68,7 @@ pub(super) fn unanswered(server: &Server, error: &io::Error) -> StoreError {
     match (net::at_login(server, error), error.kind()) {
         (lasting @ Denied(_), _) => lasting,
         (_, ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) => {
-            Unreachable(format!("{server} does not answer like a Redis: {advice}"))
+            Unreachable(format!("{server} does not answer like Redis: {advice}"))
         }
         // A Redis without TLS waits for the end of the line.
         (error, _) if server.tls.is_required() => Unreachable(format!("{error}; {advice}")),

@@ -68,7 +68,7 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
         ) => {
             let why = match file::paused_writer(path) {
                 Some(pid) => {
-                    format!("process {pid} was paused while it used the file; continue or end it")
+                    format!("process {pid} was paused while it used the file; resume or kill it")
                 }
                 None => "another process keeps it locked; lslocks shows which".to_owned(),
             };
@@ -112,7 +112,7 @@ pub(super) fn fault(path: &Path, error: &Error) -> StoreError {
         // Nothing but SQLite's own words can help with an unforeseen error.
         _ => unavailable(
             path,
-            &format!("SQLite says \"{text}\"; run 'dblock doctor'"),
+            &format!("SQLite reports \"{text}\"; run 'dblock doctor'"),
         ),
     }
 }

@@ -38,10 +38,10 @@ pub(super) fn check(server: &Server, root: &str, code: i32) -> Result<(), StoreE
              scheme digest (enforce.auth.schemes); dblock has no SASL"
         )),
         BAD_ARGUMENTS | EPHEMERAL_PARENT => Denied(it(
-            "allows no nodes below the path in the URL: choose another path",
+            "does not allow nodes below the path in the URL: choose another path",
         )),
         LOCAL_SESSION => Denied(it(
-            "allows its sessions no ephemeral nodes: set localSessionsUpgradingEnabled=true",
+            "does not let sessions create ephemeral nodes: set localSessionsUpgradingEnabled=true",
         )),
         QUOTA => Transient(format!(
             "{server} has reached the quota for {root}/dblock: run 'dblock gc', or raise it with \
@@ -50,7 +50,7 @@ pub(super) fn check(server: &Server, root: &str, code: i32) -> Result<(), StoreE
         SESSION_EXPIRED | SESSION_MOVED => Transient(it("has ended the session: try again")),
         THROTTLED => Transient(it("has too many requests: try again, or lower its load")),
         CONNECTION_LOSS | TIMEOUT => Unavailable(it(
-            "got no answer from its ensemble: more than half of the servers must run",
+            "got no answer from its ensemble: more than half of the servers must be up",
         )),
         _ => Unavailable(format!(
             "{server} refuses a request: look for the error {code} in its log"
