@@ -84,13 +84,8 @@ impl<A: Access> Store for MemoryStore<A> {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        self.0.lock().apply(&grant.key, |rows, now| {
-            let released = rules::release(rows, grant, end, now);
-            if let Some(entry) = entry.filter(|_| released == Released::Released) {
-                schedule::note_end(rows, entry, now);
-            }
-            released
-        })
+        let release = |rows: &mut Rows, now| schedule::release(rows, grant, end, entry, now);
+        self.0.lock().apply(&grant.key, release)
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {

@@ -254,13 +254,8 @@ impl<C: Cells> Store for CellStore<C> {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let released = self.begin().apply(&grant.key, |rows, now| {
-            let released = rules::release(rows, grant, end, now);
-            if let Some(entry) = entry.filter(|_| released == Released::Released) {
-                schedule::note_end(rows, entry, now);
-            }
-            released
-        })?;
+        let release = |rows: &mut Rows, now| schedule::release(rows, grant, end, entry, now);
+        let released = self.begin().apply(&grant.key, release)?;
         self.own.take_if(|own| own.grant == *grant);
         Ok(released)
     }

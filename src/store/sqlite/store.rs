@@ -198,13 +198,8 @@ impl Store for SqliteStore {
             if let Some(entry) = entry.filter(|_| history) {
                 tx.record_release(entry, retention)?;
             }
-            tx.apply(&grant.key, |rows, now| {
-                let released = rules::release(rows, grant, end, now);
-                if let Some(entry) = entry.filter(|_| released == Released::Released) {
-                    schedule::note_end(rows, entry, now);
-                }
-                released
-            })
+            let rule = |rows: &mut _, now| schedule::release(rows, grant, end, entry, now);
+            tx.apply(&grant.key, rule)
         })
     }
 
