@@ -13,7 +13,7 @@ local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 
 -- Can the data be older or smaller than what was confirmed? It can if the server is not the one
--- that the data remembers. Nothing tells since when, so the settle time begins now.
+-- that the data remembers. The time of the loss is unknown, so the settle time begins now.
 local closed = 0
 if settle > 0 then
   local info = redis.call('INFO', 'server') .. redis.call('INFO', 'stats') .. redis.call('INFO', 'replication')
@@ -21,7 +21,7 @@ if settle > 0 then
   local identity = {run = told('run_id'), data = told('master_replid') .. ' ' .. told('evicted_keys') .. ' ' .. ARGV[3]}
   -- A replica that joins may just have confirmed the leases of another primary.
   if ARGV[4] ~= '0' then identity.joined = told('sync_full') .. ' ' .. told('sync_partial_ok') end
-  -- Version 0.1 knows only `run` and `open`. What it has not noted is no difference.
+  -- Version 0.1 knows only `run` and `open`. A missing field is not a difference.
   local times = redis.call('HMGET', server, 'since', 'open')
   local since = math.min(now, tonumber(times[1]) or (tonumber(times[2]) or math.huge) - settle)
   local news = {}
@@ -57,7 +57,7 @@ for i = 5, #ARGV, 7 do
 end
 if #ARGV == 4 then return answer(1) end
 
--- A full server refuses a script only if its first write needs memory. Just grants are to fail.
+-- A full server refuses a script only if its first write needs memory. Only grants should fail.
 if not grants then redis.call('PERSIST', server) end
 local next = math.max(time[1] * 1000000 + time[2], (tonumber(redis.call('HGET', server, 'last')) or 0) + 1)
 local keep = redis.call('PTTL', cells)

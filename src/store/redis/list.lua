@@ -6,7 +6,7 @@ local time = redis.call('TIME')
 local found = {}
 for _, key in ipairs(redis.call('ZRANGEBYLEX', KEYS[1], ARGV[1], '+', 'LIMIT', 0, ARGV[2])) do
   local cells = redis.call('HGETALL', 'dblock:cells:' .. key)
-  -- The server has deleted cells that had no meaning any more.
+  -- The server has deleted obsolete cells.
   if #cells == 0 then redis.pcall('ZREM', KEYS[1], key) end
   table.insert(found, key)
   table.insert(found, cells)
