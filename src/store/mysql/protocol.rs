@@ -84,7 +84,7 @@ impl Packets {
         let (tls, peer) = (&dial.server.tls, &dial.peer);
         packets.is_trial = tls.allows_trial
             && dial.server.password().is_some_and(|text| !text.is_empty())
-            && server_proof::is_offered(&greeting);
+            && server_proof::is_offered(&greeting.server_version_str());
         if offered.contains(CapabilityFlags::CLIENT_SSL) && tls.is_wanted(peer) {
             let client = tls.client(peer, packets.is_trial);
             packets = packets.encrypt(client.map_err(stream_error)?)?;

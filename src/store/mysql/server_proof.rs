@@ -2,16 +2,15 @@
 //! hash of it and of what the server stores of the password. Pure.
 
 use curve25519_dalek::EdwardsPoint;
-use mysql_common::packets::{AuthPlugin, HandshakePacket};
+use mysql_common::packets::AuthPlugin;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY as SHA1, SHA256, SHA512, digest};
 
-pub(super) fn is_offered(greeting: &HandshakePacket<'_>) -> bool {
-    let name = greeting.server_version_str();
-    // The library panics on digits of other scripts.
-    name.contains("MariaDB") && name.is_ascii() && {
-        let version = greeting.maria_db_server_version_parsed();
-        version.max(greeting.server_version_parsed()) >= Some((11, 4, 0))
-    }
+/// Returns whether a server of this version sends the proof. The driver's parser of versions
+/// would link a regex engine, whose tables every run would have to relocate.
+pub(super) fn is_offered(version: &str) -> bool {
+    let own = version.strip_prefix("5.5.5-").unwrap_or(version);
+    let numbers = own.split('.').map_while(|part| part.parse::<u8>().ok());
+    version.contains("MariaDB") && numbers.ge([11, 4])
 }
 
 /// Returns the text with which the real server ends the login, if the plugin has one.
@@ -34,4 +33,28 @@ pub(super) fn expected(
     let proof = hash(&SHA256, &[&stored, challenge, &fingerprint].concat());
     let digits: String = proof.iter().map(|byte| format!("{byte:02X}")).collect();
     Some(format!("\x01{digits}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mariadb_offers_the_proof_from_11_4_on() {
+        for version in [
+            "11.4.0-MariaDB",
+            "5.5.5-11.10.2-MariaDB-log",
+            "12.0.1-MariaDB",
+        ] {
+            assert!(is_offered(version), "{version}");
+        }
+        for version in [
+            "11.3.9-MariaDB",
+            "5.5.5-10.11.6-MariaDB",
+            "26.7.0",
+            "१२.0.1-MariaDB",
+        ] {
+            assert!(!is_offered(version), "{version}");
+        }
+    }
 }
