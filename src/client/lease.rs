@@ -307,7 +307,7 @@ impl Renewer {
         store: Box<dyn Store>,
         mut cancel: Option<&CancelHandle>,
     ) -> io::Result<Result<Self, Refusal>> {
-        let (mut events, bell) = (Events::new(None, store)?, bell()?);
+        let (mut events, bell) = (Events::new(store)?, bell()?);
         let requested_at = clock::now();
         let answer = obtain_from_store(wanted.clone(), &mut events, &mut cancel)?;
         Ok(answer.map(|granted| Self {

@@ -76,7 +76,7 @@ pub mod keeper {
     impl Keeper {
         /// Starts the thread.
         pub fn start(store: Box<dyn Store>, post: Postbox) -> io::Result<Self> {
-            Events::new(post.0, store).map(Self)
+            Ok(Self(Events::new(store)?.with_relay(post.0)))
         }
     }
 }

@@ -434,7 +434,7 @@ impl Lock {
             history: self.client.history,
             ..Limits::for_command(self.client.connect_timeout)
         });
-        let mut events = Events::new(None, store)?;
+        let mut events = Events::new(store)?;
         let granted = match obtain_from_store(wanted, &mut events, &mut self.cancel.as_ref())? {
             Ok(granted) => granted,
             Err(refusal) => return refused(refusal),

@@ -60,8 +60,6 @@ impl Claim {
 
     /// Starts the store's thread, with `call` as the limit for each call.
     pub(super) fn open_store(&self, settings: &Settings, call: Duration) -> Result<Events, Error> {
-        // Before any thread, connection or job: from here on no signal is lost.
-        let relay = Relay::install().context("cannot install signal handlers")?;
         let store = settings.open(Limits {
             connect: settings.connect_timeout,
             call,
@@ -69,7 +67,12 @@ impl Claim {
             queue: self.queues,
             history: settings.history,
         });
-        Events::new(Some(relay), store).context("cannot wait for events")
+        // The store connects while the handlers are installed.
+        let (events, relay) = Relay::install_after(|| Events::new(store))
+            .context("cannot install signal handlers")?;
+        Ok(events
+            .context("cannot wait for events")?
+            .with_relay(Some(relay)))
     }
 
     /// Acquires the lock and keeps the user informed. A busy key counts as a skip.

@@ -69,21 +69,25 @@ pub(crate) struct Events {
 const DISCONNECT_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl Events {
-    /// Starts the thread that talks to `store`. Without a relay it receives no signals: a
-    /// program that uses the library handles its own.
-    pub(crate) fn new(relay: Option<Relay>, store: Box<dyn Store>) -> io::Result<Self> {
+    /// Starts the thread that talks to `store`.
+    pub(crate) fn new(store: Box<dyn Store>) -> io::Result<Self> {
         let (sender, answers) = mpsc::channel();
         let bell = Arc::new(bell()?);
         let timer = Timer::new()?;
         let store = Some(StoreThread::start(store, sender, Arc::clone(&bell))?);
         Ok(Self {
-            relay,
+            relay: None,
             answers,
             bell,
             timer,
             store,
             is_dismissed: false,
         })
+    }
+
+    /// Adds signals to the events. A program that uses the library handles its own.
+    pub(crate) fn with_relay(self, relay: Option<Relay>) -> Self {
+        Self { relay, ..self }
     }
 
     /// Queues a call for the store thread. The response arrives as [`Incoming::Answer`]. If the

@@ -7,6 +7,7 @@
 //! This module must not decide anything.
 
 use std::io;
+use std::mem::ManuallyDrop;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -116,7 +117,8 @@ fn install_once() -> io::Result<()> {
 /// Collects the signals to this process until the caller reads them.
 #[derive(Debug)]
 pub struct Relay {
-    delivery: SignalDelivery<UnixStream, SignalOnly>,
+    /// A process has one relay for life. Unregistering it would restore no default action.
+    delivery: ManuallyDrop<SignalDelivery<UnixStream, SignalOnly>>,
 }
 
 impl Relay {
@@ -138,7 +140,17 @@ impl Relay {
             .filter(|&number| number == libc::SIGCHLD || !is_ignored(number));
         let (read, write) = UnixStream::pair()?;
         let delivery = SignalDelivery::with_pipe(read, write, SignalOnly, wanted)?;
+        let delivery = ManuallyDrop::new(delivery);
         Ok(Self { delivery })
+    }
+
+    /// Installs the handlers after `first`, and holds signals back until then. A thread that
+    /// `first` starts never receives one.
+    pub(crate) fn install_after<T>(first: impl FnOnce() -> T) -> io::Result<(T, Self)> {
+        let mask = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
+        let (value, relay) = (first(), Self::install());
+        mask.thread_set_mask()?;
+        Ok((value, relay?))
     }
 
     /// Returns the signals since the last call, each once.
