@@ -15,7 +15,7 @@ use crate::lease::events::Events;
 use crate::lock::{Claimant, Due};
 use crate::output::Console;
 use crate::system::processes;
-use crate::system::terminal::Terminal;
+use crate::system::terminal::{self, Terminal};
 
 pub(super) struct Equipment {
     pub console: Console,
@@ -54,6 +54,10 @@ impl Equipment {
             capture,
             terminal: Terminal::open(),
         };
+        // Without a terminal, this need not wait for the grant: see `Runner::align_job`.
+        if kit.terminal.is_none() && terminal::is_orphaned() {
+            kit.guard.orphan_job();
+        }
         let ready = kit.guard.confirm();
         ready.context("cannot start the guard process")?;
         Ok(kit)

@@ -304,7 +304,9 @@ impl<'a> Runner<'a> {
     }
 
     fn start(&mut self, deadline: Tick) -> Result<(), StartFault> {
-        self.align_job();
+        if self.kit.terminal.is_some() {
+            self.align_job();
+        }
         let place = self.kit.lease_file.place();
         let mut held = self.kit.outers.clone();
         held.push(Outer {
