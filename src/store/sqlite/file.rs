@@ -8,17 +8,18 @@
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
-use nix::fcntl::{FallocateFlags, FcntlArg, fallocate, fcntl};
+use nix::fcntl::{FallocateFlags, FcntlArg, OFlag, fallocate, fcntl};
 use nix::libc;
 use nix::sys::resource::{Resource, getrlimit};
 use nix::sys::stat::{Mode, SFlag, mknod};
 use nix::sys::statfs::fstatfs;
 use nix::sys::statvfs::fstatvfs;
 use nix::unistd::Pid;
+use rustix::fs::{AtFlags, StatxFlags, statx};
 
 use crate::system::processes::Entry;
 
@@ -95,15 +96,19 @@ pub(super) fn unsafe_because(path: &Path) -> io::Result<Option<String>> {
 /// Opens a file or directory only to examine it. This needs no permission to read it,
 /// and leaves its locks alone (open(2), `O_PATH`).
 fn open_path(path: &Path) -> io::Result<File> {
-    let mut options = OpenOptions::new();
-    options.read(true);
-    options.custom_flags(libc::O_PATH | libc::O_NOFOLLOW);
-    options.open(path)
+    // With musl, `OpenOptions` takes `O_PATH` for an access mode and drops it.
+    let flags = OFlag::O_PATH | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
+    Ok(nix::fcntl::open(path, flags, Mode::empty())?.into())
 }
 
-/// Returns the mount in which a file was found (proc_pid_fdinfo(5)), if the kernel
-/// reports it.
+/// Returns the id of the mount in which a file was found, if the kernel reports it.
 fn mount(file: &File) -> Option<String> {
+    if let Ok(facts) = statx(file, "", AtFlags::EMPTY_PATH, StatxFlags::MNT_ID)
+        && facts.stx_mask & StatxFlags::MNT_ID.bits() != 0
+    {
+        return Some(facts.stx_mnt_id.to_string());
+    }
+    // Slower, but the only way before Linux 5.8 (proc_pid_fdinfo(5)).
     let facts = fs::read_to_string(format!("/proc/self/fdinfo/{}", file.as_raw_fd())).ok()?;
     let number = facts
         .lines()
