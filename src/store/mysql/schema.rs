@@ -194,7 +194,9 @@ impl Missing {
 
     /// Removes the columns that a table lacks from a row.
     pub(super) fn without(&self, table: &str, mut row: Vec<Assignment>) -> Vec<Assignment> {
-        row.retain(|(name, _)| !self.0.contains(&format!("{table}.{name}")));
+        for missing in &self.0 {
+            row.retain(|(name, _)| missing.split_once('.') != Some((table, name)));
+        }
         row
     }
 

@@ -38,7 +38,7 @@ pub(crate) fn join(parts: impl Iterator<Item = String>, separator: &str) -> Stri
 
 /// Returns the part of an INSERT after its verb.
 pub(crate) fn into(table: &str, row: &[Assignment]) -> String {
-    let (names, values): (Vec<_>, Vec<_>) = row.iter().cloned().unzip();
+    let (names, values): (Vec<_>, Vec<_>) = row.iter().map(|(name, sql)| (*name, &**sql)).unzip();
     let (names, values) = (names.join(","), values.join(","));
     format!("INTO {table} ({names}) VALUES ({values})")
 }
