@@ -21,7 +21,7 @@ use crate::cli::RunArgs;
 use crate::config;
 use crate::exit::Exit;
 use crate::job::child;
-use crate::job::lease_file::{LeaseFileLocation, Record};
+use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::outcome::Outcome;
 use crate::lease::Timeline;
 use crate::output::Console;
@@ -79,7 +79,7 @@ pub(super) fn run(mut session: Session, args: &RunArgs) -> Result<Exit, Error> {
 fn run_under(
     spec: &RunSpec,
     console: Console,
-    record: &Record,
+    record: &LeaseFacts,
     place: &LeaseFileLocation,
 ) -> Result<Exit, Error> {
     if !spec.need_own_lease.is_empty() {

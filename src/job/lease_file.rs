@@ -32,8 +32,6 @@ use crate::lock::{Grant, Key, Owner, Token, to_millis};
 use crate::system::clock::{self, Tick};
 use crate::system::processes::Entry;
 
-pub(crate) use LeaseFacts as Record;
-
 /// The file's name, which is visible only in `/proc`.
 const NAME: &str = "dblock-lease";
 /// The first line: the type of the file, and the version of its format.

@@ -13,7 +13,7 @@ use std::fmt;
 use nix::unistd::Pid;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-use crate::job::lease_file::{LeaseFileLocation, Namespaces, Reading, Record};
+use crate::job::lease_file::{LeaseFacts, LeaseFileLocation, Namespaces, Reading};
 use crate::lock::{Holder, Key, Kind, Owner};
 use crate::system::processes;
 
@@ -77,7 +77,7 @@ fn decode_word(word: &str) -> Option<Outer> {
 pub(crate) struct Candidate {
     pub outer: Outer,
     /// The record in its file, or why the file proves nothing.
-    pub proof: Result<Record, String>,
+    pub proof: Result<LeaseFacts, String>,
 }
 
 /// Returns the leases of the key that may still be held, the innermost first. Those
