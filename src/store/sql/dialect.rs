@@ -76,7 +76,7 @@ impl Dialect {
     }
 
     /// Returns the time of day `length` ago.
-    pub(super) fn ago(&self, length: Duration) -> String {
+    pub(crate) fn ago(&self, length: Duration) -> String {
         format!("{}-{}", self.now, self.millis(length))
     }
 

@@ -87,6 +87,15 @@ impl Transaction<'_> {
         let Some(keep) = keep.filter(|_| self.file.is_indexed) else {
             return Ok(());
         };
+        // Most releases find nothing, and one column compiles faster than all.
+        let (key, before) = (entry.grant.key.as_str(), SQL.ago(keep));
+        let probe = format!(
+            "SELECT 1 FROM dblock_history INDEXED BY dblock_history_key \
+             WHERE lock_key=:key AND ended_at<{before}"
+        );
+        if self.scan(&probe, key, 1, |_| Ok(Some(())))?.is_empty() {
+            return Ok(());
+        }
         let oldest = SQL.oldest(&entry.grant.key, keep);
         let old = self.scan(&oldest, "", TRIM, |row| Ok(row.entry().ok()))?;
         self.trim(old, entry)
