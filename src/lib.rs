@@ -47,7 +47,7 @@ pub use {
 };
 
 use std::ffi::OsString;
-use std::panic;
+use std::{mem, panic};
 
 use clap::FromArgMatches as _;
 use clap::error::ErrorKind;
@@ -79,11 +79,15 @@ fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
     if let Command::Run(_) | Command::Acquire(_) = cli.command {
         let with_defaults = |file| config::with_defaults(args, &given, file, key);
         match sources.file().and_then(with_defaults) {
-            Ok(Some(args)) => cli = Cli::from_arg_matches(&definition.try_get_matches_from(args)?)?,
+            Ok(Some(args)) => {
+                cli = Cli::from_arg_matches(&definition.try_get_matches_from_mut(args)?)?
+            }
             Ok(None) => {}
             Err(error) => return Ok(commands::failed(&error.into())),
         }
     }
+    // Freeing these after the job would only delay the exit.
+    mem::forget((definition, given));
     Ok(commands::carry_out(&cli, sources))
 }
 

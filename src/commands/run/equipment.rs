@@ -54,7 +54,7 @@ impl Equipment {
             capture,
             terminal: Terminal::open(),
         };
-        // Without a terminal, this need not wait for the grant: see `Runner::align_job`.
+        // With a terminal, this depends on the foreground when the job starts: `Runner::align_job`.
         if kit.terminal.is_none() && terminal::is_orphaned() {
             kit.guard.orphan_job();
         }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io, iter};
 
+use bytes::BytesMut;
 use mysql::consts::{CapabilityFlags, Command, StatusFlags};
 use mysql::{Column, DriverError, MySqlError, Result};
 use mysql_common::io::{ParseBuf, ReadMysqlExt as _};
@@ -16,6 +17,7 @@ use mysql_common::packets::{
     AuthPlugin, CommonOkPacket, ErrPacket, HandshakePacket, HandshakeResponse,
     OkPacketDeserializer, OldEofPacket, SslRequest,
 };
+use mysql_common::proto::codec::PacketCodec;
 use mysql_common::proto::codec::error::PacketCodecError;
 use mysql_common::proto::sync_framed::MySyncFramed;
 use mysql_common::proto::{MySerialize, Text};
@@ -65,8 +67,10 @@ impl Packets {
         stream: Stream,
         dial: &Dial<'_>,
     ) -> Result<(Self, HandshakePacket<'static>)> {
+        // These grow on demand. The library's own would map 8 MiB for each connection.
+        let (input, output) = (BytesMut::with_capacity(8 << 10), BytesMut::new());
         let mut packets = Self {
-            framed: MySyncFramed::new(stream),
+            framed: MySyncFramed::construct(input, output, PacketCodec::default(), stream),
             capabilities: CapabilityFlags::empty(),
             is_trial: false,
         };

@@ -247,6 +247,7 @@ impl Store for MysqlStore {
         if self.row_lock.is_none() {
             self.link.prepare();
         }
+        schema::preload();
     }
 
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
