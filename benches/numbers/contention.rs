@@ -26,7 +26,7 @@ const LIMIT: Duration = Duration::from_secs(30);
 /// The server's clock, as dblock has it.
 const NOW: &str = "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)";
 
-/// What came of attempts.
+/// The outcomes of attempts.
 #[derive(Clone, Copy, Debug, Default)]
 struct Tally {
     grants: u32,
@@ -139,7 +139,7 @@ pub(crate) fn request() -> Request {
     }
 }
 
-/// A client by dblock's own store.
+/// A client that uses dblock's store.
 struct Dblock(Box<dyn Store>);
 
 impl Dblock {
@@ -174,7 +174,7 @@ fn count_deadlock(error: &StoreError, tally: &mut Tally) {
     }
 }
 
-/// A client by the plain protocol.
+/// A client that uses the plain protocol.
 struct Plain {
     connection: Conn,
     owner: String,

@@ -1,17 +1,15 @@
-//! The numbers that dblock has to hold, each measured in one run beside what
-//! it is compared with, so that a slow or busy machine slows both.
+//! Benchmarks. Each alternates with its baseline, so that a slow or busy machine affects both.
 //!
-//! `tests/bench` installs what it needs and runs it; `docs/numbers.md` says
-//! what is measured how. A report, not a test: it succeeds whatever it finds,
-//! unless `--check` is given.
+//! `tests/bench` builds and runs them, and `docs/numbers.md` has the method. A missed goal is
+//! an error only with `--check`.
 
 #![expect(
     clippy::disallowed_methods,
-    reason = "a benchmark stands outside of the program whose modules the list keeps apart"
+    reason = "the list separates the program's modules, and this is not one of them"
 )]
 #![expect(
     clippy::expect_used,
-    reason = "what must not fail in a measurement ends it"
+    reason = "any failure invalidates the measurement"
 )]
 #![expect(
     clippy::print_stdout,
@@ -41,7 +39,8 @@ use std::process::ExitCode;
 
 use report::Report;
 
-/// The same as dblock's, or the programs that this one plays would start with a handicap.
+/// musl's allocator would slow the baselines down, and dblock does not use it either.
+#[cfg(target_env = "musl")]
 #[global_allocator]
 static ALLOCATOR: dlmalloc::GlobalDlmalloc = dlmalloc::GlobalDlmalloc;
 

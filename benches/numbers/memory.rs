@@ -8,7 +8,7 @@ use crate::report::{Goal, Report};
 use crate::support::store::TestStore;
 use crate::support::wait;
 
-/// How long nothing may have grown.
+/// How long memory use must be stable.
 const STEADY: Duration = Duration::from_secs(1);
 
 /// Measures on MariaDB: the driver and its TLS make it the larger of the two.
@@ -64,7 +64,7 @@ fn steady_peaks(pid: u32) -> Vec<(String, u64)> {
     })
 }
 
-/// Returns dblock and what it has forked of itself, without its job.
+/// Returns dblock and its helper processes, without its job.
 fn process_tree(dblock: u32) -> Vec<u32> {
     let mut found = vec![dblock];
     let mut next = 0;
@@ -91,7 +91,7 @@ fn proportional(pid: u32) -> u64 {
     number(&field(pid, "smaps_rollup", "Pss:")).unwrap_or_default()
 }
 
-/// Returns what stands behind a name in a file of the process.
+/// Returns a field of one of the process's files in `/proc`.
 fn field(pid: u32, file: &str, name: &str) -> String {
     let text = fs::read_to_string(format!("/proc/{pid}/{file}")).unwrap_or_default();
     let mut lines = text.lines();

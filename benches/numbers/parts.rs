@@ -1,7 +1,8 @@
-//! Programs to compare with that are nowhere to be had: this program plays
-//! them, each turn in a process of its own, so that all pay for their start.
+//! Baselines for which no program exists. The benchmark runs itself for each turn, so that
+//! they pay for starting a process, as dblock does.
 
 use std::env;
+use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::time::Duration;
 
@@ -22,7 +23,17 @@ const FAR: Duration = Duration::from_secs(60);
 
 /// Returns the command that plays a part.
 pub(crate) fn command(part: &[&str]) -> Command {
-    let mut command = Command::new(env::current_exe().expect("this program has a path"));
+    played_by(env::current_exe().expect("this program has a path"), part)
+}
+
+/// The same with the benchmark's native build, which `tests/bench` provides.
+pub(crate) fn native_command(part: &[&str]) -> Command {
+    let native = env::var_os("DBLOCK_BENCH_NATIVE");
+    native.map_or_else(|| command(part), |program| played_by(program.into(), part))
+}
+
+fn played_by(program: PathBuf, part: &[&str]) -> Command {
+    let mut command = Command::new(program);
     command.arg(FLAG).args(part).env_clear();
     command.env("PATH", "/usr/bin:/bin");
     command
@@ -55,8 +66,8 @@ fn start_true_guarded() {
         inherited,
         heir_of: Some(nix::unistd::getpgrp()),
     };
-    let mut guard = Guard::fork(spec).expect("there is a process to be had");
-    guard.confirm().expect("the guard comes to its post");
+    let mut guard = Guard::fork(spec).expect("the guard can be forked");
+    guard.confirm().expect("the guard starts");
     guard
         .start(Vec::new(), clock::now() + FAR)
         .expect("the guard lives");
@@ -73,7 +84,7 @@ fn start_true_guarded() {
     guard.dismiss();
 }
 
-/// The least that a lock in a server takes: one connection, one INSERT and one
+/// The minimum for a lock on a server: one connection, one INSERT and one
 /// DELETE, each with its commit, and the job in between.
 fn under_bare_lock(port: &str, database: &str, user: &str) {
     let options = OptsBuilder::new()

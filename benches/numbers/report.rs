@@ -1,4 +1,4 @@
-//! The table that comes out in the end.
+//! The table of results.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use comfy_table::{CellAlignment, Table};
 /// other things as well shifts even a ratio by that much.
 const TOLERANCE: f64 = 1.2;
 
-/// What a number has to be.
+/// A result's upper limit.
 #[derive(Clone, Copy)]
 pub(crate) enum Goal {
     /// At most so many times the other number.
@@ -89,7 +89,7 @@ impl Report {
         ]);
     }
 
-    /// Tells whether a goal is missed by more than the tolerance.
+    /// Returns whether a goal is missed by more than the tolerance.
     pub(crate) fn is_missed(&self) -> bool {
         self.missed
     }

@@ -23,40 +23,65 @@ fn command(program: &str, arguments: &[&str]) -> Command {
     command
 }
 
-/// `dblock run` on the embedded store, as with `--local` but in a file of the
-/// benchmark's own, against `flock`.
+/// Adds a row with the ratio of two programs' durations.
+fn compare(report: &mut Report, what: &str, goal: Goal, programs: [Command; 2]) {
+    let taken = turns::take(programs.into(), count());
+    let facts = format!("{} / {}", taken[0], taken[1]);
+    report.row(what, goal, &facts, taken[0].median() / taken[1].median());
+}
+
+/// `dblock run` on the embedded store, in a temporary file, against `flock`.
 pub(crate) fn local(report: &mut Report) {
     let files = cleanup::directory();
     let url = format!("sqlite:{}", files.path().join("locks.db").display());
     let lock = files.path().join("lock").display().to_string();
-    let dblock = command(PROGRAM, &["run", "--url", &url, "--key", "k", "--", "true"]);
-    let flock = command("flock", &[&lock, "true"]);
-    let taken = turns::take(vec![dblock, flock], count());
-    report.row(
+    let mut against = |what, goal, flock| {
+        let dblock = command(PROGRAM, &["run", "--url", &url, "--key", "k", "--", "true"]);
+        compare(
+            report,
+            what,
+            goal,
+            [dblock, command(flock, &[&lock, "true"])],
+        );
+    };
+    against(
         "dblock run --local -- true / flock FILE true",
         Goal::Times(2.3),
-        &format!("{} / {}", taken[0], taken[1]),
-        taken[0].median() / taken[1].median(),
+        "flock",
+    );
+    // To search a changed PATH, std uses fork(2) instead of the faster posix_spawn(3).
+    against(
+        "the same, with flock started by its path",
+        Goal::None,
+        "/usr/bin/flock",
     );
 }
 
-/// `dblock run` on a MariaDB against the bare minimum.
+/// `dblock run` on MariaDB against the bare minimum.
 pub(crate) fn server(report: &mut Report) {
     let server = Server::shared();
     let database = Database::new(server);
-    let mut dblock = command(PROGRAM, &["run", "--key", "k", "--", "true"]);
-    dblock
-        .env("DBLOCK_URL", database.url())
-        .env(PASSWORD_VARIABLE, PASSWORD);
     let port = server.port().to_string();
-    let minimum = parts::command(&["minimum", &port, database.name(), database.user()]);
-    let taken = turns::take(vec![dblock, minimum], count());
-    report.row(
+    let part = ["minimum", &port, database.name(), database.user()];
+    let mut against = |what, goal, minimum| {
+        let mut dblock = command(PROGRAM, &["run", "--key", "k", "--", "true"]);
+        dblock
+            .env("DBLOCK_URL", database.url())
+            .env(PASSWORD_VARIABLE, PASSWORD);
+        compare(report, what, goal, [dblock, minimum]);
+    };
+    against(
         "dblock run -- true / bare minimum (MariaDB)",
         Goal::Times(1.25),
-        &format!("{} / {}", taken[0], taken[1]),
-        taken[0].median() / taken[1].median(),
+        parts::native_command(&part),
     );
+    if cfg!(target_env = "musl") {
+        against(
+            "the same, with a static minimum",
+            Goal::None,
+            parts::command(&part),
+        );
+    }
 }
 
 /// The same run with its entry in the history and without, each on a MariaDB
@@ -79,14 +104,9 @@ pub(crate) fn history(report: &mut Report) {
         let with = files.path().join("with.toml");
         std::fs::write(&with, "history = true\n").expect("a file");
         let with = with.display().to_string();
-        let programs = vec![run(&["--config", &with]), run(&["--config", &without])];
-        let taken = turns::take(programs, count());
-        report.row(
-            &format!("a run with its entry in the history / without ({store})"),
-            Goal::Times(1.05),
-            &format!("{} / {}", taken[0], taken[1]),
-            taken[0].median() / taken[1].median(),
-        );
+        let programs = [run(&["--config", &with]), run(&["--config", &without])];
+        let what = format!("a run with its entry in the history / without ({store})");
+        compare(report, &what, Goal::Times(1.05), programs);
     }
 }
 

@@ -28,7 +28,7 @@ sh -c "$3"
 ask eval "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) end" 1 k $$
 "#;
 
-/// Time in which a program has begun to wait. Its tool may not say when.
+/// How long a program gets to start waiting, because not every tool reports that.
 const WAITS: Duration = Duration::from_millis(300);
 
 const MARIADB: &str = "dblock, MariaDB";
@@ -37,7 +37,7 @@ const ETCDCTL: &str = "etcdctl lock";
 /// A way to run a job under a lock, and to wait for the lock if it is not free.
 struct Way<'a> {
     name: &'static str,
-    /// Returns the command for a job, which is a shell's.
+    /// Returns the command for a job, given as a shell command.
     run: Box<dyn Fn(&str) -> Command + 'a>,
 }
 
@@ -74,7 +74,7 @@ pub(crate) fn measure(report: &mut Report) {
     let files = cleanup::directory();
     let database = Database::new(Server::shared());
     let postgres = postgres::Database::new(Postgres::shared());
-    // Logins are to cost what they cost a user; the tests have a cheaper hash.
+    // Logins must have their real cost; the tests use a cheaper hash.
     let user = postgres.user();
     postgres.query(&format!("ALTER ROLE {user} PASSWORD '{PASSWORD}'"));
     let pool = Pool::shared(Mode::Transaction);

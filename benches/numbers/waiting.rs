@@ -1,4 +1,4 @@
-//! Waiting: how soon the next has the key, and what many waiters cost.
+//! Waiting: hand-off latency, and the cost of many waiters.
 
 use std::fs;
 use std::thread;
@@ -153,7 +153,7 @@ pub(crate) fn crowd(report: &mut Report) {
     let seconds = setting("DBLOCK_BENCH_SECONDS", 10).max(CROWD_SECONDS);
     let (before, begin) = (questions(&server), Instant::now());
     thread::sleep(Duration::from_secs(seconds.into()));
-    // The question itself is one.
+    // The query itself counts as one.
     let asked = questions(&server) - before - 1;
     let rate = f64::from(asked) / begin.elapsed().as_secs_f64();
     report.row(
