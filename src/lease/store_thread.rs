@@ -1,4 +1,4 @@
-//! The thread that makes a run's calls to the store, one after another. It decides nothing,
+//! The thread that makes a run's calls to the store, one after another. It holds no logic,
 //! and the state machines never wait for it.
 
 use std::sync::{Arc, mpsc};

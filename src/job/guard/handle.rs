@@ -40,7 +40,7 @@ pub struct Guard {
     unanswered: Option<Tick>,
 }
 
-/// Who watches the job.
+/// The process that is responsible for the job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Duty {
     /// Nobody: there is no job yet, or no longer.

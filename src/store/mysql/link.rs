@@ -264,12 +264,12 @@ impl Link {
             peer: open.peer.clone(),
             number: open.number,
             packet: packet.to_owned(),
-            is_heard: false,
+            has_answered: false,
         });
         open.send(packet, deadline)?;
         while let Some(result) = open.result()? {
             if let Some(live) = &mut *lock(&self.live) {
-                live.is_heard = true;
+                live.has_answered = true;
             }
             answers.push(result);
         }
@@ -288,7 +288,7 @@ struct ServerSession {
     /// The last packet.
     packet: String,
     /// Whether the server has begun to answer it.
-    is_heard: bool,
+    has_answered: bool,
 }
 
 impl ServerSession {
@@ -299,7 +299,7 @@ impl ServerSession {
         match statement {
             Some(statement) => self.packet.contains(statement),
             // The packet may still be on its way.
-            None => !self.is_heard,
+            None => !self.has_answered,
         }
     }
 }
@@ -315,7 +315,7 @@ pub(super) struct LinkCanceller {
 
 /// How long the link waits for a statement that continues after the KILL: most of the
 /// second that the caller has left.
-const GOES_ON: Duration = Duration::from_millis(800);
+const KILL_TIMEOUT: Duration = Duration::from_millis(800);
 
 fn lock(live: &SharedSession) -> MutexGuard<'_, Option<ServerSession>> {
     live.lock().unwrap_or_else(PoisonError::into_inner)
@@ -346,7 +346,7 @@ impl LinkCanceller {
         let live = lock(&self.live);
         let is_same = |live: &&ServerSession| live.number == number && live.peer == dial.peer;
         let live = live.as_ref().filter(is_same)?;
-        let until = clock::now() + GOES_ON;
+        let until = clock::now() + KILL_TIMEOUT;
         let mut packet = session::SHOW_SESSIONS.to_owned();
         while clock::now() < until {
             second.call = until - clock::now();
@@ -389,12 +389,12 @@ mod tests {
             peer: Peer::Socket("/s".to_owned()),
             number: 7,
             packet: "SET a=1;\nSELECT 'ours'".to_owned(),
-            is_heard: false,
+            has_answered: false,
         };
         assert!(session.is_at(None), "the packet is on its way");
         assert!(session.is_at(Some("SELECT 'ours'")));
         assert!(!session.is_at(Some("SELECT 'theirs'")));
-        session.is_heard = true;
+        session.has_answered = true;
         assert!(!session.is_at(None), "another session is idle");
         assert!(session.is_at(Some("SELECT 'ours'")));
     }

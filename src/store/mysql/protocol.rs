@@ -39,7 +39,7 @@ const UTF8MB4: u8 = 45;
 /// How long the end of a connection may take.
 const QUIT: Duration = Duration::from_millis(100);
 
-/// What this side can do. The server's greeting says what it can do.
+/// The client's capabilities. The server's are in its greeting.
 const CAPABILITIES: CapabilityFlags = CapabilityFlags::CLIENT_PROTOCOL_41
     .union(CapabilityFlags::CLIENT_SECURE_CONNECTION)
     .union(CapabilityFlags::CLIENT_LONG_PASSWORD)
@@ -54,7 +54,7 @@ const CAPABILITIES: CapabilityFlags = CapabilityFlags::CLIENT_PROTOCOL_41
 /// A stream of packets.
 pub(super) struct Packets {
     framed: MySyncFramed<Stream>,
-    /// What both sides can do.
+    /// The capabilities that both sides share.
     capabilities: CapabilityFlags,
     /// Whether TLS lets a self-signed certificate pass, for the login to verify.
     is_trial: bool,
@@ -262,7 +262,7 @@ pub(super) struct Connection {
     pub(super) number: u32,
     /// Whether the login worked only because the server had the password in its cache.
     pub(super) relies_on_cache: bool,
-    /// Whether the server has more to answer.
+    /// Whether more results follow.
     has_more: bool,
 }
 
@@ -408,7 +408,7 @@ impl fmt::Debug for Connection {
 }
 
 impl Drop for Connection {
-    /// Says goodbye, or the server would count an aborted connection.
+    /// Sends COM_QUIT, or the server would count an aborted connection.
     fn drop(&mut self) {
         self.command(Command::COM_QUIT, "", clock::now() + QUIT)
             .ok();

@@ -64,7 +64,7 @@ const SCHEDULE_COPY: Definition = Definition {
     ..LOCK
 };
 
-/// The waiters, for people. No row here decides anything. The file itself assigns the
+/// The waiters, for reporting only. The file itself assigns the
 /// order of arrival, `place`.
 const WAITER: Definition = Definition {
     name: "dblock_waiter",
@@ -82,7 +82,7 @@ const WAITER: Definition = Definition {
     rest: ", place INTEGER PRIMARY KEY AUTOINCREMENT)",
 };
 
-/// The end of each lease, for people. No row here decides anything.
+/// The end of each lease, for reporting only.
 const HISTORY: Definition = Definition {
     name: "dblock_history",
     columns: &[
@@ -133,7 +133,7 @@ pub(super) fn index(connection: &mut Connection) -> rusqlite::Result<()> {
     transaction.commit()
 }
 
-/// How many attempts gave up because a key was busy, for people.
+/// How many attempts gave up because a key was busy, for reporting only.
 const SKIP: Definition = Definition {
     name: "dblock_skip",
     columns: &[
