@@ -44,14 +44,14 @@ complete -c dblock -n "__fish_dblock_needs_command" -f -a "doctor" -d 'Check the
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "config" -d 'Show the configuration'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "completions" -d 'Print a completion script for a shell'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
-complete -c dblock -n "__fish_dblock_using_subcommand run" -s k -l key -d 'Key of the lock: 1 to 255 bytes of UTF-8' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s w -l wait -d 'Wait up to D for a busy key; without D, wait forever' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s E -l busy-exit -d 'Exit status if the key is busy' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l slots -d 'Allow N holders at once; all users of the key must pass the same N' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l slot-by -d 'With --slots, use only the slot that VALUE hashes to' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l at-least -d 'Keep the key closed for at least D after the grant, even if the job ends sooner' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l once-per -d 'Skip the run if an earlier one with this option succeeded and was granted less than D ago' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l at-least -d 'Keep the key closed for at least D after acquiring it, even if the job ends sooner' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l once-per -d 'Skip the run if a successful run with this option acquired the lock less than D ago' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l lock-delay -d 'If the lease is lost, keep the key closed for a further D' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l wake -d 'How to wait for a busy key' -r -f -a "auto\t'Sleep in a queue on the server, if it has one'
 poll\t'Check periodically whether the key is free'"
@@ -68,7 +68,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l on-busy -d 'Run CM
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l on-lost -d 'Run CMD with /bin/sh after the lease was lost or revoked, for at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l on-failure -d 'Run CMD with /bin/sh after the job has failed or could not be run, for at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l report -d 'Write a report about the run to FILE, as a JSON object' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -89,26 +89,26 @@ json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s n -l no-wait -d 'Give up at once if the key is busy (the default)'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l reentrant -d 'If the enclosing job holds the key, run the command under that lease'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l keep-output -d 'If the job fails, keep the last 4 KiB of its output in the history, where other users can read it'
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l output-on-failure -d 'Hold the job\'s output back, and print it only if the job fails'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l output-on-failure -d 'Buffer the job\'s output and print it only if the job fails'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l pass-credentials -d 'Keep dblock\'s credentials in the job\'s environment'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand run" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s k -l key -d 'Key of the lock: 1 to 255 bytes of UTF-8' -r
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s w -l wait -d 'Wait up to D for a busy key; without D, wait forever' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s E -l busy-exit -d 'Exit status if the key is busy' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l slots -d 'Allow N holders at once; all users of the key must pass the same N' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l slot-by -d 'With --slots, use only the slot that VALUE hashes to' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l at-least -d 'Keep the key closed for at least D after the grant, even if the job ends sooner' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l once-per -d 'Skip the run if an earlier one with this option succeeded and was granted less than D ago' -r
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l at-least -d 'Keep the key closed for at least D after acquiring it, even if the job ends sooner' -r
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l once-per -d 'Skip the run if a successful run with this option acquired the lock less than D ago' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l lock-delay -d 'If the lease is lost, keep the key closed for a further D' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l wake -d 'How to wait for a busy key' -r -f -a "auto\t'Sleep in a queue on the server, if it has one'
 poll\t'Check periodically whether the key is free'"
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l note -d 'Text to show in \'dblock status\', such as the URL of a CI job' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -130,13 +130,13 @@ complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s n -l no-wait -
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l json -d 'Print a JSON object instead of the owner id'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -s k -l key -d 'Key of the lock, as an option' -r
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -s k -l key -d 'Same as the KEY argument' -r
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s o -l owner -d 'Owner id, as printed by \'dblock acquire\'' -r
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s t -l ttl -d 'New length of the lease, counted from now, 1s to 30d; default: its previous length' -r
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -156,12 +156,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand renew" -l log-format -d 'F
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand renew" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand renew" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand release" -s k -l key -d 'Key of the lock, as an option' -r
+complete -c dblock -n "__fish_dblock_using_subcommand release" -s k -l key -d 'Same as the KEY argument' -r
 complete -c dblock -n "__fish_dblock_using_subcommand release" -s o -l owner -d 'Owner id, as printed by \'dblock acquire\'' -r
-complete -c dblock -n "__fish_dblock_using_subcommand release" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand release" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -181,13 +181,13 @@ complete -c dblock -n "__fish_dblock_using_subcommand release" -l log-format -d 
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand release" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand release" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand release" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand release" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand release" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand check" -s k -l key -d 'Key of the lock, as an option' -r
-complete -c dblock -n "__fish_dblock_using_subcommand check" -s o -l owner -d 'Owner id; default: that of the enclosing job' -r
+complete -c dblock -n "__fish_dblock_using_subcommand check" -s k -l key -d 'Same as the KEY argument' -r
+complete -c dblock -n "__fish_dblock_using_subcommand check" -s o -l owner -d 'Owner id; default: the enclosing job\'s owner id' -r
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l min-left -d 'Fail if less than D of the lease is left' -r
-complete -c dblock -n "__fish_dblock_using_subcommand check" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand check" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -208,16 +208,16 @@ json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l print-sql -d 'If the lease is held, print a SQL statement that fails once the lease is lost'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand check" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand check" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s k -l key -d 'Key to show; may be repeated' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l match -d 'Show only keys that match; * matches any text, and ? any character' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l host -d 'Show only locks held by this host' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-age -d 'CRITICAL unless a run of each KEY has ended with status 0 in the last D' -r
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-skips -d 'WARNING if the last N attempts at a KEY gave up because it was busy' -r
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-skips -d 'WARNING if the last N attempts to acquire a KEY gave up because it was busy' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-held -d 'WARNING if a lease has been held for longer than D' -r
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -243,7 +243,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand status" -l watch -d 'Refre
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l check -d 'Print one line for a monitoring system; status 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand status" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand status" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s k -l key -d 'Key to show; may be repeated' -r
@@ -253,7 +253,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand history" -l timeline -d 'D
 host\t'A lane for each host'"
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l html -d 'Write an HTML page to FILE, with the timeline, durations and failures' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l limit -d 'Show only the last N; default: 100, 1000 with --timeline, all with --since, 5000 with --html' -r
-complete -c dblock -n "__fish_dblock_using_subcommand history" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand history" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -277,12 +277,12 @@ complete -c dblock -n "__fish_dblock_using_subcommand history" -l json -d 'Print
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s f -l follow -d 'Keep printing leases as they end, until Ctrl-C'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand history" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand history" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand history" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s k -l key -d 'Key to show; may be repeated' -r
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l output -d 'Write to FILE, replaced atomically, for the node exporter\'s textfile collector' -r -F
-complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -302,15 +302,15 @@ complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l log-format -d 
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand metrics" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s k -l key -d 'Key of the lock, as an option' -r
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s k -l key -d 'Same as the KEY argument' -r
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l slot -d 'Release only this slot' -r
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s o -l owner -d 'Release only the lease of this owner, never a newer one' -r
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l host -d 'Release only locks held by HOST, as named in \'dblock status\'; without KEY, all of them' -r
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l reason -d 'Reason, shown to the holder and to others who find the key busy' -r
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l reason -d 'Reason, shown to the holder and to anyone who requests the key' -r
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -332,13 +332,13 @@ complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l now -d '
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s y -l yes -d 'Do not ask for confirmation'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand block" -s k -l key -d 'Key of the lock, as an option' -r
+complete -c dblock -n "__fish_dblock_using_subcommand block" -s k -l key -d 'Same as the KEY argument' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l for -d 'End the block after D; default: when \'dblock unblock\' is run' -r
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l reason -d 'Reason, shown to those who find the key busy' -r
-complete -c dblock -n "__fish_dblock_using_subcommand block" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l reason -d 'Reason, shown to anyone who requests the key' -r
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -358,11 +358,11 @@ complete -c dblock -n "__fish_dblock_using_subcommand block" -l log-format -d 'F
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand block" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand block" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s k -l key -d 'Key of the lock, as an option' -r
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s k -l key -d 'Same as the KEY argument' -r
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -382,11 +382,11 @@ complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l log-format -d 
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -s k -l key -d 'Key of the lock, as an option' -r
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -s k -l key -d 'Same as the KEY argument' -r
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -407,11 +407,11 @@ json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s y -l yes -d 'Do not ask for confirmation in a terminal'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l keep -d 'How long to keep the history, such as 30d or forever; default: history-keep, or 90d' -r
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -431,10 +431,10 @@ complete -c dblock -n "__fish_dblock_using_subcommand gc" -l log-format -d 'Form
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand gc" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand gc" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand gc" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand init" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand init" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -455,11 +455,11 @@ json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l print-sql -d 'Print the SQL statements and the minimal grants instead of running them'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand init" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand init" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s t -l ttl -d 'TTL of your jobs, to check whether the server is fast enough for it' -r
-complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -480,14 +480,14 @@ json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l json -d 'Print a JSON array'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and not __fish_seen_subcommand_from show help" -s h -l help -d 'Print help'
-complete -c dblock -n "__fish_dblock_using_subcommand config; and not __fish_seen_subcommand_from show help" -f -a "show" -d 'Show the settings in force and their sources'
+complete -c dblock -n "__fish_dblock_using_subcommand config; and not __fish_seen_subcommand_from show help" -f -a "show" -d 'Show the effective settings and their sources'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and not __fish_seen_subcommand_from show help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s k -l key -d 'Show the settings for this key' -r
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l url -d 'Store for the lock: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l defaults-file -d 'Read MySQL options from this file only' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
@@ -508,10 +508,10 @@ json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l json -d 'Print a JSON array'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -l no-defaults -d 'Do not read MySQL option files'
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s q -l quiet -d 'Print nothing about a busy key, or about a check that is OK'
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from help" -f -a "show" -d 'Show the settings in force and their sources'
+complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from help" -f -a "show" -d 'Show the effective settings and their sources'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand completions" -s h -l help -d 'Print help'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "run" -d 'Run a command while holding a lock'
