@@ -30,6 +30,9 @@ use crate::system::terminal;
 /// How often to check the processes of a job whose guard has died.
 const POLL: Duration = Duration::from_millis(20);
 
+/// A grant that takes no longer than this counts as immediate.
+const NO_WAIT: Duration = Duration::from_millis(20);
+
 pub(super) struct Runner<'a> {
     spec: &'a RunSpec,
     kit: Equipment,
@@ -304,7 +307,8 @@ impl<'a> Runner<'a> {
     }
 
     fn start(&mut self, deadline: Tick) -> Result<(), StartFault> {
-        if self.kit.terminal.is_some() {
+        // `Equipment::prepare` has covered the other case. During a wait, the shell may exit.
+        if self.kit.terminal.is_some() || self.waited > NO_WAIT {
             self.align_job();
         }
         let place = self.kit.lease_file.place();

@@ -690,7 +690,30 @@ fn questions(server: &Server) -> u64 {
     server.status("Questions").expect("the server answers")
 }
 
-/// What came of a crowd of waiters.
+/// Nobody could resume such a job, so the kernel must not stop it. The guard ensures that by
+/// leaving the session.
+#[test]
+fn a_job_is_orphaned_if_its_shell_exits_during_the_wait() {
+    let store = TestStore::embedded();
+    let (gate, logout) = (store.gate(), store.gate());
+    let holder = hold(&store, &[], &gate);
+    let job = "until [ $(cut -d ' ' -f 6 /proc/$PPID/stat) = $PPID ]; do sleep 0.05; done; echo ok";
+    let run = r#"dblock run --key k --wait --timeout 15s -- sh -c "$JOB""#;
+    // The pause makes it a wait, however fast the test is.
+    let script = format!("set -m; {run} & {}; sleep 0.1", logout.wait());
+    let shell = store.shell(r#"setsid -w bash -c "$SCRIPT""#);
+    let shell = shell.env("SCRIPT", script).env("JOB", job).start();
+    await_waiters(&store, 1);
+    logout.open();
+    wait::until("the shell to exit", || {
+        wait::check(!shell.process().is_alive(), shell.facts())
+    });
+    gate.open();
+    holder.wait().code(0);
+    shell.wait().stdout("ok\n");
+}
+
+/// The results of a crowd of waiters.
 struct Crowd {
     /// From when the key was free until each job began, sorted.
     waits: Vec<Duration>,
