@@ -1,6 +1,6 @@
 //! Signals as typed events. The only user of signal-hook and ctrlc.
 //!
-//! A command that holds or is about to hold a lease installs a [`Relay`] before anything else.
+//! A command that holds or is about to hold a lease installs a [`Relay`] before any request.
 //! The two crates must not both be installed in one process: whichever comes second may take
 //! signals away from the first.
 //!
