@@ -697,12 +697,14 @@ fn a_job_is_orphaned_if_its_shell_exits_during_the_wait() {
     let store = TestStore::embedded();
     let (gate, logout) = (store.gate(), store.gate());
     let holder = hold(&store, &[], &gate);
-    let job = "until [ $(cut -d ' ' -f 6 /proc/$PPID/stat) = $PPID ]; do sleep 0.05; done; echo ok";
-    let run = r#"dblock run --key k --wait --timeout 15s -- sh -c "$JOB""#;
+    let job = "until [ $(cut -d ' ' -f 6 /proc/$PPID/stat) = $PPID ]; do sleep 0.05; done";
+    let run = r#"dblock run --key k --wait --timeout 5s --report "$REPORT" -- sh -c "$JOB""#;
     // The pause makes it a wait, however fast the test is.
     let script = format!("set -m; {run} & {}; sleep 0.1", logout.wait());
     let shell = store.shell(r#"setsid -w bash -c "$SCRIPT""#);
-    let shell = shell.env("SCRIPT", script).env("JOB", job).start();
+    let report = store.file("report");
+    let shell = shell.env("SCRIPT", script).env("JOB", job);
+    let shell = shell.env("REPORT", &report).start();
     await_waiters(&store, 1);
     logout.open();
     wait::until("the shell to exit", || {
@@ -710,7 +712,11 @@ fn a_job_is_orphaned_if_its_shell_exits_during_the_wait() {
     });
     gate.open();
     holder.wait().code(0);
-    shell.wait().stdout("ok\n");
+    let report: Value = wait::until("the report", || {
+        serde_json::from_slice(&fs::read(&report).unwrap_or_default())
+            .map_err(|why| why.to_string())
+    });
+    assert_eq!(report["status"], 0, "{report}");
 }
 
 /// The results of a crowd of waiters.
