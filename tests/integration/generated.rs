@@ -53,6 +53,8 @@ fn page(name: &str, command: Command) -> String {
         .manual("dblock");
     let mut text = Vec::new();
     man.render_title(&mut text).expect("renders");
+    // Hyphenation would split URLs and options, and justification would scatter them.
+    text.extend(b".nh\n.ad l\n");
     man.render_name_section(&mut text).expect("renders");
     man.render_synopsis_section(&mut text).expect("renders");
     man.render_description_section(&mut text).expect("renders");
