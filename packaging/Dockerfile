@@ -4,7 +4,7 @@
 #
 # Run packaging/build first. For other machines, replace x86_64 with the output of uname -m:
 #
-#   docker build -t dblock -f packaging/Dockerfile target/x86_64-unknown-linux-musl/dist
+#   docker build -t dblock -f packaging/Dockerfile target/static/x86_64-unknown-linux-musl/dist
 #
 # The CA certificates are built in. Times are in UTC unless /usr/share/zoneinfo
 # and /etc/localtime are mounted.
