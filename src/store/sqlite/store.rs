@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use nix::sys::eventfd::EventFd;
+use nix::sys::eventfd::{EfdFlags, EventFd};
 use rusqlite::TransactionBehavior::{self, Deferred, Immediate};
 
 use super::fault::{disk_full, fault};
@@ -49,7 +49,9 @@ impl SqliteStore {
             open: None,
             own: None,
             watch: None,
-            cancelled: EventFd::new().ok().map(Arc::new),
+            cancelled: EventFd::from_flags(EfdFlags::EFD_CLOEXEC)
+                .ok()
+                .map(Arc::new),
             shown_at: None,
         }
     }

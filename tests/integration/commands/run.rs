@@ -261,6 +261,15 @@ fn the_job_has_no_descriptor_of_dblocks(store: &TestStore) {
     }
 }
 
+#[test]
+fn children_of_a_library_user_inherit_no_eventfd() {
+    let store = TestStore::embedded();
+    let client = dblock::client::Client::open(&store.url()).unwrap();
+    let _lease = client.lock("k").unwrap().acquire().unwrap().held().unwrap();
+    let list = store.shell("exec ls -l /proc/self/fd").run().code(0);
+    assert!(!list.text().contains("eventfd"), "{}", list.text());
+}
+
 fn the_job_has_its_own_process_group(store: &TestStore) {
     let gate = store.gate();
     let mut running = store
