@@ -66,14 +66,16 @@ impl OpenFile {
 /// Opens the file, and creates it and its tables if they are missing. Refuses a file
 /// whose locks do not exclude all of its users.
 pub(super) fn open(path: &Path, timeout: Duration) -> Result<(OpenFile, Initialized), StoreError> {
-    create_directory(path)?;
     let boot_id = fs::read_to_string(BOOT_ID).map_err(|_| {
         StoreError::Denied(format!(
             "cannot read {BOOT_ID}, which identifies leases from before a reboot; mount /proc: a \
              systemd service needs ProcSubset=all"
         ))
     })?;
-    file::create(path);
+    if !path.exists() {
+        create_directory(path)?;
+        file::create(path);
+    }
     let in_file = |error| fault(path, &error);
     let mut connection = connect(path, timeout).map_err(in_file)?;
     let real = connection.path().map_or_else(|| path.into(), PathBuf::from);
