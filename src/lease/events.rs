@@ -62,7 +62,6 @@ pub(crate) struct Events {
     timer: Timer,
     /// `None` once it is closed.
     store: Option<StoreThread>,
-    is_dismissed: bool,
 }
 
 /// How long to wait for the store thread to disconnect.
@@ -81,7 +80,6 @@ impl Events {
             bell,
             timer,
             store,
-            is_dismissed: false,
         })
     }
 
@@ -112,17 +110,18 @@ impl Events {
         }
     }
 
-    /// Closes the store, and waits briefly for its thread. Signals keep arriving.
+    /// Closes the store, and waits briefly if its thread has work left. Signals keep arriving.
     pub(crate) fn dismiss_store(&mut self) {
-        self.dismiss_store_within(DISCONNECT_TIMEOUT);
+        if self.store.take_if(|store| store.is_done()).is_none() {
+            self.dismiss_store_within(DISCONNECT_TIMEOUT);
+        }
     }
 
-    /// Like [`Events::dismiss_store`], with a custom timeout. Returns the events received
+    /// Closes the store, and waits up to `limit` for its thread. Returns the events received
     /// meanwhile.
     pub(crate) fn dismiss_store_within(&mut self, limit: Duration) -> Vec<Incoming> {
         let mut happened = Vec::new();
-        self.store = None;
-        if std::mem::replace(&mut self.is_dismissed, true) {
+        if self.store.take().is_none() {
             return happened;
         }
         let limit = clock::now() + limit;

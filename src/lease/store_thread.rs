@@ -1,6 +1,7 @@
 //! The thread that makes a run's calls to the store, one after another. It holds no logic,
 //! and the state machines never wait for it.
 
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use std::{io, thread};
@@ -18,6 +19,9 @@ const REST_AFTER: Duration = Duration::from_millis(30);
 pub(super) struct StoreThread {
     calls: mpsc::Sender<Call>,
     canceller: Option<Box<dyn Canceller>>,
+    /// The number of calls that are queued or in progress.
+    pending: Arc<AtomicUsize>,
+    needs_disconnect: bool,
 }
 
 impl StoreThread {
@@ -28,11 +32,22 @@ impl StoreThread {
         bell: Arc<EventFd>,
     ) -> io::Result<Self> {
         let (calls, receiver) = mpsc::channel();
-        let canceller = store.canceller();
+        let pending = Arc::default();
+        let handle = Self {
+            calls,
+            canceller: store.canceller(),
+            pending: Arc::clone(&pending),
+            needs_disconnect: store.needs_disconnect(),
+        };
         thread::Builder::new()
             .name("store".into())
-            .spawn(move || work(store, &receiver, &AnswerSender { sender, bell }))?;
-        Ok(Self { calls, canceller })
+            .spawn(move || work(store, &receiver, &pending, &AnswerSender { sender, bell }))?;
+        Ok(handle)
+    }
+
+    /// Returns whether the process may exit without waiting for the thread.
+    pub(super) fn is_done(&self) -> bool {
+        !self.needs_disconnect && self.pending.load(SeqCst) == 0
     }
 
     /// Asks the server to abort the current call, if a thread can be started for that.
@@ -45,11 +60,17 @@ impl StoreThread {
 
     /// Queues a call. If the thread is gone, it has sent [`Reply::Gone`].
     pub(super) fn ask(&self, call: Call) {
+        self.pending.fetch_add(1, SeqCst);
         self.calls.send(call).ok();
     }
 }
 
-fn work(mut store: Box<dyn Store>, calls: &mpsc::Receiver<Call>, answers: &AnswerSender) {
+fn work(
+    mut store: Box<dyn Store>,
+    calls: &mpsc::Receiver<Call>,
+    pending: &AtomicUsize,
+    answers: &AnswerSender,
+) {
     store.prepare();
     loop {
         let call = match calls.recv_timeout(REST_AFTER) {
@@ -62,6 +83,7 @@ fn work(mut store: Box<dyn Store>, calls: &mpsc::Receiver<Call>, answers: &Answe
         let Some(call) = call else { return };
         let sent = clock::now();
         let reply = call.make(&mut *store);
+        pending.fetch_sub(1, SeqCst);
         let connected = store.take_connected();
         answers.send(Answer {
             sent,

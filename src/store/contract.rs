@@ -245,8 +245,13 @@ pub trait Store: Debug + Send {
     /// connection to a server that has few left.
     fn rest(&mut self) {}
 
-    /// Returns an object that cancels the current call from another thread. A store
-    /// without a server needs none, because its call ends with the process.
+    /// Returns whether a process should drop the store before it exits. A server may log an
+    /// aborted connection, or keep its session.
+    fn needs_disconnect(&self) -> bool {
+        true
+    }
+
+    /// Returns an object that cancels the current call from another thread.
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
         None
     }

@@ -305,6 +305,10 @@ impl Store for SqliteStore {
         self.locked(false, |tx| tx.apply(key, rules::unblock))
     }
 
+    fn needs_disconnect(&self) -> bool {
+        false
+    }
+
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
         Some(Box::new(WaitCanceller(self.cancelled.clone()?)))
     }
