@@ -351,11 +351,8 @@ fn a_grant_is_committed_whatever_a_commit_before_has_begun() {
     let port = store.database().server().port();
     let proxy = MysqlProxy::start(Upstream::Prepared(port, "SET completion_type='CHAIN'"));
     let caller = Caller::through(&store, &proxy);
-    caller.acquire(KEY, "1s");
-    wait::until("the lease to expire", || match store.left_ms(KEY) {
-        ..=0 => Ok(()),
-        left => Err(left.to_string()),
-    });
+    caller.acquire(KEY, "1m");
+    store.query("UPDATE dblock_lock SET expire_at=1");
     caller.call(&["block", KEY], 0);
     let gate = store.gate();
     let mut run = caller

@@ -7,7 +7,7 @@ use mysql::Conn;
 use super::cluster::Cluster;
 use super::dblock::Dblock;
 use super::server::{Rows, Server, query_on};
-use super::{PASSWORD, PASSWORD_VARIABLE};
+use super::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 static NUMBER: AtomicU32 = AtomicU32::new(0);
 
@@ -49,6 +49,23 @@ impl<'server> Database<'server> {
     pub(crate) fn new(server: &'server Server) -> Self {
         let database = Self::without_tables(server);
         database.init();
+        database
+    }
+
+    /// Like [`Database::new`], but waits until the tables have reached every member.
+    #[track_caller]
+    pub(crate) fn on_cluster(cluster: &'server Cluster) -> Self {
+        let database = Self::new(cluster.writer());
+        // `init` writes the version last.
+        let version = format!("SELECT value FROM {}.dblock_meta", database.name);
+        for member in cluster.members() {
+            wait::until("the tables to replicate", || {
+                match member.try_query(&version) {
+                    Ok(rows) if !rows.is_empty() => Ok(()),
+                    other => Err(format!("{other:?}")),
+                }
+            });
+        }
         database
     }
 

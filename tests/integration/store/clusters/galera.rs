@@ -30,7 +30,7 @@ const ROUNDS: usize = 200;
 #[ignore = "needs Galera, which tests/matrix fetches"]
 fn galera_has_one_winner_in_each_round() {
     let cluster = Cluster::start(Kind::Galera);
-    let database = Database::new(cluster.writer());
+    let database = Database::on_cluster(&cluster);
     let witness = Witness::new();
     let barrier = Barrier::new(MEMBERS);
     let won = thread::scope(|scope| {
@@ -85,7 +85,7 @@ fn galera_has_one_winner_in_each_round() {
 #[ignore = "needs Galera, which tests/matrix fetches"]
 fn galera_cuts_a_node_off() {
     let cluster = Cluster::start_apart(Kind::Galera);
-    let database = Database::new(cluster.writer());
+    let database = Database::on_cluster(&cluster);
     let cut = MEMBERS - 1;
     let (knows_all, knows_one) = (Witness::new(), Witness::new());
     let long = |witness: &Witness, hosts: &str, ttl: &str, key: &str| {
@@ -155,7 +155,7 @@ fn galera_cuts_a_node_off() {
 #[ignore = "needs Galera, which tests/matrix fetches"]
 fn galera_wakes_nobody() {
     let cluster = Cluster::start(Kind::Galera);
-    let database = Database::new(cluster.writer());
+    let database = Database::on_cluster(&cluster);
     let witness = Witness::new();
     let toll = Toll::default();
     let holder = dblock(&cluster, &database, 0)

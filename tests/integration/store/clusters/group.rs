@@ -19,7 +19,7 @@ fn mysql_group_loses_its_primary_again_and_again() {
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
 fn mysql_group_of_primaries_loses_one_again_and_again() {
     let cluster = Cluster::start(Kind::MultiPrimary);
-    let database = Database::new(cluster.writer());
+    let database = Database::on_cluster(&cluster);
     let found = diagnose(&database, &cluster.hosts_from(0), "cluster", 0);
     assert!(any(&found, "warning"), "{found:?}");
     drop(database);
@@ -32,7 +32,7 @@ fn mysql_group_of_primaries_loses_one_again_and_again() {
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
 fn mysql_group_changes_its_primary_under_long_jobs() {
     let cluster = Cluster::start(Kind::SinglePrimary);
-    let database = Database::new(cluster.writer());
+    let database = Database::on_cluster(&cluster);
     let consistency = |value| {
         let set = format!("SET GLOBAL group_replication_consistency='{value}'");
         cluster.writer().execute(&set);
@@ -84,7 +84,7 @@ fn mysql_group_changes_its_primary_under_long_jobs() {
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
 fn mysql_group_expels_its_primary() {
     let cluster = Cluster::start_apart(Kind::SinglePrimary);
-    let database = Database::new(cluster.writer());
+    let database = Database::on_cluster(&cluster);
     let cut = cluster.writer_number();
     let only = cluster.members()[cut].host();
     let (knows_all, knows_one) = (Witness::new(), Witness::new());

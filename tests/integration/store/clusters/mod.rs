@@ -189,7 +189,7 @@ fn storm_at(
     hosts: impl Fn(usize) -> String,
     victim: impl Fn(usize) -> usize,
 ) {
-    let database = Database::new(cluster.writer());
+    let database = Database::on_cluster(cluster);
     let witness = Witness::new();
     let toll = Toll::default();
     let over = AtomicBool::new(false);
@@ -246,7 +246,7 @@ fn storm_at(
 /// knows of the transaction. Returns what the server says to the COMMIT.
 #[track_caller]
 fn commit_after_a_takeover_elsewhere(cluster: &Cluster) -> mysql::Result<()> {
-    let database = Database::new(cluster.writer());
+    let database = Database::on_cluster(cluster);
     let [here, there] = [0, 1].map(|number| cluster.members()[number].host());
     let key = ["--key", "k", "--ttl", "3s"];
     let owner = at(&database, &here).arg("acquire").args(key).run().code(0);

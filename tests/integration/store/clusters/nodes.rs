@@ -95,7 +95,7 @@ impl<'a> Job<'a> {
 #[ignore = "needs Galera, which tests/matrix fetches"]
 fn one_faulty_node_does_no_harm() {
     let cluster = Cluster::start(Kind::Galera);
-    let database = Database::new(cluster.writer());
+    let database = Database::on_cluster(&cluster);
     let voters = diagnose(&database, &cluster.writer().host(), "cluster", 0);
     assert!(any(&voters, "ok"), "{voters:?}");
     it_lags(&cluster, &database);

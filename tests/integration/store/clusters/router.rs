@@ -38,7 +38,7 @@ fn mysql_group_of_primaries_behind_a_router_loses_one_again_and_again() {
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
 fn mysql_group_behind_routers_changes_its_primary_under_a_job() {
     let cluster = Cluster::start(Kind::SinglePrimary);
-    let database = Database::new(cluster.writer());
+    let database = Database::on_cluster(&cluster);
     let mut routers = [
         Router::start(&each(&cluster)),
         Router::start(&each(&cluster)),
