@@ -36,6 +36,9 @@ fn a_mariadb_without_tls_sees_one_connection_a_run() {
     // Greeting, login, acquire and release, after the connection itself.
     assert_eq!((proxy.connections(), proxy.turns()), (RUNS, 4 * RUNS));
     assert_eq!(server.status("Aborted_connects"), Ok(0));
+    // A run waits only briefly to log out, which a busy machine may cut short.
+    let aborted = server.status("Aborted_clients").expect("a count");
+    assert!(aborted < 5, "{aborted} runs did not log out");
 }
 
 #[test]
