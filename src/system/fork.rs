@@ -51,8 +51,10 @@ pub(crate) fn spawn<T>(
 
 /// Gives a child a moment to exit, and reaps it if it does.
 pub(crate) fn join(child: Pid) {
-    processes::await_end(child, EXIT_TIMEOUT);
-    processes::reap(child);
+    if processes::reap(child).is_none() {
+        processes::await_end(child, EXIT_TIMEOUT);
+        processes::reap(child);
+    }
 }
 
 /// Moves this process out of the reach of signals to dblock's group, and makes it inherit
