@@ -1,9 +1,10 @@
 //! The sessions that block dblock's tables.
 
-use super::examine::{SESSIONS, SESSIONS_OF_MYSQL, cell};
+use super::examine::{SESSIONS, SESSIONS_OF_MYSQL};
 use super::link::Link;
 use crate::store::StoreError;
 use crate::store::net::quote;
+use crate::store::sql::{SqlLink, TextRow};
 
 /// The views of a server's row locks, table locks and global lock (FLUSH TABLES WITH READ
 /// LOCK). In the SQL, `b` is the blocking transaction, and `p` its session.
@@ -40,7 +41,7 @@ const MARIADB: LockViews = LockViews {
 
 /// See [`Store::blockers`](crate::store::Store::blockers).
 pub(super) fn find(link: &mut Link) -> Result<Vec<String>, StoreError> {
-    let views = match cell::<String>(&link.ask("SELECT VERSION()")?, 0) {
+    let views = match link.ask("SELECT VERSION()")?.cell::<String>(0) {
         Some(version) if !version.contains("MariaDB") => MYSQL,
         _ => MARIADB,
     };
@@ -69,10 +70,8 @@ pub(super) fn find(link: &mut Link) -> Result<Vec<String>, StoreError> {
     Ok(lines)
 }
 
-fn describe(row: &mysql::Row) -> String {
-    let [thread, user, host, seconds, statement] = std::array::from_fn(|column| {
-        let text = row.get_opt::<String, _>(column).and_then(Result::ok);
-        quote(text.as_deref().unwrap_or("?"))
-    });
+fn describe(row: &TextRow) -> String {
+    let text = |column| quote(row.at(column).unwrap_or("?"));
+    let [thread, user, host, seconds, statement] = std::array::from_fn(text);
     format!("thread {thread} of {user}@{host}, for {seconds} s: {statement}")
 }

@@ -1,12 +1,10 @@
 //! Collects the facts about a server that [`doctor`] judges.
 
-use mysql::prelude::FromValue;
-
 use super::doctor::{self, Member, NEEDED, ServerFacts, Unusable, Values};
 use super::link::Link;
-use super::packet::StatementResult;
 use super::schema::{self, HISTORY, LOCKS};
-use crate::store::{Finding, Result, StoreError, sql};
+use crate::store::sql::{self, SqlLink, StatementResult, TextRow};
+use crate::store::{Finding, Result, StoreError};
 
 /// The table of sessions that every server has. MySQL cannot read it (error 3854)
 /// while any session sends a four-byte character.
@@ -43,11 +41,6 @@ pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>> {
     Ok(findings)
 }
 
-/// Returns a column of the first row.
-pub(super) fn cell<T: FromValue>(answer: &StatementResult, column: usize) -> Option<T> {
-    answer.rows.first()?.get_opt(column)?.ok()
-}
-
 /// Reads variables and status counters. A node that has lost its cluster answers nothing else.
 pub(super) fn values(link: &mut Link) -> Result<Values> {
     let variables = show_global("VARIABLES", &[doctor::VARIABLES, doctor::READ_ONLY]);
@@ -61,12 +54,9 @@ pub(super) fn show_global(kind: &str, names: &[&str]) -> String {
     format!("SHOW GLOBAL {kind} WHERE Variable_name IN ('{names}')")
 }
 
-/// Reads the answers to [`show_global`], skipping values that are not text.
+/// Reads the answers to [`show_global`].
 pub(super) fn read_global(answers: &[StatementResult]) -> Values {
-    let pair = |row: &mysql::Row| {
-        let text = |column: usize| row.get_opt::<String, _>(column)?.ok();
-        Some((text(0)?.to_lowercase(), text(1)?))
-    };
+    let pair = |row: &TextRow| Some((row.at(0)?.to_lowercase(), row.at(1)?.to_owned()));
     let rows = answers.iter().flat_map(|answer| &answer.rows);
     rows.filter_map(pair).collect()
 }
@@ -84,11 +74,11 @@ fn facts(link: &mut Link) -> Result<ServerFacts> {
         return Ok(facts);
     }
     let mut session = || link.ask("SELECT CONNECTION_ID(), @@hostname");
-    let identity = |answer| [0, 1].map(|column| cell::<String>(&answer, column));
+    let identity = |answer: StatementResult| [0, 1].map(|column| answer.cell::<String>(column));
     facts.changes_sessions = identity(session()?) != identity(session()?);
     let mut count = |rows: &str| {
         let answer = link.ask_if_possible(format!("SELECT COUNT(*) FROM {rows}"));
-        answer.map(|answer| cell(&answer.unwrap_or_default(), 0).unwrap_or(0_u64))
+        answer.map(|answer| answer.unwrap_or_default().cell(0).unwrap_or(0_u64))
     };
     // An account without PROCESS sees none.
     let replicas = |sessions| format!("{sessions} AS sessions WHERE command LIKE 'Binlog Dump%'");
@@ -96,10 +86,10 @@ fn facts(link: &mut Link) -> Result<ServerFacts> {
     facts.triggers = count(TRIGGERS)?;
     facts.foreign_keys = count(FOREIGN_KEYS)?;
     if has_groups && let Some(answer) = link.ask_if_possible(MEMBER)? {
-        facts.member = cell(&answer, 0).map(|state| Member {
+        facts.member = answer.cell(0).map(|state| Member {
             state,
-            members: cell(&answer, 1).unwrap_or(0),
-            unreachable: cell(&answer, 2).unwrap_or(0),
+            members: answer.cell(1).unwrap_or(0),
+            unreachable: answer.cell(2).unwrap_or(0),
         });
     }
     privileges(link, &mut facts)?;
@@ -161,7 +151,7 @@ fn privilege_checks(is_mariadb: bool) -> Vec<(&'static str, String)> {
 
 /// Returns the GRANT on a table for the account that the server has matched to the login.
 fn grant(table: &str, login: &StatementResult) -> Option<String> {
-    let (database, account): (String, String) = (cell(login, 0)?, cell(login, 1)?);
+    let (database, account): (String, String) = (login.cell(0)?, login.cell(1)?);
     let (user, host) = account.rsplit_once('@')?;
     let script = schema::script(&database, Some(user), host);
     let name = format!(".{table} TO ");

@@ -4,29 +4,31 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use super::connect;
 use super::database::Database;
 use super::fault::{self, Recovery};
-use super::packet::{Exchange, Packet, StatementResult};
 use super::protocol::Connection;
 use super::session::{self, HAS_GALERA, Lacks, Node, PRESET_CLOCK, SESSION, Wsrep};
-use super::{connect, room};
 use crate::store::StoreError::{self, Denied, Schema, Transient, Unavailable};
 use crate::store::net::{self, Dial, Dialer, Peer};
-use crate::store::{Canceller, Connected, Limits};
+use crate::store::sql::{Exchange, Handle, Packet, Result, SqlLink, StatementResult};
+use crate::store::{Canceller, Limits};
 use crate::system::clock::{self, Tick};
 
-type Result<T = StatementResult> = std::result::Result<T, StoreError>;
+/// Shows the number of connections, in its second column. Needs no privilege.
+pub(super) const CONNECTIONS: &str = "SHOW GLOBAL STATUS LIKE 'Threads_connected'";
 
 #[derive(Debug)]
 pub(super) struct Link {
     database: Database,
-    dialer: Dialer,
+    pub(super) dialer: Dialer,
     open: Option<Connection>,
     /// Why [`Self::prepare`] failed, until a call has returned it.
     early_error: Option<StoreError>,
     /// Whether the connection holds a key's user-level lock, which the next waiter sleeps on.
     has_baton: bool,
-    lacks: Lacks,
+    /// The settings that the server has refused so far.
+    pub(super) lacks: Lacks,
     live: SharedSession,
 }
 
@@ -57,24 +59,11 @@ impl Link {
         }
     }
 
-    pub(super) fn take_connected(&mut self) -> Option<Connected> {
-        self.dialer.take_connected()
-    }
-
-    pub(super) fn set_holding(&mut self, is_holding: bool) {
-        self.dialer.is_holding = is_holding;
-    }
-
     /// Adds advice for an administrator to the report of the connection.
     pub(super) fn advise(&mut self, advice: Option<String>) {
         if let Some(report) = &mut self.dialer.report {
             report.advice = advice;
         }
-    }
-
-    /// Returns the settings that the server has refused so far.
-    pub(super) fn lacks(&self) -> Lacks {
-        self.lacks
     }
 
     /// Returns whether the login would fail after a restart of the server.
@@ -107,8 +96,9 @@ impl Link {
             return;
         }
         if self.dialer.stays_connected.is_none()
-            && let Ok(answers) = self.exchange_all(&[room::LIMIT.into(), room::CONNECTED.into()])
-            && let [Some(limit), Some(connected)] = [&answers[0], &answers[1]].map(room::number)
+            && let queries = ["SELECT @@max_connections", CONNECTIONS].map(str::to_owned)
+            && let Ok(results) = self.exchange_all(&queries)
+            && let (Some(limit), Some(connected)) = (results[0].cell(0), results[1].cell(1))
         {
             self.dialer.stays_connected = Some(net::has_room(connected, limit));
         }
@@ -123,25 +113,14 @@ impl Link {
         *lock(&self.live) = None;
     }
 
-    pub(super) fn exchange(&mut self, packet: &Packet) -> Exchange {
-        self.run(packet.statements(), Duration::ZERO)
-    }
-
-    /// Sends statements, and fails unless all are answered.
-    pub(super) fn exchange_all(&mut self, statements: &[String]) -> Result<Vec<StatementResult>> {
-        let exchange = self.run(statements, Duration::ZERO);
-        exchange.error.map_or(Ok(exchange.answers), Err)
-    }
-
     /// Sends a statement that may take up to `longer` more than usual.
-    pub(super) fn exchange_later(&mut self, statement: String, longer: Duration) -> Result {
-        let mut exchange = self.run(&[statement], longer);
-        let answer = exchange.answers.pop().unwrap_or_default();
-        exchange.error.map_or(Ok(answer), Err)
-    }
-
-    pub(super) fn ask(&mut self, statement: impl Into<String>) -> Result {
-        self.exchange_later(statement.into(), Duration::ZERO)
+    pub(super) fn ask_slowly(
+        &mut self,
+        statement: String,
+        longer: Duration,
+    ) -> Result<StatementResult> {
+        let mut results = self.run(&[statement], longer).into_results()?;
+        Ok(results.pop().unwrap_or_default())
     }
 
     /// Sends a query that the account may lack the privilege for, or the server may not support.
@@ -185,9 +164,12 @@ impl Link {
             Err(error) => Some(self.recover(error, answered >= SESSION)),
         };
         Exchange {
-            answers: answers.split_off(SESSION.min(answered)),
+            results: answers.split_off(SESSION.min(answered)),
             error,
-            code: sent.err().and_then(|error| Some(fault::sent(&error)?.code)),
+            code: sent
+                .err()
+                .and_then(|it| Some(fault::sent(&it)?.code.to_string())),
+            stopped: Some(Handle(answered.saturating_sub(SESSION))),
         }
     }
 
@@ -277,6 +259,12 @@ impl Link {
     }
 }
 
+impl SqlLink for Link {
+    fn exchange(&mut self, packet: &Packet) -> Exchange {
+        self.run(packet.statements(), Duration::ZERO)
+    }
+}
+
 /// The open session, shared with the cancellers.
 type SharedSession = Arc<Mutex<Option<ServerSession>>>;
 
@@ -351,9 +339,8 @@ impl LinkCanceller {
         while clock::now() < until {
             second.call = until - clock::now();
             let mut sessions = second.query(&packet).ok()?.pop()?.rows.into_iter();
-            let row = sessions.find(|row| row.get_opt(0) == Some(Ok(number)))?;
-            let statement: Option<String> = row.get_opt(7).and_then(|text| text.ok());
-            packet = match live.is_at(statement.as_deref()) {
+            let row = sessions.find(|row| row.at(0) == Some(&number.to_string()))?;
+            packet = match live.is_at(row.at(7)) {
                 true => session::kill(number),
                 false => session::show_sessions_again(),
             };

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use super::link::Link;
 use super::schema::{LOCKS, Missing};
-use super::sql::{NOW, SQL, assertion, read};
+use super::sql::{NOW, SQL, assertion};
 use crate::lock::{Claimant, Grant, Key, Now, Request, Revive, Row};
-use crate::store::sql::{Assignment, Result, Schedules, read_as, read_now};
+use crate::store::sql::{Assignment, Result, Schedules, SqlLink, read_as, read_now};
 
 /// The error number of a counter that has run out: ER_AUTOINC_READ_FAILED. Two
 /// clients that use the counter at the same time may get it as well.
-pub(super) const NO_TOKEN: u16 = 1467;
+pub(super) const NO_TOKEN: &str = "1467";
 
 /// Returns the statements of a transaction that takes a slot if it is free. They hold one row
 /// lock, and wait for nothing else. The slot belongs to the owner of the row that remains.
@@ -50,7 +50,7 @@ impl Schedules for Link {
         let schedule = select(&SQL.of_schedules(Some(key)));
         let answers = self.exchange_all(&[schedule, format!("SELECT {NOW} AS now_ms")])?;
         let row = read_as(&answers[0].rows, |row, _| Some(row))?.pop();
-        Ok((row, read(&answers[1], read_now)?.pop().unwrap_or_default()))
+        Ok((row, answers[1].read(read_now)?.pop().unwrap_or_default()))
     }
 
     /// The form with SELECT raises the server's token counter even if the slot has a row, and

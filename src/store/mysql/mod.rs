@@ -13,7 +13,7 @@
 //! | `schema.sql`, `schema.rs` | the tables, their validation, their upgrades |
 //! | `row_lock.rs` | a user-level lock beside the lease, for `lock=row` |
 //! | `examine.rs`, `doctor.rs` | the queries and checks of `dblock doctor` |
-//! | `sql.rs`, `session.rs`, `packet.rs` | the dialect, settings and packets |
+//! | `sql.rs`, `session.rs` | the dialect, and the settings of each packet |
 //! | `database.rs` | the server's address and login |
 //! | `public_key.rs` | the server's key for passwords without TLS |
 //! | `link.rs`, `connect.rs`, `fault.rs` | connections, and the meaning of errors |
@@ -37,11 +37,9 @@ mod fuzz;
 mod history;
 mod link;
 mod locks;
-mod packet;
 mod protocol;
 mod public_key;
 mod queue;
-mod room;
 mod row_lock;
 mod schema;
 mod server_proof;

@@ -11,7 +11,7 @@ use std::{fmt, io, iter};
 
 use bytes::BytesMut;
 use mysql::consts::{CapabilityFlags, Command, StatusFlags};
-use mysql::{Column, DriverError, MySqlError, Result};
+use mysql::{Column, DriverError, MySqlError, Result, Row, Value};
 use mysql_common::io::{ParseBuf, ReadMysqlExt as _};
 use mysql_common::packets::{
     AuthPlugin, CommonOkPacket, ErrPacket, HandshakePacket, HandshakeResponse,
@@ -26,10 +26,10 @@ use nix::unistd::{User, geteuid};
 use rustls::{CertificateError, ClientConnection};
 
 use super::database::Database;
-use super::packet::StatementResult;
 use super::public_key::{self, ServerKey};
 use super::server_proof;
 use crate::store::net::{Certificate, Dial, Peer, Stream};
+use crate::store::sql::{StatementResult, TextRow};
 use crate::system::clock::{self, Tick};
 
 /// Largest packet of an answer, in bytes.
@@ -384,6 +384,9 @@ impl Connection {
     fn rows(&mut self, columns: u64) -> Result<(StatementResult, StatusFlags)> {
         let columns = (0..columns).map(|_| Ok(ParseBuf(&self.packets.read()?).parse(())?));
         let columns: Arc<[Column]> = columns.collect::<Result<_>>()?;
+        // MySQL ignores the case of names.
+        let name = |column: &Column| column.name_str().to_ascii_lowercase();
+        let names: Arc<[String]> = columns.iter().map(name).collect();
         // The EOF packet after the columns.
         self.packets.read()?;
         let mut result = StatementResult::default();
@@ -395,8 +398,19 @@ impl Connection {
                 return Ok((result, end.into_inner().status_flags()));
             }
             let row: RowDeserializer<(), Text> = ParseBuf(&packet).parse(Arc::clone(&columns))?;
-            result.rows.push(row.into());
+            result.rows.push(TextRow {
+                names: Arc::clone(&names),
+                values: Row::from(row).unwrap().into_iter().map(text).collect(),
+            });
         }
+    }
+}
+
+/// The text protocol has only bytes and NULL.
+fn text(value: Value) -> Option<String> {
+    match value {
+        Value::Bytes(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
+        _ => None,
     }
 }
 

@@ -10,13 +10,11 @@
 
 use std::time::Duration;
 
-use super::link::Link;
-use super::packet::{Packet, StatementResult};
-use super::room;
+use super::link::{CONNECTIONS, Link};
 use super::session::{Lacks, unless_galera};
-use super::sql::{NOW, SQL, assertion, lock_name, read};
+use super::sql::{NOW, SQL, assertion, lock_name};
 use crate::lock::{Key, Kind, Owner, Request, SLOTS_MAX, Waiter};
-use crate::store::sql::{Result, Tables};
+use crate::store::sql::{Packet, Result, SqlLink, StatementResult, Tables};
 use crate::store::{Place, StoreError, Turn, WAITER_FORGOTTEN, Waited, net};
 use crate::system::clock::{self, Tick};
 use crate::system::doorbell::Doorbell;
@@ -224,21 +222,19 @@ impl Queue {
     /// Sleeps in the server's queue until the key may be free.
     fn sleep(&mut self, link: &mut Link, key: &Key, seconds: u64, refusals: u32) -> Result<()> {
         let lock = format!("GET_LOCK({},{seconds})", baton(key));
-        let asked = format!("SELECT {}", unless_galera(&lock, link.lacks()));
-        let got = link.exchange_later(asked, Duration::from_secs(seconds));
+        let asked = format!("SELECT {}", unless_galera(&lock, link.lacks));
+        let got = link.ask_slowly(asked, Duration::from_secs(seconds));
         let refusals = got.as_ref().map_or(refusals + 1, |_| 0);
         self.wake = if refusals < TRIES {
             Wake::Sleeps { refusals }
         } else {
             Wake::FirstPolls
         };
-        let got = got?;
-        let got = got.rows.first().and_then(|row| row.get_opt(0));
-        match got {
-            Some(Ok(Some(1_u8))) => link.set_baton(true),
-            Some(Ok(Some(_))) => {}
+        match got?.cell::<u8>(0) {
+            Some(1) => link.set_baton(true),
+            Some(_) => {}
             // For example on a cluster node, whose user-level locks are local to it.
-            _ => self.wake = Wake::FirstPolls,
+            None => self.wake = Wake::FirstPolls,
         }
         Ok(())
     }
@@ -294,8 +290,8 @@ impl Queue {
         packet.extend(self.timed_out.take().iter().flat_map(refresh));
         let mut exchange = link.exchange(&packet);
         exchange.answer(query)?;
-        self.note_refresh(&exchange.answers[1..]).ok();
-        Ok(exchange.answers.swap_remove(0))
+        self.note_refresh(&exchange.results[1..]).ok();
+        Ok(exchange.results.swap_remove(0))
     }
 
     /// Takes the view from the answers to [`refresh`], if they are complete.
@@ -303,7 +299,7 @@ impl Queue {
         if let [_, position, connected] = answers
             && let Some(mut view) = read_view(position)?
         {
-            let connected = room::number(connected);
+            let connected = connected.cell(1);
             view.has_room = connected.is_none_or(|count| net::has_room(count, view.connections));
             self.shown = Some((clock::now(), view));
         }
@@ -314,7 +310,7 @@ impl Queue {
 /// Updates a waiter's row, and selects its view of the queue.
 fn refresh(waiter: &Waiter) -> [String; 3] {
     let show = SQL.show_waiter(waiter, None);
-    [show, position(waiter), room::CONNECTED.to_owned()]
+    [show, position(waiter), CONNECTIONS.to_owned()]
 }
 
 /// Selects a [`QueueView`]. A block takes all slots.
@@ -331,7 +327,7 @@ fn position(waiter: &Waiter) -> String {
 }
 
 fn read_view(answer: &StatementResult) -> Result<Option<QueueView>> {
-    let mut views = read(answer, |row| {
+    let mut views = answer.read(|row| {
         let (waiting, ahead) = (row.number("waiting")?, row.number("ahead")?);
         Ok(QueueView {
             place: Place { waiting, ahead },

@@ -16,7 +16,7 @@ use super::examine::{read_global, show_global};
 use super::fault;
 use super::protocol::Connection;
 use super::session::ROLLBACK;
-use super::sql::{lock_name, read};
+use super::sql::lock_name;
 use crate::lock::{Grant, Key, Ttl};
 use crate::store::sql::Result;
 use crate::store::{Limits, StoreError};
@@ -77,10 +77,9 @@ impl RowLock {
                 }
             }
             // A proxy may send a packet that begins with SELECT to a replica.
-            let packet = format!("{ROLLBACK};\nSELECT GET_LOCK({name},0) AS got");
+            let packet = format!("{ROLLBACK};\nSELECT GET_LOCK({name},0)");
             let answer = connection.query(&packet).map_err(failed)?.pop();
-            let mut got = read(&answer.unwrap_or_default(), |row| row.optional::<u8>("got"))?;
-            let Some(Some(got)) = got.pop() else {
+            let Some(got) = answer.and_then(|it| it.cell::<u8>(0)) else {
                 return Err(StoreError::Transient(format!(
                     "{server} interrupted the request for the lock of 'lock=row': try again"
                 )));

@@ -13,8 +13,7 @@
 use std::sync::LazyLock;
 
 use super::link::Link;
-use super::packet::{Exchange, Handle, Packet, StatementResult};
-use crate::store::sql::{Assignment, statements};
+use crate::store::sql::{Assignment, Exchange, Handle, Packet, SqlLink, statements};
 use crate::store::{Initialized, Result, StoreError};
 
 /// The statements that create the tables.
@@ -233,7 +232,7 @@ pub(super) fn describe(packet: &mut Packet) -> Described {
 /// Reads the definition of a table, with its token counter, if the account can see one.
 fn show(link: &mut Link, table: &str) -> Result<Option<TableSchema>> {
     let shown = link.ask_if_possible(format!("SHOW CREATE TABLE {table}"))?;
-    Ok(shown.and_then(|shown| TableSchema::parse(&field(&shown, 1))))
+    Ok(shown.and_then(|shown| TableSchema::parse(&shown.cell::<String>(1)?)))
 }
 
 /// Judges the results of [`describe`], and returns the columns that the lock table
@@ -243,8 +242,11 @@ pub(super) fn judge(
     Described { version, shown }: Described,
 ) -> Option<Result<Missing>> {
     let (version, shown) = (exchange.get(version)?, exchange.get(shown)?);
-    let found = check_version(&field(version, 0)).and_then(|()| {
-        let table = TableSchema::parse(&field(shown, 1)).ok_or("dblock_lock is not a table")?;
+    let found = check_version(version.cell(0)).and_then(|()| {
+        let table = shown
+            .cell::<String>(1)
+            .and_then(|it| TableSchema::parse(&it));
+        let table = table.ok_or("dblock_lock is not a table")?;
         check_table(&TABLES[0], &table)?;
         Ok(missing(&TABLES[0], &table))
     });
@@ -315,8 +317,8 @@ pub(super) fn init(link: &mut Link) -> Result<Initialized> {
 pub(super) fn inspect(link: &mut Link) -> Result<Missing> {
     let mut packet = Packet::default();
     let described = describe(&mut packet);
-    let mut exchange = link.exchange(&packet);
-    let mut found = judge(&exchange, described).unwrap_or_else(|| Err(exchange.take_error()))?;
+    let exchange = link.exchange(&packet);
+    let mut found = judge(&exchange, described).unwrap_or_else(|| Err(exchange.failure()))?;
     let history = TABLES.iter().find(|table| table.name == HISTORY);
     if let (Some(want), Some(table)) = (history, show(link, HISTORY)?) {
         found.0.extend(missing(want, &table).0);
@@ -341,14 +343,14 @@ pub(super) fn check_tokens(link: &mut Link) -> Result<()> {
 /// From here on, the next grants would use up the tokens.
 const LAST_TOKEN: u64 = u64::MAX - 1000;
 
-fn check_version(found: &str) -> Result<(), String> {
-    match found.parse::<u32>() {
-        Ok(VERSION) => Ok(()),
-        Ok(newer) if newer > VERSION => Err(format!(
+fn check_version(found: Option<u32>) -> Result<(), String> {
+    match found {
+        Some(VERSION) => Ok(()),
+        Some(newer) if newer > VERSION => Err(format!(
             "the tables have schema version {newer}, and this dblock supports versions up to \
              {VERSION}: install a newer dblock"
         )),
-        Ok(_) | Err(_) => Err(
+        _ => Err(
             "the table dblock_meta has no schema version that this dblock supports: run 'dblock \
              init'"
                 .to_owned(),
@@ -432,13 +434,6 @@ fn check_key(keys: &[String]) -> Result<(), String> {
              key"
         ))
     })
-}
-
-/// Returns a column of the first row as text, empty for NULL.
-fn field(answer: &StatementResult, column: usize) -> String {
-    let row = answer.rows.first();
-    let bytes: Option<Vec<u8>> = row.and_then(|row| row.get_opt(column)?.ok());
-    String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
 }
 
 #[cfg(test)]

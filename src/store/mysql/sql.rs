@@ -1,11 +1,8 @@
-//! MySQL's dialect, and the rows of its results.
-
-use mysql::{Row, Value};
+//! MySQL's dialect.
 
 use super::link::Link;
-use super::packet::StatementResult;
 use crate::lock::Key;
-use crate::store::sql::{Columns, Datum, Dialect, Result, Tables};
+use crate::store::sql::{Columns, Dialect, Result, SqlLink, Tables};
 
 /// The server's clock: milliseconds since 1970 UTC. It is the same in every session
 /// time zone, unaffected by DST, and constant within a statement.
@@ -35,7 +32,7 @@ pub(super) fn lock_name(prefix: &str, key: &Key) -> String {
 }
 
 /// The error number of a failed [`assertion`]: ER_SUBQUERY_NO_1_ROW.
-pub(super) const ASSERTION_FAILED: u16 = 1242;
+pub(super) const ASSERTION_FAILED: &str = "1242";
 
 /// Returns a statement that fails if `query` yields 0 and not 1, because a subquery then
 /// has two rows. A plain condition is not enough: a server may skip what it does not need.
@@ -44,26 +41,6 @@ pub(super) fn assertion(name: &str, query: &str) -> String {
         "SELECT (SELECT n FROM (SELECT 1 AS n UNION ALL SELECT 0) AS one_or_two \
          WHERE n>=({query})) AS {name}"
     )
-}
-
-pub(super) fn read<T>(
-    answer: &StatementResult,
-    read: impl Fn(&dyn Columns) -> Result<T>,
-) -> Result<Vec<T>> {
-    answer.rows.iter().map(|row| read(row)).collect()
-}
-
-impl Columns for Row {
-    fn datum(&self, name: &str) -> Option<Datum<'_>> {
-        let mut names = self.columns_ref().iter().map(mysql::Column::name_ref);
-        let index = names.position(|found| found.eq_ignore_ascii_case(name.as_bytes()))?;
-        Some(match self.as_ref(index)? {
-            Value::NULL => Datum::Null,
-            // A row of another program may contain anything.
-            Value::Bytes(bytes) => Datum::Text(String::from_utf8_lossy(bytes)),
-            _ => Datum::Invalid,
-        })
-    }
 }
 
 impl Tables for Link {
@@ -76,12 +53,12 @@ impl Tables for Link {
     fn select<T>(
         &mut self,
         queries: &[String],
-        each: impl Fn(&dyn Columns) -> Result<T>,
+        read: impl Fn(&dyn Columns) -> Result<T>,
     ) -> Result<Vec<T>> {
         let query = match queries {
             [one] => one.clone(),
             all => format!("({})", all.join(") UNION ALL (")),
         };
-        read(&self.ask(query)?, each)
+        self.ask(query)?.read(read)
     }
 }

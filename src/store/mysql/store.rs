@@ -5,27 +5,28 @@ use std::time::Duration;
 
 use super::database::Database;
 use super::link::Link;
-use super::packet::{Exchange, Handle, Packet};
 use super::queue::{self, Queue};
 use super::row_lock::RowLock;
 use super::schema::{self, Missing};
-use super::sql::{ASSERTION_FAILED, NOW, SQL, read};
+use super::sql::{ASSERTION_FAILED, NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
 use crate::lock::rules::Rows;
 use crate::lock::{
     BLOCK_SLOT, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query,
     Request, Revocation, Row, SCHEDULE_SLOT, Skip, Skips, Ttl, Waiter, logbook, schedule,
 };
-use crate::store::sql::{self, Result, Schedules, Tables, holders, read_as, read_row};
+use crate::store::sql::{
+    self, Exchange, Handle, Packet, Result, Schedules, SqlLink, Tables, holders, read_as, read_row,
+};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
     Released, Renewed, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
 };
 
 /// The error number of ER_LOCK_DEADLOCK, after which the server has already rolled back.
-const DEADLOCK: u16 = 1213;
+const DEADLOCK: &str = "1213";
 /// The error number of ER_BAD_FIELD_ERROR.
-const NO_COLUMN: u16 = 1054;
+const NO_COLUMN: &str = "1054";
 
 const BEGIN: &str = "START TRANSACTION";
 const COMMIT: &str = "COMMIT";
@@ -131,9 +132,9 @@ impl MysqlStore {
         let commit = packet.push(COMMIT);
         let rows = packet.push(locks::select(&SQL.of_keys([key])));
         if self.queue.keeps_baton() && !self.link.has_baton() {
-            packet.push(queue::take_baton(key, self.link.lacks()));
+            packet.push(queue::take_baton(key, self.link.lacks));
         }
-        let mut exchange = self.link.exchange(&packet);
+        let exchange = self.link.exchange(&packet);
 
         // A failure must not be mistaken for a busy key. The table comes first, because a wrong one
         // may also make the attempt fail, and this cause is more useful than the error.
@@ -146,7 +147,7 @@ impl MysqlStore {
             }
             let is_complete = missing?.is_empty();
             self.checked = Checked::Locks;
-            if !is_complete && self.finds_missing() && exchange.stopped_at(insert) {
+            if !is_complete && self.finds_missing() && exchange.stopped == Some(insert) {
                 return self.acquire_lease(request);
             }
         }
@@ -155,12 +156,13 @@ impl MysqlStore {
                 return self.holders(Some(key)).map(Acquired::Queued);
             }
             self.queue.sees_waiters = false;
-            return match exchange.take_error() {
+            return match exchange.failure() {
                 StoreError::Denied(_) | StoreError::Schema(_) => self.acquire_lease(request),
                 error => Err(error),
             };
         }
-        if has_begun && exchange.get(commit).is_none() && exchange.code != Some(DEADLOCK) {
+        if has_begun && exchange.get(commit).is_none() && exchange.code.as_deref() != Some(DEADLOCK)
+        {
             // Do not leave a transaction open.
             self.link.part();
         }
@@ -175,7 +177,7 @@ impl MysqlStore {
     fn read_grant(
         &mut self,
         request: &Request,
-        mut exchange: Exchange,
+        exchange: Exchange,
         rows: Handle,
         expired: Option<Handle>,
     ) -> Result<Acquired> {
@@ -190,7 +192,7 @@ impl MysqlStore {
         let Some(grant) = own.map(|row| row.grant.clone()) else {
             return Ok(Acquired::Busy(found));
         };
-        self.link.set_holding(true);
+        self.link.dialer.is_holding = true;
         // The grant counts even if the rest cannot be read.
         let schedules = exchange.get(rows);
         let schedules = schedules.map(|it| read_as(&it.rows, Row::as_schedule));
@@ -209,7 +211,7 @@ impl MysqlStore {
         let forgotten = self.queue.forget_shown();
         let forgotten = forgotten.map_or(rows, |statement| packet.push(statement));
         packet.extend(self.predecessor.as_ref().map(|entry| self.record_of(entry)));
-        let mut exchange = self.link.exchange(&packet);
+        let exchange = self.link.exchange(&packet);
         if exchange.get(forgotten).is_some() {
             self.queue.set_forgotten();
             self.predecessor = None;
@@ -291,20 +293,20 @@ impl Store for MysqlStore {
         let deletion = packet.push(SQL.delete_locks(&SQL.is_freed_by(grant, end)));
         let commit = records.then(|| packet.push(COMMIT));
         if self.queue.keeps_baton() {
-            packet.push(queue::pass_baton(&grant.key, self.link.lacks()));
+            packet.push(queue::pass_baton(&grant.key, self.link.lacks));
         }
         // A client that returns a lease that it must not use continues to wait.
         packet.extend(self.queue.forget_shown().filter(|_| end != End::Dropped));
         let keep = sql::turn_to_trim(self.retention).filter(|_| records);
         let old = keep.map(|keep| packet.push(SQL.oldest(&grant.key, keep)));
-        let mut exchange = self.link.exchange(&packet);
+        let exchange = self.link.exchange(&packet);
 
         if let Err(error) = exchange.answer(commit.unwrap_or(deletion)) {
             if records {
                 // Do not leave a transaction open.
                 self.link.part();
             }
-            let history_failed = entries.iter().any(|entry| exchange.stopped_at(*entry));
+            let history_failed = exchange.stopped.is_some_and(|at| entries.contains(&at));
             return match history_failed && self.leave_history_out(&error) {
                 true => self.release(grant, end, entry),
                 false => Err(error),
@@ -327,11 +329,11 @@ impl Store for MysqlStore {
                 .ok();
         }
         if let Some((old, entry)) = old.and_then(|old| exchange.get(old)).zip(entry) {
-            let old = read(old, |row| row.entry()).unwrap_or_default();
+            let old = old.read(|row| row.entry()).unwrap_or_default();
             // After a failure, a later release does it.
             self.link.trim(old, entry).ok();
         }
-        self.link.set_holding(false);
+        self.link.dialer.is_holding = false;
         Ok(match released {
             true => Released::Released,
             false => Released::NotHeld,
@@ -349,7 +351,7 @@ impl Store for MysqlStore {
         let mut packet = vec![SQL.delete_locks(&SQL.of_owners(key, owners))];
         packet.extend(self.queue.forget(owners));
         let passes = self.link.has_baton() && !self.queue.keeps_baton();
-        packet.extend(passes.then(|| queue::pass_baton(key, self.link.lacks())));
+        packet.extend(passes.then(|| queue::pass_baton(key, self.link.lacks)));
         self.link.exchange_all(&packet)?;
         self.queue.set_forgotten();
         if passes {
@@ -432,7 +434,7 @@ impl Store for MysqlStore {
         }
         let mut packet = Packet::default();
         let update = packet.push(SQL.keep_output(grant, text));
-        let mut exchange = self.link.exchange(&packet);
+        let exchange = self.link.exchange(&packet);
         if exchange.failed_at(update) == Some(NO_COLUMN) {
             let why =
                 "the tables lack dblock_history.output: run 'dblock init' as an administrator";
@@ -496,7 +498,7 @@ impl Store for MysqlStore {
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        Ok(examine::cell(&self.link.ask(format!("SELECT {NOW}"))?, 0))
+        Ok(self.link.ask(format!("SELECT {NOW}"))?.cell(0))
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {
@@ -509,7 +511,7 @@ impl Store for MysqlStore {
     }
 
     fn take_connected(&mut self) -> Option<Connected> {
-        self.link.take_connected()
+        self.link.dialer.take_connected()
     }
 
     fn rest(&mut self) {

@@ -6,12 +6,13 @@ use std::os::unix::net::UnixListener;
 use std::time::Duration;
 
 use super::database::Database;
+use super::framing::{self, Progress};
 use super::login::log_in;
-use super::packet::{Exchange, Packet, Progress};
 use super::protocol::Connection;
 use crate::fuzz;
 use crate::store::Address;
 use crate::store::net::{Dial, Peer, Stream};
+use crate::store::sql::{Exchange, Packet};
 use crate::system::clock;
 
 // In a script, each message is its tag and its body, and `|` ends it. The lengths are added
@@ -58,9 +59,11 @@ fn player() -> impl Fn(&[u8]) -> Exchange {
         }
         let (mut packet, mut results) = (Packet::default(), Vec::new());
         packet.push("UPDATE");
-        let fault = open.query(&packet.text(call), &mut results).err();
+        let fault = open
+            .query(&framing::text(&packet, call), &mut results)
+            .err();
         open.notification().ok();
-        let (mut exchange, progress) = packet.sort(results);
+        let (mut exchange, progress) = framing::sort(&packet, results);
         exchange.error = fault.map(|it| it.in_exchange(server, progress == Progress::BeforeCommit));
         exchange
     }
@@ -112,7 +115,7 @@ fn only_an_error_before_the_commit_proves_a_rollback() {
         ),
     ] {
         let exchange = play([WELCOME, SETTINGS, end].concat().as_bytes());
-        assert!(exchange.committed.is_empty(), "{end:?}");
+        assert!(exchange.results.is_empty(), "{end:?}");
         assert_eq!(
             exchange.error.expect(end).outcome_unknown(),
             is_unknown,

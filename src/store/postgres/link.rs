@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use super::database::Database;
 use super::fault::Fault;
+use super::framing::{self, Progress};
 use super::login;
-use super::packet::{Exchange, Packet, Progress, StatementResult};
 use super::protocol::{Connection, SessionKey};
 use crate::store::StoreError::{self, Denied, ReadOnly, Schema, Transient, Unavailable};
 use crate::store::net::{self, Dial, Dialer};
-use crate::store::sql::Result;
+use crate::store::sql::{Exchange, Packet, Result, SqlLink, StatementResult};
 use crate::store::{Canceller, Limits};
 use crate::system::clock;
 
@@ -40,6 +40,8 @@ pub(super) struct Link {
     open: Option<Connection>,
     /// Why [`Self::prepare`] failed, until a call has returned it.
     early_error: Option<StoreError>,
+    /// The id of the server process that answered the last packet.
+    pub(super) process: Option<i32>,
     /// Known from the first packet on a connection.
     is_pooled: Option<bool>,
     shared: Arc<SharedActivity>,
@@ -58,6 +60,7 @@ impl Link {
             database,
             open: None,
             early_error: None,
+            process: None,
             is_pooled: None,
             shared: Arc::default(),
         }
@@ -115,47 +118,6 @@ impl Link {
     /// Closes the connection until the next statement.
     pub(super) fn part(&mut self) {
         self.open = None;
-    }
-
-    pub(super) fn exchange(&mut self, packet: &Packet) -> Exchange {
-        let mut open = match self.take_connection() {
-            Ok(open) => open,
-            Err(error) => return Exchange::failed(error),
-        };
-        let (limit, mut results) = (open.call, Vec::new());
-        open.stream.set_deadline(clock::now() + limit);
-        self.shared.lock().running = Some(Arc::new(open.key.clone()));
-        let sent = open.query(&packet.text(limit), &mut results);
-        self.shared.lock().running = None;
-
-        let (mut exchange, progress) = packet.sort(results);
-        if let Some(process) = exchange.process {
-            self.is_pooled = Some(process != open.key.process);
-        }
-        self.open = open.is_ready.then_some(open);
-        let incomplete = (progress != Progress::Complete).then_some(Fault::Invalid);
-        match sent.err().or(incomplete) {
-            None => self.dialer.succeeded(),
-            Some(fault) => {
-                exchange.code = fault.code().map(str::to_owned);
-                exchange.error = Some(self.recover(&fault, progress));
-            }
-        }
-        exchange
-    }
-
-    /// Executes statements in one transaction.
-    pub(super) fn exchange_all(&mut self, statements: &[String]) -> Result<Vec<StatementResult>> {
-        let mut packet = Packet::default();
-        packet.extend(statements.iter().cloned());
-        let mut exchange = self.exchange(&packet);
-        let results = exchange.committed.pop().unwrap_or_default();
-        exchange.error.map_or(Ok(results), Err)
-    }
-
-    pub(super) fn ask(&mut self, statement: impl Into<String>) -> Result<StatementResult> {
-        let mut results = self.exchange_all(&[statement.into()])?;
-        Ok(results.pop().unwrap_or_default())
     }
 
     /// Sends a query that the role may lack the privilege for, or the server may not support.
@@ -220,6 +182,36 @@ impl Link {
     }
 }
 
+impl SqlLink for Link {
+    fn exchange(&mut self, packet: &Packet) -> Exchange {
+        let mut open = match self.take_connection() {
+            Ok(open) => open,
+            Err(error) => return Exchange::failed(error),
+        };
+        let (limit, mut results) = (open.call, Vec::new());
+        open.stream.set_deadline(clock::now() + limit);
+        self.shared.lock().running = Some(Arc::new(open.key.clone()));
+        let sent = open.query(&framing::text(packet, limit), &mut results);
+        self.shared.lock().running = None;
+
+        self.process = framing::process(&results);
+        if let Some(process) = self.process {
+            self.is_pooled = Some(process != open.key.process);
+        }
+        let (mut exchange, progress) = framing::sort(packet, results);
+        self.open = open.is_ready.then_some(open);
+        let incomplete = (progress != Progress::Complete).then_some(Fault::Invalid);
+        match sent.err().or(incomplete) {
+            None => self.dialer.succeeded(),
+            Some(fault) => {
+                exchange.code = fault.code().map(str::to_owned);
+                exchange.error = Some(self.recover(&fault, progress));
+            }
+        }
+        exchange
+    }
+}
+
 /// The state that a link shares with its cancellers.
 #[derive(Debug, Default)]
 struct SharedActivity {
@@ -272,9 +264,9 @@ impl LinkCanceller {
     /// Asks on a separate connection, because the link knows only after its first packet.
     fn is_pooled(&self, dial: &Dial<'_>) -> Option<bool> {
         let mut open = login::connect(&self.database, dial).ok()?;
-        let (query, mut results) = ("SELECT pg_catalog.pg_backend_pid() AS pid", Vec::new());
+        let (query, mut results) = ("SELECT pg_catalog.pg_backend_pid()", Vec::new());
         open.query(query, &mut results).ok()?;
-        Some(results.first()?.rows.first()?.get("pid")? != open.key.process.to_string())
+        Some(results.first()?.cell::<i32>(0)? != open.key.process)
     }
 
     /// Sends cancel requests: a server ignores one that overtakes its packet. Returns `None` as

@@ -10,7 +10,9 @@ use super::schema::LOCKS;
 use super::sql::{NOW, SQL};
 use crate::lock::{Claimant, Grant, Key, Now, Request, Revive, Row, SCHEDULE_SLOT};
 use crate::store::SWEEP;
-use crate::store::sql::{Assignment, Dialect, Result, Schedules, into, join, read_as, read_now};
+use crate::store::sql::{
+    Assignment, Dialect, Result, Schedules, SqlLink, into, join, read_as, read_now,
+};
 
 /// The minimum token of a new grant, so that tokens rise even after a failover that lost commits,
 /// TRUNCATE or an old dump.

@@ -11,7 +11,7 @@
 //! | `schema.sql`, `schema.rs` | the tables, their validation, their upgrades |
 //! | `session_lock.rs` | an advisory lock beside the lease, for `lock=session` |
 //! | `examine.rs`, `doctor.rs` | the queries and checks of `dblock doctor` |
-//! | `sql.rs`, `packet.rs` | the dialect, and transactions with their settings |
+//! | `sql.rs`, `framing.rs` | the dialect, and transactions with their settings |
 //! | `url.rs`, `database.rs`, `endpoint.rs` | the server's address and account |
 //! | `link.rs`, `fault.rs` | connections, and the meaning of errors |
 //! | `login.rs`, `protocol.rs` | the login and the exchange of messages |
@@ -21,13 +21,13 @@ mod doctor;
 mod endpoint;
 mod examine;
 mod fault;
+mod framing;
 #[cfg(test)]
 mod fuzz;
 mod history;
 mod link;
 mod locks;
 mod login;
-mod packet;
 mod protocol;
 mod queue;
 mod schema;

@@ -11,8 +11,8 @@ use postgres_protocol::message::backend::{DataRowBody, Header, Message};
 use postgres_protocol::message::frontend;
 
 use super::fault::{Fault, ServerError, invalid};
-use super::packet::{ResultRow, StatementResult};
 use crate::store::net::{Dial, Peer, Stream};
+use crate::store::sql::{StatementResult, TextRow};
 use crate::system::clock;
 
 /// Longest message in bytes. The text of another protocol reads as a far longer one.
@@ -149,7 +149,7 @@ impl Connection {
                     let columns: (Vec<_>, _) = columns.unzip().map_err(invalid)?;
                     (names, types) = (columns.0.into(), columns.1);
                 }
-                Message::DataRow(body) => rows.push(ResultRow {
+                Message::DataRow(body) => rows.push(TextRow {
                     names: Arc::clone(&names),
                     values: values(&body, &types).ok_or(Fault::Invalid)?,
                 }),

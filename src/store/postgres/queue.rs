@@ -11,10 +11,9 @@ use std::time::Duration;
 
 use super::link::{Link, Woken};
 use super::locks;
-use super::packet::{Handle, Packet, StatementResult};
 use super::sql::{NOW, SQL, UNFLUSHED, begin_chores, identifier};
 use crate::lock::{Holder, Key, Owner, Request, State, Terms, Waiter};
-use crate::store::sql::{Result, holders};
+use crate::store::sql::{Handle, Packet, Result, SqlLink, StatementResult, holders};
 use crate::store::{Place, StoreError, Turn, Waited};
 use crate::system::clock::{self, Tick};
 use crate::system::doorbell::Doorbell;

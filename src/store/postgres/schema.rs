@@ -6,9 +6,8 @@
 use std::sync::LazyLock;
 
 use super::link::Link;
-use super::packet::{Packet, ResultRow, StatementResult};
 use super::sql::{IMPATIENT, SQL, identifier};
-use crate::store::sql::{Result, join, statements};
+use crate::store::sql::{Packet, Result, SqlLink, StatementResult, TextRow, join, statements};
 use crate::store::{Initialized, StoreError};
 
 /// The statements that create the tables.
@@ -94,7 +93,7 @@ impl Column {
     }
 
     /// Returns what is wrong with the column that the server has.
-    fn fault(&self, found: &ResultRow) -> Option<String> {
+    fn fault(&self, found: &TextRow) -> Option<String> {
         let kind = self.definition.split(' ').next()?;
         // The server may have quote_all_identifiers.
         let must = if found.get("type").map(|it| it.trim_matches('"')) != Some(kind) {
@@ -118,7 +117,7 @@ fn created_by(statement: &str) -> &str {
     name.trim_start_matches(SQL.prefix)
 }
 
-fn is(row: &ResultRow, column: &str) -> bool {
+fn is(row: &TextRow, column: &str) -> bool {
     row.get(column) == Some("1")
 }
 
@@ -165,7 +164,7 @@ pub(super) fn judge([table, columns, keys]: [&StatementResult; 3]) -> Result<()>
     }
 }
 
-fn table_fault(table: &ResultRow) -> Option<String> {
+fn table_fault(table: &TextRow) -> Option<String> {
     let fault = match (table.get("relkind"), table.get("relpersistence")) {
         _ if is(table, "relrowsecurity") => {
             "has row security, which may hide leases: DISABLE ROW LEVEL SECURITY"
@@ -177,7 +176,7 @@ fn table_fault(table: &ResultRow) -> Option<String> {
     Some(format!("{LOCKS} {fault}"))
 }
 
-fn column_fault(found: &[ResultRow]) -> Option<String> {
+fn column_fault(found: &[TextRow]) -> Option<String> {
     let wanted: Vec<_> = Column::all().filter(|it| it.table == "lock").collect();
     let of_wanted = |want: &Column| {
         let name = want.name;
@@ -189,7 +188,7 @@ fn column_fault(found: &[ResultRow]) -> Option<String> {
             None => Some(format!("the table {LOCKS} has no column {name}")),
         }
     };
-    let of_other = |found: &ResultRow| {
+    let of_other = |found: &TextRow| {
         let name = found.get("attname")?;
         let has_default = is(found, "atthasdef") || found.get("attidentity") != Some("");
         let is_needed = is(found, "attnotnull") && !has_default;
@@ -202,13 +201,13 @@ fn column_fault(found: &[ResultRow]) -> Option<String> {
 }
 
 /// Tolerates an invalid copy of a key, which REINDEX CONCURRENTLY has while it runs.
-fn key_fault(found: &[ResultRow], columns: &[ResultRow]) -> Option<String> {
+fn key_fault(found: &[TextRow], columns: &[TextRow]) -> Option<String> {
     let name = |number: &str| {
         let column = columns.iter().find(|it| it.get("attnum") == Some(number));
         let name = column.and_then(|it| it.get("attname"));
         name.unwrap_or("an expression").to_owned()
     };
-    let names = |key: &ResultRow| join(key.get("indkey").unwrap_or("").split(' ').map(name), ", ");
+    let names = |key: &TextRow| join(key.get("indkey").unwrap_or("").split(' ').map(name), ", ");
     for (key, otherwise) in KEYS {
         let mut sound = found.iter().filter(|it| is(it, "is_sound"));
         if !sound.any(|it| names(it) == key) {

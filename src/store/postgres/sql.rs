@@ -1,8 +1,7 @@
 //! PostgreSQL's dialect.
 
 use super::link::Link;
-use super::packet::Packet;
-use crate::store::sql::{Columns, Dialect, Result, Tables};
+use crate::store::sql::{Columns, Dialect, Packet, Result, SqlLink, Tables};
 
 /// The server's clock: milliseconds since 1970 UTC. Unlike `now()`, it advances while a
 /// transaction waits.

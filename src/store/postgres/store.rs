@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use super::database::Database;
 use super::link::Link;
-use super::packet::{Exchange, Handle, Packet};
 use super::queue::{self, Queue};
 use super::sql::{IMPATIENT, NOW, SQL, UNFLUSHED, begin_chores};
 use super::{examine, history, locks, schema, session_lock};
@@ -14,7 +13,9 @@ use crate::lock::{
     BLOCK_SLOT, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Owner, Query, Request,
     Revocation, Row, SCHEDULE_SLOT, Skip, Skips, Ttl, Waiter, logbook, schedule,
 };
-use crate::store::sql::{self, Result, Schedules, Tables, holders, read_as, read_row};
+use crate::store::sql::{
+    self, Exchange, Handle, Packet, Result, Schedules, SqlLink, Tables, holders, read_as, read_row,
+};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
     Released, Renewed, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
@@ -205,7 +206,7 @@ impl Store for PostgresStore {
             self.predecessor = None;
         }
         let extended = exchange.answer(renewal)?.affected > 0;
-        let session = exchange.process.map(|process| (process, ttl));
+        let session = self.link.process.map(|process| (process, ttl));
         if self.link.database.locks_session && extended && self.locked_by != session {
             // The lease decides, so a refusal here does not lose the lock.
             let taken = session_lock::take(&mut self.link, key, grant.slot, ttl);

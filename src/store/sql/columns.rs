@@ -2,7 +2,6 @@
 //!
 //! Columns are read by name, because tables of an earlier version may lack some.
 
-use std::borrow::Cow;
 use std::time::Duration;
 
 use super::dialect::{Assignment, Dialect};
@@ -16,7 +15,7 @@ use crate::store::error::{Result, StoreError};
 pub(crate) enum Datum<'a> {
     Null,
     Integer(i64),
-    Text(Cow<'a, str>),
+    Text(&'a str),
     Invalid,
 }
 
@@ -50,7 +49,7 @@ impl dyn Columns + '_ {
     pub(super) fn optional_text(&self, name: &str) -> Result<Option<String>> {
         match self.datum(name) {
             None | Some(Datum::Null) => Ok(None),
-            Some(Datum::Text(text)) => Ok(Some(text.into_owned())),
+            Some(Datum::Text(text)) => Ok(Some(text.to_owned())),
             Some(_) => Err(self.invalid(name)),
         }
     }

@@ -8,11 +8,13 @@
 //! | `dialect.rs` | how the databases differ; literals, conditions and inserts |
 //! | `columns.rs` | the mapping between columns and the types of [`crate::lock`] |
 //! | `statements.rs` | statements about locks, waiters, skips and old history |
+//! | `packet.rs` | statements that go to a server together, and their results |
 //! | `server.rs` | what only the stores with a server need: schedules, the meaning of answers |
 //! | `tables.rs` | operations that are the same in every store, such as a page of history |
 
 mod columns;
 mod dialect;
+mod packet;
 mod server;
 mod statements;
 mod tables;
@@ -20,6 +22,7 @@ mod tables;
 pub(super) use super::error::Result;
 pub(super) use columns::{Columns, Datum};
 pub(super) use dialect::{Assignment, Dialect, into, join};
+pub(super) use packet::{Exchange, Handle, Packet, SqlLink, StatementResult, TextRow};
 pub(super) use server::{
     Schedules, holders, read_as, read_now, read_row, renewed, schema_finding, statements,
     still_held, turn_to_trim,

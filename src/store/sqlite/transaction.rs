@@ -138,9 +138,7 @@ impl Columns for NamedRow<'_> {
         Some(match self.row.get_ref(index).ok()? {
             ValueRef::Null => Datum::Null,
             ValueRef::Integer(number) => Datum::Integer(number),
-            other => other
-                .as_str()
-                .map_or(Datum::Invalid, |text| Datum::Text(text.into())),
+            other => other.as_str().map_or(Datum::Invalid, Datum::Text),
         })
     }
 

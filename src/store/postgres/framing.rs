@@ -1,0 +1,109 @@
+//! The statements around each transaction of a packet. Pure.
+
+use std::time::Duration;
+
+use crate::store::sql::{Exchange, Handle, Packet, StatementResult};
+
+/// The number of statements before those of a transaction, and also after them.
+const FRAME: usize = 2;
+
+/// Returns the text for a client that waits up to `limit`, which the server must not exceed.
+///
+/// The settings override presets and end with the transaction, so a pool passes none on.
+/// BEGIN comes last and adopts the statements before it ("Multiple Statements in a Simple
+/// Query" in PostgreSQL's manual). An error therefore leaves no failed transaction, which
+/// would cost a round trip, or the connection to a pool.
+pub(super) fn text(packet: &Packet, limit: Duration) -> String {
+    let limit = limit.as_millis().clamp(2, i32::MAX as u128);
+    let durable = "CASE WHEN s IN ('off','local') THEN 'on' ELSE s END";
+    let settings = [
+        ("search_path", "'pg_catalog'"),
+        ("lock_timeout", &format!("'{}'", limit / 2)),
+        ("statement_timeout", &format!("'{}'", limit * 9 / 10)),
+        ("synchronous_commit", durable),
+        // Only a warning reveals that no standby has confirmed a commit.
+        ("client_min_messages", "'warning'"),
+        // A policy then causes an error instead of hiding a holder.
+        ("row_security", "'off'"),
+        ("jit", "'off'"),
+    ];
+    let set = |(name, value)| format!("pg_catalog.set_config('{name}',{value},true)");
+    let settings = settings.map(set).join(",");
+    let framed = packet.transactions().map(|statements| {
+        format!(
+            "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;\n\
+             SELECT pg_catalog.pg_backend_pid() AS pid,{settings} \
+             FROM pg_catalog.current_setting('synchronous_commit') AS s;\n{};\nBEGIN;COMMIT;\n",
+            statements.join(";\n")
+        )
+    });
+    framed.collect()
+}
+
+/// Returns the id of the server's process, from the results of [`text`].
+pub(super) fn process(results: &[StatementResult]) -> Option<i32> {
+    results.get(1)?.cell(0)
+}
+
+/// Keeps those results of [`text`] that belong to committed transactions. Sets no error.
+pub(super) fn sort(packet: &Packet, mut results: Vec<StatementResult>) -> (Exchange, Progress) {
+    let mut exchange = Exchange::default();
+    for statements in packet.transactions() {
+        let end = FRAME + statements.len();
+        if results.len() < end + FRAME {
+            exchange.stopped = (FRAME..end)
+                .contains(&results.len())
+                .then(|| Handle(exchange.results.len() + results.len() - FRAME));
+            return match results.len() > end {
+                true => (exchange, Progress::Unknown),
+                false => (exchange, Progress::BeforeCommit),
+            };
+        }
+        let own = results.drain(..end + FRAME).take(end).skip(FRAME);
+        exchange.results.extend(own);
+    }
+    match results.is_empty() {
+        true => (exchange, Progress::Complete),
+        false => (Exchange::default(), Progress::Unknown),
+    }
+}
+
+/// How far the server got with a packet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Progress {
+    Complete,
+    BeforeCommit,
+    /// At a COMMIT, or beyond the last statement.
+    Unknown,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_result_counts_only_once_its_transaction_is_committed() {
+        let mut packet = Packet::default();
+        let first = packet.push("a");
+        packet.commit();
+        let second = packet.push("b");
+        packet.commit();
+        assert_eq!(text(&packet, Duration::MAX).matches(';').count(), 10);
+        for (count, progress, known) in [
+            (3, Progress::BeforeCommit, [None, None]),
+            (4, Progress::Unknown, [None, None]),
+            (7, Progress::BeforeCommit, [Some(2), None]),
+            (10, Progress::Complete, [Some(2), Some(7)]),
+            (11, Progress::Unknown, [None, None]),
+        ] {
+            let result = |affected| StatementResult {
+                affected,
+                rows: Vec::new(),
+            };
+            let (exchange, reached) = sort(&packet, (0..count).map(result).collect());
+            let found = [first, second].map(|it| Some(exchange.get(it)?.affected));
+            assert_eq!((reached, found), (progress, known), "{count}");
+            assert_eq!(exchange.stopped, (count == 7).then_some(second));
+        }
+    }
+}
