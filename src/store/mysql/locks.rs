@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::link::Link;
 use super::schema::{LOCKS, Missing};
 use super::sql::{NOW, SQL, assertion};
-use crate::lock::{Claimant, Grant, Key, Now, Request, Revive, Row};
-use crate::store::sql::{Assignment, Result, Schedules, SqlLink, read_as, read_now};
+use crate::lock::{Claimant, Grant, Key, Request, Revive};
+use crate::store::sql::{Assignment, LockTable};
 
 /// The error number of a counter that has run out: ER_AUTOINC_READ_FAILED. Two
 /// clients that use the counter at the same time may get it as well.
@@ -43,14 +43,15 @@ pub(super) fn block(key: &Key, length: Option<Duration>, by: &Claimant) -> Strin
     SQL.block(key, length, by, &[acquired_now()])
 }
 
-impl Schedules for Link {
+impl LockTable for Link {
     const ACQUIRED_NOW: &str = "UTC_TIMESTAMP(3)";
 
-    fn schedule(&mut self, key: &Key) -> Result<(Option<Row>, Now)> {
-        let schedule = select(&SQL.of_schedules(Some(key)));
-        let answers = self.exchange_all(&[schedule, format!("SELECT {NOW} AS now_ms")])?;
-        let row = read_as(&answers[0].rows, |row, _| Some(row))?.pop();
-        Ok((row, answers[1].read(read_now)?.pop().unwrap_or_default()))
+    fn select_locks(which: &str) -> String {
+        format!(
+            "SELECT *, {NOW} AS now_ms, \
+         TIMESTAMPDIFF(MICROSECOND,'1970-01-01',acquired_at) DIV 1000 AS acquired_ms \
+         FROM dblock_lock WHERE {which} ORDER BY lock_key, slot"
+        )
     }
 
     /// The form with SELECT raises the server's token counter even if the slot has a row, and
@@ -62,15 +63,6 @@ impl Schedules for Link {
             "INSERT INTO dblock_lock ({names}) SELECT {values} ON DUPLICATE KEY UPDATE slot=slot"
         )
     }
-}
-
-/// Selects rows for [`read_as`], without locking any.
-pub(super) fn select(which: &str) -> String {
-    format!(
-        "SELECT *, {NOW} AS now_ms, \
-         TIMESTAMPDIFF(MICROSECOND,'1970-01-01',acquired_at) DIV 1000 AS acquired_ms \
-         FROM dblock_lock WHERE {which} ORDER BY lock_key, slot"
-    )
 }
 
 /// Fails with error 1242 unless the lease is held, and prevents a takeover of the row

@@ -16,7 +16,7 @@ use crate::lock::{
     Request, Revocation, Row, SCHEDULE_SLOT, Skip, Skips, Ttl, Waiter, logbook, schedule,
 };
 use crate::store::sql::{
-    self, Exchange, Handle, Packet, Result, Schedules, SqlLink, Tables, holders, read_as, read_row,
+    self, Exchange, Handle, LockTable, Packet, Result, SqlLink, Tables, holders, read_as, read_row,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
@@ -125,12 +125,12 @@ impl MysqlStore {
         let [lock, clear, insert] = locks::take(request, &self.missing);
         let begin = packet.push(BEGIN);
         packet.push(lock);
-        let expired = locks::select(&SQL.is_expired(key, request.slot));
+        let expired = Link::select_locks(&SQL.is_expired(key, request.slot));
         let expired = (self.history != History::Off).then(|| packet.push(expired));
         packet.push(clear);
         let insert = packet.push(insert);
         let commit = packet.push(COMMIT);
-        let rows = packet.push(locks::select(&SQL.of_keys([key])));
+        let rows = packet.push(Link::select_locks(&SQL.of_keys([key])));
         if self.queue.keeps_baton() && !self.link.has_baton() {
             packet.push(queue::take_baton(key, self.link.lacks));
         }
@@ -182,7 +182,7 @@ impl MysqlStore {
         expired: Option<Handle>,
     ) -> Result<Acquired> {
         // A Galera node may refuse the first query after a commit that others have delayed.
-        let found = match exchange.answer(rows).and_then(|it| holders(&it.rows)) {
+        let found = match exchange.answer(rows).and_then(holders) {
             Err(StoreError::Transient(_)) => self.holders(Some(&request.key)),
             found => found,
         };
@@ -195,9 +195,9 @@ impl MysqlStore {
         self.link.dialer.is_holding = true;
         // The grant counts even if the rest cannot be read.
         let schedules = exchange.get(rows);
-        let schedules = schedules.map(|it| read_as(&it.rows, Row::as_schedule));
+        let schedules = schedules.map(|it| read_as(it, Row::as_schedule));
         self.is_scheduled = !matches!(schedules, Some(Ok(none)) if none.is_empty());
-        if let Some(row) = expired.and_then(|it| holders(&exchange.get(it)?.rows).ok()?.pop()) {
+        if let Some(row) = expired.and_then(|it| holders(exchange.get(it)?).ok()?.pop()) {
             self.predecessor = Some(Entry::reported_by_others(&row, Ending::Expired, None));
         }
         Ok(Acquired::granted(grant, request, found))
@@ -206,7 +206,7 @@ impl MysqlStore {
     fn renew_lease(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
         let mut packet = Packet::default();
         let renewal = packet.push(SQL.renew(grant, ttl, revive));
-        let rows = packet.push(locks::select(&SQL.of_keys([&grant.key])));
+        let rows = packet.push(Link::select_locks(&SQL.of_keys([&grant.key])));
         // After everything that matters more. The release would do it too.
         let forgotten = self.queue.forget_shown();
         let forgotten = forgotten.map_or(rows, |statement| packet.push(statement));
@@ -217,12 +217,10 @@ impl MysqlStore {
             self.predecessor = None;
         }
         let extended = exchange.answer(renewal)?.affected > 0;
-        let rows = match exchange.answer(rows).and_then(|it| holders(&it.rows)) {
-            Ok(rows) => rows,
-            Err(_) if extended => return Ok(Renewed::Extended),
-            Err(error) => return Err(error),
-        };
-        sql::renewed(grant, revive, extended, rows, &self.link)
+        match exchange.answer(rows).and_then(holders) {
+            Err(_) if extended => Ok(Renewed::Extended),
+            rows => sql::renewed(grant, revive, extended, rows?, &self.link),
+        }
     }
 
     fn change_schedule(&mut self, key: &Key, rule: impl FnOnce(&mut Rows, Now)) -> Result<()> {
@@ -361,12 +359,12 @@ impl Store for MysqlStore {
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        let query = locks::select(&SQL.of_keys(key));
-        holders(&self.queue.ask_and_refresh(&mut self.link, query)?.rows)
+        let query = Link::select_locks(&SQL.of_keys(key));
+        holders(&self.queue.ask_and_refresh(&mut self.link, query)?)
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        let query = format!("{} LIMIT {limit}", locks::select(&SQL.is_after(after)));
+        let query = format!("{} LIMIT {limit}", Link::select_locks(&SQL.is_after(after)));
         Ok(sql::page(self.link.select(&[query], read_row)?, limit))
     }
 
@@ -389,8 +387,8 @@ impl Store for MysqlStore {
     }
 
     fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
-        let answer = self.link.ask(locks::select(&SQL.of_schedules(key)))?;
-        read_as(&answer.rows, Logbook::of)
+        let answer = self.link.ask(Link::select_locks(&SQL.of_schedules(key)))?;
+        read_as(&answer, Logbook::of)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
@@ -468,7 +466,7 @@ impl Store for MysqlStore {
 
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
         let is_over = format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free(true));
-        let query = format!("{} LIMIT {SWEEP}", locks::select(&is_over));
+        let query = format!("{} LIMIT {SWEEP}", Link::select_locks(&is_over));
         let found = self.link.select(&[query], read_row)?;
         // One commit for all, because each one delays renewals. The lock table comes
         // last, so that nobody waits for its rows as long as this takes.

@@ -8,11 +8,9 @@ use std::time::Duration;
 use super::link::Link;
 use super::schema::LOCKS;
 use super::sql::{NOW, SQL};
-use crate::lock::{Claimant, Grant, Key, Now, Request, Revive, Row, SCHEDULE_SLOT};
+use crate::lock::{Claimant, Grant, Key, Request, Revive, SCHEDULE_SLOT};
 use crate::store::SWEEP;
-use crate::store::sql::{
-    Assignment, Dialect, Result, Schedules, SqlLink, into, join, read_as, read_now,
-};
+use crate::store::sql::{Assignment, Dialect, LockTable, into, join};
 
 /// The minimum token of a new grant, so that tokens rise even after a failover that lost commits,
 /// TRUNCATE or an old dump.
@@ -63,7 +61,7 @@ pub(super) fn vacate(which: &str) -> String {
 /// Neither statement waits for a row.
 pub(super) fn sweep() -> [String; 2] {
     let some = format!("LIMIT {SWEEP} FOR UPDATE SKIP LOCKED");
-    let over = select(&format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free(true)));
+    let over = Link::select_locks(&format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free(true)));
     [
         format!(
             "DELETE FROM {LOCKS} WHERE (lock_key,slot) IN (SELECT lock_key,slot FROM {LOCKS} \
@@ -76,22 +74,14 @@ pub(super) fn sweep() -> [String; 2] {
     ]
 }
 
-/// Selects rows for [`read_as`], without locking any.
-pub(super) fn select(which: &str) -> String {
-    format!(
-        "SELECT *, {NOW} AS now_ms, acquired_at AS acquired_ms FROM {LOCKS} \
-         WHERE {which} AND NOT {IS_VACANT} ORDER BY lock_key, slot"
-    )
-}
-
-impl Schedules for Link {
+impl LockTable for Link {
     const ACQUIRED_NOW: &str = NOW;
 
-    fn schedule(&mut self, key: &Key) -> Result<(Option<Row>, Now)> {
-        let schedule = select(&SQL.of_schedules(Some(key)));
-        let answers = self.exchange_all(&[schedule, format!("SELECT {NOW} AS now_ms")])?;
-        let row = read_as(&answers[0].rows, |row, _| Some(row))?.pop();
-        Ok((row, answers[1].read(read_now)?.pop().unwrap_or_default()))
+    fn select_locks(which: &str) -> String {
+        format!(
+            "SELECT *, {NOW} AS now_ms, acquired_at AS acquired_ms FROM {LOCKS} \
+         WHERE {which} AND NOT {IS_VACANT} ORDER BY lock_key, slot"
+        )
     }
 
     fn insert_once(row: Vec<Assignment>) -> String {

@@ -10,10 +10,9 @@
 use std::time::Duration;
 
 use super::link::{Link, Woken};
-use super::locks;
 use super::sql::{NOW, SQL, UNFLUSHED, begin_chores, identifier};
 use crate::lock::{Holder, Key, Owner, Request, State, Terms, Waiter};
-use crate::store::sql::{Handle, Packet, Result, SqlLink, StatementResult, holders};
+use crate::store::sql::{Handle, LockTable, Packet, Result, SqlLink, StatementResult, holders};
 use crate::store::{Place, StoreError, Turn, Waited};
 use crate::system::clock::{self, Tick};
 use crate::system::doorbell::Doorbell;
@@ -239,9 +238,9 @@ impl Queue {
             is_ahead_of(&waiter.id),
             present(&waiter.key)
         ));
-        let rows = packet.push(locks::select(&key));
+        let rows = packet.push(Link::select_locks(&key));
         let exchange = link.exchange(&packet);
-        let mut taken = holders(&exchange.answer(rows)?.rows)?;
+        let mut taken = holders(exchange.answer(rows)?)?;
         taken.retain(|row| row.excludes(&self.terms));
         let mut line = exchange.answer(line)?.read(|row| {
             let token = row.optional("token")?;

@@ -14,7 +14,7 @@ use crate::lock::{
     Revocation, Row, SCHEDULE_SLOT, Skip, Skips, Ttl, Waiter, logbook, schedule,
 };
 use crate::store::sql::{
-    self, Exchange, Handle, Packet, Result, Schedules, SqlLink, Tables, holders, read_as, read_row,
+    self, Exchange, Handle, LockTable, Packet, Result, SqlLink, Tables, holders, read_as, read_row,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
@@ -65,13 +65,13 @@ impl PostgresStore {
         packet.commit();
         let others_wait = self.queue.ask_for(request);
         let queued = (others_wait.as_ref()).map(|it| packet.push(format!("SELECT 1 WHERE {it}")));
-        let expired = locks::select(&SQL.is_expired(key, request.slot));
+        let expired = Link::select_locks(&SQL.is_expired(key, request.slot));
         let expired = self.has_history.then(|| packet.push(expired));
         let unless = others_wait.as_deref().unwrap_or("FALSE");
         let take = packet.push(locks::take(request, unless));
         // After the commit, so that of two grants that forbid each other, one sees the other.
         packet.commit();
-        let rows = packet.push(locks::select(&SQL.of_keys([key])));
+        let rows = packet.push(Link::select_locks(&SQL.of_keys([key])));
         let exchange = self.link.exchange(&packet);
 
         // A wrong table may also make the attempt fail, and is the more useful cause.
@@ -95,7 +95,7 @@ impl PostgresStore {
         }
         exchange.answer(take)?;
         // The slot may be ours, so any error leaves the outcome unknown.
-        let found = exchange.answer(rows).and_then(|it| holders(&it.rows));
+        let found = exchange.answer(rows).and_then(holders);
         let found = found.map_err(|error| StoreError::Unavailable(error.to_string()))?;
         let own = found.iter().find(|row| row.grant.owner == request.owner);
         let Some(grant) = own.map(|row| row.grant.clone()) else {
@@ -105,8 +105,8 @@ impl PostgresStore {
             });
         };
         self.link.dialer.is_holding = true;
-        self.is_scheduled = !read_as(&exchange.answer(rows)?.rows, Row::as_schedule)?.is_empty();
-        if let Some(row) = expired.and_then(|it| holders(&exchange.get(it)?.rows).ok()?.pop()) {
+        self.is_scheduled = !read_as(exchange.answer(rows)?, Row::as_schedule)?.is_empty();
+        if let Some(row) = expired.and_then(|it| holders(exchange.get(it)?).ok()?.pop()) {
             self.predecessor = Some(Entry::reported_by_others(&row, Ending::Expired, None));
         }
         Ok(Acquired::granted(grant, request, found))
@@ -193,7 +193,7 @@ impl Store for PostgresStore {
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
         let (key, mut packet) = (&grant.key, Packet::default());
         let renewal = packet.push(SQL.renew(grant, ttl, revive));
-        let rows = packet.push(locks::select(&SQL.of_keys([key])));
+        let rows = packet.push(Link::select_locks(&SQL.of_keys([key])));
         let left = self.queue.leave(key, &mut packet);
         let recorded = self.predecessor.as_ref().map(|entry| {
             begin_chores(&mut packet);
@@ -212,7 +212,7 @@ impl Store for PostgresStore {
             let taken = session_lock::take(&mut self.link, key, grant.slot, ttl);
             self.locked_by = session.filter(|_| matches!(taken, Ok(true)));
         }
-        match exchange.answer(rows).and_then(|it| holders(&it.rows)) {
+        match exchange.answer(rows).and_then(holders) {
             Err(_) if extended => Ok(Renewed::Extended),
             rows => sql::renewed(grant, revive, extended, rows?, &self.link),
         }
@@ -258,11 +258,11 @@ impl Store for PostgresStore {
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        holders(&self.link.ask(locks::select(&SQL.of_keys(key)))?.rows)
+        holders(&self.link.ask(Link::select_locks(&SQL.of_keys(key)))?)
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        let query = format!("{} LIMIT {limit}", locks::select(&SQL.is_after(after)));
+        let query = format!("{} LIMIT {limit}", Link::select_locks(&SQL.is_after(after)));
         Ok(sql::page(self.link.select(&[query], read_row)?, limit))
     }
 
@@ -290,8 +290,8 @@ impl Store for PostgresStore {
     }
 
     fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
-        let answer = self.link.ask(locks::select(&SQL.of_schedules(key)))?;
-        read_as(&answer.rows, Logbook::of)
+        let answer = self.link.ask(Link::select_locks(&SQL.of_schedules(key)))?;
+        read_as(&answer, Logbook::of)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
@@ -390,8 +390,7 @@ impl Store for PostgresStore {
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        let answer = self.link.ask(format!("SELECT {NOW} AS now_ms"))?;
-        Ok(answer.read(|row| row.number("now_ms"))?.pop())
+        Ok(self.link.ask(format!("SELECT {NOW}"))?.cell(0))
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {

@@ -24,7 +24,7 @@ pub(super) use columns::{Columns, Datum};
 pub(super) use dialect::{Assignment, Dialect, into, join};
 pub(super) use packet::{Exchange, Handle, Packet, SqlLink, StatementResult, TextRow};
 pub(super) use server::{
-    Schedules, holders, read_as, read_now, read_row, renewed, schema_finding, statements,
-    still_held, turn_to_trim,
+    LockTable, holders, read_as, read_row, renewed, schema_finding, statements, still_held,
+    turn_to_trim,
 };
 pub(super) use tables::{LATEST_FIRST, Tables, ended, page};

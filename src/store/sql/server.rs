@@ -5,27 +5,35 @@ use std::time::Duration;
 
 use super::columns::Columns;
 use super::dialect::{Assignment, assign};
+use super::packet::{SqlLink, StatementResult};
 use super::tables::Tables;
 use crate::lock::rules::Rows;
 use crate::lock::{Grant, Holder, Key, Now, Renewed, Revive, Row, SCHEDULE_SLOT, State};
 use crate::store::{Finding, Result, StoreError};
 
-/// Access to the rows of schedules.
-pub(crate) trait Schedules: Tables {
+/// Access to the lock table.
+pub(crate) trait LockTable: Tables + SqlLink {
     /// The current time as a value of `acquired_at`.
     const ACQUIRED_NOW: &str;
 
-    /// Reads the schedule of a key, and the server's time.
-    fn schedule(&mut self, key: &Key) -> Result<(Option<Row>, Now)>;
+    /// Selects rows for [`read_as`], without locking any.
+    fn select_locks(which: &str) -> String;
 
     /// Returns the statement that inserts a row unless the slot has one.
     fn insert_once(row: Vec<Assignment>) -> String;
 
     /// Applies a rule to the schedule of a key, without keeping a row locked meanwhile.
     fn change_schedule(&mut self, key: &Key, rule: impl FnOnce(&mut Rows, Now)) -> Result<()> {
-        let (before, now) = self.schedule(key)?;
+        let results = self.exchange_all(&[
+            Self::select_locks(&Self::SQL.of_schedules(Some(key))),
+            format!("SELECT {} AS now_ms", Self::SQL.clock),
+        ])?;
+        let before = read_as(&results[0], |row, _| Some(row))?.pop();
         let mut rows = Rows::from_iter(before.clone().map(|row| (SCHEDULE_SLOT, row)));
-        rule(&mut rows, now);
+        rule(
+            &mut rows,
+            results[1].read(read_now)?.pop().unwrap_or_default(),
+        );
         let before = before.as_ref();
         if let Some(row) = rows.get(&SCHEDULE_SLOT).filter(|row| Some(*row) != before)
             && self.execute(&write_schedule::<Self>(row, before))? == 0
@@ -39,7 +47,7 @@ pub(crate) trait Schedules: Tables {
 }
 
 /// Writes the row of a schedule, unless somebody has changed it since it was `before`.
-fn write_schedule<T: Schedules + ?Sized>(row: &Row, before: Option<&Row>) -> String {
+fn write_schedule<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String {
     let sql = T::SQL;
     let mut values = sql.claimant_columns(&row.claimant);
     values.extend([
@@ -73,7 +81,7 @@ fn write_schedule<T: Schedules + ?Sized>(row: &Row, before: Option<&Row>) -> Str
     format!("UPDATE {table} SET {changes} WHERE {which} AND {same_note}")
 }
 
-pub(crate) fn read_now(columns: &dyn Columns) -> Result<Now> {
+fn read_now(columns: &dyn Columns) -> Result<Now> {
     let clock = columns.number("now_ms")?;
     Ok(Now { clock, day: clock })
 }
@@ -88,15 +96,16 @@ pub(crate) fn read_row(columns: &dyn Columns) -> Result<(Row, Now)> {
 }
 
 /// Reads the rows that `view` accepts.
-pub(crate) fn read_as<T>(rows: &[impl Columns], view: fn(Row, Now) -> Option<T>) -> Result<Vec<T>> {
-    let read = |row| read_row(row).map(|(row, now)| view(row, now));
-    rows.iter()
-        .filter_map(|row| read(row).transpose())
-        .collect()
+pub(crate) fn read_as<T>(
+    result: &StatementResult,
+    view: fn(Row, Now) -> Option<T>,
+) -> Result<Vec<T>> {
+    let rows = result.read(read_row)?.into_iter();
+    Ok(rows.filter_map(|(row, now)| view(row, now)).collect())
 }
 
-pub(crate) fn holders(rows: &[impl Columns]) -> Result<Vec<Holder>> {
-    read_as(rows, Row::holder)
+pub(crate) fn holders(result: &StatementResult) -> Result<Vec<Holder>> {
+    read_as(result, Row::holder)
 }
 
 /// Judges a renewal by whether it `extended` a row, and by the key's rows after it.
