@@ -58,9 +58,9 @@ use output::Console;
 
 /// Runs a command line, and returns how the process should exit.
 pub fn run(args: impl IntoIterator<Item = OsString>) -> Exit {
-    signals::outlive_full_files();
+    signals::ignore_file_size_signal();
     panic::set_hook(Box::new(|fault| {
-        Console::default().say(&format_args!("internal error: {fault}"));
+        Console::default().warn(&format_args!("internal error: {fault}"));
     }));
     let outcome = panic::catch_unwind(panic::AssertUnwindSafe(|| {
         let args: Vec<OsString> = args.into_iter().collect();
@@ -88,7 +88,7 @@ fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
     }
     // Freeing these after the job would only delay the exit.
     mem::forget((definition, given));
-    Ok(commands::carry_out(&cli, sources))
+    Ok(commands::dispatch(&cli, sources))
 }
 
 /// Prints the requested help, or one line about what is wrong with the command line.
@@ -124,7 +124,7 @@ fn usage(error: clap::Error, args: &[OsString]) -> Exit {
     let tip = cli::advice(&error, command.trim_end()).or(tip);
     let tip = tip.map_or(String::new(), |tip| format!(" ({tip})"));
     let line = format!("{wrong}{tip}; see 'dblock {command}--help'");
-    Console::default().say(&redacted(&config::without_passwords(&line)));
+    Console::default().warn(&redacted(&config::without_passwords(&line)));
     Status::Usage.into()
 }
 

@@ -20,7 +20,7 @@ pub(super) fn block(mut session: Session, args: &BlockArgs) -> Result<Exit, Erro
     let unblock = format!("'{}'", on_key("unblock", key));
     let until = args.length.map_or(unblock, output::after);
     let others = others(&mut session, key);
-    console.busy(&format_args!("\"{key}\" is blocked until {until}{others}"));
+    console.notice(&format_args!("\"{key}\" is blocked until {until}{others}"));
     Ok(Exit::SUCCESS)
 }
 
@@ -28,11 +28,11 @@ pub(super) fn unblock(mut session: Session, args: &KeyOnlyArgs) -> Result<Exit, 
     let (key, console) = (key(&args.key)?, session.console);
     // An earlier attempt whose outcome is unknown may have removed the block.
     if !session.ask_again(|store, doubtful| Ok(store.unblock(key)? || doubtful))? {
-        console.say(&format_args!("\"{key}\" was not blocked"));
+        console.warn(&format_args!("\"{key}\" was not blocked"));
         return Ok(Status::NotHeld.into());
     }
     let others = others(&mut session, key);
-    console.busy(&format_args!("\"{key}\" is no longer blocked{others}"));
+    console.notice(&format_args!("\"{key}\" is no longer blocked{others}"));
     Ok(Exit::SUCCESS)
 }
 
@@ -46,19 +46,19 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
              Is the job gone for good?"
         );
         if !confirm(&question)? {
-            console.say(&"nothing was retired: not confirmed");
+            console.warn(&"nothing was retired: not confirmed");
             return Ok(Status::Usage.into());
         }
     }
     // An earlier attempt whose outcome is unknown may have removed the schedule.
     if !session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))? {
-        console.say(&format_args!("\"{key}\" has no schedule"));
+        console.warn(&format_args!("\"{key}\" has no schedule"));
         return Ok(Status::NotHeld.into());
     }
     let text = format_args!("\"{key}\" is retired and will no longer be reported as overdue");
     match is_attended {
-        true => console.busy(&text),
-        false => console.tell(&text),
+        true => console.notice(&text),
+        false => console.info(&text),
     }
     Ok(Exit::SUCCESS)
 }

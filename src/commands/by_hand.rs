@@ -49,14 +49,14 @@ pub(super) fn acquire(mut session: Session, args: &AcquireArgs) -> Result<Exit, 
         )
     } else {
         events.dismiss_store();
-        console.tell(&format!("\"{key}\" granted with token {}", grant.token));
+        console.info(&format!("\"{key}\" granted with token {}", grant.token));
         return Ok(Exit::SUCCESS);
     };
     if give_back_unused(grant, &mut events, settings.connect_timeout) {
-        console.say(&format_args!("{why}; \"{key}\" was released"));
+        console.warn(&format_args!("{why}; \"{key}\" was released"));
     } else {
         let (left, owner) = (rough(left()), &grant.owner);
-        console.say(&format_args!(
+        console.warn(&format_args!(
             "{why}; \"{key}\" could not be released and expires in {left}, owner {owner}"
         ));
     }
@@ -95,7 +95,7 @@ pub(super) fn renew(mut session: Session, args: &RenewArgs) -> Result<Exit, Erro
     };
     let why = match session.ask(|store| store.renew(&held.grant, ttl, Revive::Refused))? {
         Renewed::Extended => {
-            console.tell(&format_args!("\"{key}\" renewed for {ttl}"));
+            console.info(&format_args!("\"{key}\" renewed for {ttl}"));
             return Ok(Exit::SUCCESS);
         }
         Renewed::Revoked(revocation) => format!("\"{key}\" was {revocation}"),
@@ -146,6 +146,6 @@ fn why_not(key: &Key, owner: &Owner, mut rows: Vec<Holder>) -> String {
 }
 
 pub(super) fn not_held(console: Console, why: &str) -> Exit {
-    console.say(&why);
+    console.warn(&why);
     Status::NotHeld.into()
 }

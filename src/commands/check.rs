@@ -44,7 +44,7 @@ pub(super) fn check(session: Session, args: &CheckArgs) -> Result<Exit, Error> {
     // Any warnings about the settings are printed when the store is used.
     let obstacle = match session.sources.settings() {
         Ok(Some(_)) => {
-            session.console.tell(&format!("{why}; asking the store"));
+            session.console.info(&format!("{why}; asking the store"));
             return ask(session, args, &key, &owner);
         }
         Ok(None) => "no store is configured to ask instead".to_owned(),
@@ -86,7 +86,7 @@ fn held(
         })?;
         output::print(&format!("{fence};\n"))?;
     }
-    console.tell(&format_args!("\"{key}\" is held, {} left", rough(left)));
+    console.info(&format_args!("\"{key}\" is held, {} left", rough(left)));
     Ok(Exit::SUCCESS)
 }
 

@@ -156,7 +156,7 @@ impl Surroundings for WaitingCommand<'_> {
             self.remind_at = line.as_ref().map(|_| now + REMINDER);
             match line {
                 Some(line) if urgent => self.console.waiting(&line),
-                Some(line) => self.console.tell(&line),
+                Some(line) => self.console.info(&line),
                 None => {}
             }
         }

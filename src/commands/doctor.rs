@@ -232,7 +232,7 @@ fn watched_trial(
         }
     };
     let has_tables = endpoint.offers().schema.is_some();
-    let slow = is_slow.then(|| checks::slowness(&blockers, &failure, has_tables));
+    let slow = is_slow.then(|| checks::slow_trial(&blockers, &failure, has_tables));
     let mut findings = Vec::from_iter(slow);
     match outcome {
         Ok(Some(trial)) => findings.push(checks::latency(trial, ttl, line)),

@@ -42,13 +42,13 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
         _ => {}
     })?;
     if rows.is_empty() {
-        console.say(&nothing_to_release(args, &blocks));
+        console.warn(&nothing_to_release(args, &blocks));
         return Ok(Status::NotHeld.into());
     }
     if !args.yes {
         let waiters = session.optional(|store| store.waiters(args.key()))?;
         if !confirm(&question(&rows, waiters, &blocks, args.now))? {
-            console.say(&"nothing was released: not confirmed");
+            console.warn(&"nothing was released: not confirmed");
             return Ok(Status::Usage.into());
         }
     }
@@ -115,12 +115,12 @@ impl Eviction<'_> {
                 self.revoke(row)?;
                 stopping.push((row, None));
             } else if !self.remove("removed", row)? {
-                console.say(&format!("{} has released it in the meantime", Who(row)));
+                console.warn(&format!("{} has released it in the meantime", Who(row)));
             }
         }
         for (row, _) in &stopping {
             if let Some(advice) = advice(row).filter(|_| self.args.yes) {
-                console.busy(&advice);
+                console.notice(&advice);
             }
         }
         let first = &rows[0].grant.key;
@@ -142,7 +142,7 @@ impl Eviction<'_> {
                 Some(interrupt) if interrupt.wait(pause) => {
                     self.progress.clear();
                     let line = format!("the revocation stands: {who} will stop within {left}");
-                    console.say(&line);
+                    console.warn(&line);
                     return Ok(Exit::Signal(Sig::Int.number()));
                 }
                 Some(_) => {}
@@ -205,7 +205,7 @@ impl Eviction<'_> {
         }
         self.report(word, row);
         if let Some(danger) = danger(row).filter(|_| self.args.now && self.args.yes) {
-            self.session.console.say(&danger);
+            self.session.console.warn(&danger);
         }
         Ok(true)
     }
@@ -236,7 +236,7 @@ impl Eviction<'_> {
         }
         // The lock is free whether or not anybody reads this.
         if let Err(error) = output::print(&(plain(&line) + "\n")) {
-            console.say(&format!(
+            console.warn(&format!(
                 "warning: released, but cannot print the result: {error}"
             ));
         }

@@ -21,7 +21,7 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
         .map_or_else(|| settings.history_keep.for_gc(), Ok)?;
     let by_runs = settings.history_keep.for_runs();
     if keep > by_runs && !settings.endpoint.offers().lacks.contains(&Feature::History) {
-        session.console.busy(&format_args!(
+        session.console.notice(&format_args!(
             "warning: runs delete history after {}; to keep more, set history-keep in the \
              configuration file of every host",
             output::rough(by_runs)
@@ -41,7 +41,7 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
         }
         clock::pause(PAUSE);
     }
-    session.console.tell(&format_args!(
+    session.console.info(&format_args!(
         "deleted {closed} other lock rows, {waiters} waiter rows and {entries} history entries"
     ));
     Ok(Exit::SUCCESS)

@@ -225,7 +225,7 @@ fn draw(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> R
         Some(path) => replace(path, &view::page(&timeline, &skips, &seen, &outputs))?,
     }
     if !whole && args.limit.is_none() {
-        session.console.say(&format_args!(
+        session.console.warn(&format_args!(
             "only the last {} leases are shown; --limit shows more",
             query.limit
         ));
@@ -280,7 +280,7 @@ fn follow(session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Res
             // Keep polling: the user wants to see the database come back.
             Err(_) if failing => {}
             Err(error) => {
-                session.console.say(&error);
+                session.console.warn(&error);
                 failing = true;
             }
         }

@@ -24,7 +24,7 @@ pub(super) fn init(mut session: Session, args: &InitArgs) -> Result<Exit, Error>
     }
     // Concurrent calls may deadlock on the server; a retry is harmless.
     let state = session.ask(|store| store.init())?;
-    session.console.say(&match state {
+    session.console.warn(&match state {
         Initialized::Created => "the tables were created",
         Initialized::Upgraded => "the tables were upgraded",
         Initialized::Unchanged => "the tables are up to date",

@@ -33,7 +33,7 @@ use crate::lock::Owner;
 use crate::output::{self, Console, JsonLog};
 
 /// Runs a command. An error becomes a message of one line.
-pub(crate) fn carry_out(cli: &Cli, sources: Sources) -> Exit {
+pub(crate) fn dispatch(cli: &Cli, sources: Sources) -> Exit {
     let (store, key) = cli.command.common();
     if store.is_some_and(|store| store.log_format == LogFormat::Json) {
         output::log_as_json(JsonLog {
@@ -42,8 +42,8 @@ pub(crate) fn carry_out(cli: &Cli, sources: Sources) -> Exit {
         });
     }
     let session = Session::new(&cli.command, sources);
-    for slip in config::slips(&cli.command) {
-        session.console.say(&format_args!("warning: {slip}"));
+    for lint in config::lints(&cli.command) {
+        session.console.warn(&format_args!("warning: {lint}"));
     }
     let done = match &cli.command {
         Command::Run(args) => run::run(session, args),
@@ -74,6 +74,6 @@ fn printed(text: &str) -> Result<Exit, Error> {
 
 /// Prints an error, and returns its exit status.
 pub(crate) fn failed(error: &Error) -> Exit {
-    Console::default().say(&format_args!("{error:#}"));
+    Console::default().warn(&format_args!("{error:#}"));
     Exit::of(error)
 }

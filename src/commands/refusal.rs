@@ -142,8 +142,8 @@ impl Refused {
         if let Some(reason) = &self.reason {
             let line = format!("{reason}{}", self.advice);
             match self.kind {
-                RefusalKind::Busy => console.busy(&line),
-                RefusalKind::Interrupted | RefusalKind::Error => console.say(&line),
+                RefusalKind::Busy => console.notice(&line),
+                RefusalKind::Interrupted | RefusalKind::Error => console.warn(&line),
                 _ => console.waiting(&line),
             }
         }

@@ -2,8 +2,8 @@
 
 mod delivery;
 mod epilogue;
-mod equipment;
 mod runner;
+mod setup;
 mod spec;
 
 use std::time::Duration;
@@ -11,8 +11,8 @@ use std::time::Duration;
 use anyhow::{Context, Error};
 use nix::sys::signal::SigSet;
 
-use self::equipment::{Equipment, fork_helpers};
 use self::runner::{Runner, job_variables};
+use self::setup::{Setup, fork_helpers};
 use self::spec::RunSpec;
 use super::nested::enclosing_lease;
 use super::refusal::Refused;
@@ -50,26 +50,27 @@ pub(super) fn run(mut session: Session, args: &RunArgs) -> Result<Exit, Error> {
     let (settings, helpers) = settings
         .zip(helpers)
         .ok_or_else(config::nothing_configured)?;
-    let mut kit = Equipment::prepare(&spec, settings, console, helpers, outers)?;
+    let mut setup = Setup::prepare(&spec, settings, console, helpers, outers)?;
 
     // Acquire.
-    let (store, console, due) = (&settings.endpoint, kit.console, kit.due.as_ref());
+    let (store, console, due) = (&settings.endpoint, setup.console, setup.due.as_ref());
     let started = clock::now();
-    console.tell(&format_args!("asking {store:?} for \"{}\"", claim.key));
-    let claimant = kit.claimant.clone();
-    let answer = claim.acquire_with_progress(claimant, due, settings, &mut kit.events, console)?;
+    console.info(&format_args!("asking {store:?} for \"{}\"", claim.key));
+    let claimant = setup.claimant.clone();
+    let answer =
+        claim.acquire_with_progress(claimant, due, settings, &mut setup.events, console)?;
     let waited = clock::now() - started;
 
     // Run, or explain why not.
     match answer {
-        Ok(granted) => Runner::new(&spec, kit, granted, waited, &**store).run_job(),
+        Ok(granted) => Runner::new(&spec, setup, granted, waited, &**store).run_job(),
         Err(refusal) => {
-            kit.guard.dismiss();
+            setup.guard.dismiss();
             let refused = match due {
                 Some(due) => Refused::of_scheduled(refusal, claim, due, &spec.command, session),
                 None => Refused::of(refusal, claim),
             };
-            Ok(epilogue.refuse(refused, waited, console, Some(&mut kit.events)))
+            Ok(epilogue.refuse(refused, waited, console, Some(&mut setup.events)))
         }
     }
 }
@@ -83,18 +84,18 @@ fn run_under(
     place: &LeaseFileLocation,
 ) -> Result<Exit, Error> {
     if !spec.need_own_lease.is_empty() {
-        console.say(&format_args!(
+        console.warn(&format_args!(
             "warning: {} has no effect under the lease of the enclosing job",
             spec.need_own_lease.join(", ")
         ));
     }
-    console.tell(&format_args!(
+    console.info(&format_args!(
         "\"{}\" is held by the enclosing job; running under token {}",
         record.grant.key, record.grant.token
     ));
     let mask = SigSet::thread_get_mask().context("cannot read the signal mask")?;
     let job = spec.job(Inherited::now(mask));
     let fault = child::replace(&job, &job_variables(record, place));
-    console.say(&fault.text);
+    console.warn(&fault.text);
     Ok(Exit::after(&Outcome::NotStarted(fault)))
 }

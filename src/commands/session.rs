@@ -63,7 +63,7 @@ impl Session {
             && let Some(settings) = self.sources.settings()?
         {
             for warning in &settings.warnings {
-                self.console.say(&format_args!("warning: {warning}"));
+                self.console.warn(&format_args!("warning: {warning}"));
             }
             if let Some(why) = store::refusal(&*settings.endpoint, self.need.as_slice()) {
                 return Err(ConfigError::Usage(why));

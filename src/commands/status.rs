@@ -99,7 +99,7 @@ fn log_versions(session: &mut Session, filter: &RowFilter) -> Result<(), Error> 
     }
     for ([major, minor, patch], hosts) in hosts {
         let line = format!("version {major}.{minor}.{patch} on {}", hosts.join(", "));
-        session.console.tell(&line);
+        session.console.info(&line);
     }
     Ok(())
 }

@@ -11,7 +11,7 @@
 //! | `postgres_options.rs` | those of PostgreSQL's |
 //! | `in_force.rs` | `dblock config show` |
 //! | `caller.rs` | this process, and its enclosing jobs |
-//! | `slips.rs` | warnings about likely mistakes |
+//! | `lints.rs` | warnings about likely mistakes |
 //! | `secret.rs`, `access.rs` | hiding passwords, and file permissions |
 
 mod access;
@@ -23,12 +23,12 @@ mod file;
 mod fuzz;
 mod in_force;
 mod layer;
+mod lints;
 mod mysql_options;
 pub mod option_file;
 mod postgres_options;
 mod secret;
 mod settings;
-mod slips;
 mod sourced;
 mod sources;
 
@@ -36,8 +36,8 @@ pub(crate) use caller::{claimant, outer_leases, surrounding_lease};
 pub(crate) use defaults::with_defaults;
 pub(crate) use environment::{cron_zones, has_screen, search_path, wants_colors};
 pub(crate) use in_force::{InForce, in_force};
+pub(crate) use lints::lints;
 pub(crate) use secret::{protect, without_passwords};
 pub(crate) use settings::{Settings, credential_variables};
-pub(crate) use slips::slips;
 pub use sourced::ConfigError;
 pub(crate) use sources::{Sources, nothing_configured, settings};

@@ -13,7 +13,7 @@ use super::layer::Layer;
 use super::mysql_options::MysqlOptions;
 use super::settings::{HistoryKeep, Settings};
 use super::sourced::{ConfigError, Sourced, invalid, not_utf8};
-use super::{postgres_options, secret, slips};
+use super::{lints, postgres_options, secret};
 use crate::cli::StoreArgs;
 use crate::store::{self, Address, Field, Login};
 
@@ -88,9 +88,9 @@ impl Sources {
 
         let patterns = file.sections.iter().filter_map(|it| it.pattern.as_deref());
         let warnings = patterns
-            .filter_map(slips::lookalike)
+            .filter_map(lints::lookalike)
             .chain(merged.warnings.clone())
-            .chain(slips::password(&address))
+            .chain(lints::password(&address))
             .chain(merged.password_file.as_deref().and_then(secret::warning));
         let connect_timeout = merged.connect_timeout.as_ref();
         Ok(Some(Settings {
@@ -131,9 +131,9 @@ impl Sources {
             .ok_or_else(|| invalid(&origin, "it is not UTF-8"))?;
         let address = Address::read(url, &origin).map_err(|why| invalid(&origin, why))?;
         if let Some(path) = address.fields.get(Field::Path) {
-            let slip = slips::lock_file(path, origin == "DBLOCK_URL", in_file);
-            let slip = slip.map_err(|why| invalid(&origin, why))?;
-            layer.warnings.extend(slip);
+            let lint = lints::lock_file(path, origin == "DBLOCK_URL", in_file);
+            let lint = lint.map_err(|why| invalid(&origin, why))?;
+            layer.warnings.extend(lint);
         }
         let password = address.fields.get(Field::Password).unwrap_or_default();
         if self.args.url.is_some() && !password.is_empty() {

@@ -231,7 +231,7 @@ impl Supervisor {
             RunPhase::Waiting if sig.ends_by_default() => self.end(Outcome::Interrupted(sig), now),
             // Confirm the lease before the job continues.
             RunPhase::Running | RunPhase::Stopping(_) if sig == Sig::Cont && self.suspended => {
-                self.lease.prove_again(now)
+                self.lease.reconfirm(now)
             }
             RunPhase::Running if sig.asks_to_stop() => {
                 actions.push(Action::Forward(sig));

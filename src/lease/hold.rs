@@ -182,12 +182,12 @@ impl HeldLease {
     }
 
     /// Requires a fresh renewal to confirm the lease.
-    pub(crate) fn prove_again(&mut self, now: Tick) {
+    pub(crate) fn reconfirm(&mut self, now: Tick) {
         self.prove_from = now;
         self.renew_at = self.renew_at.map(|_| now);
     }
 
-    /// Returns whether the lease has been renewed since [`HeldLease::prove_again`].
+    /// Returns whether the lease has been renewed since [`HeldLease::reconfirm`].
     pub(crate) fn is_proven(&self) -> bool {
         self.sent >= self.prove_from
     }

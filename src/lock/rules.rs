@@ -424,7 +424,7 @@ mod tests {
                 }
                 format!("{given:?}")
             } else {
-                carry_out(&mut rows, &words, &grants, now)
+                execute(&mut rows, &words, &grants, now)
             };
             let name = given.split('(').next().unwrap_or_default();
             let name = name.replace("NotHeld", "not held").to_lowercase();
@@ -463,7 +463,7 @@ mod tests {
     }
 
     /// Performs any action other than an acquire, and returns the response.
-    fn carry_out(
+    fn execute(
         rows: &mut Rows,
         words: &[&str],
         grants: &BTreeMap<String, Grant>,

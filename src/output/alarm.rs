@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::diagnosis::Diagnosis;
-use super::sentences::rhythm;
+use super::sentences::frequency;
 use super::status::Overview;
 use super::text::{local, rough};
 use crate::lock::{Key, State, Who};
@@ -78,7 +78,7 @@ impl Verdict {
                 _ if Some(key) == except => continue,
                 Some(book) if book.is_overdue() => {
                     self.overdue += 1;
-                    let (ago, every) = (rough(book.schedule.ago), rhythm(book));
+                    let (ago, every) = (rough(book.schedule.ago), frequency(book));
                     let text = format!("\"{key}\" has not succeeded for {ago}, due {every}");
                     (Level::Critical, text)
                 }

@@ -80,13 +80,13 @@ fn up_to(text: &str, limit: usize) -> &str {
 }
 
 impl Console {
-    /// Prints an important line: an error, a warning or a result.
-    pub(crate) fn say(self, line: &dyn Display) {
+    /// Prints a line at any verbosity: an error, a warning or an unexpected result.
+    pub(crate) fn warn(self, line: &dyn Display) {
         write_line("warning", line);
     }
 
-    /// Reports a busy key, unless `--quiet` is given.
-    pub(crate) fn busy(self, line: &dyn Display) {
+    /// Prints an expected result, such as a busy key, unless `--quiet` is given.
+    pub(crate) fn notice(self, line: &dyn Display) {
         if !self.quiet {
             write_line("notice", line);
         }
@@ -95,14 +95,14 @@ impl Console {
     /// Reports why a job does not run yet, or not here.
     pub(crate) fn waiting(self, line: &dyn Display) {
         if self.mailed {
-            self.tell(line);
+            self.info(line);
         } else {
-            self.busy(line);
+            self.notice(line);
         }
     }
 
     /// Prints a line under `--verbose`.
-    pub(crate) fn tell(self, line: &dyn Display) {
+    pub(crate) fn info(self, line: &dyn Display) {
         if self.verbose {
             write_line("info", line);
         }
@@ -113,9 +113,9 @@ impl Console {
         let Some(new) = connected else { return };
         let (to, took) = (&new.to, exactly(new.took));
         let how = if new.encrypted { " with TLS" } else { "" };
-        self.tell(&format_args!("connected to {to}{how} in {took}"));
+        self.info(&format_args!("connected to {to}{how} in {took}"));
         if let Some(advice) = &new.advice {
-            self.say(&format_args!("warning: {advice}"));
+            self.warn(&format_args!("warning: {advice}"));
         }
     }
 
@@ -127,11 +127,11 @@ impl Console {
         let pids: Vec<String> = pids.iter().map(ToString::to_string).collect();
         let pids = pids.join(", ");
         match why {
-            Naming::Leftovers => self.say(&format_args!(
+            Naming::Leftovers => self.warn(&format_args!(
                 "the job has ended, but some of its processes are still running and hold \
                  \"{key}\": pid {pids}"
             )),
-            Naming::Unkillable => self.say(&format_args!(
+            Naming::Unkillable => self.warn(&format_args!(
                 "warning: processes of the job under \"{key}\" cannot be killed: pid {pids}"
             )),
         }
@@ -165,10 +165,10 @@ impl Console {
             ),
         };
         match note {
-            Note::Renewed(_) | Note::RenewalFailed(_) | Note::Stopping(_) => self.tell(&line),
+            Note::Renewed(_) | Note::RenewalFailed(_) | Note::Stopping(_) => self.info(&line),
             // Trouble that may be transient is not worth an email.
-            Note::RenewalsFailing(..) | Note::Recovered if self.mailed => self.tell(&line),
-            _ => self.say(&line),
+            Note::RenewalsFailing(..) | Note::Recovered if self.mailed => self.info(&line),
+            _ => self.warn(&line),
         }
     }
 }

@@ -161,7 +161,7 @@ pub(super) fn end_of(row: &Holder, now: i64) -> String {
 }
 
 /// Returns how often a job is due: `every 1d`, or `every '0 2 * * *'`.
-pub(super) fn rhythm(book: &Logbook) -> String {
+pub(super) fn frequency(book: &Logbook) -> String {
     match &book.calendar {
         Some(calendar) => format!("every '{}'", calendar.fields()),
         None => format!("every {}", rough(book.schedule.every)),

@@ -237,7 +237,7 @@ impl List {
         let before = self.selected;
         let key = self.key(before).filter(|_| before > 0).cloned();
         (self.lines, self.read_at) = (lines, Some(at));
-        self.sift();
+        self.apply_filter();
         let same = (0..self.rows.len()).filter(|row| self.key(*row) == key.as_ref());
         let nearest = same.min_by_key(|row| row.abs_diff(before));
         self.select(nearest.unwrap_or(before));
@@ -245,12 +245,12 @@ impl List {
 
     fn edit<T>(&mut self, change: impl FnOnce(&mut String) -> T) {
         change(&mut self.filter);
-        self.sift();
+        self.apply_filter();
         self.selected = 0;
     }
 
     /// Applies the filter. A table without a match loses its header, too.
-    fn sift(&mut self) {
+    fn apply_filter(&mut self) {
         let filter = self.filter.to_lowercase();
         let matches = |key: &Key| key.as_str().to_lowercase().contains(&filter);
         let is_match = |line: &KeyedLine| line.0.as_ref().is_some_and(matches);

@@ -166,7 +166,7 @@ impl World {
             None => {}
             Some(Machine::Supervising(machine)) => {
                 for action in machine.handle_all(events, now) {
-                    self.carry_out(id, action);
+                    self.execute(id, action);
                 }
             }
             Some(Machine::Acquiring(machine)) => {
@@ -203,7 +203,7 @@ impl World {
                 run.machine = Some(Machine::Supervising(Box::new(machine)));
                 run.granted = Some(granted);
                 for action in actions {
-                    self.carry_out(id, action);
+                    self.execute(id, action);
                 }
             }
             Step::End(refusal) => {
@@ -214,7 +214,7 @@ impl World {
         }
     }
 
-    fn carry_out(&mut self, id: usize, action: Action) {
+    fn execute(&mut self, id: usize, action: Action) {
         self.trace(id, &action);
         let run = &mut self.runs[id];
         match action {

@@ -73,7 +73,7 @@ impl Address {
             let mut known = self.backend.extras.iter();
             if let Some(extra) = known.find(|extra| normalise(extra.name()) == normalise(name)) {
                 let value = percent_decode_str(value).decode_utf8_lossy();
-                Secret::rule_out(&value).map_err(UrlError::new)?;
+                Secret::reject_in(&value).map_err(UrlError::new)?;
                 self.fields.set_extra(*extra, &value, origin);
             } else {
                 others.push(pair);

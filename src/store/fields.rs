@@ -49,7 +49,7 @@ impl Secret {
     }
 
     /// Refuses a part of a URL that has swallowed a password, because messages may show it.
-    pub(super) fn rule_out(text: &str) -> Result<(), &'static str> {
+    pub(super) fn reject_in(text: &str) -> Result<(), &'static str> {
         let advice = "write '?' before the first parameter, and '&' before the others";
         Self::in_parameter(text.as_bytes()).map_or(Ok(()), |_| Err(advice))
     }

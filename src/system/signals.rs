@@ -204,7 +204,7 @@ impl Inherited {
 /// Keeps the kernel from killing this process for a write to a file at the size limit
 /// (`ulimit -f`): the write fails instead. A log may have reached the limit before
 /// dblock's first message.
-pub(crate) fn outlive_full_files() {
+pub(crate) fn ignore_file_size_signal() {
     set_ignored(libc::SIGXFSZ, true).ok();
 }
 

@@ -141,7 +141,7 @@ pub(super) fn latency(trial: Trial, ttl: Ttl, line: &Timeline) -> Finding {
 }
 
 /// Explains a slow trial. `failure` ends the sentence if the search for blockers failed.
-pub(super) fn slowness(blockers: &[String], failure: &str, has_tables: bool) -> Finding {
+pub(super) fn slow_trial(blockers: &[String], failure: &str, has_tables: bool) -> Finding {
     let late = "if leases are not renewed in time, jobs are stopped";
     let (seen, why, remedy) = match blockers {
         [] if !has_tables => (

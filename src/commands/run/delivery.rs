@@ -46,7 +46,7 @@ impl Delivery {
             self.interrupted |= asks_to_stop(&incoming);
             if let Some(Reply::Recorded(Err(error))) = incoming.reply() {
                 let text = format_args!("warning: the job's last lines were not saved: {error}");
-                console.say(&text);
+                console.warn(&text);
             }
         }
     }
@@ -64,13 +64,13 @@ impl Delivery {
 
     pub(super) fn print_faults(&self, console: Console) {
         if let Some(why) = self.faults.as_ref().and_then(|all| all.not_held.as_ref()) {
-            console.say(&format_args!(
+            console.warn(&format_args!(
                 "warning: the job's output could not be held back in {why}; set TMPDIR to a \
                  directory with free space"
             ));
         }
         if let Some(loss) = self.loss() {
-            console.say(&loss);
+            console.warn(&loss);
         }
     }
 

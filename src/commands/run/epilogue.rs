@@ -106,7 +106,7 @@ impl Epilogue {
         };
         if let Err(error) = write() {
             let path = path.display();
-            console.say(&format!("warning: cannot write the report {path}: {error}"));
+            console.warn(&format!("warning: cannot write the report {path}: {error}"));
         }
     }
 
@@ -134,7 +134,7 @@ impl Epilogue {
             .and_then(|helper| await_hook(helper, events))
             .unwrap_or_else(|error| Some(format!("could not be run: {error}")));
         if let Some(problem) = problem {
-            console.say(&format_args!("warning: the {option} command {problem}"));
+            console.warn(&format_args!("warning: the {option} command {problem}"));
         }
     }
 }

@@ -9,7 +9,7 @@ use nix::unistd::getpgrp;
 
 use super::delivery::Delivery;
 use super::epilogue::Hook;
-use super::equipment::Equipment;
+use super::setup::Setup;
 use super::spec::RunSpec;
 use crate::exit::{Exit, Status};
 use crate::job::guard::Report;
@@ -35,7 +35,7 @@ const NO_WAIT: Duration = Duration::from_millis(20);
 
 pub(super) struct Runner<'a> {
     spec: &'a RunSpec,
-    kit: Equipment,
+    setup: Setup,
     record: LeaseFacts,
     /// When the granted request was sent.
     sent: Tick,
@@ -52,19 +52,19 @@ pub(super) struct Runner<'a> {
 impl<'a> Runner<'a> {
     pub(super) fn new(
         spec: &'a RunSpec,
-        kit: Equipment,
+        setup: Setup,
         granted: Granted,
         waited: Duration,
         store: &dyn Endpoint,
     ) -> Self {
         let (grant, took) = (granted.grant, output::exactly(waited));
-        kit.console.tell(&format_args!(
+        setup.console.info(&format_args!(
             "\"{}\" granted with token {} to owner {} in {took}",
             grant.key, grant.token, grant.owner
         ));
         Self {
             spec,
-            kit,
+            setup,
             record: LeaseFacts {
                 slots: spec.claim.terms.slots,
                 ttl: spec.claim.ttl.get(),
@@ -84,7 +84,7 @@ impl<'a> Runner<'a> {
 
     /// Runs the job and releases the lock. Then handles its output, the report and the hook.
     pub(super) fn run_job(mut self) -> Result<Exit, Error> {
-        let (console, epilogue) = (self.kit.console, &self.spec.epilogue);
+        let (console, epilogue) = (self.setup.console, &self.spec.epilogue);
         let acquired_at = epilogue.report.as_ref().map(|_| output::time_of_day());
         let outcome = self.supervise()?;
         let (grant, held_ms) = (&self.record.grant, to_millis(self.held()));
@@ -92,16 +92,16 @@ impl<'a> Runner<'a> {
         let is_zero = outcome == Outcome::Ended(Ended::Exited(0));
         let succeeded = is_zero || self.spec.plan.accepted.contains(&outcome);
 
-        let events = &mut self.kit.events;
-        let mut delivery = Delivery::begin(self.kit.capture, succeeded, events);
+        let events = &mut self.setup.events;
+        let mut delivery = Delivery::begin(self.setup.capture, succeeded, events);
         if self.spec.keep_output && !succeeded {
             delivery.keep(grant, console, events);
         }
         events.dismiss_store();
-        self.kit.guard.dismiss();
+        self.setup.guard.dismiss();
 
         if let Some(reason) = &reason {
-            console.say(reason);
+            console.warn(reason);
         }
         // The job could not see that its writes failed, so dblock fails in its place.
         let verdict = |delivery: &Delivery| match delivery.loss() {
@@ -154,7 +154,7 @@ impl<'a> Runner<'a> {
         let (mut machine, first) = Supervisor::begin(self.spec.plan, self.sent, clock::now());
         let mut actions = VecDeque::from(first);
         loop {
-            self.kit
+            self.setup
                 .lease_file
                 .publish(&self.record, machine.standing());
             let mut events = Vec::new();
@@ -164,19 +164,19 @@ impl<'a> Runner<'a> {
                 if let Action::Finish(outcome) = action {
                     return Ok(outcome);
                 }
-                events.extend(self.carry_out(action, &machine));
+                events.extend(self.execute(action, &machine));
             }
             let mut incoming = Vec::new();
             if events.is_empty() {
-                let soon = self.kit.guard.must_look().then(|| clock::now() + POLL);
+                let soon = self.setup.guard.must_look().then(|| clock::now() + POLL);
                 let until = machine.wake_at().into_iter().chain(soon).min();
-                incoming = self.kit.events.wait(until, self.kit.guard.socket())?;
+                incoming = self.setup.events.wait(until, self.setup.guard.socket())?;
             }
             // Read the clock before the guard's reports. If dblock is stopped after this line,
             // the machine must learn what the guard saw meanwhile before it sees the later time.
             let now = clock::now();
             // The reports come first: they happened before dblock woke up.
-            for report in self.kit.guard.reports() {
+            for report in self.setup.guard.reports() {
                 events.extend(self.on_report(report));
             }
             events.extend(incoming.into_iter().filter_map(|one| self.on_incoming(one)));
@@ -191,9 +191,9 @@ impl<'a> Runner<'a> {
             Incoming::Answer(answer) => {
                 if let Reply::Released(Ok(Released::Released)) = answer.reply {
                     let key = &self.record.grant.key;
-                    self.kit.console.tell(&format_args!("\"{key}\" released"));
+                    self.setup.console.info(&format_args!("\"{key}\" released"));
                 }
-                self.kit.console.connected(answer.connected.as_ref());
+                self.setup.console.connected(answer.connected.as_ref());
                 Some(Event::Answer(answer.sent, answer.reply))
             }
             Incoming::Timer => Some(Event::Timer),
@@ -214,7 +214,7 @@ impl<'a> Runner<'a> {
             Report::Stopped(Some(number))
                 if signals::lacks_terminal(number) && self.hand_terminal_over() =>
             {
-                self.kit.guard.forward(Sig::Cont);
+                self.setup.guard.forward(Sig::Cont);
                 return None;
             }
             Report::Stopped(by_terminal) => Event::JobStopped(by_terminal),
@@ -225,7 +225,7 @@ impl<'a> Runner<'a> {
             Report::Expired => Event::GuardExpired,
             Report::Survivors(pids) => {
                 let (key, why) = (&self.record.grant.key, self.naming.take()?);
-                self.kit.console.survivors(key, why, &pids);
+                self.setup.console.survivors(key, why, &pids);
                 return None;
             }
             Report::Gone => {
@@ -237,20 +237,20 @@ impl<'a> Runner<'a> {
     }
 
     fn take_terminal_back(&self) {
-        if let Some(terminal) = &self.kit.terminal {
-            terminal.take_back(self.kit.guard.leader());
+        if let Some(terminal) = &self.setup.terminal {
+            terminal.take_back(self.setup.guard.leader());
         }
     }
 
     /// Gives the job the terminal if a shell has put dblock into its
     /// foreground. Returns whether the job got it.
     fn hand_terminal_over(&mut self) -> bool {
-        let handed_over = match (&self.kit.terminal, self.kit.guard.leader()) {
+        let handed_over = match (&self.setup.terminal, self.setup.guard.leader()) {
             (Some(terminal), Some(leader)) => terminal.hand_over(leader),
             _ => false,
         };
         if handed_over && terminal::is_orphaned() {
-            self.kit.guard.orphan_job();
+            self.setup.guard.orphan_job();
         }
         handed_over
     }
@@ -259,37 +259,37 @@ impl<'a> Runner<'a> {
     /// job in a pipeline, whose stop is the only sign that it needs the terminal.
     fn align_job(&mut self) {
         let waits = terminal::in_pipeline()
-            && (self.kit.terminal.as_ref()).is_some_and(|tty| tty.is_in_foreground(getpgrp()));
+            && (self.setup.terminal.as_ref()).is_some_and(|tty| tty.is_in_foreground(getpgrp()));
         if !waits && terminal::is_orphaned() {
-            self.kit.guard.orphan_job();
+            self.setup.guard.orphan_job();
         }
     }
 
     /// Returns the event that the action causes at once, if any.
-    fn carry_out(&mut self, action: Action, machine: &Supervisor) -> Option<Event> {
-        let (grant, events) = (&self.record.grant, &self.kit.events);
+    fn execute(&mut self, action: Action, machine: &Supervisor) -> Option<Event> {
+        let (grant, events) = (&self.record.grant, &self.setup.events);
         match action {
             Action::Start(deadline) => return self.start(deadline).err().map(Event::NotStarted),
-            Action::Extend(deadline) => self.kit.guard.extend(deadline),
+            Action::Extend(deadline) => self.setup.guard.extend(deadline),
             Action::Renew => events.ask(Call::Renew(grant.clone(), self.spec.claim.ttl)),
             Action::Release(end) => {
                 events.forget(&grant.key, std::mem::take(&mut self.former));
                 let entry = machine.outcome().map(|outcome| self.entry(outcome));
-                events.ask(match (&self.kit.due, entry) {
+                events.ask(match (&self.setup.due, entry) {
                     (Some(due), Some(entry)) => Call::Conclude(Box::new(due.clone()), end, entry),
                     (_, entry) => Call::Release(grant.clone(), end, entry),
                 });
             }
             Action::Forward(Sig::Cont) | Action::Resume => {
                 self.hand_terminal_over();
-                self.kit.guard.forward(Sig::Cont);
+                self.setup.guard.forward(Sig::Cont);
             }
-            Action::Forward(sig) => self.kit.guard.forward(sig),
-            Action::Terminate(scope) => self.kit.guard.terminate(scope),
-            Action::Kill(scope) => self.kit.guard.kill(scope, machine.guard_patience()),
+            Action::Forward(sig) => self.setup.guard.forward(sig),
+            Action::Terminate(scope) => self.setup.guard.terminate(scope),
+            Action::Kill(scope) => self.setup.guard.kill(scope, machine.guard_patience()),
             Action::Name(why) => {
                 self.naming = Some(why);
-                self.kit.guard.name_survivors();
+                self.setup.guard.name_survivors();
             }
             Action::StopSelf => return self.stop(|| signals::stop_self(Sig::Tstp.number())),
             Action::StopGroup(number) => return self.stop(|| signals::stop_group(number)),
@@ -297,7 +297,7 @@ impl<'a> Runner<'a> {
             Action::SignalGroup(number) => signals::send_to_group(number),
             Action::Say(note) => {
                 self.renewals += u64::from(matches!(note, Note::Renewed(_)));
-                self.kit.console.note(&grant.key, &note);
+                self.setup.console.note(&grant.key, &note);
             }
             Action::Record(outcome) => events.ask(Call::Record(self.entry(&outcome))),
             // `supervise` ends on it.
@@ -307,12 +307,12 @@ impl<'a> Runner<'a> {
     }
 
     fn start(&mut self, deadline: Tick) -> Result<(), StartFault> {
-        // `Equipment::prepare` has covered the other case. During a wait, the shell may exit.
-        if self.kit.terminal.is_some() || self.waited > NO_WAIT {
+        // `Setup::prepare` has covered the other case. During a wait, the shell may exit.
+        if self.setup.terminal.is_some() || self.waited > NO_WAIT {
             self.align_job();
         }
-        let place = self.kit.lease_file.place();
-        let mut held = self.kit.outers.clone();
+        let place = self.setup.lease_file.place();
+        let mut held = self.setup.outers.clone();
         held.push(Outer {
             key: self.record.grant.key.clone(),
             owner: self.record.grant.owner.clone(),
@@ -320,7 +320,7 @@ impl<'a> Runner<'a> {
         });
         let mut variables = job_variables(&self.record, place);
         variables.push(("DBLOCK_HELD".to_owned(), nesting::encode(&held)));
-        self.kit.guard.start(variables, deadline)
+        self.setup.guard.start(variables, deadline)
     }
 
     /// Stops along with the job until both are continued. If the shell that could continue
@@ -343,7 +343,7 @@ impl<'a> Runner<'a> {
 
     /// Returns the run's entry for the history.
     fn entry(&self, outcome: &Outcome) -> Box<Entry> {
-        let (grant, claimant) = (self.record.grant.clone(), self.kit.claimant.clone());
+        let (grant, claimant) = (self.record.grant.clone(), self.setup.claimant.clone());
         let exit = Exit::after(outcome);
         Box::new(Entry {
             status: exit.status(),

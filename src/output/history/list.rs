@@ -149,7 +149,7 @@ pub(crate) fn skips_table(skips: &[Skips], screen: Option<Screen>) -> String {
             moment(hour.hour, now),
             hour.key.to_string(),
             hour.count.to_string(),
-            because(hour.cause).to_owned(),
+            cause_text(hour.cause).to_owned(),
             moment(hour.last_at, now),
         ];
         (cells, Tone::Good)
@@ -158,7 +158,7 @@ pub(crate) fn skips_table(skips: &[Skips], screen: Option<Screen>) -> String {
 }
 
 /// Returns the cause of a skip in words.
-pub(super) fn because(cause: Cause) -> &'static str {
+pub(super) fn cause_text(cause: Cause) -> &'static str {
     match cause {
         Cause::Held => "held",
         Cause::Closing => "kept closed",

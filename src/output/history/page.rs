@@ -8,7 +8,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::chart::{last_lines, ticks};
 use super::failures::Failures;
-use super::list::{because, command, holder, remark};
+use super::list::{cause_text, command, holder, remark};
 use super::timeline::{Bar, BarSource, HistoryChart, Lane, Mark, spread};
 use crate::lock::{Grant, Skips, State, millis};
 use crate::output::diagnosis::is_command;
@@ -351,7 +351,7 @@ fn skipped(skips: &[Skips]) -> Markup {
                 th scope="row" { (plain(hour.key.as_str())) }
                 td class="moment" { (moment(hour.hour)) }
                 td class="number" { (hour.count) }
-                td { (because(hour.cause)) }
+                td { (cause_text(hour.cause)) }
                 td class="moment" { (moment(hour.last_at)) }
             }
         }

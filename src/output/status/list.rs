@@ -58,7 +58,7 @@ pub(crate) fn lines(seen: &Overview, screen: Option<Screen>) -> Vec<KeyedLine> {
 fn piped(seen: &Overview, all: bool) -> String {
     let locks = locks::of(seen);
     let table = locks::table(&locks, seen, None);
-    let mut text = match (locks::counts(&locks), need_a_look(seen)) {
+    let mut text = match (locks::counts(&locks), trouble_summary(seen)) {
         _ if locks.is_empty() => format!("{}\n", nothing(seen)),
         (counts, _) if counts.is_empty() => table,
         (counts, None) => format!("{counts}.\n{table}"),
@@ -90,7 +90,7 @@ fn nothing(seen: &Overview) -> &'static str {
     }
 }
 
-fn need_a_look(seen: &Overview) -> Option<String> {
+fn trouble_summary(seen: &Overview) -> Option<String> {
     match seen.diagnoses.len() {
         0 => None,
         1 => Some("1 needs a look".to_owned()),
@@ -132,7 +132,7 @@ impl<'a> Sections<'a> {
             let count = seen.count(kind);
             (count > 0).then(|| format!("{count} {kind}"))
         });
-        let verdict = match (need_a_look(seen), seen.schedules.len()) {
+        let verdict = match (trouble_summary(seen), seen.schedules.len()) {
             (Some(total), _) => Some(format!("{total}: {}.", Vec::from_iter(kinds).join(", "))),
             (None, 0) if self.busy.is_empty() => Some(nothing(seen).to_owned()),
             (None, 0) => None,

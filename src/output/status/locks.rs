@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::{Overview, state};
 use crate::lock::{Holder, Key, Kind, Logbook, State};
 use crate::output::screen::{Screen, Tone};
-use crate::output::sentences::{at_host, end_of, rhythm};
+use crate::output::sentences::{at_host, end_of, frequency};
 use crate::output::table::{self, WHOLE, column};
 use crate::output::text::{moment_in_zone, rough};
 
@@ -93,7 +93,7 @@ pub(super) fn table(lines: &[LockLine<'_>], seen: &Overview, screen: Option<Scre
 /// Returns when and where a job last succeeded, and how often it is due.
 pub(crate) fn last_success(book: &Logbook, now: i64) -> String {
     let at = moment_in_zone(book.since(), now);
-    let every = rhythm(book);
+    let every = frequency(book);
     match &book.schedule.host {
         Some(host) => format!("last ok {at} on {host}, due {every}"),
         None => format!("no success since {at}, due {every}"),

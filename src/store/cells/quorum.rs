@@ -90,7 +90,7 @@ impl<C: Cells> Quorum<C> {
     }
 
     /// Returns how many of these answers make a majority together with the silent servers.
-    fn needed_of<T>(&self, answers: &[T]) -> usize {
+    fn majority_of<T>(&self, answers: &[T]) -> usize {
         self.needed() - (self.servers.len() - answers.len())
     }
 
@@ -220,7 +220,7 @@ impl<C: Cells> Store for Quorum<C> {
             let there: Vec<usize> = (0..seen.len()).filter(|at| seen[*at].is_ok()).collect();
             self.check_distinct()?;
             let seen = self.agreed(seen)?;
-            let rows = common(seen.concat(), self.needed_of(&seen));
+            let rows = common(seen.concat(), self.majority_of(&seen));
             let excludes = |row: &Holder| {
                 let is_own = row.grant.owner == request.owner;
                 row.grant.slot == request.slot && row.excludes(&request.terms) && !is_own
@@ -269,7 +269,7 @@ impl<C: Cells> Store for Quorum<C> {
             return Ok(Renewed::Extended);
         }
         // The silent servers may still have it.
-        if extended < self.needed_of(&self.agreed(renewed)?) {
+        if extended < self.majority_of(&self.agreed(renewed)?) {
             return Ok(Renewed::Lost(common(others, 1)));
         }
         let text = "too few servers have extended the lease: see 'dblock doctor'";
@@ -286,7 +286,7 @@ impl<C: Cells> Store for Quorum<C> {
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
         let revoked = self.ask(|server| server.revoke(grant, revocation))?;
-        Ok(revoked.iter().filter(|held| **held).count() >= self.needed_of(&revoked))
+        Ok(revoked.iter().filter(|held| **held).count() >= self.majority_of(&revoked))
     }
 
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
@@ -295,7 +295,7 @@ impl<C: Cells> Store for Quorum<C> {
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
         let seen = self.ask(|server| server.holders(key))?;
-        Ok(common(seen.concat(), self.needed_of(&seen)))
+        Ok(common(seen.concat(), self.majority_of(&seen)))
     }
 
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {

@@ -105,7 +105,7 @@ pub(super) fn not_etcd(server: &Server) -> String {
 }
 
 /// Returns the error for a watch that the server has ended.
-pub(super) fn unwatched(server: &Server) -> StoreError {
+pub(super) fn watch_ended(server: &Server) -> StoreError {
     Unavailable(format!(
         "{server} has stopped reporting changes of the key: {HEALTH}"
     ))

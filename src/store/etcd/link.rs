@@ -77,7 +77,7 @@ impl Gateway {
         };
         if self.dialer.sleep(&mut open, watch)? == Some(false) {
             self.dialer.leave();
-            return Err(fault::unwatched(&self.dialer.server));
+            return Err(fault::watch_ended(&self.dialer.server));
         }
         Ok(())
     }

@@ -92,7 +92,7 @@ impl Link {
     /// decided once: a server that fills up is the worst moment to give up a connection, and a
     /// lease without one gains little by asking again.
     pub(super) fn rest(&mut self) {
-        if self.open.is_none() || !self.dialer.may_part() {
+        if self.open.is_none() || !self.dialer.may_disconnect() {
             return;
         }
         if self.dialer.stays_connected.is_none()
@@ -103,12 +103,12 @@ impl Link {
             self.dialer.stays_connected = Some(net::has_room(connected, limit));
         }
         if self.dialer.stays_connected == Some(false) {
-            self.part();
+            self.disconnect();
         }
     }
 
     /// Closes the connection until the next statement.
-    pub(super) fn part(&mut self) {
+    pub(super) fn disconnect(&mut self) {
         (self.open, self.has_baton) = (None, false);
         *lock(&self.live) = None;
     }
@@ -157,7 +157,7 @@ impl Link {
                 None
             }
             Ok(()) => {
-                self.part();
+                self.disconnect();
                 let text = format!("{self} answered {answered} of {expected} statements");
                 Some(Unavailable(text))
             }
@@ -185,7 +185,7 @@ impl Link {
             Recovery::NextHostIfAny | Recovery::NextHost => (false, self.dialer.fail_over(error)),
         };
         if !(stays && is_set_up) {
-            self.part();
+            self.disconnect();
         }
         error
     }

@@ -185,7 +185,7 @@ impl Queue {
         }
         if let Some(far) = far {
             if far.is_far() {
-                link.part();
+                link.disconnect();
             }
             return answer(Turn::Far);
         }

@@ -164,7 +164,7 @@ impl MysqlStore {
         if has_begun && exchange.get(commit).is_none() && exchange.code.as_deref() != Some(DEADLOCK)
         {
             // Do not leave a transaction open.
-            self.link.part();
+            self.link.disconnect();
         }
         if exchange.failed_at(insert) == Some(locks::NO_TOKEN) {
             schema::check_tokens(&mut self.link)?;
@@ -235,7 +235,7 @@ impl MysqlStore {
         statements.push(COMMIT.to_owned());
         let answers = self.link.exchange_all(&statements);
         // Do not leave a transaction open.
-        let answers = answers.inspect_err(|_| self.link.part())?;
+        let answers = answers.inspect_err(|_| self.link.disconnect())?;
         let answers = &answers[1..answers.len() - 1];
         Ok(answers.iter().map(|answer| answer.affected).collect())
     }
@@ -302,7 +302,7 @@ impl Store for MysqlStore {
         if let Err(error) = exchange.answer(commit.unwrap_or(deletion)) {
             if records {
                 // Do not leave a transaction open.
-                self.link.part();
+                self.link.disconnect();
             }
             let history_failed = exchange.stopped.is_some_and(|at| entries.contains(&at));
             return match history_failed && self.leave_history_out(&error) {

@@ -17,7 +17,7 @@ use crate::system::clock::{self, Tick};
 
 /// The shortest lease that gives up its connection: a shorter one is renewed so often that
 /// it would gain nothing, and has less time for a login.
-const WORTH_PARTING: Duration = Duration::from_secs(10);
+const WORTH_DISCONNECTING: Duration = Duration::from_secs(10);
 
 /// Returns whether a server has room for idle connections. All its applications share the
 /// limit, so above half of it, jobs and waiters connect only for their calls.
@@ -112,8 +112,8 @@ impl Dialer {
     }
 
     /// Returns whether a lease is held that could do without a connection between renewals.
-    pub(crate) fn may_part(&self) -> bool {
-        self.is_holding && self.limits.idle >= WORTH_PARTING
+    pub(crate) fn may_disconnect(&self) -> bool {
+        self.is_holding && self.limits.idle >= WORTH_DISCONNECTING
     }
 
     /// Moves on to the next host. A lease has no time to wait twice for one that hangs.

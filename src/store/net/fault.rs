@@ -171,7 +171,9 @@ pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
     let rejects =
         |why| TlsFault::Lasting(format!("it rejects the client certificate (ssl-cert){why}"));
     Some(match tls_error(error)? {
-        Error::InvalidCertificate(why) => lasting(&format!("its certificate {}", flaw(why))),
+        Error::InvalidCertificate(why) => {
+            lasting(&format!("its certificate {}", certificate_problem(why)))
+        }
         Error::AlertReceived(Alert::ProtocolVersion) | Error::PeerIncompatible(_) => {
             lasting("it offers no TLS version that dblock supports (1.2 or newer)")
         }
@@ -206,7 +208,7 @@ pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
 }
 
 /// Returns what is wrong with the server's certificate, and what to do.
-fn flaw(why: &CertificateError) -> String {
+fn certificate_problem(why: &CertificateError) -> String {
     use CertificateError as Wrong;
     // The library does not export the type of some reasons.
     let is = |name| format!("{why:?}").contains(name);

@@ -76,7 +76,7 @@ impl UrlSyntax {
         }
         // All other fields appear in messages.
         let mut shown = found.iter().filter(|(field, _)| *field != Field::Password);
-        shown.try_for_each(|(_, text)| Secret::rule_out(text))?;
+        shown.try_for_each(|(_, text)| Secret::reject_in(text))?;
         Ok(found)
     }
 

@@ -104,19 +104,19 @@ impl Link {
     /// Closes a lease's connection until its next renewal if the server has little room. This is
     /// decided once: a server that fills up is the worst moment to give up a connection.
     pub(super) fn rest(&mut self) {
-        if self.open.is_none() || !self.dialer.may_part() {
+        if self.open.is_none() || !self.dialer.may_disconnect() {
             return;
         }
         if self.dialer.stays_connected.is_none() {
             self.dialer.stays_connected = self.has_room().ok();
         }
         if self.dialer.stays_connected == Some(false) {
-            self.part();
+            self.disconnect();
         }
     }
 
     /// Closes the connection until the next statement.
-    pub(super) fn part(&mut self) {
+    pub(super) fn disconnect(&mut self) {
         self.open = None;
     }
 
@@ -174,7 +174,7 @@ impl Link {
         let host = self.database.server.only(self.dialer.host());
         match fault.in_exchange(&host, progress == Progress::BeforeCommit) {
             error @ (ReadOnly(_) | Unavailable(_)) => {
-                self.part();
+                self.disconnect();
                 self.dialer.fail_over(error)
             }
             error => error,

@@ -176,7 +176,7 @@ impl Queue {
             let is_far = !has_room || ahead >= front;
             if !self.is_ordered {
                 if is_far {
-                    link.part();
+                    link.disconnect();
                 }
                 return answer(Turn::NoQueue);
             }
@@ -190,7 +190,7 @@ impl Queue {
                 WaitStep::Sleep => {}
             }
             if is_far {
-                link.part();
+                link.disconnect();
                 return answer(Turn::Far);
             }
             // A caller that does not know its place yet waits until the lease expires, when only

@@ -185,7 +185,7 @@ impl Store for PostgresStore {
         if !matches!(answer, Ok(Acquired::Granted(_) | Acquired::Contested(..)))
             && (answer.is_err() || self.link.ask(session_lock::UNLOCK).is_err())
         {
-            self.link.part();
+            self.link.disconnect();
         }
         answer
     }

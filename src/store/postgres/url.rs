@@ -57,7 +57,7 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
     own.push((Host, named_hosts.join(",")));
     own.retain(|(_, text)| !text.is_empty());
     own.iter()
-        .try_for_each(|(_, text)| Secret::rule_out(text))?;
+        .try_for_each(|(_, text)| Secret::reject_in(text))?;
     // The common parser only checks the hosts, and rejects a port without a host.
     let stand_in = if hosts.starts_with(':') { "h" } else { "" };
     let common = format!("//{login}@{stand_in}{hosts}/{path}?{}", others.join("&"));

@@ -128,7 +128,7 @@ pub(super) fn after(mut seen: Seen, changes: &[Change], group: &NodeStat) -> See
 }
 
 /// Returns the cells that a waiter watches: the waiter ahead of it, or else the slots.
-pub(super) fn in_the_way<'a>(seen: &'a Seen, waiter: &Owner) -> Vec<&'a Cell> {
+pub(super) fn watched_cells<'a>(seen: &'a Seen, waiter: &Owner) -> Vec<&'a Cell> {
     let is_slot = |cell: &&Cell| matches!(cell.name, Name::Slot(slot) if slot != SCHEDULE_SLOT);
     let slots = || seen.cells.iter().filter(is_slot).collect();
     seen.ahead_of(waiter).map_or_else(slots, |next| vec![next])
@@ -262,7 +262,7 @@ mod tests {
         let waiters = [waiter(2, 9), waiter(0, 5), waiter(1, 7)];
         let seen = Seen::new(Key::from_store("k".into()), 0, [slots, waiters].concat());
         let names = |waiter: &Owner| -> Vec<Name> {
-            let cells = in_the_way(&seen, waiter).into_iter();
+            let cells = watched_cells(&seen, waiter).into_iter();
             cells.map(|cell| cell.name.clone()).collect()
         };
         assert_eq!(names(&ids[0]), [Name::Slot(0), Name::Slot(1)]);

@@ -288,7 +288,7 @@ impl Cells for ZooKeeperCells {
     }
 
     fn sleep(&mut self, seen: &Seen, waiter: &Owner, limit: Duration) -> Result<()> {
-        let awaited = nodes::in_the_way(seen, waiter);
+        let awaited = nodes::watched_cells(seen, waiter);
         let watch = |cell: &&Cell| Op::Watch(nodes::path(&self.root, &seen.key, &cell.name));
         let watches: Vec<Op> = awaited.iter().map(watch).collect();
         // A node may have gone since it was seen.

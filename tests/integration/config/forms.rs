@@ -92,7 +92,7 @@ fn a_lone_word_logs_in_to_redis_if_it_has_a_password() {
 }
 
 #[test]
-fn slips_get_a_warning_and_habits_do_not() {
+fn likely_mistakes_get_a_warning_and_habits_do_not() {
     #[rustfmt::skip]
     let forms = [
         ("run -k 'k\u{200b}'", 0, "U+200B"),
@@ -129,7 +129,7 @@ fn slips_get_a_warning_and_habits_do_not() {
 }
 
 #[test]
-fn the_variables_of_jobs_and_hooks_are_no_slips() {
+fn the_variables_of_jobs_and_hooks_get_no_warning() {
     let lines = include_str!("../surface/variables.txt").lines();
     let names = lines.filter_map(|line| line.rsplit(' ').next());
     let show = names.fold(show("sqlite:/a"), |show, name| show.env(name, "1"));

@@ -9,13 +9,13 @@ use crate::cli::Command;
 use crate::store::{Address, Field, Login, Secret};
 
 /// Returns warnings about a command line and its environment.
-pub(crate) fn slips(command: &Command) -> Vec<String> {
+pub(crate) fn lints(command: &Command) -> Vec<String> {
     let (Some(store), key) = command.common() else {
         return Vec::new();
     };
     let has_store = store.local || store.url.is_some();
     let variables = Environment::of_process().variables.into_iter();
-    let mut slips: Vec<_> = variables
+    let mut lints: Vec<_> = variables
         .filter_map(|(name, value)| variable(name.to_str()?, value.is_empty() && !has_store))
         .collect();
     let (name, limits) = (key.map(|key| key.as_str()), [None; 2]);
@@ -26,13 +26,13 @@ pub(crate) fn slips(command: &Command) -> Vec<String> {
         Command::Status(args) => (args.r#match.as_deref(), limits),
         _ => (None, limits),
     };
-    slips.extend(name.and_then(lookalike));
+    lints.extend(name.and_then(lookalike));
     // A month has 30.44 days, which nobody reaches with another unit.
     let mut seconds = limits.iter().flatten().map(|limit| limit.as_secs());
     if seconds.any(|seconds| seconds > 0 && seconds % 2_630_016 == 0) {
-        slips.push("M in a time limit means months: write m for minutes, or d for days".to_owned());
+        lints.push("M in a time limit means months: write m for minutes, or d for days".to_owned());
     }
-    slips
+    lints
 }
 
 /// Checks a variable with dblock's prefix. Names that resemble no setting, such as

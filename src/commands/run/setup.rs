@@ -17,7 +17,7 @@ use crate::output::Console;
 use crate::system::processes;
 use crate::system::terminal::{self, Terminal};
 
-pub(super) struct Equipment {
+pub(super) struct Setup {
     pub console: Console,
     pub claimant: Claimant,
     pub due: Option<Due>,
@@ -30,7 +30,7 @@ pub(super) struct Equipment {
     pub terminal: Option<Terminal>,
 }
 
-impl Equipment {
+impl Setup {
     pub(super) fn prepare(
         spec: &RunSpec,
         settings: &Settings,
@@ -43,7 +43,7 @@ impl Equipment {
         let events = spec.claim.open_store(settings, call_limit)?;
         let due = spec.due();
         console.mailed = due.as_ref().is_some_and(|due| !due.attended);
-        let mut kit = Self {
+        let mut setup = Self {
             console,
             claimant: config::claimant(&spec.command, spec.claim.note.clone()),
             due,
@@ -55,12 +55,12 @@ impl Equipment {
             terminal: Terminal::open(),
         };
         // With a terminal, this depends on the foreground when the job starts: `Runner::align_job`.
-        if kit.terminal.is_none() && terminal::is_orphaned() {
-            kit.guard.orphan_job();
+        if setup.terminal.is_none() && terminal::is_orphaned() {
+            setup.guard.orphan_job();
         }
-        let ready = kit.guard.confirm();
+        let ready = setup.guard.confirm();
         ready.context("cannot start the guard process")?;
-        Ok(kit)
+        Ok(setup)
     }
 }
 
