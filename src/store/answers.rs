@@ -2,11 +2,9 @@
 
 use std::time::Duration;
 
-#[cfg(doc)]
-use super::contract::Store;
 use crate::lock::{Holder, Key, Waiter};
 
-/// The answer to [`Store::wait`].
+/// The answer to [`Store::wait`](super::Store::wait).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Waited {
     /// The waiter's next step.
@@ -47,7 +45,7 @@ impl Place {
     }
 }
 
-/// The answer to [`Store::page`].
+/// The answer to [`Store::page`](super::Store::page).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
     /// The rows. A short or empty page need not be the last, because obsolete rows are left out.
@@ -56,7 +54,7 @@ pub struct Page {
     pub next: Option<(Key, u16)>,
 }
 
-/// What [`Store::sweep`] has removed.
+/// What [`Store::sweep`](super::Store::sweep) has removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Swept {
     /// Leases whose holders never released them. They are now in the history.
@@ -71,10 +69,10 @@ pub struct Swept {
     pub more: bool,
 }
 
-/// How many rows of a kind [`Store::sweep`] removes at a time.
+/// How many rows of a kind [`Store::sweep`](super::Store::sweep) removes at a time.
 pub(super) const SWEEP: u32 = 100;
 
-/// The result of [`Store::init`].
+/// The result of [`Store::init`](super::Store::init).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Initialized {
     /// Tables were created.

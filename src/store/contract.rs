@@ -5,8 +5,6 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use super::answers::{Connected, Initialized, Page, Swept, Turn, Waited};
-#[cfg(doc)]
-use super::endpoint::{Endpoint, Limits};
 use super::error::{Result, StoreError};
 use super::finding::Finding;
 use super::history::{HistoryPage, Recent, Span};
@@ -33,14 +31,15 @@ use crate::lock::{
 ///   an error says what is known about the outcome: after [`StoreError::Unavailable`]
 ///   the call may have been executed, after every other error it was not.
 /// - **No call retries by itself.** Each ends within the limits given to
-///   [`Endpoint::open`], even if the database blocks it. The callers retry.
+///   [`Endpoint::open`](super::Endpoint::open), even if the database blocks it. The
+///   callers retry.
 /// - **The store manages its connections.** It connects when a call needs it, and
 ///   drops a connection that may be out of sync. A caller that retries after an error
 ///   gets a new one.
 ///
 /// Exclusion needs only the first six methods. The others have defaults for a store
-/// without the feature; [`Endpoint::offers`] lists the features in advance. Each
-/// method returns a [`StoreError`] if there is no answer.
+/// without the feature; [`Endpoint::offers`](super::Endpoint::offers) lists the features
+/// in advance. Each method returns a [`StoreError`] if there is no answer.
 pub trait Store: Debug + Send {
     /// Tries to take a slot of the key, after removing what the request's earlier
     /// attempts may have left. Refuses a table that cannot guarantee exclusion.
@@ -50,7 +49,7 @@ pub trait Store: Debug + Send {
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed>;
 
     /// Releases a lease, and records its end in the history and in the key's schedule.
-    /// The history may be off; see [`Limits::history`].
+    /// The history may be off; see [`Limits::history`](super::Limits::history).
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released>;
 
     /// Revokes a lease: it cannot be renewed any more, and its holder learns of this

@@ -118,9 +118,8 @@ impl Modules {
     }
 }
 
-/// Returns a file without its tests and comments, and what only links in comments import.
+/// Returns a file without its tests and comments.
 fn code(text: &str) -> String {
-    let text = text.replace("#[cfg(doc)]\n", "//");
     let lines = text
         .lines()
         .take_while(|line| !line.ends_with("mod tests {"));
