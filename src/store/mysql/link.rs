@@ -163,12 +163,11 @@ impl Link {
             }
             Err(error) => Some(self.recover(error, answered >= SESSION)),
         };
+        let code = sent.err().and_then(|error| Some(fault::sent(&error)?.code));
         Exchange {
             results: answers.split_off(SESSION.min(answered)),
             error,
-            code: sent
-                .err()
-                .and_then(|it| Some(fault::sent(&it)?.code.to_string())),
+            code: code.map(|number| number.to_string()),
             stopped: Some(Handle(answered.saturating_sub(SESSION))),
         }
     }

@@ -49,8 +49,8 @@ impl LockTable for Link {
     fn select_locks(which: &str) -> String {
         format!(
             "SELECT *, {NOW} AS now_ms, \
-         TIMESTAMPDIFF(MICROSECOND,'1970-01-01',acquired_at) DIV 1000 AS acquired_ms \
-         FROM dblock_lock WHERE {which} ORDER BY lock_key, slot"
+             TIMESTAMPDIFF(MICROSECOND,'1970-01-01',acquired_at) DIV 1000 AS acquired_ms \
+             FROM dblock_lock WHERE {which} ORDER BY lock_key, slot"
         )
     }
 

@@ -80,7 +80,7 @@ impl LockTable for Link {
     fn select_locks(which: &str) -> String {
         format!(
             "SELECT *, {NOW} AS now_ms, acquired_at AS acquired_ms FROM {LOCKS} \
-         WHERE {which} AND NOT {IS_VACANT} ORDER BY lock_key, slot"
+             WHERE {which} AND NOT {IS_VACANT} ORDER BY lock_key, slot"
         )
     }
 
