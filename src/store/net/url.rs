@@ -4,7 +4,7 @@
 //! expect, and their errors quote the URL.
 
 use std::fmt;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::Ipv6Addr;
 
 use percent_encoding::percent_decode_str;
 
@@ -61,13 +61,12 @@ impl UrlSyntax {
             let Some(field) = self.parameter(&name)? else {
                 continue;
             };
-            if found.iter().any(|old| old.0 == field && old.1 != value) {
+            // Of two values for a parameter the last counts, as it always has.
+            let is_parameter = self.parameters.contains(&field);
+            if !is_parameter && found.iter().any(|old| old.0 == field && old.1 != value) {
                 return Err(format!("{} has two values: remove one", field.name()));
             }
             match field {
-                Field::Socket if !hosts.iter().all(Host::is_loopback) => {
-                    return Err("it names both a host and a socket: remove one".into());
-                }
                 Field::Socket => found.push((Field::Protocol, "socket".to_owned())),
                 Field::SslMode => drop(TlsMode::named(&value)?),
                 _ => {}
@@ -118,21 +117,18 @@ pub(crate) fn split(rest: &str) -> Result<[&str; 4], String> {
     let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
     let (authority, path) = place.split_once('/').unwrap_or((place, ""));
     let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
-    let (user, _) = split_off(login, ':');
-    let (_, after_first) = login.split_once('@').unwrap_or_default();
+    // ZooKeeper's paths arrive with their slashes encoded.
+    let is_host = |part: &str| part.contains(['/', ':']) || part.contains("%2F");
     let is_parameter = |part| Field::named(split_off(part, '=').0).is_some();
     let why = if rest.contains(char::is_control) || rest.trim_end() != rest {
         &hint("it contains a control character such as a tab or line end, or ends with a blank")
     } else if rest.contains('#') {
         &hint("a URL must not contain '#'")
-    } else if authority.contains(':') && path.contains('@') {
+    } else if login.is_empty() && hosts.contains(':') && path.contains('@') {
         &hint("an '@' after the first '/' may end a password or belong to the path")
-    } else if user.contains(',') || after_first.contains(&format!(",{user}:")) {
-        "write the login once, before the first host, as in //USER@a,b; a ',' that belongs to \
-         the login is %2C"
     } else if authority.ends_with(')') {
         "write HOST:PORT without tcp(…) around it"
-    } else if path.contains([',', ';']) {
+    } else if path.split([',', ';']).skip(1).any(is_host) {
         "write the path once, after the last host, as in //a,b/PATH; a ',' that belongs to the \
          path is %2C, and a ';' is %3B"
     } else if path.split('&').skip(1).any(is_parameter) {
@@ -198,10 +194,6 @@ impl Host {
 
     pub(super) fn join(hosts: &[Self], separator: &str) -> String {
         Vec::from_iter(hosts.iter().map(Self::to_string)).join(separator)
-    }
-
-    fn is_loopback(&self) -> bool {
-        self.name == "localhost" || self.name.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
     }
 }
 
@@ -313,15 +305,10 @@ mod tests {
     fn what_could_mean_two_things_is_refused() {
         for (rest, advice) in [
             ("//a/prod,b/prod", "the path once"),
-            ("//a/prod,b", "the path once"),
-            ("//a/prod;b", "the path once"),
-            ("//u:s3cret@a,u:s3cret@b/d", "the login once"),
-            ("//u@a,u@b/d", "the login once"),
-            ("//a,u:s3cret@b/d", "the login once"),
+            ("//a/prod,b:7", "the path once"),
             ("//u:12/s3cret@h", "%2F"),
             ("//h/d&ssl-mode=required", "'?' before"),
-            ("//h/d?ssl-mode=required&ssl_mode=disabled", "two values"),
-            ("//h/d?socket=/s", "a host and a socket"),
+            ("//u:s3cret@h/d?password=other", "two values"),
         ] {
             let error = read(rest).expect_err(rest).to_string();
             assert!(
@@ -332,13 +319,18 @@ mod tests {
     }
 
     #[test]
-    fn what_means_one_thing_is_accepted() {
+    fn accepts_what_a_release_accepted() {
         for rest in [
             "//a,b/x%2Cy%3Bz",
             "//u@realm:p@s,s:w@h/r&d",
             "//h/d?ssl-mode=required&ssl-mode=required",
             "//localhost/d?socket=/a,b@c",
             "//127.0.0.1:7/d?socket=/s",
+            "//a/x,y;z",
+            "//u@h:7/x@y",
+            "//a,b@h/d",
+            "//h/d?ssl-mode=required&ssl_mode=disabled",
+            "//h/d?socket=/s",
         ] {
             assert!(read(rest).is_ok(), "{rest}");
         }
