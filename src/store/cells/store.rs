@@ -170,8 +170,8 @@ impl<C: Cells> CellStore<C> {
 
 /// Returns the row that explains why a server grants nothing: see [`Holder::is_settling`].
 fn settling(seen: &Seen) -> Option<Holder> {
-    let why = "the server is new to dblock or may have lost data, so leases that it does not know \
-               have to expire first";
+    let why = "the server has just started or may have lost data, so leases that it does not \
+               know have to expire first";
     let claimant = Claimant {
         host: "the server".to_owned(),
         user: "dblock".to_owned(),

@@ -12,23 +12,39 @@ local key, settle = ARGV[1], tonumber(ARGV[2])
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 
+-- Returns whether this process may have lost data at some time since it started. Its statistics
+-- outlive the data, and resetting them counts too; Redis 6 does not say which CONFIG it was.
+local function may_have_lost(told)
+  local stats = redis.call('INFO', 'commandstats')
+  local function ran(name) return string.find(stats, 'cmdstat_' .. name, 1, true) end
+  -- Somebody may have deleted dblock's keys by name, if this script has run before.
+  local deleted = (ran('del:') or ran('unlink:')) and ran('eval:') and ran('pttl:') and ran('zadd:')
+  return ran('flush') or ran('swapdb') or ran('config|resetstat') or ran('config:') or deleted
+    or told('evicted_keys') ~= '0' or told('second_repl_offset') ~= '-1'
+end
+
 -- Can the data be older or smaller than what was confirmed? It can if the server is not the one
--- that the data remembers. The time of the loss is unknown, so the settle time begins now.
+-- that the data remembers. A new process lost it when it started, unless there is a sign of a
+-- later loss. The time of any other loss is unknown, so the settle time begins now.
 local closed = 0
 if settle > 0 then
   local info = redis.call('INFO', 'server') .. redis.call('INFO', 'stats') .. redis.call('INFO', 'replication')
-  local function told(name) return string.match(info, '\n' .. name .. ':(%w+)') or '' end
+  local function told(name) return string.match(info, '\n' .. name .. ':([%w-]+)') or '' end
   local identity = {run = told('run_id'), data = told('master_replid') .. ' ' .. told('evicted_keys') .. ' ' .. ARGV[3]}
   -- A replica that joins may just have confirmed the leases of another primary.
   if ARGV[4] ~= '0' then identity.joined = told('sync_full') .. ' ' .. told('sync_partial_ok') end
   -- Version 0.1 knows only `run` and `open`. A missing field is not a difference.
-  local times = redis.call('HMGET', server, 'since', 'open')
-  local since = math.min(now, tonumber(times[1]) or (tonumber(times[2]) or math.huge) - settle)
+  local noted = redis.call('HMGET', server, 'since', 'open', 'run')
+  local since = math.min(now, tonumber(noted[1]) or (tonumber(noted[2]) or math.huge) - settle)
   local news = {}
   for name, value in pairs(identity) do
     local known = redis.call('HGET', server, name)
     if known ~= value then news = {name, value, unpack(news)} end
     if known and known ~= value then since = now end
+  end
+  if noted[3] ~= identity.run and not may_have_lost(told) then
+    -- The uptime is a difference of whole seconds, and may be almost one too long.
+    since = now - math.max((tonumber(told('uptime_in_seconds')) or 0) - 1, 0) * 1000
   end
   -- An account that may only read gets its answer all the same.
   if #news > 0 or since == now then
