@@ -404,7 +404,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand retire" -l server-public-k
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand retire" -s y -l yes -d 'Do not ask for confirmation in a terminal'
+complete -c dblock -n "__fish_dblock_using_subcommand retire" -s y -l yes -d 'Has no effect: nothing is asked'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand retire" -s q -l quiet -d 'Do not report a busy key or a successful check'
@@ -457,6 +457,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand init" -l local -d 'Use a p
 complete -c dblock -n "__fish_dblock_using_subcommand init" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -s v -l verbose -d 'Print progress messages'
+complete -c dblock -n "__fish_dblock_using_subcommand init" -l trim-history -d 'Let runs delete history older than history-keep, as they do in a new store'
 complete -c dblock -n "__fish_dblock_using_subcommand init" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -s t -l ttl -d 'TTL of your jobs, to check whether the server is fast enough for it' -r
 complete -c dblock -n "__fish_dblock_using_subcommand doctor" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
@@ -532,6 +533,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "config" -d 'Show the configuration'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "completions" -d 'Print a completion script for a shell'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and __fish_seen_subcommand_from config" -f -a "show" -d 'Show the effective settings and their sources'
 
 # Completes keys from the store.
 function __fish_dblock_keys

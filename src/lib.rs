@@ -72,23 +72,24 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> Exit {
 
 fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
     let mut definition = cli::command();
-    let given = definition.try_get_matches_from_mut(args)?;
-    let mut cli = Cli::from_arg_matches(&given)?;
+    let mut matches = definition.try_get_matches_from_mut(args)?;
+    let mut cli = Cli::from_arg_matches(&matches)?;
     let (store, key) = cli.command.common();
     let sources = config::Sources::new(store.unwrap_or(&StoreArgs::default()));
     if let Command::Run(_) | Command::Acquire(_) = cli.command {
-        let with_defaults = |file| config::with_defaults(args, &given, file, key);
+        let with_defaults = |file| config::with_defaults(args, &matches, file, key);
         match sources.file().and_then(with_defaults) {
             Ok(Some(args)) => {
-                cli = Cli::from_arg_matches(&definition.try_get_matches_from_mut(args)?)?
+                matches = definition.try_get_matches_from_mut(args)?;
+                cli = Cli::from_arg_matches(&matches)?;
             }
             Ok(None) => {}
             Err(error) => return Ok(commands::failed(&error.into())),
         }
     }
-    // Freeing these after the job would only delay the exit.
-    mem::forget((definition, given));
-    Ok(commands::dispatch(&cli, sources))
+    // Freeing it after the job would only delay the exit.
+    mem::forget(definition);
+    commands::dispatch(&cli, &matches, sources)
 }
 
 /// Prints the requested help, or one line about what is wrong with the command line.

@@ -5,7 +5,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 use super::{
     AcquireArgs, BlockArgs, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand, DoctorArgs,
     ForceReleaseArgs, GcArgs, HistoryArgs, InitArgs, KeyOnlyArgs, MetricsArgs, ReleaseArgs,
-    RenewArgs, RetireArgs, RunArgs, StatusArgs, StoreArgs,
+    RenewArgs, RetireArgs, RunArgs, StatusArgs, StoreArgs, extra,
 };
 use crate::lock::Key;
 
@@ -30,9 +30,7 @@ pub struct Cli {
     pub command: Command,
 }
 
-// Defining the options of every command would take longer than parsing the command line.
 #[derive(Debug, Subcommand)]
-#[command(defer = true)]
 #[expect(clippy::large_enum_variant, reason = "a process has one")]
 pub enum Command {
     /// Run a command while holding a lock
@@ -141,11 +139,10 @@ impl Command {
     }
 }
 
-/// Returns the definition of the command line. Call [`clap::Command::build`] before
-/// inspecting the options of its subcommands.
+/// Returns the definition of the command line.
 #[must_use]
 pub fn command() -> clap::Command {
-    Cli::command()
+    Cli::command().mut_subcommands(extra::augment)
 }
 
 #[cfg(test)]
@@ -157,17 +154,11 @@ mod tests {
         command().debug_assert();
     }
 
-    /// A doc comment on a struct of arguments would replace it.
     #[test]
-    fn deferred_options_leave_the_description_alone() {
-        let descriptions = |command: &clap::Command| {
-            let all = command.get_subcommands();
-            all.map(|it| format!("{:?} {:?}", it.get_about(), it.get_long_about()))
-                .collect::<Vec<_>>()
-        };
-        let mut built = command().disable_help_subcommand(true);
-        built.build();
-        assert_eq!(descriptions(&built), descriptions(&command()));
+    fn options_can_be_inspected_without_a_build() {
+        let all = command();
+        let run = all.find_subcommand("run").expect("a command");
+        assert!(run.get_arguments().any(|option| option.get_id() == "ttl"));
     }
 
     #[test]

@@ -121,6 +121,20 @@ pub struct RunArgs {
     pub command: Vec<OsString>,
 }
 
+impl RunArgs {
+    /// Returns the arguments with an interval of `--every` spelled out as `--once-per` and
+    /// `--wait`. A cron expression has no such form.
+    #[must_use]
+    pub fn settled(&self) -> Self {
+        let mut args = self.clone();
+        if let Some(Every::Interval(every)) = self.every {
+            args.lock.once_per = Some(every);
+            args.lock.wait = Some(Some(every / 2));
+        }
+        args
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum LeftoversArg {
     /// Keep the lock until they end

@@ -64,8 +64,8 @@ pub struct BlockArgs {
 pub struct RetireArgs {
     #[command(flatten)]
     pub key: KeyArgs,
-    /// Do not ask for confirmation in a terminal
-    #[arg(short, long)]
+    /// Has no effect: nothing is asked
+    #[arg(short, long, hide = true)]
     pub yes: bool,
     #[command(flatten)]
     pub store: StoreArgs,

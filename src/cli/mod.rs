@@ -16,6 +16,7 @@
 mod advice;
 mod command;
 mod completions;
+mod extra;
 #[cfg(test)]
 mod fuzz;
 mod help;
@@ -29,6 +30,7 @@ mod values;
 pub use advice::advice;
 pub use command::{Cli, Command, command};
 pub use completions::completions;
+pub(crate) use extra::{InitExtras, extras};
 pub(crate) use help::is_connection;
 pub use help::{connection, first_steps, with_help};
 pub use lease::{
@@ -42,5 +44,5 @@ pub use maintenance::{
 pub use report::{HistoryArgs, KeysArgs, LanesArg, MetricsArgs, StatusArgs};
 pub use since::Since;
 pub use store::{LogFormat, SslModeArg, StoreArgs};
-pub(crate) use values::{FOREVER, retention};
+pub(crate) use values::{FOREVER, has_months, lacks_unit, retention};
 pub use values::{duration, positive_duration};

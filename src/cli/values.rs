@@ -38,9 +38,6 @@ pub(super) fn every(text: &str) -> Result<Every, String> {
     if text.contains(['*', '@', '=']) || (starts_with_number && duration(text).is_err()) {
         return text.trim().parse().map(Every::Calendar);
     }
-    if text.contains('M') {
-        return Err("M is ambiguous: write m for minutes, or mo for months".to_owned());
-    }
     let length = duration(text).map_err(|why| format!("{why}, nor five crontab fields"))?;
     if length < Duration::from_secs(60) {
         return Err("must be at least 1m, or five crontab fields in quotes".to_owned());
@@ -72,32 +69,34 @@ pub fn positive_duration(text: &str) -> Result<Duration, String> {
 /// Longer than any history, but short enough for stores to subtract from their clocks.
 pub(crate) const FOREVER: Duration = Duration::from_secs(365_000 * 86_400);
 
-/// Parses how long to keep the history. Someone who writes `90` means days, so a bare number
-/// passes only if it looks like seconds: whole hours, or at least a day.
+/// Parses how long to keep the history.
 pub(crate) fn retention(text: &str) -> Result<Duration, String> {
-    let text = text.trim();
-    if text.eq_ignore_ascii_case("forever") {
+    if text.trim().eq_ignore_ascii_case("forever") {
         return Ok(FOREVER);
     }
-    let length = positive_duration(text)?;
-    match text.parse::<f64>() {
-        Ok(number) if number < 86_400.0 && number % 3600.0 != 0.0 => Err(format!(
-            "needs a unit: {text}d for days, or {text}s for seconds"
-        )),
-        _ => Ok(length.min(FOREVER)),
-    }
+    Ok(positive_duration(text)?.min(FOREVER))
+}
+
+/// Returns whether a retention is a bare number that does not look like seconds, as whole
+/// hours and anything from a day on do. Someone who writes `90` probably means days.
+pub(crate) fn lacks_unit(text: &str) -> bool {
+    let number = text.trim().parse::<f64>();
+    number.is_ok_and(|number| number < 86_400.0 && number % 3600.0 != 0.0)
+}
+
+/// Returns whether a duration has the unit `M`, which is easy to take for minutes.
+pub(crate) fn has_months(text: &str) -> bool {
+    let mut units = text.split(|c: char| !c.is_alphabetic());
+    units.any(|unit| unit == "M")
 }
 
 /// Parses a duration such as `10s`, `1m 30s` or `500ms`. A bare number is
 /// seconds, as for `flock -w`. One number may have a fraction, as for
 /// `timeout`: `.5`, `1.5m`.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    // Case matters only for M, which means months.
-    let has_months = text
-        .split(|c: char| !c.is_alphabetic())
-        .any(|unit| unit == "M");
+    // Case matters only for M.
     let lowercase = text.to_ascii_lowercase();
-    let text = if has_months { text } else { &lowercase }.trim();
+    let text = if has_months(text) { text } else { &lowercase }.trim();
     let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let unit = match &text[number.len()..] {
         "" | "s" => Some(1.0),

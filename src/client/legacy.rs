@@ -105,6 +105,7 @@ pub fn obtain(
         kind: wanted.kind,
         claimant: wanted.claimant,
         patience: wanted.patience,
+        outwaits_settling: wanted.patience == acquire::Patience::None,
         contact: wanted.contact,
     };
     crate::lease::obtain::obtain_from_store(wanted, &mut keeper.0, around)

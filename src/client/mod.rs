@@ -475,6 +475,7 @@ impl Lock {
             kind,
             claimant: config::claimant(&[program], self.note.clone()),
             patience: self.patience,
+            outwaits_settling: self.patience == Patience::None,
             contact: self.client.connect_timeout,
         })
     }

@@ -1,11 +1,8 @@
 //! Maintenance of a key: `dblock block` and `unblock` stop and resume its grants, and
 //! `retire` drops its schedule.
 
-use std::io::{self, IsTerminal};
-
 use anyhow::Error;
 
-use super::force_release::confirm;
 use super::session::Session;
 use crate::cli::{BlockArgs, KeyArgs, KeyOnlyArgs, RetireArgs};
 use crate::config::{self, ConfigError};
@@ -38,27 +35,19 @@ pub(super) fn unblock(mut session: Session, args: &KeyOnlyArgs) -> Result<Exit, 
 
 pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Error> {
     let (key, console) = (key(&args.key)?, session.console);
-    // A question that nobody sees would look like a hang.
-    let is_attended = output::can_ask() && io::stderr().is_terminal();
-    if is_attended && !args.yes && !session.ask(|store| store.logbooks(Some(key)))?.is_empty() {
-        let question = format!(
-            "This turns off overdue alerts for \"{key}\". It does not stop or repair the job.\n\
-             Is the job gone for good?"
-        );
-        if !confirm(&question)? {
-            console.warn(&"nothing was retired: not confirmed");
-            return Ok(Status::Usage.into());
-        }
-    }
     // An earlier attempt whose outcome is unknown may have removed the schedule.
     if !session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))? {
         console.warn(&format_args!("\"{key}\" has no schedule"));
         return Ok(Status::NotHeld.into());
     }
-    let text = format_args!("\"{key}\" is retired and will no longer be reported as overdue");
-    match is_attended {
-        true => console.notice(&text),
-        false => console.info(&text),
+    let text = format_args!(
+        "\"{key}\" is retired and will no longer be reported as overdue; this does not stop or \
+         repair its job"
+    );
+    if output::is_attended() {
+        console.notice(&text);
+    } else {
+        console.info(&text);
     }
     Ok(Exit::SUCCESS)
 }

@@ -30,7 +30,14 @@ pub(super) fn acquire(mut session: Session, args: &AcquireArgs) -> Result<Exit, 
     }
     let mut events = claim.open_store(settings, settings.connect_timeout)?;
     let claimant = config::claimant(&[], claim.note.clone());
-    let answer = claim.acquire_with_progress(claimant, None, settings, &mut events, console)?;
+    let answer = claim.acquire_with_progress(
+        claimant,
+        None,
+        settings,
+        &mut events,
+        console,
+        |_, _, _| None,
+    )?;
     let granted = match answer {
         Ok(granted) => granted,
         Err(refusal) => return Ok(Refused::of(refusal, &claim).print(console)),

@@ -1,7 +1,7 @@
 //! The lock that `run` or `acquire` asks for, and the messages while they wait for it.
 
-use std::io;
 use std::time::Duration;
+use std::{io, mem};
 
 use anyhow::{Context, Error};
 
@@ -10,10 +10,10 @@ use crate::cli::{LockArgs, WakeArg};
 use crate::config::Settings;
 use crate::lease::acquire::{Acquisition, Granted, Patience, Refusal, Wanted};
 use crate::lease::events::{Events, Incoming};
-use crate::lease::obtain::{Surroundings, obtain_from_store};
+use crate::lease::obtain::{Surroundings, obtain_through_outages};
 use crate::lock::{Cause, Claimant, Due, Excuse, Key, Kind, Skip, Terms, Ttl, slot_of};
 use crate::output::{self, Console};
-use crate::store::{Call, Limits};
+use crate::store::{Call, Limits, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::{self, Relay, Sig};
 
@@ -32,6 +32,7 @@ pub(super) struct Claim {
     pub note: Option<String>,
     pub busy_exit: u8,
     queues: bool,
+    has_wait_option: bool,
 }
 
 impl Claim {
@@ -55,6 +56,7 @@ impl Claim {
             note: args.note.clone(),
             busy_exit: args.busy_exit,
             queues: args.wake == WakeArg::Auto,
+            has_wait_option: args.no_wait || args.wait.is_some(),
         }
     }
 
@@ -83,6 +85,7 @@ impl Claim {
         settings: &Settings,
         events: &mut Events,
         console: Console,
+        on_outage: impl FnMut(&StoreError, Duration, &mut Events) -> Option<Sig>,
     ) -> io::Result<Result<Granted, Refusal>> {
         let mut wanted = Wanted {
             key: self.key.clone(),
@@ -93,6 +96,7 @@ impl Claim {
             kind: self.kind,
             claimant,
             patience: self.patience,
+            outwaits_settling: !self.has_wait_option,
             contact: settings.connect_timeout,
         };
         if let Some(due) = due {
@@ -102,10 +106,12 @@ impl Claim {
             key: &self.key,
             console,
             remind_at: None,
+            was_failing: false,
+            is_scheduled: due.is_some(),
             attended: due.is_some_and(|due| due.attended),
             probe: BlockerProbe::Idle(settings),
         };
-        let answer = obtain_from_store(wanted, events, &mut command)?;
+        let answer = obtain_through_outages(wanted, events, &mut command, on_outage)?;
         if let Err(refusal) = &answer {
             if let Refusal::Busy(rows) | Refusal::Excused(_, rows) = refusal {
                 let mut skip = Skip::of(&self.key, rows);
@@ -126,6 +132,9 @@ struct WaitingCommand<'a> {
     console: Console,
     /// Set after the first message.
     remind_at: Option<Tick>,
+    was_failing: bool,
+    /// Whether it waits for an unreachable store without having been asked to.
+    is_scheduled: bool,
     /// Whether a person is waiting without having asked to, and needs a reason at once.
     attended: bool,
     probe: BlockerProbe<'a>,
@@ -144,12 +153,13 @@ impl Surroundings for WaitingCommand<'_> {
 
     fn show(&mut self, machine: &Acquisition) -> Option<Tick> {
         let now = clock::now();
-        if self.remind_at.is_none_or(|moment| now >= moment) {
+        let error = machine.last_error().filter(|_| self.is_scheduled);
+        let has_begun_to_fail =
+            !mem::replace(&mut self.was_failing, error.is_some()) && error.is_some();
+        if has_begun_to_fail || self.remind_at.is_none_or(|moment| now >= moment) {
             let urgent = self.attended || self.remind_at.is_some() || machine.settling().is_some();
-            let line = match (machine.last_error(), machine.holders()) {
-                (Some(error), _) if self.attended => {
-                    Some(format!("{error}; waiting for the store"))
-                }
+            let line = match (error, machine.holders()) {
+                (Some(error), _) => Some(format!("{error}; waiting for the store")),
                 (_, []) => None,
                 (_, holders) => Some(output::waiting(self.key, holders, machine.place())),
             };

@@ -13,14 +13,14 @@ use super::destination::screen;
 use super::listing::{RowFilter, survey};
 use super::probe::in_background;
 use super::session::Session;
-use crate::cli::DoctorArgs;
+use crate::cli::{DoctorArgs, FOREVER};
 use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lease::Timeline;
 use crate::lock::{Holder, Key, Kind, Owner, Request, Terms, Ttl};
 use crate::output;
 use crate::store::{
-    Acquired, CLUSTER, End, Endpoint, Finding, Limits, Renewed, Revive, Severity, Store,
+    Acquired, CLUSTER, End, Endpoint, Finding, GROWTH, Limits, Renewed, Revive, Severity, Store,
     StoreError, WRITABLE,
 };
 use crate::system::clock;
@@ -72,6 +72,9 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
             "find out why it does not answer, or remove it from the URL",
         )
     }));
+    if settings.history_keep.for_runs() == FOREVER {
+        findings.retain(|finding| finding.check != GROWTH);
+    }
     findings.extend(checks::clocks(&offsets));
     findings.extend(checks::writers(&writers));
     findings.extend(checks::origins(&findings));
@@ -238,7 +241,7 @@ fn watched_trial(
         Ok(Some(trial)) => findings.push(checks::latency(trial, ttl, line)),
         Ok(None) => findings.push(Finding::warning(
             "trial",
-            "the server is new to dblock or may have lost data, and grants no lease yet",
+            "the server has just started or may have lost data, and grants no lease yet",
             "jobs wait until the leases that it may not know have expired",
             "run the doctor again in a minute",
         )),

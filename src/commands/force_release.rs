@@ -64,7 +64,7 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
     eviction.run(&rows)
 }
 
-pub(super) fn confirm(question: &str) -> io::Result<bool> {
+fn confirm(question: &str) -> io::Result<bool> {
     let answer = output::ask(&format!("{question} Type yes to confirm: "))?;
     Ok(["y", "yes"].contains(&answer.to_lowercase().as_str()))
 }

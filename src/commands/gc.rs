@@ -16,14 +16,12 @@ const PAUSE: Duration = Duration::from_millis(10);
 
 pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
     let settings = session.settings()?;
-    let keep = args
-        .keep
-        .map_or_else(|| settings.history_keep.for_gc(), Ok)?;
+    let keep = args.keep.unwrap_or(settings.history_keep.for_gc());
     let by_runs = settings.history_keep.for_runs();
     if keep > by_runs && !settings.endpoint.offers().lacks.contains(&Feature::History) {
-        session.console.notice(&format_args!(
-            "warning: runs delete history after {}; to keep more, set history-keep in the \
-             configuration file of every host",
+        session.console.advise(&format_args!(
+            "if this store trims its history, runs delete entries after {}; to keep more, set \
+             history-keep in the configuration file of every host",
             output::rough(by_runs)
         ));
     }

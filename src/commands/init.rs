@@ -3,13 +3,17 @@
 use anyhow::Error;
 
 use super::session::Session;
-use crate::cli::InitArgs;
+use crate::cli::{InitArgs, InitExtras};
 use crate::config::ConfigError;
 use crate::exit::Exit;
 use crate::output;
-use crate::store::{self, Feature, Initialized};
+use crate::store::{self, Feature, Initialized, Need};
 
-pub(super) fn init(mut session: Session, args: &InitArgs) -> Result<Exit, Error> {
+pub(super) fn init(
+    mut session: Session,
+    args: &InitArgs,
+    extras: &InitExtras,
+) -> Result<Exit, Error> {
     if args.print_sql {
         // Prefer the schema of the configured store, if it has tables.
         let own = session.settings_if_any()?;
@@ -22,6 +26,12 @@ pub(super) fn init(mut session: Session, args: &InitArgs) -> Result<Exit, Error>
         output::print(&schema)?;
         return Ok(Exit::SUCCESS);
     }
+    if extras.trim_history {
+        let needs = [("--trim-history", Need::Feature(Feature::History))];
+        if let Some(why) = store::refusal(&*session.settings()?.endpoint, &needs) {
+            return Err(ConfigError::Usage(why).into());
+        }
+    }
     // Concurrent calls may deadlock on the server; a retry is harmless.
     let state = session.ask(|store| store.init())?;
     session.console.warn(&match state {
@@ -30,5 +40,11 @@ pub(super) fn init(mut session: Session, args: &InitArgs) -> Result<Exit, Error>
         Initialized::Unchanged => "the tables are up to date",
         Initialized::Repaired => "the tables had run out of fencing tokens and were repaired",
     });
+    if extras.trim_history {
+        session.ask(|store| store.enable_trimming())?;
+        let text = "from now on, runs delete history older than their host's history-keep \
+                    (default: two years)";
+        session.console.warn(&text);
+    }
     Ok(Exit::SUCCESS)
 }

@@ -24,16 +24,21 @@ mod status;
 mod watch;
 
 use anyhow::Error;
+use clap::ArgMatches;
 
 use self::session::Session;
 use crate::cli::{self, Cli, Command, LogFormat};
 use crate::config::{self, Sources};
-use crate::exit::Exit;
+use crate::exit::{Exit, Status};
 use crate::lock::Owner;
 use crate::output::{self, Console, JsonLog};
 
 /// Runs a command. An error becomes a message of one line.
-pub(crate) fn dispatch(cli: &Cli, sources: Sources) -> Exit {
+pub(crate) fn dispatch(
+    cli: &Cli,
+    matches: &ArgMatches,
+    sources: Sources,
+) -> Result<Exit, clap::Error> {
     let (store, key) = cli.command.common();
     if store.is_some_and(|store| store.log_format == LogFormat::Json) {
         output::log_as_json(JsonLog {
@@ -42,8 +47,12 @@ pub(crate) fn dispatch(cli: &Cli, sources: Sources) -> Exit {
         });
     }
     let session = Session::new(&cli.command, sources);
-    for lint in config::lints(&cli.command) {
-        session.console.warn(&format_args!("warning: {lint}"));
+    let console = session.console;
+    if let Some(warning) = config::invisible_character(&cli.command) {
+        console.warn(&format_args!("warning: {warning}"));
+    }
+    for advice in config::lints(&cli.command, matches) {
+        console.advise(&advice);
     }
     let done = match &cli.command {
         Command::Run(args) => run::run(session, args),
@@ -59,12 +68,16 @@ pub(crate) fn dispatch(cli: &Cli, sources: Sources) -> Exit {
         Command::Unblock(args) => block::unblock(session, args),
         Command::Retire(args) => block::retire(session, args),
         Command::Gc(args) => gc::gc(session, args),
-        Command::Init(args) => init::init(session, args),
+        Command::Init(args) => init::init(session, args, &cli::extras(matches)?),
         Command::Doctor(args) => doctor::doctor(session, args),
-        Command::Config(args) => config_show::config(args),
+        Command::Config(args) => config_show::config(session, args),
         Command::Completions(args) => printed(&cli::completions(args.shell)),
     };
-    done.unwrap_or_else(|error| failed(&error))
+    let exit = done.unwrap_or_else(|error| failed(&error));
+    if exit == Status::Config.into() {
+        console.print_withheld_advice();
+    }
+    Ok(exit)
 }
 
 fn printed(text: &str) -> Result<Exit, Error> {

@@ -33,6 +33,8 @@ pub(super) enum RefusalKind {
     OutOfTries,
     Interrupted,
     Error,
+    /// An error for which the hook has already run.
+    Reported,
 }
 
 impl From<StoreError> for Refused {
@@ -143,7 +145,9 @@ impl Refused {
             let line = format!("{reason}{}", self.advice);
             match self.kind {
                 RefusalKind::Busy => console.notice(&line),
-                RefusalKind::Interrupted | RefusalKind::Error => console.warn(&line),
+                RefusalKind::Interrupted | RefusalKind::Error | RefusalKind::Reported => {
+                    console.warn(&line)
+                }
                 _ => console.waiting(&line),
             }
         }

@@ -2,6 +2,7 @@
 
 mod delivery;
 mod epilogue;
+mod outage;
 mod runner;
 mod setup;
 mod spec;
@@ -11,11 +12,12 @@ use std::time::Duration;
 use anyhow::{Context, Error};
 use nix::sys::signal::SigSet;
 
+use self::outage::OutageAlarm;
 use self::runner::{Runner, job_variables};
 use self::setup::{Setup, fork_helpers};
 use self::spec::RunSpec;
 use super::nested::enclosing_lease;
-use super::refusal::Refused;
+use super::refusal::{RefusalKind, Refused};
 use super::session::Session;
 use crate::cli::RunArgs;
 use crate::config;
@@ -57,8 +59,11 @@ pub(super) fn run(mut session: Session, args: &RunArgs) -> Result<Exit, Error> {
     let started = clock::now();
     console.info(&format_args!("asking {store:?} for \"{}\"", claim.key));
     let claimant = setup.claimant.clone();
+    let mut outage = OutageAlarm::new(epilogue, due, started, console);
+    let on_outage = |error: &_, length, events: &mut _| outage.observe(error, length, events);
+    let events = &mut setup.events;
     let answer =
-        claim.acquire_with_progress(claimant, due, settings, &mut setup.events, console)?;
+        claim.acquire_with_progress(claimant, due, settings, events, console, on_outage)?;
     let waited = clock::now() - started;
 
     // Run, or explain why not.
@@ -66,10 +71,14 @@ pub(super) fn run(mut session: Session, args: &RunArgs) -> Result<Exit, Error> {
         Ok(granted) => Runner::new(&spec, setup, granted, waited, &**store).run_job(),
         Err(refusal) => {
             setup.guard.dismiss();
-            let refused = match due {
+            let is_reported = outage.has_reported(&refusal);
+            let mut refused = match due {
                 Some(due) => Refused::of_scheduled(refusal, claim, due, &spec.command, session),
                 None => Refused::of(refusal, claim),
             };
+            if is_reported {
+                refused.kind = RefusalKind::Reported;
+            }
             Ok(epilogue.refuse(refused, waited, console, Some(&mut setup.events)))
         }
     }

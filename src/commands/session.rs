@@ -43,6 +43,7 @@ impl Session {
                 quiet: args.is_some_and(|args| args.quiet),
                 verbose: args.is_some_and(|args| args.verbose),
                 mailed: false,
+                reviews_input: reviews_input(command),
             },
             sources,
             need: need(command),
@@ -64,6 +65,14 @@ impl Session {
         {
             for warning in &settings.warnings {
                 self.console.warn(&format_args!("warning: {warning}"));
+            }
+            for advice in &settings.advice {
+                self.console.advise(advice);
+            }
+            if self.console.reviews_input {
+                for advice in config::file_lints(self.sources.file()?) {
+                    self.console.advise(&advice);
+                }
             }
             if let Some(why) = store::refusal(&*settings.endpoint, self.need.as_slice()) {
                 return Err(ConfigError::Usage(why));
@@ -164,6 +173,10 @@ impl Session {
         let (store, limit) = self.opened()?;
         Ok(retry::give_back(&mut **store, grant, end, entry, *limit)?)
     }
+}
+
+fn reviews_input(command: &Command) -> bool {
+    matches!(command, Command::Config(_) | Command::Doctor(_))
 }
 
 /// Returns the store capability that the command requires, and the option that requires it.

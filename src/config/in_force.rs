@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::defaults::{RUN, defaults, options};
 use super::file::ConfigFile;
-use super::{ConfigError, Settings, Sources};
-use crate::cli::{FOREVER, StoreArgs};
+use super::{ConfigError, Settings};
+use crate::cli::FOREVER;
 use crate::lock::Key;
 use crate::store::{Extra, Field};
 
@@ -25,11 +25,13 @@ fn row(name: &str, value: impl ToString, from: &str) -> InForce {
 }
 
 /// Returns the settings of `dblock run`, including those for `key`.
-pub(crate) fn in_force(args: &StoreArgs, key: Option<&Key>) -> Result<Vec<InForce>, ConfigError> {
-    let sources = Sources::new(args);
-    let file = sources.file()?;
-    let mut rows = match sources.settings()? {
-        Some(settings) => of_store(&settings, file),
+pub(crate) fn in_force(
+    file: &ConfigFile,
+    settings: Option<&Settings>,
+    key: Option<&Key>,
+) -> Result<Vec<InForce>, ConfigError> {
+    let mut rows = match settings {
+        Some(settings) => of_store(settings, file),
         None => vec![row("url", "(no store is configured)", "")],
     };
     let defaults = defaults(file, &RUN, key)?;
@@ -67,9 +69,8 @@ fn of_store(settings: &Settings, file: &ConfigFile) -> Vec<InForce> {
     let from = limit.map_or(DEFAULT, |limit| &limit.origin);
     rows.push(row("connect-timeout", days(settings.connect_timeout), from));
     let keep = match settings.history_keep.for_gc() {
-        Ok(FOREVER) => "forever".to_owned(),
-        Ok(keep) => days(keep),
-        Err(_) => "(needs a unit)".to_owned(),
+        FOREVER => "forever".to_owned(),
+        keep => days(keep),
     };
     let origin = |name| file.get(name).map_or(DEFAULT, |entry| &entry.origin);
     rows.push(row("history-keep", keep, origin("history-keep")));

@@ -18,6 +18,7 @@ pub(super) struct Layer {
     /// The files that were read.
     pub(super) files: Vec<Sourced<PathBuf>>,
     pub(super) warnings: Vec<String>,
+    pub(super) advice: Vec<String>,
 }
 
 impl Layer {
@@ -30,7 +31,23 @@ impl Layer {
         self.connect_timeout = self.connect_timeout.or(weaker.connect_timeout);
         self.files.extend(weaker.files);
         self.warnings.extend(weaker.warnings);
+        self.advice.extend(weaker.advice);
         self
+    }
+
+    /// Moves the user and the password into a layer of their own.
+    pub(super) fn take_login(&mut self) -> Self {
+        let mut login = Self {
+            password_file: self.password_file.take(),
+            ..Self::default()
+        };
+        for field in [Field::User, Field::Password] {
+            if let Some((text, origin)) = self.fields.get(field).zip(self.fields.origin(field)) {
+                login.fields.set(field, text, origin);
+            }
+            self.fields.unset(field);
+        }
+        login
     }
 
     /// Takes the time limit from libpq's setting. Its 0, for no limit, selects dblock's default.

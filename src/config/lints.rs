@@ -1,16 +1,21 @@
 //! Input that is valid, but probably a mistake. It keeps its meaning, because other hosts
-//! and earlier versions read it the same way, and gets a warning.
+//! and earlier versions read it the same way, and gets advice.
 
+use std::collections::HashMap;
 use std::path::Path;
+
+use clap::ArgMatches;
 
 use super::defaults::RUN;
 use super::environment::Environment;
-use crate::cli::Command;
+use super::file::{ConfigFile, FileEntry};
+use crate::cli::{self, Command};
+use crate::lock::Key;
 use crate::store::{Address, Field, Login, Secret};
 
-/// Returns warnings about a command line and its environment.
-pub(crate) fn lints(command: &Command) -> Vec<String> {
-    let (Some(store), key) = command.common() else {
+/// Returns advice about a command line and its environment.
+pub(crate) fn lints(command: &Command, matches: &ArgMatches) -> Vec<String> {
+    let (Some(store), Some((_, options))) = (command.common().0, matches.subcommand()) else {
         return Vec::new();
     };
     let has_store = store.local || store.url.is_some();
@@ -18,21 +23,62 @@ pub(crate) fn lints(command: &Command) -> Vec<String> {
     let mut lints: Vec<_> = variables
         .filter_map(|(name, value)| variable(name.to_str()?, value.is_empty() && !has_store))
         .collect();
-    let (name, limits) = (key.map(|key| key.as_str()), [None; 2]);
-    let (name, limits) = match command {
-        Command::Run(args) => (name, [args.lock.wait.flatten(), args.timeout]),
-        Command::Acquire(args) => (name, [args.lock.wait.flatten(), None]),
-        Command::Block(_) => (name, limits),
-        Command::Status(args) => (args.r#match.as_deref(), limits),
-        _ => (None, limits),
-    };
-    lints.extend(name.and_then(lookalike));
-    // A month has 30.44 days, which nobody reaches with another unit.
-    let mut seconds = limits.iter().flatten().map(|limit| limit.as_secs());
-    if seconds.any(|seconds| seconds > 0 && seconds % 2_630_016 == 0) {
-        lints.push("M in a time limit means months: write m for minutes, or d for days".to_owned());
+    lints.extend(match command {
+        Command::Status(args) => args.r#match.as_deref().and_then(pattern),
+        _ => claimed_key(command).and_then(|key| lookalike(key.as_str())),
+    });
+    for id in options.ids() {
+        let text = options.get_raw(id.as_str()).and_then(|mut all| all.next());
+        let name = id.as_str().replace('_', "-");
+        let advice = text.and_then(|text| duration(&name, text.to_str()?));
+        lints.extend(advice.map(|advice| format!("--{name} {advice}")));
     }
     lints
+}
+
+/// Returns advice about the whole configuration file, whichever keys it concerns.
+pub(crate) fn file_lints(file: &ConfigFile) -> Vec<String> {
+    let sections = || file.sections.iter();
+    let patterns = sections().filter_map(|section| pattern(section.pattern.as_deref()?));
+    let entries = sections().flat_map(|section| &section.entries);
+    patterns.chain(entries.filter_map(entry)).collect()
+}
+
+pub(super) fn entry(
+    FileEntry {
+        name, text, origin, ..
+    }: &FileEntry,
+) -> Option<String> {
+    duration(name, text).map(|advice| format!("{origin}: {name} = {advice}"))
+}
+
+/// Checks the value of an option or setting. The advice begins with the value.
+fn duration(name: &str, text: &str) -> Option<String> {
+    let text = text.trim();
+    match name {
+        "every" | "once-per" | "timeout" | "wait" if cli::has_months(text) => Some(format!(
+            "{text} counts in months: write m for minutes, or mo for months"
+        )),
+        "keep" | "history-keep" if cli::lacks_unit(text) => Some(format!(
+            "{text} counts in seconds: write {text}d for days, or {text}s for seconds"
+        )),
+        _ => None,
+    }
+}
+
+/// Returns the key that a command is going to hold or block.
+fn claimed_key(command: &Command) -> Option<&Key> {
+    let claims = matches!(
+        command,
+        Command::Run(_) | Command::Acquire(_) | Command::Block(_)
+    );
+    command.common().1.filter(|_| claims)
+}
+
+/// Returns a warning about an invisible character in the key. Nobody puts one there on purpose,
+/// and a host without it would hold the same lock, so even cron is told.
+pub(crate) fn invisible_character(command: &Command) -> Option<String> {
+    invisible(claimed_key(command)?.as_str())
 }
 
 /// Checks a variable with dblock's prefix. Names that resemble no setting, such as
@@ -68,35 +114,44 @@ fn variable(name: &str, is_empty: bool) -> Option<String> {
     Some(format!("the variable {name} is ignored: {advice}"))
 }
 
-/// Checks a key or a pattern for invisible or look-alike characters.
-pub(super) fn lookalike(text: &str) -> Option<String> {
+fn pattern(text: &str) -> Option<String> {
+    invisible(text).or_else(|| lookalike(text))
+}
+
+fn invisible(text: &str) -> Option<String> {
     // Emoji and some scripts need joiners.
     let is_joiner = |c| matches!(c, '\u{200c}' | '\u{200d}' | '\u{fe0f}');
     let is_plain = text.chars().all(|c| c.is_ascii() || is_joiner(c));
-    let odd = text.chars().find_map(|c| {
-        let kind = match u32::from(c) {
+    let found = text.chars().find(|&c| match u32::from(c) {
+        0..0x20 | 0xa0 | 0xad | 0x2000..=0x200b | 0x200e | 0x200f => true,
+        0x2028..=0x202f | 0x205f..=0x206f | 0xfeff => true,
+        _ => is_plain && is_joiner(c),
+    })?;
+    Some(differs(
+        text,
+        &format!("the invisible character U+{:04X}", u32::from(found)),
+    ))
+}
+
+/// Checks for visible characters that are easy to mistake for others.
+fn lookalike(text: &str) -> Option<String> {
+    let odd = text.chars().map(u32::from).find_map(|code| {
+        let kind = match code {
             0x300..=0x36f | 0x3099 | 0x309a => "combining accent",
-            0x2010..=0x2013 | 0x2212 if text.contains(' ') => return None,
-            0x2010..=0x2013 | 0x2212 => "typographic dash",
-            0..0x20
-            | 0xa0
-            | 0xad
-            | 0x2000..=0x200b
-            | 0x200e
-            | 0x200f
-            | 0x2028..=0x202f
-            | 0x205f..=0x206f
-            | 0xfeff => "invisible character",
-            _ if is_plain && is_joiner(c) => "invisible character",
+            0x2010..=0x2013 | 0x2212 if !text.contains(' ') => "typographic dash",
             _ => return None,
         };
-        Some(format!("the {kind} U+{:04X}", u32::from(c)))
+        Some(format!("the {kind} U+{code:04X}"))
     });
     let odd = odd.or_else(|| is_quoted(text).then(|| "its quotes".to_owned()))?;
-    Some(format!(
-        "'{text}' includes {odd}, so it differs from a key that looks the same; retype it on all \
-         hosts at once"
-    ))
+    Some(differs(text, &odd))
+}
+
+fn differs(key: &str, oddity: &str) -> String {
+    format!(
+        "'{key}' includes {oddity}, so it differs from a key that looks the same; retype it on \
+         all hosts at once"
+    )
 }
 
 fn is_quoted(text: &str) -> bool {
@@ -114,6 +169,44 @@ pub(super) fn password(address: &Address) -> Option<String> {
     (address.login() == Login::Password).then(|| format!("the password ({origin}) {oddity}"))
 }
 
+/// Checks the URL of a server. The advice quotes nothing, because any part may be a password.
+pub(super) fn url(url: &str) -> Option<&'static str> {
+    let (_, rest) = url.trim().split_once("//")?;
+    let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
+    let (authority, path) = place.split_once('/').unwrap_or((place, ""));
+    let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
+    let user = login.split(':').next().unwrap_or_default();
+    let (_, after_first) = login.split_once('@').unwrap_or_default();
+    let pairs = || query.split('&').filter_map(|pair| pair.split_once('='));
+    let name = |written: &str| written.to_ascii_lowercase().replace(['-', '_'], "");
+    let last: HashMap<_, _> = pairs().map(|(key, value)| (name(key), value)).collect();
+    let is_local = |host: &str| {
+        ["localhost", "127.", "[::1]"]
+            .iter()
+            .any(|it| host.starts_with(it))
+    };
+    Some(
+        if user.contains(',') || after_first.contains(&format!(",{user}:")) {
+            "everything before the last '@' is one login: write the login once, as in //USER@a,b; a \
+         ',' that belongs to it is %2C"
+        } else if path.contains([',', ';', '@']) {
+            "everything after the first '/' is one path: write the path once, after the last host; \
+         a ',', ';' or '@' that belongs to it is %2C, %3B or %40"
+        } else if pairs().any(|(key, value)| last[&name(key)] != value)
+            && !last.contains_key("host")
+        {
+            "a parameter has two values, and the last one counts: remove the other"
+        } else if last.contains_key("socket")
+            && !hosts.is_empty()
+            && !hosts.split(',').all(is_local)
+        {
+            "it names both a host and a socket, and only the socket is used: remove one"
+        } else {
+            return None;
+        },
+    )
+}
+
 /// Checks the path of a lock file. `config` is the configuration file, if that names it.
 ///
 /// # Errors
@@ -126,9 +219,10 @@ pub(super) fn lock_file(
     config: Option<&Path>,
 ) -> Result<Option<String>, String> {
     let path = Path::new(text);
+    // A configuration that is named by a relative path belongs to the working directory.
     let is_here = |file: &Path| {
         let folder = file.with_file_name(".").canonicalize();
-        folder.ok() == std::env::current_dir().ok()
+        file.is_relative() || folder.ok() == std::env::current_dir().ok()
     };
     let is_suspect = text.starts_with(['$', '~', ':', ' ', '"', '\''])
         || text.starts_with("file:")

@@ -11,7 +11,7 @@
 //! | `postgres_options.rs` | those of PostgreSQL's |
 //! | `in_force.rs` | `dblock config show` |
 //! | `caller.rs` | this process, and its enclosing jobs |
-//! | `lints.rs` | warnings about likely mistakes |
+//! | `lints.rs` | advice about likely mistakes |
 //! | `secret.rs`, `access.rs` | hiding passwords, and file permissions |
 
 mod access;
@@ -36,7 +36,7 @@ pub(crate) use caller::{claimant, outer_leases, surrounding_lease};
 pub(crate) use defaults::with_defaults;
 pub(crate) use environment::{cron_zones, has_screen, search_path, wants_colors};
 pub(crate) use in_force::{InForce, in_force};
-pub(crate) use lints::lints;
+pub(crate) use lints::{file_lints, invisible_character, lints};
 pub(crate) use secret::{protect, without_passwords};
 pub(crate) use settings::{Settings, credential_variables};
 pub use sourced::ConfigError;

@@ -1,5 +1,6 @@
 //! The layer of MySQL's own clients: their option files and variables.
 
+use std::ops::Range;
 use std::path::Path;
 
 use super::environment::Environment;
@@ -43,7 +44,11 @@ const VARIABLES: [(&str, Field); 4] = [
 
 #[derive(Debug, Default)]
 pub(super) struct MysqlOptions {
-    pub(super) layer: Layer,
+    layer: Layer,
+    /// The login without the file in `MYSQL_HOME`, if there is one. Version 0.1 does not read it.
+    login_without_home: Option<Layer>,
+    /// The user that this file names.
+    home_user: Option<String>,
     /// The store to use without a URL, if the group `[dblock]` names a database.
     pub(super) address: Option<Sourced<Address>>,
     /// MariaDB's two flags in place of `ssl-mode`, each with its origin.
@@ -58,20 +63,40 @@ impl MysqlOptions {
         environment: &Environment,
         url: Option<&Address>,
     ) -> Result<Self, ConfigError> {
-        let mut options = Self::default();
         if url.is_some_and(|url| url.login() != Login::OptionFiles) {
             // A file that the user named must exist in any case.
             if args.defaults_file.is_some() || args.defaults_extra_file.is_some() {
                 Self::read(args, environment, None)?;
             }
-            return Ok(options);
+            return Ok(Self::default());
         }
         let suffix = match &args.defaults_group_suffix {
             Some(suffix) => suffix,
             None => environment.text("MYSQL_GROUP_SUFFIX")?.unwrap_or_default(),
         };
-        let found = files(args, environment).map_err(|why| ConfigError::Config(why.to_string()))?;
-        for setting in &found.settings {
+        let found = files(args, environment).map_err(|why| ConfigError::Config(why.to_string()));
+        let (mut found, in_home) = found?;
+        let mut options = Self::of(&found.settings, suffix, environment)?;
+        if !in_home.is_empty() {
+            let home: Vec<_> = found.settings.drain(in_home).collect();
+            let home = Self::of(&home, suffix, &Environment::default())?;
+            options.home_user = home.layer.fields.get(Field::User).map(str::to_owned);
+            let mut without = Self::of(&found.settings, suffix, environment)?;
+            options.login_without_home = Some(without.layer.take_login());
+        }
+        let sourced = |path| Sourced::new(path, "option file");
+        options.layer.files = found.files.into_iter().map(sourced).collect();
+        options.layer.warnings = found.left_out;
+        Ok(options)
+    }
+
+    fn of(
+        settings: &[Setting],
+        suffix: &str,
+        environment: &Environment,
+    ) -> Result<Self, ConfigError> {
+        let mut options = Self::default();
+        for setting in settings {
             let is = |group: &str| setting.group.eq_ignore_ascii_case(group.as_bytes());
             let matches = |group: &&str| is(group) || is(&format!("{group}{suffix}"));
             if let Some(group) = GROUPS.into_iter().find(matches) {
@@ -81,18 +106,37 @@ impl MysqlOptions {
             }
         }
         options.translate_flags();
-        let layer = &mut options.layer;
+        let fields = &mut options.layer.fields;
         for (name, field) in VARIABLES {
-            if layer.fields.get(field).is_none()
+            if fields.get(field).is_none()
                 && let Some(text) = environment.text(name)?
             {
-                layer.fields.set(field, text, name);
+                fields.set(field, text, name);
             }
         }
-        let sourced = |path| Sourced::new(path, "option file");
-        layer.files = found.files.into_iter().map(sourced).collect();
-        layer.warnings = found.left_out;
         Ok(options)
+    }
+
+    /// Fills the gaps in dblock's `own` settings. If the file in `MYSQL_HOME` changes the login,
+    /// both logins are kept, and the likelier one is tried first.
+    pub(super) fn complete(mut self, own: Layer) -> Layer {
+        let Some(without_home) = self.login_without_home else {
+            return own.or(self.layer);
+        };
+        let with_home = self.layer.take_login();
+        let user = own
+            .fields
+            .get(Field::User)
+            .or(with_home.fields.get(Field::User));
+        let (first, second) = match self.home_user.as_deref() {
+            Some(home_user) if Some(home_user) != user => (without_home, with_home),
+            _ => (with_home, without_home),
+        };
+        let mut other = own.fields.clone();
+        other.fill(&second.fields);
+        let mut merged = own.or(first).or(self.layer);
+        merged.fields.other_login = Some(Box::new(other));
+        merged
     }
 
     fn apply(&mut self, setting: &Setting, is_own: bool, origin: &str) -> Result<(), String> {
@@ -121,6 +165,12 @@ impl MysqlOptions {
                 let limit = cli::positive_duration(value.unwrap_or_default());
                 let limit = limit.map_err(|why| format!("{name}: {why}"))?;
                 layer.connect_timeout = Some(Sourced::new(limit, origin));
+            }
+            // Version 0.1 accepts it by accident.
+            (.., Some(_)) if is_own && name == "quorum" => {
+                layer
+                    .advice
+                    .push(format!("{origin}: quorum has no effect on MySQL"));
             }
             _ if is_own && loose.is_none() => return Err(unknown(name, OPTIONS)),
             _ => {}
@@ -152,9 +202,13 @@ impl MysqlOptions {
     }
 }
 
-/// Reads the files in the same order as MySQL's clients.
-fn files(args: &StoreArgs, environment: &Environment) -> Result<Found, OptionFileError> {
-    let mut found = Found::default();
+/// Reads the files in the same order as MySQL's clients. Also returns which of the settings
+/// come from `MYSQL_HOME`.
+fn files(
+    args: &StoreArgs,
+    environment: &Environment,
+) -> Result<(Found, Range<usize>), OptionFileError> {
+    let (mut found, mut in_home) = (Found::default(), 0..0);
     if let Some(only) = &args.defaults_file {
         found.read_named(only)?;
     } else if !args.no_defaults {
@@ -162,7 +216,9 @@ fn files(args: &StoreArgs, environment: &Environment) -> Result<Found, OptionFil
         found.read_usual(Path::new("/etc/mysql/my.cnf"))?;
         let home = environment.get("MARIADB_HOME");
         if let Some(home) = home.or(environment.get("MYSQL_HOME")) {
+            let before = found.settings.len();
             found.read_usual(&Path::new(home).join("my.cnf"))?;
+            in_home = before..found.settings.len();
         }
         if let Some(extra) = &args.defaults_extra_file {
             found.read_named(extra)?;
@@ -171,7 +227,7 @@ fn files(args: &StoreArgs, environment: &Environment) -> Result<Found, OptionFil
             found.read_usual(&own)?;
         }
     }
-    Ok(found)
+    Ok((found, in_home))
 }
 
 /// Expands an abbreviation, as MySQL's clients do. They have more options than dblock knows,
@@ -285,7 +341,7 @@ mod tests {
             ),
             ("[dblock]\nloose_pasword=s3cret\n", None),
             ("[client]\nquorum\nsettle\n", None),
-            ("[dblock]\nquorum=1\n", Some("unknown name 'quorum'")),
+            ("[dblock]\nquorum=0\n", None),
             ("[client]\nport\n", Some("needs a value")),
             (
                 "[client]\nconnect_timeout=s3cret\n",

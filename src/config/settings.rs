@@ -17,17 +17,19 @@ pub(crate) struct Settings {
     /// Whether leases are recorded in the history.
     pub history: bool,
     pub history_keep: HistoryKeep,
+    /// What is unsafe, and what is only doubtful.
     pub warnings: Vec<String>,
+    pub advice: Vec<String>,
     /// With `merged`, where each value came from, for `dblock config show`.
     pub(super) address: Address,
     pub(super) merged: Layer,
 }
 
 impl Settings {
-    /// Returns a store that keeps its history within `history-keep`.
+    /// Returns a store that keeps its history within `history-keep`, if trimming is enabled in it.
     pub(crate) fn open(&self, limits: Limits) -> Box<dyn Store> {
         let mut store = self.endpoint.open(limits);
-        store.set_retention(self.history_keep.for_runs());
+        store.set_retention_if_enabled(self.history_keep.for_runs());
         store
     }
 }
@@ -54,9 +56,8 @@ pub(crate) fn credential_variables(settings: Option<&Settings>) -> &'static [&'s
 pub(crate) enum HistoryKeep {
     Unset,
     For(Duration),
-    /// A number without a unit, and the message about it. That is no reason to fail a job,
-    /// nor to delete anything.
-    Unclear(String),
+    /// A bare number: seconds to `dblock gc`, as ever, but too doubtful for runs to act on.
+    Doubtful(Duration),
 }
 
 impl HistoryKeep {
@@ -64,10 +65,11 @@ impl HistoryKeep {
         let Some(entry) = file.get("history-keep") else {
             return Ok(Self::Unset);
         };
-        cli::retention(&entry.text).map(Self::For).or_else(|why| {
-            // A value that is not even a duration is an error for every command.
-            entry.duration()?;
-            Ok(Self::Unclear(entry.invalid(why).to_string()))
+        let keep = cli::retention(&entry.text).map_err(|why| entry.invalid(why))?;
+        Ok(if cli::lacks_unit(&entry.text) {
+            Self::Doubtful(keep)
+        } else {
+            Self::For(keep)
         })
     }
 
@@ -77,16 +79,15 @@ impl HistoryKeep {
         match self {
             Self::Unset => Duration::from_secs(731 * 86_400),
             Self::For(keep) => *keep,
-            Self::Unclear(_) => cli::FOREVER,
+            Self::Doubtful(_) => cli::FOREVER,
         }
     }
 
     /// Returns the age at which `dblock gc` deletes entries.
-    pub(crate) fn for_gc(&self) -> Result<Duration, ConfigError> {
+    pub(crate) fn for_gc(&self) -> Duration {
         match self {
-            Self::Unset => Ok(Duration::from_secs(90 * 86_400)),
-            Self::For(keep) => Ok(*keep),
-            Self::Unclear(why) => Err(ConfigError::Config(why.clone())),
+            Self::Unset => Duration::from_secs(90 * 86_400),
+            Self::For(keep) | Self::Doubtful(keep) => *keep,
         }
     }
 }

@@ -66,16 +66,16 @@ impl Sources {
         let mut url = Layer::default();
         let named = self.address(&mut url)?;
         let mysql = MysqlOptions::read(args, environment, named.as_ref().map(|it| &it.value))?;
-        let Some(Sourced { value, origin }) = named.or(mysql.address) else {
+        let Some(Sourced { value, origin }) = named.or(mysql.address.clone()) else {
             return Ok(None);
         };
         let mut address = value;
         let has_login = address.login() != Login::None;
-        let mut merged = command_line(args, has_login)?
+        let own = command_line(args, has_login)?
             .or(url)
             .or(environment.layer(has_login)?)
-            .or(file.layer(has_login)?)
-            .or(mysql.layer);
+            .or(file.layer(has_login)?);
+        let mut merged = mysql.complete(own);
         if address.scheme() == "postgres" {
             merged = postgres_options::complete(merged, environment)?;
             if args.url.is_none() && environment.get("DBLOCK_URL").is_none() {
@@ -86,15 +86,18 @@ impl Sources {
         }
         address.fields = merged.fields.clone();
 
-        let patterns = file.sections.iter().filter_map(|it| it.pattern.as_deref());
-        let warnings = patterns
-            .filter_map(lints::lookalike)
-            .chain(merged.warnings.clone())
+        let exposed = merged.password_file.as_deref().and_then(secret::warning);
+        let warnings = merged.warnings.iter().cloned().chain(exposed);
+        let advice = merged
+            .advice
+            .iter()
+            .cloned()
             .chain(lints::password(&address))
-            .chain(merged.password_file.as_deref().and_then(secret::warning));
+            .chain(file.get("history-keep").and_then(lints::entry));
         let connect_timeout = merged.connect_timeout.as_ref();
         Ok(Some(Settings {
             warnings: warnings.collect(),
+            advice: advice.collect(),
             connect_timeout: connect_timeout.map_or(CONNECT_TIMEOUT, |limit| limit.value),
             history: file.get("history").is_none_or(|entry| entry.is_true()),
             history_keep: HistoryKeep::of(file)?,
@@ -133,7 +136,11 @@ impl Sources {
         if let Some(path) = address.fields.get(Field::Path) {
             let lint = lints::lock_file(path, origin == "DBLOCK_URL", in_file);
             let lint = lint.map_err(|why| invalid(&origin, why))?;
-            layer.warnings.extend(lint);
+            layer.advice.extend(lint);
+        } else {
+            layer
+                .advice
+                .extend(lints::url(url).map(|why| format!("{origin}: {why}")));
         }
         let password = address.fields.get(Field::Password).unwrap_or_default();
         if self.args.url.is_some() && !password.is_empty() {

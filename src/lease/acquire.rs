@@ -187,6 +187,11 @@ impl Acquisition {
         self.last_error.as_ref()
     }
 
+    /// Returns whether it is sleeping between two calls.
+    pub(crate) fn is_pausing(&self) -> bool {
+        matches!(self.activity, Activity::Pausing { .. })
+    }
+
     /// Returns the place in the queue, if it is known.
     #[must_use]
     pub fn place(&self) -> Option<Place> {
@@ -525,7 +530,7 @@ impl Acquisition {
             self.wanted.patience = Patience::For(due.standby(run.ttl));
         }
         self.holders = taken;
-        if let Some(rest) = self.settling() {
+        if let Some(rest) = self.settling().filter(|_| self.wanted.outwaits_settling) {
             self.settled.get_or_insert(now + rest + FINAL_WAIT);
         }
         if self.is_over(now) {

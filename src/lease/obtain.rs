@@ -12,7 +12,7 @@ use nix::sys::eventfd::EventFd;
 use crate::lease::acquire::{AcquireEvent, Acquisition, Chance, Granted, Refusal, Step, Wanted};
 use crate::lease::events::{Events, Incoming, bell};
 use crate::lock::Grant;
-use crate::store::{Call, End, Reply};
+use crate::store::{Call, End, Reply, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::doorbell::Doorbell;
 use crate::system::signals::Sig;
@@ -110,10 +110,23 @@ pub(crate) fn obtain_from_store(
     events: &mut Events,
     around: &mut impl Surroundings,
 ) -> io::Result<Result<Granted, Refusal>> {
+    obtain_through_outages(wanted, events, around, |_, _, _| None)
+}
+
+/// Like [`obtain_from_store`], and calls `on_outage` with the error and the length of an outage
+/// before each retry. No call is in flight then, so it may wait for events itself. It returns any
+/// signal that it has received and that ends the attempt.
+pub(crate) fn obtain_through_outages(
+    wanted: Wanted,
+    events: &mut Events,
+    around: &mut impl Surroundings,
+    mut on_outage: impl FnMut(&StoreError, Duration, &mut Events) -> Option<Sig>,
+) -> io::Result<Result<Granted, Refusal>> {
     let key = wanted.key.clone();
     let (mut machine, first) = Acquisition::begin(wanted, Chance::from_system(), clock::now());
     let mut steps = vec![first];
     let mut doorbell: Option<Doorbell> = None;
+    let mut failing_since = None;
     loop {
         for step in steps {
             match step {
@@ -129,6 +142,16 @@ pub(crate) fn obtain_from_store(
             }
         }
         let show_at = around.show(&machine);
+        failing_since = machine
+            .last_error()
+            .map(|_| failing_since.unwrap_or_else(clock::now));
+        if let Some((error, since)) = machine.last_error().zip(failing_since)
+            && machine.is_pausing()
+            && let Some(sig) = on_outage(error, clock::now() - since, events)
+        {
+            steps = machine.handle_all(vec![AcquireEvent::Signal(sig)], clock::now());
+            continue;
+        }
         let until = machine.wake_at().into_iter().chain(show_at).min();
         // If the doorbell cannot be created, the pause simply runs to its end.
         doorbell = machine

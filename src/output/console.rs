@@ -7,7 +7,7 @@
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 use std::os::fd::AsFd;
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -31,6 +31,8 @@ pub(crate) struct Console {
     pub verbose: bool,
     /// Whether cron mails the output, so that only lines that call for action are printed.
     pub mailed: bool,
+    /// Whether the command exists to find mistakes, so that it prints all advice.
+    pub reviews_input: bool,
 }
 
 /// The fields that all JSON log lines share.
@@ -43,6 +45,9 @@ pub(crate) struct JsonLog {
 
 /// Set at startup if the user wants JSON. Global, because the panic handler needs it.
 static JSON_LOG: OnceLock<JsonLog> = OnceLock::new();
+
+/// The advice that nobody was there to read.
+static WITHHELD: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// Writes all further lines as JSON objects.
 pub(crate) fn log_as_json(log: JsonLog) {
@@ -83,6 +88,24 @@ impl Console {
     /// Prints a line at any verbosity: an error, a warning or an unexpected result.
     pub(crate) fn warn(self, line: &dyn Display) {
         write_line("warning", line);
+    }
+
+    /// Points out input that is valid but doubtful, if somebody is looking. Cron would mail the
+    /// line after every run, and the input may well be right.
+    pub(crate) fn advise(self, advice: &dyn Display) {
+        let line = format!("warning: {advice}");
+        if self.verbose || self.reviews_input || io::stderr().is_terminal() {
+            self.warn(&line);
+        } else if let Ok(mut withheld) = WITHHELD.lock() {
+            withheld.push(line);
+        }
+    }
+
+    /// Prints the advice that was withheld, because it may explain a configuration error.
+    pub(crate) fn print_withheld_advice(self) {
+        if let Ok(mut withheld) = WITHHELD.lock() {
+            withheld.drain(..).for_each(|line| self.warn(&line));
+        }
     }
 
     /// Prints an expected result, such as a busy key, unless `--quiet` is given.

@@ -24,7 +24,7 @@ pub(crate) use diagnosis::{Diagnosis, Trouble};
 pub(crate) use history::history_table;
 pub(crate) use records::{AcquiredReport, HistoryRow, RunReport, SkipsRow, StatusRow};
 pub(crate) use screen::Screen;
-pub(crate) use sentences::{excused, held_by, identify, not_run, waiting, why_ended};
+pub(crate) use sentences::{excused, held_by, identify, not_run, not_run_yet, waiting, why_ended};
 pub(crate) use status::Overview;
 pub(crate) use tables::{config_table, findings};
 pub(crate) use text::{JsonArray, after, exactly, json, json_line, now, plain, rough, time_of_day};

@@ -9,7 +9,7 @@ use crate::lock::{
     Claimant, Due, Every, Excuse, Holder, Key, Kind, Logbook, State, Waiter, Who, foremost,
     to_millis,
 };
-use crate::store::Place;
+use crate::store::{Place, StoreError};
 use crate::system::processes::Ended;
 
 /// Explains an outcome that the exit status alone does not.
@@ -70,6 +70,12 @@ pub(crate) fn excused(key: &Key, due: &Due, excuse: &Excuse, holders: &[Holder])
 pub(crate) fn not_run(key: &Key, due: &Due, why: &str) -> String {
     let at = moment_in_zone(due.at, now());
     format!("\"{key}\" was due at {at} and did not run here: {why}")
+}
+
+/// Reports that a scheduled job is still waiting for the store.
+pub(crate) fn not_run_yet(key: &Key, due: &Due, error: &StoreError) -> String {
+    let at = moment_in_zone(due.at, now());
+    format!("\"{key}\" was due at {at} and is still waiting for the store: {error}")
 }
 
 /// Explains why a key is busy. `holders` are the rows that prevent a grant.

@@ -53,6 +53,7 @@ impl World {
                 ..Claimant::default()
             },
             patience: self.options.patience,
+            outwaits_settling: false,
             contact: 5 * SECOND,
         };
         self.after(start, id, Happening::Launch);

@@ -167,6 +167,17 @@ pub trait Store: Debug + Send {
     /// that are older than `keep`, but never its last success.
     fn set_retention(&mut self, _keep: Duration) {}
 
+    /// Does the same, but only if the store was created with trimming enabled, or after
+    /// [`enable_trimming`](Store::enable_trimming).
+    #[doc(hidden)]
+    fn set_retention_if_enabled(&mut self, _keep: Duration) {}
+
+    /// Lets the runs of all hosts delete old history from now on.
+    #[doc(hidden)]
+    fn enable_trimming(&mut self) -> Result<()> {
+        Err(StoreError::not_offered("a history"))
+    }
+
     /// Counts an attempt that gave up because the key was busy. Does nothing without
     /// a history.
     fn skip(&mut self, _skip: &Skip) -> Result<()> {

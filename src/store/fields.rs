@@ -229,6 +229,8 @@ pub struct Fields {
     extras: BTreeMap<Extra, FieldValue>,
     /// Per-host passwords, used if none is given. Set after the sources are merged.
     pub(crate) passwords: Passwords,
+    /// The user and password to try if the server refuses these. Set after the merge, too.
+    pub(crate) other_login: Option<Box<Fields>>,
 }
 
 /// Shows the names, but no values, because some are secrets.

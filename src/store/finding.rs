@@ -37,6 +37,9 @@ pub const CLUSTER: &str = "cluster";
 /// The name of the check that says where a host's data comes from. All hosts must agree.
 pub(crate) const ORIGIN: &str = "origin";
 
+/// The name of the check of the history's size.
+pub(crate) const GROWTH: &str = "growth";
+
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {

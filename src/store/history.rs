@@ -1,6 +1,31 @@
-//! The results of history queries.
+//! The results of history queries, and the limit on the history's age.
+
+use std::time::Duration;
 
 use crate::lock::Entry;
+
+/// Whether runs delete old history.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) enum Retention {
+    #[default]
+    Forever,
+    /// They delete what is older than this.
+    Limited(Duration),
+    /// The same, but only in a store that is marked for it. Earlier versions promised that
+    /// entries stay until `dblock gc`.
+    IfEnabled(Duration),
+}
+
+impl Retention {
+    /// Returns the age at which entries are deleted, if they are.
+    pub(super) fn limit(self, is_enabled: impl FnOnce() -> bool) -> Option<Duration> {
+        match self {
+            Self::Forever => None,
+            Self::Limited(keep) => Some(keep),
+            Self::IfEnabled(keep) => is_enabled().then_some(keep),
+        }
+    }
+}
 
 /// The part of the history that a reader has yet to read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

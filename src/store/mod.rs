@@ -75,8 +75,8 @@ pub use finding::{CLUSTER, Finding, Severity, WRITABLE};
 pub use history::{HistoryPage, Recent, Span};
 pub use offers::{Feature, Need, Offers};
 
-use {answers::SWEEP, error::Result, fields::UrlFields};
-pub(crate) use {fields::Extra, finding::ORIGIN, passwords::Passwords};
+use {answers::SWEEP, error::Result, fields::UrlFields, history::Retention};
+pub(crate) use {fields::Extra, finding::GROWTH, finding::ORIGIN, passwords::Passwords};
 
 /// The statements that create the tables in MySQL.
 #[deprecated(since = "0.2.0", note = "use `Endpoint::schema`")]

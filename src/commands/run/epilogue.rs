@@ -58,6 +58,7 @@ impl Epilogue {
             RefusalKind::OutOfTries => ("out-of-tries", None),
             RefusalKind::Interrupted => ("interrupted", None),
             RefusalKind::Error => ("error", Some(Hook::Failure)),
+            RefusalKind::Reported => ("error", None),
         };
         let holder = refused.holder.as_deref();
         let report = RunReport {
@@ -90,7 +91,13 @@ impl Epilogue {
                 ("DBLOCK_HOLDER_HELD_MS", to_millis(row.held).to_string()),
             ]);
         }
-        self.run_hook(hook, &report, variables, console, events);
+        self.run_hook(
+            hook,
+            (outcome, report.reason.as_deref()),
+            variables,
+            console,
+            events,
+        );
         exit
     }
 
@@ -111,43 +118,61 @@ impl Epilogue {
     }
 
     /// Runs the hook, if it was given. It prints to standard error: standard output is the job's.
+    /// Returns the signal that cut it short, if one did.
     pub(super) fn run_hook(
         &self,
         hook: Hook,
-        report: &RunReport<'_>,
+        (outcome, reason): (&str, Option<&str>),
         mut variables: Vec<(&'static str, String)>,
         console: Console,
         events: Option<&mut Events>,
-    ) {
+    ) -> Option<Sig> {
         let (option, command) = match hook {
             Hook::Busy => ("--on-busy", &self.on_busy),
             Hook::Lost => ("--on-lost", &self.on_lost),
             Hook::Failure => ("--on-failure", &self.on_failure),
         };
-        let Some(command) = command else { return };
+        let command = command.as_ref()?;
         variables.extend([
             ("DBLOCK_KEY", self.key.to_string()),
-            ("DBLOCK_OUTCOME", report.outcome.to_owned()),
-            ("DBLOCK_REASON", report.reason.clone().unwrap_or_default()),
+            ("DBLOCK_OUTCOME", outcome.to_owned()),
+            ("DBLOCK_REASON", reason.unwrap_or_default().to_owned()),
         ]);
-        let problem = Helper::start(command, self.hidden, &variables)
-            .and_then(|helper| await_hook(helper, events))
-            .unwrap_or_else(|error| Some(format!("could not be run: {error}")));
-        if let Some(problem) = problem {
-            console.warn(&format_args!("warning: the {option} command {problem}"));
+        let end = Helper::start(command, self.hidden, &variables)
+            .and_then(|helper| await_hook(helper, events));
+        let problem = match &end {
+            Ok(HookEnd::Ended(Ended::Exited(0))) => return None,
+            Ok(HookEnd::Ended(ended)) => format!("failed: {ended}"),
+            Ok(HookEnd::TimedOut) => {
+                format!("took longer than {}s and was killed", LIMIT.as_secs())
+            }
+            Ok(HookEnd::Interrupted(_)) => {
+                "was killed, because a signal asked dblock to stop".to_owned()
+            }
+            Err(error) => format!("could not be run: {error}"),
+        };
+        console.warn(&format_args!("warning: the {option} command {problem}"));
+        match end {
+            Ok(HookEnd::Interrupted(sig)) => Some(sig),
+            _ => None,
         }
     }
 }
 
-/// Returns what went wrong with the hook, if anything.
-fn await_hook(mut helper: Helper, mut events: Option<&mut Events>) -> io::Result<Option<String>> {
+enum HookEnd {
+    Ended(Ended),
+    TimedOut,
+    Interrupted(Sig),
+}
+
+fn await_hook(mut helper: Helper, mut events: Option<&mut Events>) -> io::Result<HookEnd> {
     let give_up = clock::now() + LIMIT;
-    let problem = loop {
+    let end = loop {
         if let Some(ended) = helper.ended()? {
-            return Ok((ended != Ended::Exited(0)).then(|| format!("failed: {ended}")));
+            return Ok(HookEnd::Ended(ended));
         }
         if clock::now() >= give_up {
-            break format!("took longer than {}s and was killed", LIMIT.as_secs());
+            break HookEnd::TimedOut;
         }
         let Some(events) = &mut events else {
             clock::pause(POLL);
@@ -155,9 +180,9 @@ fn await_hook(mut helper: Helper, mut events: Option<&mut Events>) -> io::Result
         };
         let happened = events.wait(Some(clock::now() + POLL), None)?;
         let mut signals = happened.iter().filter_map(Incoming::signal);
-        if signals.any(Sig::ends_by_default) {
-            break "was killed, because a signal asked dblock to stop".to_owned();
+        if let Some(sig) = signals.find(|sig| sig.ends_by_default()) {
+            break HookEnd::Interrupted(sig);
         }
     };
-    helper.kill().map(|()| Some(problem))
+    helper.kill().map(|()| end)
 }

@@ -134,7 +134,13 @@ impl<'a> Runner<'a> {
             let hook = if is_lost { Hook::Lost } else { Hook::Failure };
             let mut variables = grant_variables(grant);
             variables.push(("DBLOCK_RAN_MS", held_ms.to_string()));
-            epilogue.run_hook(hook, &written, variables, console, Some(events));
+            epilogue.run_hook(
+                hook,
+                (written.outcome, written.reason.as_deref()),
+                variables,
+                console,
+                Some(events),
+            );
         }
 
         // After a stopped job dblock exits at once: the output arrives without it.

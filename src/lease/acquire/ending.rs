@@ -38,8 +38,7 @@ impl Acquisition {
         settled.max(Some(end))
     }
 
-    /// Returns when the wait ends. Every caller waits once for a settling server: settling starts
-    /// with the first request, so a lone nightly job would otherwise be skipped.
+    /// Returns when the wait ends. A settling server extends it at most once.
     pub(super) fn wait_ends_at(&self) -> Option<Tick> {
         let end = match self.wanted.patience {
             Patience::None => self.started,

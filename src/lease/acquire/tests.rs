@@ -20,6 +20,7 @@ fn wanted(patience: Patience) -> Wanted {
         kind: Kind::Run,
         claimant: Claimant::default(),
         patience,
+        outwaits_settling: patience == Patience::None,
         contact: 5 * SECOND,
     }
 }

@@ -31,6 +31,10 @@ pub(crate) struct Wanted {
     pub kind: Kind,
     pub claimant: Claimant,
     pub patience: Patience,
+    /// Whether to wait for a settling server beyond `patience`. Settling may start with this
+    /// very request, so a lone nightly job would otherwise be skipped. A caller that has set a
+    /// limit gets that limit.
+    pub outwaits_settling: bool,
     /// The timeout for the store's first response.
     pub contact: Duration,
 }
@@ -40,6 +44,7 @@ impl Wanted {
     pub(crate) fn scheduled(mut self, due: Due) -> Self {
         self.terms.once_per = Some(due.remaining());
         self.patience = Patience::For(due.patience());
+        self.outwaits_settling = true;
         self.due = Some(due);
         self
     }

@@ -1,6 +1,7 @@
 //! Opening a connection.
 
 use std::fs;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::os::unix::fs::MetadataExt as _;
 
 use super::database::Database;
@@ -13,7 +14,10 @@ use crate::store::{Limits, StoreError};
 pub(super) fn connect(database: &Database, dialer: &mut Dialer) -> Result<Connection, StoreError> {
     dialer.begin(dialer.is_holding);
     let connection = dialer.connect(|dial| {
-        log_in(database, dial).or_else(|failure| by_usual_socket(database, dial, failure))
+        log_in(database, dial).or_else(|failure| match dial.peer {
+            Peer::Address(..) => by_usual_socket(database, dial, failure),
+            Peer::Socket(ref path) => by_port(database, dial, path, &failure).ok_or(failure),
+        })
     })?;
     if let Some(report) = &mut dialer.report {
         report.to = connection.peer.to_string();
@@ -33,7 +37,34 @@ pub(super) fn to_host(
     connect(database, &mut dialer)
 }
 
+/// Logs in, with the other login if the first is refused. Both have the same TLS settings.
 pub(super) fn log_in(database: &Database, dial: &Dial<'_>) -> Result<Connection, Failure> {
+    log_in_once(database, dial).or_else(|failure| match (&failure.error, &database.other_login) {
+        (StoreError::Denied(_), Some(server)) => {
+            let (peer, mut database) = (dial.peer.clone(), database.clone());
+            database.server = server.clone();
+            // A passing error must not turn into a refusal, which nobody retries.
+            log_in_once(
+                &database,
+                &Dial {
+                    server,
+                    peer,
+                    ..*dial
+                },
+            )
+            .map_err(|other| {
+                if other.error.may_pass() {
+                    other
+                } else {
+                    failure
+                }
+            })
+        }
+        _ => Err(failure),
+    })
+}
+
+fn log_in_once(database: &Database, dial: &Dial<'_>) -> Result<Connection, Failure> {
     let greeted = Packets::greet(dial.open_plain()?, dial);
     let (packets, greeting) = greeted.map_err(|error| at_login(&error, dial.server, false))?;
     let encrypted = packets.is_encrypted();
@@ -70,4 +101,32 @@ fn by_usual_socket(
         *text += &format!("; for the server on this host's socket, set socket={path} in the URL");
     }
     Err(failure)
+}
+
+/// Logs in over TCP where the socket has refused the login, if the server behind the port has
+/// that socket. Also if there is no socket, and the settings name a port beside it.
+fn by_port(
+    database: &Database,
+    dial: &Dial<'_>,
+    path: &str,
+    failure: &Failure,
+) -> Option<Connection> {
+    let (port, socket) = (database.port?, fs::canonicalize(path).ok());
+    let is_refused = matches!(failure.error, StoreError::Denied(_));
+    if !socket.as_ref().map_or(port.is_named, |_| is_refused) {
+        return None;
+    }
+    let loopback = [
+        IpAddr::from(Ipv4Addr::LOCALHOST),
+        Ipv6Addr::LOCALHOST.into(),
+    ];
+    let mut connection = loopback.into_iter().find_map(|address| {
+        let peer = Peer::Address("localhost".to_owned(), (address, port.number).into());
+        log_in(database, &Dial { peer, ..*dial }).ok()
+    })?;
+    if socket.is_some() {
+        let own: String = connection.query("SELECT @@socket").ok()?.pop()?.cell(0)?;
+        return (fs::canonicalize(own).ok() == socket).then_some(connection);
+    }
+    Some(connection)
 }

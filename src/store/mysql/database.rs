@@ -1,7 +1,7 @@
 //! The settings of a database in MySQL.
 
 use super::public_key::ServerKey;
-use crate::store::net::{Server, UrlSyntax};
+use crate::store::net::{Server, Site, UrlSyntax, parse_port};
 use crate::store::{Field, Fields, UrlError};
 
 pub(super) const URL: UrlSyntax = UrlSyntax {
@@ -32,9 +32,21 @@ pub(super) struct Database {
     pub(super) name: String,
     /// The sockets that `localhost` may mean to MySQL's clients.
     pub(super) sockets: Vec<String>,
+    /// What version 0.1 connects to in place of the socket, because TLS is required.
+    pub(super) port: Option<Port>,
+    /// The same server with another user or password, to try if it refuses the first.
+    pub(super) other_login: Option<Server>,
     pub(super) public_key: ServerKey,
     /// Whether a user-level lock protects each lease.
     pub(super) locks_row: bool,
+}
+
+/// A TCP port of `localhost`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Port {
+    pub(super) number: u16,
+    /// Whether the settings name it, as opposed to the default.
+    pub(super) is_named: bool,
 }
 
 impl Database {
@@ -57,8 +69,21 @@ impl Database {
             Some(named) => vec![named.to_owned()],
             None => USUAL_SOCKETS.map(str::to_owned).into(),
         };
+        let server = Server::new(fields, &URL, tls_on_socket)?;
+        let is_tls_on_socket = matches!(server.site, Site::Socket(_))
+            && server.tls.is_required()
+            && fields.get(Field::Protocol).is_none();
+        let named = fields.get(Field::Port).and_then(parse_port);
+        let other_login = fields.other_login.as_deref();
+        let other_login = other_login.map(|other| server.with_login(other));
         Ok(Self {
-            server: Server::new(fields, &URL, tls_on_socket)?,
+            other_login: other_login
+                .filter(|other| (&other.user, &other.password) != (&server.user, &server.password)),
+            port: is_tls_on_socket.then_some(Port {
+                number: named.unwrap_or(URL.port),
+                is_named: named.is_some(),
+            }),
+            server,
             name: name.to_owned(),
             sockets,
             public_key: ServerKey::new(fields)?,

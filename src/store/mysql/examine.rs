@@ -3,7 +3,7 @@
 use super::doctor::{self, Member, NEEDED, ServerFacts, Unusable, Values};
 use super::link::Link;
 use super::schema::{self, HISTORY, LOCKS};
-use crate::store::sql::{self, SqlLink, StatementResult, TextRow};
+use crate::store::sql::{self, SqlLink, StatementResult, Tables as _, TextRow};
 use crate::store::{Finding, Result, StoreError};
 
 /// The table of sessions that every server has. MySQL cannot read it (error 3854)
@@ -37,7 +37,9 @@ pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>> {
     }
     let found = schema::inspect(link);
     let found = found.and_then(|missing| schema::check_tokens(link).map(|()| missing.advice()));
+    let is_usable = found.is_ok();
     findings.push(sql::schema_finding(found)?);
+    findings.extend(is_usable.then(|| link.growth()).flatten());
     Ok(findings)
 }
 

@@ -16,10 +16,10 @@ use super::examine::{read_global, show_global};
 use super::fault;
 use super::protocol::Connection;
 use super::session::ROLLBACK;
-use super::sql::lock_name;
+use super::sql::{SQL, lock_name};
 use crate::lock::{Grant, Key, Ttl};
 use crate::store::sql::Result;
-use crate::store::{Limits, StoreError};
+use crate::store::{Finding, Limits, StoreError};
 
 /// The variables that determine whether a user-level lock excludes all clients of the server.
 const SETTINGS: [&str; 5] = [
@@ -65,6 +65,7 @@ impl RowLock {
             let mut connection = connect::to_host(&self.database, host, limits)?;
             match prepare(&mut connection, ttl).map_err(failed)? {
                 Fitness::Fit => {}
+                Fitness::LeaseOnly => return Ok(true),
                 Fitness::ReadOnly if host + 1 < count => continue,
                 Fitness::ReadOnly => {
                     return Err(StoreError::ReadOnly(format!("{server} is read-only")));
@@ -110,6 +111,21 @@ impl RowLock {
         self.take_within(name, ttl, limit).ok();
     }
 
+    /// Returns whether a host of version 0.1 holds the slot, which it does by locking a row.
+    pub(super) fn is_held_by_old_host(&mut self, key: &Key, slot: u16) -> bool {
+        let Some((connection, _)) = &mut self.held else {
+            return false;
+        };
+        let which = SQL.of_slot(key, slot);
+        let probe = format!(
+            "{ROLLBACK};\nSELECT slot FROM dblock_row_lock WHERE {which} FOR UPDATE NOWAIT;\n{ROLLBACK}"
+        );
+        let refusal = connection.query(&probe).err();
+        // ER_LOCK_NOWAIT, and MariaDB's ER_LOCK_WAIT_TIMEOUT. A new database has no such table.
+        refusal
+            .is_some_and(|error| matches!(fault::sent(&error).map(|it| it.code), Some(3572 | 1205)))
+    }
+
     pub(super) fn release(&mut self) {
         if let Some((mut connection, name)) = self.held.take() {
             // The end of the connection would do it too, a moment later.
@@ -133,10 +149,24 @@ fn name(key: &Key, slot: u16) -> String {
     lock_name(&format!("dblock-slot-{slot}"), key)
 }
 
+/// Reports a server on which `lock=row` adds nothing to the lease.
+pub(super) fn finding(settings: &Values) -> Option<Finding> {
+    (judge(settings) == Fitness::LeaseOnly).then(|| {
+        Finding::warning(
+            "lock",
+            "'lock=row' has no effect on Percona XtraDB Cluster",
+            "the lease alone decides, so a clock that is set forward can end it early",
+            "remove 'lock=row' from the URL",
+        )
+    })
+}
+
 /// Whether a user-level lock excludes all clients.
 #[derive(Debug, PartialEq, Eq)]
 enum Fitness {
     Fit,
+    /// Percona XtraDB Cluster refuses user-level locks, but version 0.1 accepts `lock=row` there.
+    LeaseOnly,
     ReadOnly,
     Unfit(&'static str),
 }
@@ -144,12 +174,14 @@ enum Fitness {
 fn judge(settings: &Values) -> Fitness {
     let get = |name| settings.get(name).map_or("", String::as_str);
     let has_group = !get("group_replication_group_name").is_empty();
-    if is_galera(settings) {
+    if get("wsrep_on") == "ON" {
         Fitness::Unfit("a node of a Galera cluster")
     } else if has_group && get("group_replication_single_primary_mode") == "OFF" {
         Fitness::Unfit("a member of a group with several primaries")
     } else if get("read_only") == "ON" {
         Fitness::ReadOnly
+    } else if is_galera(settings) {
+        Fitness::LeaseOnly
     } else {
         Fitness::Fit
     }
@@ -170,6 +202,10 @@ mod tests {
         assert_eq!(judge(&[]), Fitness::Fit);
         assert_eq!(judge(&[("wsrep_on", "OFF")]), Fitness::Fit);
         assert!(matches!(judge(&[("wsrep_on", "ON")]), Fitness::Unfit(_)));
+        assert_eq!(
+            judge(&[("wsrep_provider", "libgalera_smm.so")]),
+            Fitness::LeaseOnly
+        );
         assert_eq!(judge(&[("read_only", "ON")]), Fitness::ReadOnly);
         let group = |single| {
             judge(&[

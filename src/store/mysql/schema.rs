@@ -49,6 +49,10 @@ pub(super) fn script(database: &str, user: Option<&str>, host: &str) -> String {
 pub(super) const LOCKS: &str = "dblock_lock";
 pub(super) const HISTORY: &str = "dblock_history";
 
+/// The mark that lets runs delete old history. `schema.sql` sets it in a new database.
+pub(super) const ENABLE_TRIMMING: &str = "INSERT INTO dblock_meta (name, value) \
+     VALUES ('trim_history', '1') ON DUPLICATE KEY UPDATE value='1'";
+
 /// This column is needed only to keep the output of jobs.
 const OUTPUT: &str = "output";
 

@@ -50,6 +50,11 @@ impl Tables for Link {
         Ok(self.ask(statement)?.affected)
     }
 
+    fn is_trimming_enabled(&mut self) -> bool {
+        let mark = self.ask("SELECT 1 FROM dblock_meta WHERE name='trim_history' AND value='1'");
+        mark.is_ok_and(|found| !found.rows.is_empty())
+    }
+
     fn select<T>(
         &mut self,
         queries: &[String],

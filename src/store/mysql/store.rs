@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::database::Database;
 use super::link::Link;
 use super::queue::{self, Queue};
-use super::row_lock::RowLock;
+use super::row_lock::{self, RowLock};
 use super::schema::{self, Missing};
 use super::sql::{ASSERTION_FAILED, NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
@@ -20,7 +20,7 @@ use crate::store::sql::{
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
-    Released, Renewed, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
+    Released, Renewed, Retention, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
 };
 
 /// The error number of ER_LOCK_DEADLOCK, after which the server has already rolled back.
@@ -37,7 +37,7 @@ pub(super) struct MysqlStore {
     checked: Checked,
     missing: Missing,
     history: History,
-    retention: Option<Duration>,
+    retention: Retention,
     /// The history entry of an expired predecessor, until it is recorded.
     predecessor: Option<Entry>,
     /// Whether the key of the last grant has a schedule in which this run is not yet recorded.
@@ -78,7 +78,7 @@ impl MysqlStore {
                 true => History::On,
                 false => History::Off,
             },
-            retention: None,
+            retention: Retention::default(),
             predecessor: None,
             is_scheduled: false,
             queue: Queue::new(limits.queue),
@@ -173,6 +173,23 @@ impl MysqlStore {
         self.read_grant(request, exchange, rows, expired)
     }
 
+    /// Acquires the lease, unless it only seems expired: a holder of version 0.1 has another kind
+    /// of lock than the one just taken.
+    fn acquire_beside_row_lock(&mut self, request: &Request) -> Result<Acquired> {
+        let (key, slot) = (&request.key, request.slot);
+        let expired = self
+            .link
+            .ask(Link::select_locks(&SQL.is_expired(key, slot)))?;
+        if !expired.rows.is_empty()
+            && let Some(row_lock) = &mut self.row_lock
+            && row_lock.is_held_by_old_host(key, slot)
+        {
+            let rows = self.holders(Some(key))?;
+            return Ok(Acquired::Busy(sql::still_held(rows, slot)));
+        }
+        self.acquire_lease(request)
+    }
+
     /// Finds out from the rows whether a committed attempt got the slot.
     fn read_grant(
         &mut self,
@@ -229,6 +246,16 @@ impl MysqlStore {
         Ok(())
     }
 
+    /// Deletes old entries of a key, if it is this release's turn.
+    fn trim(&mut self, latest: &Entry) -> Result<()> {
+        let Some(keep) = self.link.turn_to_trim(self.retention) else {
+            return Ok(());
+        };
+        let oldest = [SQL.oldest(&latest.grant.key, keep)];
+        let old = self.link.select(&oldest, |row| row.entry())?;
+        self.link.trim(old, latest)
+    }
+
     /// Executes statements in one transaction, and returns how many rows each has changed.
     fn transact(&mut self, mut statements: Vec<String>) -> Result<Vec<u64>> {
         statements.insert(0, BEGIN.to_owned());
@@ -258,7 +285,7 @@ impl Store for MysqlStore {
             let rows = self.holders(Some(&request.key))?;
             return Ok(Acquired::Busy(sql::still_held(rows, request.slot)));
         }
-        let answer = self.acquire_lease(request);
+        let answer = self.acquire_beside_row_lock(request);
         if !matches!(answer, Ok(Acquired::Granted(_) | Acquired::Contested(..)))
             && let Some(row_lock) = &mut self.row_lock
         {
@@ -295,8 +322,6 @@ impl Store for MysqlStore {
         }
         // A client that returns a lease that it must not use continues to wait.
         packet.extend(self.queue.forget_shown().filter(|_| end != End::Dropped));
-        let keep = sql::turn_to_trim(self.retention).filter(|_| records);
-        let old = keep.map(|keep| packet.push(SQL.oldest(&grant.key, keep)));
         let exchange = self.link.exchange(&packet);
 
         if let Err(error) = exchange.answer(commit.unwrap_or(deletion)) {
@@ -326,10 +351,9 @@ impl Store for MysqlStore {
             self.change_schedule(&grant.key, |rows, now| schedule::note_end(rows, entry, now))
                 .ok();
         }
-        if let Some((old, entry)) = old.and_then(|old| exchange.get(old)).zip(entry) {
-            let old = old.read(|row| row.entry()).unwrap_or_default();
+        if let Some(entry) = entry.filter(|_| records) {
             // After a failure, a later release does it.
-            self.link.trim(old, entry).ok();
+            self.trim(entry).ok();
         }
         self.link.dialer.is_holding = false;
         Ok(match released {
@@ -446,16 +470,23 @@ impl Store for MysqlStore {
     }
 
     fn set_retention(&mut self, keep: Duration) {
-        self.retention = Some(keep);
+        self.retention = Retention::Limited(keep);
+    }
+
+    fn set_retention_if_enabled(&mut self, keep: Duration) {
+        self.retention = Retention::IfEnabled(keep);
+    }
+
+    fn enable_trimming(&mut self) -> Result<()> {
+        self.link.ask(schema::ENABLE_TRIMMING).map(drop)
     }
 
     fn skip(&mut self, skip: &Skip) -> Result<()> {
         if self.history != History::Off {
-            let mut packet = Packet::default();
-            let counted = packet.push(SQL.count_skip(skip));
-            let trim = |keep| SQL.trim_skips(Some(&skip.key), keep);
-            packet.extend(sql::turn_to_trim(self.retention).map(trim));
-            self.link.exchange(&packet).answer(counted)?;
+            self.link.ask(SQL.count_skip(skip))?;
+            if let Some(keep) = self.link.turn_to_trim(self.retention) {
+                self.link.ask(SQL.trim_skips(Some(&skip.key), keep)).ok();
+            }
         }
         Ok(())
     }
@@ -492,7 +523,11 @@ impl Store for MysqlStore {
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>> {
-        examine::examine(&mut self.link)
+        let mut findings = examine::examine(&mut self.link)?;
+        if self.row_lock.is_some() {
+            findings.extend(row_lock::finding(&examine::values(&mut self.link)?));
+        }
+        Ok(findings)
     }
 
     fn time(&mut self) -> Result<Option<i64>> {

@@ -43,6 +43,16 @@ impl Server {
         })
     }
 
+    /// Returns the same server with the user and the password of other settings.
+    pub(crate) fn with_login(&self, fields: &Fields) -> Self {
+        let text = |field| fields.get(field).map(str::to_owned);
+        Self {
+            user: text(Field::User),
+            password: text(Field::Password).map(Secret::new),
+            ..self.clone()
+        }
+    }
+
     pub(crate) fn password(&self) -> Option<&str> {
         self.password.as_ref().map(Secret::reveal)
     }

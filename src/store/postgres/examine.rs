@@ -5,7 +5,7 @@ use super::doctor::{self, MissingRights, OpenTransaction, Quota, ServerFacts};
 use super::link::Link;
 use super::schema;
 use crate::store::net::quote;
-use crate::store::sql::{Columns, Result, SqlLink, schema_finding};
+use crate::store::sql::{Columns, Result, SqlLink, Tables as _, schema_finding};
 use crate::store::{Finding, ORIGIN, Severity};
 
 const SETTINGS: &str = "SELECT current_setting('server_version') AS version, \
@@ -96,7 +96,9 @@ pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>> {
     if tables.severity == Severity::Failure && !tables.seen.contains("run 'dblock init'") {
         tables.remedy = "ask an administrator to correct this; 'dblock init' cannot".into();
     }
+    let is_usable = tables.severity == Severity::Ok;
     findings.push(tables);
+    findings.extend(is_usable.then(|| link.growth()).flatten());
     Ok(findings)
 }
 

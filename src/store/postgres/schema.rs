@@ -6,7 +6,7 @@
 use std::sync::LazyLock;
 
 use super::link::Link;
-use super::sql::{IMPATIENT, SQL, identifier};
+use super::sql::{IMPATIENT, SQL, TRIMMED, identifier};
 use crate::store::sql::{Packet, Result, SqlLink, StatementResult, TextRow, join, statements};
 use crate::store::{Initialized, StoreError};
 
@@ -18,6 +18,10 @@ pub(super) const LOCKS: &str = "dblock.lock";
 /// A change that older dblocks must not work with puts this and a number above 1 into the
 /// comment of the lock table.
 const VERSION: &str = "dblock schema version ";
+
+pub(super) fn enable_trimming() -> String {
+    format!("COMMENT ON TABLE dblock.history IS {TRIMMED}")
+}
 
 /// The unique keys of the lock table, and what fails without each.
 const KEYS: [(&str, &str); 2] = [
@@ -47,15 +51,23 @@ pub(super) fn script(database: &str, user: Option<&str>) -> String {
             format!("SELECT {target} AS target \\gset\n\\connect -reuse-previous=on :\"target\"")
         }
     };
-    let begin = format!("\\set ON_ERROR_STOP on\n{new}\n{connect}\n\n");
+    let begin = format!(
+        "\\set ON_ERROR_STOP on\n{new}\n{connect}\n\
+         SELECT to_regclass('dblock.history') IS NULL AS is_new \\gset\n\n"
+    );
+    let trim = format!(
+        "\n-- Runs delete old history in a new database. An existing one needs \
+         `dblock init --trim-history`.\n\\if :is_new\n{};\n\\endif\n",
+        enable_trimming()
+    );
     let parts = SCHEMA.split_once("-- CREATE ROLE \"USER\" LOGIN;");
     let Some((user, (tables, rights))) = user.zip(parts) else {
-        return begin + SCHEMA;
+        return begin + SCHEMA + &trim;
     };
     let role = identifier(user);
     let new_role = format!("CREATE ROLE {role} LOGIN");
     format!(
-        "{begin}{tables}{}\nGRANT CONNECT ON DATABASE {name} TO {role};{}\n\
+        "{begin}{tables}{}\nGRANT CONNECT ON DATABASE {name} TO {role};{}{trim}\n\
          -- If the account is new and needs a password, set it in psql:\n-- \\password {}\n",
         create(new_role, "pg_roles WHERE rolname", user),
         rights.replace("-- ", "").replace("\"USER\"", &role),
@@ -271,7 +283,16 @@ pub(super) fn inspect(link: &mut Link) -> Result<Option<String>> {
 /// Adds what is missing and touches nothing else, so that an account without the right to
 /// create anything can repeat `dblock init`.
 pub(super) fn init(link: &mut Link) -> Result<Initialized> {
-    let Missing { objects, columns } = missing(link)?;
+    let Missing {
+        mut objects,
+        columns,
+    } = missing(link)?;
+    if objects
+        .iter()
+        .any(|(name, _)| *name == SQL.table("history"))
+    {
+        objects.push((String::new(), enable_trimming()));
+    }
     let state = match (objects.len(), columns.len()) {
         (0, 0) => Initialized::Unchanged,
         (_, 0) => Initialized::Created,

@@ -34,6 +34,9 @@ pub(super) fn identifier(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
+/// The comment on the history table that lets runs delete old entries.
+pub(super) const TRIMMED: &str = "'dblock: runs delete old entries'";
+
 /// Makes a transaction give up soon if what it needs is locked.
 pub(super) const IMPATIENT: &str = "SET LOCAL lock_timeout=200";
 
@@ -55,6 +58,12 @@ impl Tables for Link {
 
     fn execute(&mut self, statement: &str) -> Result<u64> {
         Ok(self.ask(statement)?.affected)
+    }
+
+    fn is_trimming_enabled(&mut self) -> bool {
+        let table = "to_regclass('dblock.history')";
+        let query = format!("SELECT 1 WHERE obj_description({table},'pg_class')={TRIMMED}");
+        self.ask(query).is_ok_and(|found| !found.rows.is_empty())
     }
 
     fn select<T>(

@@ -18,7 +18,7 @@ use crate::store::sql::{
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
-    Released, Renewed, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
+    Released, Renewed, Retention, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
 };
 
 /// The SQLSTATE of a lock timeout.
@@ -30,7 +30,7 @@ pub(super) struct PostgresStore {
     /// Whether the lock table has been checked.
     is_checked: bool,
     has_history: bool,
-    retention: Option<Duration>,
+    retention: Retention,
     /// The history entry of an expired predecessor, until it is recorded.
     predecessor: Option<Entry>,
     /// Whether the key of the last grant has a schedule in which this run is not yet recorded.
@@ -46,7 +46,7 @@ impl PostgresStore {
             link: Link::new(database, limits),
             is_checked: false,
             has_history: limits.history,
-            retention: None,
+            retention: Retention::default(),
             predecessor: None,
             is_scheduled: false,
             queue: Queue::new(limits.queue),
@@ -157,7 +157,7 @@ impl PostgresStore {
 
     /// Deletes old entries of a key, if it is this release's turn.
     fn trim(&mut self, latest: &Entry) -> Result<()> {
-        let Some(keep) = sql::turn_to_trim(self.retention).filter(|_| self.has_history) else {
+        let Some(keep) = self.link.turn_to_trim(self.retention) else {
             return Ok(());
         };
         let queries = [IMPATIENT.to_owned(), SQL.oldest(&latest.grant.key, keep)];
@@ -229,7 +229,9 @@ impl Store for PostgresStore {
                 let rule = |rows: &mut _, now| schedule::note_end(rows, entry, now);
                 self.link.change_schedule(&grant.key, rule).ok();
             }
-            self.trim(entry).ok();
+            if self.has_history {
+                self.trim(entry).ok();
+            }
         }
         self.link.dialer.is_holding = false;
         Ok(match was_held {
@@ -342,7 +344,15 @@ impl Store for PostgresStore {
     }
 
     fn set_retention(&mut self, keep: Duration) {
-        self.retention = Some(keep);
+        self.retention = Retention::Limited(keep);
+    }
+
+    fn set_retention_if_enabled(&mut self, keep: Duration) {
+        self.retention = Retention::IfEnabled(keep);
+    }
+
+    fn enable_trimming(&mut self) -> Result<()> {
+        self.link.ask(schema::enable_trimming()).map(drop)
     }
 
     fn skip(&mut self, skip: &Skip) -> Result<()> {
@@ -351,11 +361,13 @@ impl Store for PostgresStore {
             // Many jobs that start on the minute would queue for this row, one disk flush each.
             packet.push(UNFLUSHED);
             let counted = packet.push(SQL.count_skip(skip));
-            if let Some(keep) = sql::turn_to_trim(self.retention) {
+            self.link.exchange(&packet).answer(counted)?;
+            if let Some(keep) = self.link.turn_to_trim(self.retention) {
+                let mut packet = Packet::default();
                 begin_chores(&mut packet);
                 packet.push(SQL.trim_skips(Some(&skip.key), keep));
+                self.link.exchange(&packet);
             }
-            self.link.exchange(&packet).answer(counted)?;
         }
         Ok(())
     }

@@ -7,13 +7,16 @@ use std::time::Duration;
 use super::columns::Columns;
 use super::dialect::{Dialect, join};
 use crate::lock::{Ending, Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, State, Waiter};
-use crate::store::{HistoryPage, Page, Recent, Result, SWEEP, Span, Swept};
+use crate::store::{Finding, GROWTH, HistoryPage, Page, Recent, Result, SWEEP, Span, Swept};
 
 /// How many entries a store examines for one page.
 const PAGE: usize = 4000;
 
 /// How many keys or grants one statement names.
 const BATCH: usize = 100;
+
+/// How many entries make a history large: about 16 MB.
+const LARGE: u32 = 50_000;
 
 pub(crate) const LATEST_FIRST: &str = "ORDER BY ended_at DESC, token DESC";
 
@@ -34,6 +37,9 @@ pub(crate) trait Tables {
         queries: &[String],
         read: impl Fn(&dyn Columns) -> Result<T>,
     ) -> Result<Vec<T>>;
+
+    /// Returns whether runs may delete old history. In doubt, they may not.
+    fn is_trimming_enabled(&mut self) -> bool;
 
     /// Returns the FROM and WHERE of a search in the history. A store may steer it to an index.
     fn search(&self, _keys: &[Key], _ends: Ends, which: &str) -> String {
@@ -141,6 +147,22 @@ pub(crate) trait Tables {
             self.execute(&format!("DELETE FROM {table} WHERE {which}"))?;
         }
         Ok(())
+    }
+
+    /// Reports a large history that nothing trims. One that cannot be read is not reported.
+    fn growth(&mut self) -> Option<Finding> {
+        let table = Self::SQL.table("history");
+        let query = format!("SELECT ended_at FROM {table} LIMIT 1 OFFSET {LARGE}");
+        let is_large = !self.select(&[query], |_| Ok(())).ok()?.is_empty();
+        (is_large && !self.is_trimming_enabled()).then(|| {
+            Finding::warning(
+                GROWTH,
+                format!("the history has more than {LARGE} entries"),
+                "it grows until 'dblock gc' deletes old entries",
+                "to let runs delete what is older than history-keep (default:\n\
+                 two years), run as an administrator: dblock init --trim-history",
+            )
+        })
     }
 
     fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {

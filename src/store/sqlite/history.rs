@@ -1,13 +1,13 @@
 //! The history in a file, which may lack its indexes or be on a full disk.
 
 use std::collections::HashMap;
-use std::time::Duration;
 
 use super::fault::fault;
 use super::open::{SPARE, empty_pages};
-use super::schema::NOT_ZERO;
+use super::schema::{self, NOT_ZERO};
 use super::transaction::{SQL, Transaction};
 use crate::lock::{Ends, Entry, Key};
+use crate::store::Retention;
 use crate::store::sql::{Columns, Dialect, LATEST_FIRST, Result, Tables, ended, into};
 
 /// How many entries a release deletes at most. Each costs up to three pages in the log.
@@ -31,6 +31,10 @@ impl Tables for Transaction<'_> {
             found.extend(self.scan(query, "", usize::MAX, |row| read(row).map(Some))?);
         }
         Ok(found)
+    }
+
+    fn is_trimming_enabled(&mut self) -> bool {
+        schema::is_trimming_enabled(&self.file.connection) == Ok(true)
     }
 
     fn search(&self, keys: &[Key], ends: Ends, which: &str) -> String {
@@ -76,14 +80,15 @@ impl Transaction<'_> {
         self.write(&format!("INSERT OR {conflict} {row}")).map(drop)
     }
 
-    /// Records a release, and deletes a few entries of its key that are older than `keep`.
+    /// Records a release, and deletes a few entries of its key that are too old.
     /// Neither a full disk nor an unreadable entry may keep the key closed.
-    pub(super) fn record_release(&mut self, entry: &Entry, keep: Option<Duration>) -> Result<()> {
+    pub(super) fn record_release(&mut self, entry: &Entry, retention: Retention) -> Result<()> {
         let empty = || empty_pages(&self.file.connection).map_err(|error| fault(self.path, &error));
         if !self.file.log.has_room(SPARE) && empty()? <= 1 {
             return Ok(());
         }
         self.record(entry)?;
+        let keep = retention.limit(|| self.is_trimming_enabled());
         let Some(keep) = keep.filter(|_| self.file.is_indexed) else {
             return Ok(());
         };

@@ -165,6 +165,14 @@ const COUNTER: Definition = Definition {
     rest: "); INSERT INTO dblock_counter (token) SELECT CAST(unixepoch('subsec') * 1000000 AS INTEGER)",
 };
 
+/// The mark that lets runs delete old history: a table without rows, because SQLite keeps the
+/// schema in memory. A new file has it.
+pub(super) const ENABLE_TRIMMING: &str = "CREATE TABLE IF NOT EXISTS dblock_trim (unused)";
+
+pub(super) fn is_trimming_enabled(connection: &Connection) -> rusqlite::Result<bool> {
+    connection.table_exists(None, "dblock_trim")
+}
+
 /// Returns whether the file has all tables and columns.
 pub(super) fn is_complete(connection: &Connection) -> rusqlite::Result<bool> {
     Ok(missing(connection, &TABLES)?.is_empty())
@@ -205,7 +213,10 @@ pub(super) fn complete(connection: &mut Connection) -> rusqlite::Result<Initiali
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
     // Only a query makes SQLite notice that its copy of the schema is out of date.
     transaction.query_row("SELECT count(*) FROM sqlite_schema", [], |_| Ok(()))?;
-    let steps = missing(&transaction, &TABLES)?;
+    let mut steps = missing(&transaction, &TABLES)?;
+    if !transaction.table_exists(None, HISTORY.name)? {
+        steps.push(ENABLE_TRIMMING.to_owned());
+    }
     transaction.execute_batch(&steps.join(";"))?;
     if version(&transaction)? == 0 {
         transaction.pragma_update(None, "user_version", VERSION)?;

@@ -20,7 +20,8 @@ use crate::lock::{
 use crate::store::sql::{Result, Tables};
 use crate::store::{
     Acquired, Canceller, End, Finding, HistoryPage, Initialized, Limits, Page, Place, Recent,
-    Released, Renewed, Revive, Span, Store, Swept, Turn, WAITER_FORGOTTEN, WRITABLE, Waited,
+    Released, Renewed, Retention, Revive, Span, Store, Swept, Turn, WAITER_FORGOTTEN, WRITABLE,
+    Waited,
 };
 use crate::system::clock::{self, Tick};
 
@@ -28,7 +29,7 @@ use crate::system::clock::{self, Tick};
 pub(super) struct SqliteStore {
     path: PathBuf,
     limits: Limits,
-    retention: Option<Duration>,
+    retention: Retention,
     /// An error of [`Store::prepare`] waits here for the first call.
     open: Option<Result<OpenFile>>,
     /// The row of the last grant, as it was written.
@@ -45,7 +46,7 @@ impl SqliteStore {
         Self {
             path,
             limits,
-            retention: None,
+            retention: Retention::default(),
             open: None,
             own: None,
             watch: None,
@@ -256,7 +257,15 @@ impl Store for SqliteStore {
     }
 
     fn set_retention(&mut self, keep: Duration) {
-        self.retention = Some(keep);
+        self.retention = Retention::Limited(keep);
+    }
+
+    fn set_retention_if_enabled(&mut self, keep: Duration) {
+        self.retention = Retention::IfEnabled(keep);
+    }
+
+    fn enable_trimming(&mut self) -> Result<()> {
+        self.transact(Immediate, |tx| tx.write(schema::ENABLE_TRIMMING).map(drop))
     }
 
     fn skip(&mut self, skip: &Skip) -> Result<()> {
@@ -265,7 +274,7 @@ impl Store for SqliteStore {
         }
         let retention = self.retention;
         self.locked((), |tx| {
-            if let Some(keep) = retention {
+            if let Some(keep) = retention.limit(|| tx.is_trimming_enabled()) {
                 tx.write(&SQL.trim_skips(Some(&skip.key), keep))?;
             }
             tx.write(&SQL.count_skip(skip)).map(drop)
@@ -355,7 +364,8 @@ impl Store for SqliteStore {
                 "'dblock status' is slow, and runs delete no old history",
                 "run 'dblock init' while no job runs: it locks the file for some seconds",
             )]),
-            other => other.map(|_| Vec::new()),
+            Ok(true) => self.read(|tx| Ok(Vec::from_iter(tx.growth()))),
+            Err(error) => Err(error),
         }
     }
 

@@ -2,6 +2,7 @@
 //! clocks are set to 2027, in which 8 January is a Friday.
 
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use jiff::Timestamp;
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
@@ -350,6 +351,45 @@ fn a_store_that_stays_away_costs_one_line() {
 }
 
 #[test]
+fn long_outage_runs_the_failure_hook_once_and_the_job_afterwards() {
+    let server = Redis::start(&[]);
+    let proxy = Proxy::start(server.port());
+    let fleet = Fleet::at_url(format!("redis://127.0.0.1:{}?settle=0s", proxy.port()));
+    let pings = fleet.store.file("pings");
+    let hook = format!(
+        "--on-failure 'echo \"$DBLOCK_OUTCOME $DBLOCK_REASON\" >>{}'",
+        pings.display()
+    );
+    proxy.refuse();
+    let patient = fleet.cron(&format!("--every 1d {hook}"), "echo ran");
+    // This one gives up soon after its hook.
+    let brief = fleet.cron(&format!("--every 160s {hook}"), "echo ran");
+    let verbose = fleet.cron("--every 1d -v", "true");
+    wait::until("a reason", || {
+        wait::check(
+            verbose.facts().contains("waiting for the store"),
+            verbose.facts(),
+        )
+    });
+    verbose.signal(SIGTERM);
+    verbose.wait();
+    assert!(!pings.exists());
+    wait::within(Duration::from_secs(120), "one host to give up", || {
+        wait::check(brief.facts().contains("did not run here"), brief.facts())
+    });
+    brief.wait().code(69);
+    proxy.pass();
+    assert!(ran(patient));
+    let pings = std::fs::read_to_string(pings).expect("the hooks ran");
+    let is_early = |line: &str| line.starts_with("error ") && line.contains("still waiting");
+    assert_eq!(
+        Vec::from_iter(pings.lines().map(is_early)),
+        [true; 2],
+        "{pings}"
+    );
+}
+
+#[test]
 fn a_long_wait_sends_no_mail() {
     let fleet = Fleet::embedded();
     let gate = fleet.store.gate();
@@ -433,11 +473,7 @@ fn the_alarm_knows_weekends_and_lost_crontabs() {
 #[test]
 fn an_ambiguous_time_is_refused() {
     let fleet = Fleet::embedded();
-    for (every, advice) in [
-        ("10M", "mo for months"),
-        ("0 2", "in quotes"),
-        ("'0 2 * *'", "five time fields"),
-    ] {
+    for (every, advice) in [("0 2", "in quotes"), ("'0 2 * *'", "five time fields")] {
         fleet
             .cron(&format!("--every {every}"), "true")
             .wait()
@@ -445,4 +481,5 @@ fn an_ambiguous_time_is_refused() {
             .one_line(&[advice]);
     }
     assert!(fleet.runs("--every 10mo"));
+    assert!(!fleet.runs("--every 10M"), "M is months");
 }

@@ -14,6 +14,7 @@ use crate::support::store::TestStore;
 on_every_store!(
     releases_delete_old_entries_except_the_last_success,
     skips_delete_old_counters,
+    existing_store_is_trimmed_only_on_request,
     a_long_history_is_listed_whole_and_in_order,
     a_frequent_key_hides_no_other,
     the_last_lines_of_a_job_are_shown,
@@ -148,22 +149,61 @@ fn runs_keep_what_is_configured_or_else_two_years() {
     }
 }
 
+fn existing_store_is_trimmed_only_on_request(store: &TestStore) {
+    let ten_years = (0..=50_000).map(|number| ("k", 0, 3650 * DAY - number));
+    fill(store, ten_years);
+    let suggests = || {
+        let doctor = store.dblock().arg("doctor").run();
+        doctor.text().contains("dblock init --trim-history")
+    };
+    assert!(!suggests(), "a new store trims itself");
+    store.remove_trimming_mark();
+    store.administrator().arg("init").run().code(0);
+    assert!(suggests());
+
+    let mut client = open(store);
+    client.set_retention_if_enabled(MONTH);
+    let last = client.history(&Query::last(&key("k"), Ends::All));
+    let entry = last.expect("entries").remove(0);
+    let count = || {
+        store
+            .query("SELECT count(*) FROM dblock_history")
+            .concat()
+            .concat()
+    };
+    let mut release = || {
+        let released = client.release(&entry.grant, End::Dropped, Some(&entry));
+        released.expect("an answer");
+    };
+    (0..200).for_each(|_| release());
+    assert_eq!(count(), "50001");
+
+    let request = store.administrator().args(["init", "--trim-history"]);
+    request.run().code(0).says(&["runs delete history"]);
+    assert!(!suggests());
+    let is_trimmed = |_| {
+        release();
+        count() != "50001"
+    };
+    assert!((0..CALLS).any(is_trimmed));
+}
+
 #[test]
-fn gc_asks_for_a_unit_and_warns_if_runs_keep_less() {
+fn gc_reads_a_bare_number_as_seconds_and_advises_only_on_request() {
     let store = TestStore::embedded();
-    fill(&store, [("k", 0, DAY)]);
-    let gc = |keep| store.dblock().args(["gc", "--keep", keep]).run();
-    gc("90").code(64).says(&["90d"]);
-    configured(&store, "history-keep = 90")
-        .arg("gc")
-        .run()
-        .code(78)
-        .one_line(&["config.toml", "90d"]);
-    gc("2y").code(0).quiet();
-    gc("5y").code(0).one_line(&["history-keep"]);
-    assert_eq!(left(&store), ["1"]);
-    gc("3600").code(0).quiet();
-    assert!(left(&store).is_empty());
+    fill(&store, [("k", 0, DAY), ("k", 0, 3_600_000), ("k", 0, 0)]);
+    let gc = |keep| store.dblock().args(["gc", "--keep", keep]);
+    gc("5y").run().code(0).quiet();
+    gc("5y").arg("-v").run().code(0).says(&["history-keep"]);
+    assert_eq!(left(&store), ["1", "2", "3"]);
+    gc("9000").run().code(0).quiet();
+    gc("9000").arg("-v").run().code(0).says(&["9000d"]);
+    assert_eq!(left(&store), ["2", "3"]);
+    let configured = || configured(&store, "history-keep = 900");
+    configured().arg("gc").run().code(0).quiet();
+    assert_eq!(left(&store), ["3"]);
+    let shown = configured().args(["config", "show"]).run().code(0);
+    shown.one_line(&["config.toml", "900d"]);
 }
 
 fn a_long_history_is_listed_whole_and_in_order(store: &TestStore) {
@@ -247,12 +287,8 @@ fn tables_without_a_column_for_output_work_as_before() {
         .one_line(&["up to date"]);
     let doctor = store.dblock().arg("doctor").run();
     assert!(!doctor.text().contains("earlier version"), "{doctor:?}");
-    let (port, name) = (store.database().server().port(), store.database().name());
-    let admin = store.dblock().env(
-        "DBLOCK_URL",
-        format!("mysql://admin@127.0.0.1:{port}/{name}"),
-    );
-    admin.arg("init").run().code(0).one_line(&["upgraded"]);
+    let upgrade = store.administrator().arg("init");
+    upgrade.run().code(0).one_line(&["upgraded"]);
 }
 
 #[test]

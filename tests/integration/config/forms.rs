@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use crate::support::PASSWORD;
 use crate::support::dblock::{Dblock, Output};
+use crate::support::jobs::quoted;
 use crate::support::redis::Redis;
 
 fn show(url: &str) -> Dblock {
@@ -58,6 +59,7 @@ fn doubtful_urls_are_refused_without_their_password() {
         ("mysql://h/d?user=u;password=s3cret", "'&'"),
         ("mysql://h/d?password=a&s3cret=b", "unknown parameter"),
         ("redis://h:6379,password=s3cret", "'?'"),
+        ("zookeeper://u:s3cret@a/x,b/x", "the path once"),
         ("redis+sentinel://s3cret@h", "unknown scheme"),
         ("sqlite:~/l.db", "absolute path"),
         ("sqlite:$HOME/l.db", "absolute path"),
@@ -91,40 +93,108 @@ fn a_lone_word_logs_in_to_redis_if_it_has_a_password() {
     status("default").code(0);
 }
 
+/// Runs a line with `run` in it, as cron would or in a terminal.
+fn run_line(line: &str, in_terminal: bool) -> Output {
+    let mut line = line.replacen("run", "dblock run", 1) + " -- true";
+    if in_terminal {
+        line = format!("script -qec {} /dev/null >&2", quoted(&line));
+    }
+    at_home(&format!("export DBLOCK_URL=sqlite:$HOME/l.db; {line}"))
+}
+
 #[test]
-fn likely_mistakes_get_a_warning_and_habits_do_not() {
-    #[rustfmt::skip]
-    let forms = [
+fn real_mistakes_are_reported_under_cron() {
+    for (line, status, cause) in [
         ("run -k 'k\u{200b}'", 0, "U+200B"),
         ("run -k '\u{feff}k'", 0, "U+FEFF"),
-        ("run -k 'mu\u{308}ll'", 0, "U+0308"),
-        ("run -k 'a\u{2011}b'", 0, "U+2011"),
-        ("run -k '\"k\"'", 0, "quotes"),
+        ("run -k 'a\u{2013}b\u{200b}'", 0, "U+200B"),
         ("run -k 'k\r'", 64, "Windows"),
-        ("run -k 'müll 👩\u{200d}💻'", 0, ""),
-        ("run -k k --timeout 5M", 0, "months"),
-        ("run -k k --timeout '2 Hours' --ttl '30\r' --slots ' 2'", 0, ""),
-        ("run -k k --report=~/r.json", 0, ""),
-        ("run -k k --url sqlite:l.db", 0, ""),
-        ("run -k k --url 'sqlite:l.db?mode=rwc'", 0, "file's name"),
         ("run -k k -- 'true\r'", 127, "carriage return"),
-        ("DBLOCK_URL=sqlite:new.db run -k k", 0, "absolute path"),
-        ("DBLOCK_URI=x run -k k", 0, "DBLOCK_URL?"),
-        ("dblock_url=x run -k k", 0, "DBLOCK_URL?"),
-        ("DBLOCK_PASSWD=x run -k k", 0, "DBLOCK_PASSWORD?"),
-        ("DBLOCK_TTL=1m run -k k", 0, "--ttl"),
-        ("DBLOCK_USER=u run -k k", 0, "URL"),
-        ("DBLOCK_CONFIG= run -k k", 0, "empty"),
-        ("DBLOCK_BIN=x DBLOCK_TEST_URL=x run -k k", 0, ""),
-    ];
-    for (line, status, cause) in forms {
-        let line = line.replacen("run", "dblock run", 1);
-        let script = format!("export DBLOCK_URL=sqlite:$HOME/l.db; {line} -- true");
-        let ended = at_home(&script).code(status);
-        match cause {
-            "" => ended.quiet(),
-            _ => ended.one_line(&[cause]),
-        };
+    ] {
+        run_line(line, false).code(status).one_line(&[cause]);
+    }
+}
+
+#[test]
+fn doubtful_input_gets_advice_in_a_terminal_and_none_under_cron() {
+    for (line, cause) in [
+        ("run -k 'mu\u{308}ll'", "U+0308"),
+        ("run -k 'a\u{2011}b'", "U+2011"),
+        ("run -k '\"k\"'", "quotes"),
+        ("run -k k --timeout 5M", "m for minutes"),
+        ("run -k k --every 1M", "m for minutes"),
+        ("run -k k --url 'sqlite:l.db?mode=rwc'", "file's name"),
+        ("DBLOCK_URL=sqlite:new.db run -k k", "absolute path"),
+        ("DBLOCK_URI=x run -k k", "DBLOCK_URL?"),
+        ("dblock_url=x run -k k", "DBLOCK_URL?"),
+        ("DBLOCK_PASSWD=x run -k k", "DBLOCK_PASSWORD?"),
+        ("DBLOCK_TTL=1m run -k k", "--ttl"),
+        ("DBLOCK_HOST=h run -k k", "URL"),
+        ("DBLOCK_CONFIG= run -k k", "empty"),
+    ] {
+        run_line(line, false).code(0).quiet();
+        run_line(line, true).code(0).one_line(&[cause]);
+        run_line(&format!("{line} -v"), false)
+            .code(0)
+            .says(&[cause]);
+    }
+}
+
+#[test]
+fn habits_get_no_advice() {
+    for line in [
+        "run -k 'müll 👩\u{200d}💻'",
+        "run -k k --timeout '2 Hours' --ttl '30\r' --slots ' 2'",
+        "run -k k --timeout 12months",
+        "run -k k --report=~/r.json",
+        "run -k k --url sqlite:l.db",
+        "DBLOCK_BIN=x DBLOCK_TEST_URL=x run -k k",
+    ] {
+        run_line(line, true).code(0).quiet();
+    }
+}
+
+#[test]
+fn advice_follows_a_configuration_error() {
+    let run = at_home("DBLOCK_URI=sqlite:l.db dblock run -k k true");
+    run.code(78).says(&["no store", "did you mean DBLOCK_URL?"]);
+}
+
+#[test]
+fn config_show_and_doctor_review_the_sections_of_all_keys() {
+    let config = "printf '[[key]]\\nmatch = \"m-*\"\\nevery = \"1M\"\\n' >c.toml";
+    let call = |words: &str| {
+        at_home(&format!(
+            "{config}; DBLOCK_URL=sqlite:$HOME/l.db DBLOCK_CONFIG=c.toml dblock {words}"
+        ))
+    };
+    for key in ["m-1", "other"] {
+        call(&format!("run -k {key} echo ran"))
+            .code(0)
+            .quiet()
+            .stdout("ran\n");
+    }
+    for command in ["config show", "doctor"] {
+        call(command).code(0).one_line(&["line 3", "m for minutes"]);
+    }
+}
+
+#[test]
+fn doubtful_urls_keep_their_meaning_and_get_advice() {
+    for (url, meaning, advice) in [
+        ("mysql://u@h/a,b;c", "a,b;c", "the path once"),
+        ("mysql://u:s3cret@h:7/a@b", "a@b", "%40"),
+        ("mysql://u@a,u@b/d", "u@a,u", "the login once"),
+        (
+            "mysql://h/d?ssl-mode=disabled&ssl-mode=required",
+            "required",
+            "the last one",
+        ),
+        ("mysql://h/d?socket=/s", "socket", "only the socket"),
+    ] {
+        let shown = show(url).run().code(0).one_line(&[advice]);
+        assert!(shown.text().contains(meaning), "{}", shown.text());
+        assert!(!shown.told().contains("s3cret"), "{url}");
     }
 }
 
@@ -145,9 +215,16 @@ fn a_relative_lock_file_neither_multiplies_nor_moves() {
     };
     run("cd .").code(0).quiet();
     run("cd a").code(78).one_line(&["line 1", "absolute path"]);
-    run("cd a; touch l.db")
+    run("cd a; touch l.db").code(0).quiet();
+}
+
+#[test]
+fn project_configuration_may_name_a_lock_file_in_the_checkout() {
+    let config = "mkdir ci; echo 'url = \"sqlite:l.db\"' >ci/c.toml";
+    let run = "dblock run --config ci/c.toml -k k -- test -s l.db";
+    at_home(&format!("{config}; {run} && {run}"))
         .code(0)
-        .one_line(&["warning", "absolute path"]);
+        .quiet();
 }
 
 #[test]

@@ -4,6 +4,7 @@
 use std::env;
 use std::ffi::OsString;
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -11,8 +12,9 @@ use dblock::option_file::Found;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
-use crate::support::cleanup;
 use crate::support::dblock::Dblock;
+use crate::support::store::TestStore;
+use crate::support::{PASSWORD, cleanup};
 
 const GROUPS: [&str; 4] = ["client", "client-server", "client-mariadb", "dblock"];
 
@@ -211,5 +213,37 @@ fn they_are_found_where_the_clients_find_them() {
     ] {
         let output = call.run().code(0);
         assert!(output.text().contains("wanted"), "{output:?}");
+    }
+}
+
+/// One release reads the file in `MYSQL_HOME`, and the one before it does not.
+#[test]
+fn login_works_with_or_without_the_file_in_mysql_home() {
+    let (store, home) = (TestStore::on_one_server(), cleanup::directory());
+    let (database, private) = (store.database(), PermissionsExt::from_mode(0o700));
+    fs::set_permissions(home.path(), private).expect("chmod");
+    let (user, host) = (database.user(), database.server().host());
+    for (file, variable, status) in [
+        ("user=other\npassword=wrong".to_owned(), PASSWORD, 0),
+        ("password=wrong".to_owned(), PASSWORD, 0),
+        (format!("password='{PASSWORD}'"), "wrong", 0),
+        (format!("user=other\npassword='{PASSWORD}'"), "wrong", 0),
+        ("password=wrong".to_owned(), "also wrong", 78),
+        // The other login is no way around the file's TLS.
+        (
+            "password=wrong\nssl-mode=verify-identity".to_owned(),
+            PASSWORD,
+            78,
+        ),
+    ] {
+        fs::write(home.path().join("my.cnf"), format!("[client]\n{file}\n")).expect("a file");
+        let run = Dblock::unconfigured()
+            .env(
+                "DBLOCK_URL",
+                format!("mysql://{user}@{host}/{}", database.name()),
+            )
+            .env("MYSQL_HOME", home.path())
+            .env("MYSQL_PWD", variable);
+        run.args(["run", "--key", "k", "true"]).run().code(status);
     }
 }

@@ -12,7 +12,7 @@ use crate::support::redis::{Redis, quorum};
 use crate::support::running::Running;
 use crate::support::server::free_port;
 use crate::support::turns::{assert_stops_with, dblock, hold, let_go, run, storm};
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, soak, wait};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_promise, cleanup, soak, wait};
 
 /// How long the servers of these tests grant nothing after their start.
 const SETTLE: &str = "settle=4s";
@@ -58,12 +58,65 @@ fn settles(url: &str) -> bool {
 }
 
 #[test]
-fn the_first_job_waits_for_the_server_without_being_asked_to() {
+fn job_without_a_limit_waits_for_a_server_that_has_just_started() {
     let server = Redis::start(&[]);
     let (_servers, quorum) = independent(3);
     let runs = [url(&[&server]), quorum].map(|url| run(&url, &[]).job("echo one").start());
     for run in runs {
         run.wait().code(0).stdout("one\n");
+    }
+}
+
+#[test]
+fn wait_limit_holds_while_the_server_settles() {
+    let server = Redis::start(&[]);
+    let url = url(&[&server]).replace(SETTLE, "settle=1h");
+    for limit in [&["--no-wait"][..], &["--wait", "1s"]] {
+        let refused = run(&url, limit).job("echo one").run().code(75);
+        refused.stdout("").says(&["has just started"]);
+    }
+}
+
+/// Waits until a server has been up for longer than [`SETTLE`].
+fn await_uptime(server: &Redis) {
+    wait::until("the server to be up for long enough", || {
+        let info: redis::InfoDict = server.ask("INFO server");
+        let uptime = info.get::<u32>("uptime_in_seconds");
+        wait::check(uptime > Some(5), format!("{uptime:?}"))
+    });
+}
+
+#[test]
+fn server_that_has_long_been_up_grants_at_once() {
+    let server = Redis::start(&["--appendonly", "yes"]);
+    // The first use, and then the first after a restart.
+    for _ in 0..2 {
+        await_uptime(&server);
+        run(&url(&[&server]), &["-n"]).job("true").run().code(0);
+        server.kill();
+        server.start_again();
+    }
+}
+
+#[test]
+fn loss_that_leaves_no_record_is_seen_in_the_statistics() {
+    let losses = [
+        "FLUSHALL",
+        "FLUSHDB,CONFIG RESETSTAT",
+        "SWAPDB 0 1",
+        "DEL dblock:server dblock:keys dblock:cells:k",
+    ];
+    let servers = losses.map(|_| Redis::start(&[]));
+    for (server, loss) in servers.iter().zip(losses) {
+        let url = url(&[server]);
+        await_uptime(server);
+        let acquire = dblock(&url).args(["acquire", "-n", "--key", "k", "--ttl", "4s"]);
+        acquire.run().code(0);
+        loss.split(',')
+            .for_each(|command| server.ask::<()>(command));
+        let second = run(&url, &["-n"]).job("echo two").run();
+        assert_promise!(second.text().is_empty(), "two holders after {loss}");
+        second.code(75);
     }
 }
 

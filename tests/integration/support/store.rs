@@ -156,6 +156,31 @@ impl<'server> TestStore<'server> {
         self.configure(Dblock::unconfigured())
     }
 
+    /// Returns dblock with an account that may change the tables.
+    pub(crate) fn administrator(&self) -> Dblock {
+        let url = match &self.kind {
+            Kind::Embedded(_) => self.url(),
+            Kind::Server(database) => {
+                format!(
+                    "mysql://admin@{}/{}?get-server-public-key=1",
+                    database.server().host(),
+                    database.name()
+                )
+            }
+            Kind::Postgres(database, _) => database.admin_url(),
+        };
+        self.dblock().env("DBLOCK_URL", url)
+    }
+
+    /// Makes it a store that an earlier version has created.
+    pub(crate) fn remove_trimming_mark(&self) {
+        self.query(match self.kind {
+            Kind::Embedded(_) => "DROP TABLE dblock_trim",
+            Kind::Server(_) => "DELETE FROM dblock_meta WHERE name = 'trim_history'",
+            Kind::Postgres(..) => "COMMENT ON TABLE dblock_history IS NULL",
+        });
+    }
+
     /// Returns dblock with `run --key KEY`; options and `--` follow.
     pub(crate) fn run(&self, key: &str) -> Dblock {
         self.dblock().args(["run", "--key", key])

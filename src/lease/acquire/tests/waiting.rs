@@ -37,24 +37,32 @@ fn a_waiter_sleeps_no_longer_than_the_lease_or_its_time() {
     }
 }
 
+fn settling() -> Reply {
+    let mut row = beside(State::Blocked, u16::MAX, 0);
+    (row.grant.token, row.remaining) = (Token(0), 60 * SECOND);
+    Reply::Acquired(Ok(Acquired::Busy(vec![row])))
+}
+
 #[test]
-fn everybody_waits_once_for_a_server_that_settles() {
-    let settling = || {
-        let mut row = beside(State::Blocked, u16::MAX, 0);
-        (row.grant.token, row.remaining) = (Token(0), 60 * SECOND);
-        Reply::Acquired(Ok(Acquired::Busy(vec![row])))
-    };
-    for patience in [Patience::None, Patience::For(SECOND)] {
-        // A holder has restored its lease, or the server has lost data again.
-        for (now, reply) in [(at(9000), busy(SECOND)), (at(61_000), settling())] {
-            let (mut machine, _) = begin(patience);
-            let step = machine.answer(at(0), settling(), at(0));
-            assert!(matches!(step, Step::Ask(Call::Wait(..))), "{step:?}");
-            assert!(machine.wake_at() > Some(at(60_000)));
-            let step = machine.answer(now, reply, now);
-            assert!(matches!(step, Step::Ask(Call::Forget(..))), "{step:?}");
-        }
+fn caller_without_a_limit_waits_once_for_a_settling_server() {
+    // A holder has restored its lease, or the server has lost data again.
+    for (now, reply) in [(at(9000), busy(SECOND)), (at(61_000), settling())] {
+        let (mut machine, _) = begin(Patience::None);
+        let step = machine.answer(at(0), settling(), at(0));
+        assert!(matches!(step, Step::Ask(Call::Wait(..))), "{step:?}");
+        assert!(machine.wake_at() > Some(at(60_000)));
+        let step = machine.answer(now, reply, now);
+        assert!(matches!(step, Step::Ask(Call::Forget(..))), "{step:?}");
     }
+}
+
+#[test]
+fn settling_server_does_not_extend_a_wait_limit() {
+    let (mut machine, _) = begin(Patience::For(3 * SECOND));
+    let step = machine.answer(at(0), settling(), at(0));
+    assert!(matches!(step, Step::Ask(Call::Wait(_, limit)) if limit <= 3 * SECOND));
+    let step = machine.answer(at(3000), settling(), at(3000));
+    assert!(matches!(step, Step::Ask(Call::Forget(..))), "{step:?}");
 }
 
 #[test]

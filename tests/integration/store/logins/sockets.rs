@@ -1,5 +1,8 @@
 //! Unix sockets: TLS on them, and when `localhost` means one.
 
+use std::fs;
+use std::path::Path;
+
 use super::{SSL, Stage, account};
 use crate::support::database::Database;
 use crate::support::dblock::Dblock;
@@ -37,6 +40,37 @@ fn mariadb_has_tls_on_its_socket() {
     call("ssl-mode=preferred")
         .code(78)
         .says(&["ssl-mode=required"]);
+}
+
+#[test]
+fn option_file_with_port_socket_and_tls_reaches_accounts_of_either_kind() {
+    let (stage, other) = (Stage::mariadb(), Stage::mariadb());
+    let databases = [&stage, &other].map(|stage| Database::new(&stage.server));
+    let (name, port) = (databases[0].name(), stage.server.port());
+    for account in ["tcp@'127.0.0.1'", "near@localhost"] {
+        let grant = format!("GRANT ALL ON *.* TO {account} IDENTIFIED BY '{PASSWORD}' REQUIRE SSL");
+        stage.server.execute(&grant);
+    }
+    let call = |user: &str, socket: &Path| {
+        let file = stage.folder.path().join("my.cnf");
+        let text = format!(
+            "[client]\nhost=localhost\nport={port}\nsocket={}\nssl-mode=required\n\
+             [dblock]\nuser={user}\ndatabase={name}\n",
+            socket.display()
+        );
+        fs::write(&file, text).expect("a file");
+        let run = Dblock::unconfigured().env(PASSWORD_VARIABLE, PASSWORD);
+        let run = run.args(["run", "-v", "--key=k", "--defaults-file"]);
+        run.arg(file).job("true").run()
+    };
+    let (socket, over_tcp) = (stage.server.socket(), ["connected to 127.0.0.1"]);
+    call("near", &socket).code(0).says(&["socket with TLS"]);
+    call("tcp", &socket).code(0).says(&over_tcp);
+    call("tcp", &stage.folder.path().join("none"))
+        .code(0)
+        .says(&over_tcp);
+    // Locks in a server other than the socket's would exclude nobody.
+    call("tcp", &other.server.socket()).code(78);
 }
 
 #[test]

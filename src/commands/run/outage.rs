@@ -1,0 +1,69 @@
+//! The `--on-failure` hook of a scheduled job whose store is away. The job may wait for hours,
+//! and whoever relies on the hook must not.
+
+use std::time::Duration;
+
+use super::epilogue::{Epilogue, Hook};
+use crate::lease::acquire::Refusal;
+use crate::lease::events::Events;
+use crate::lock::{Due, to_millis};
+use crate::output::{self, Console};
+use crate::store::StoreError;
+use crate::system::clock::{self, Tick};
+use crate::system::signals::Sig;
+
+/// How long a store may be away without an alarm: enough for a restart or a failover.
+const TOLERATED: Duration = Duration::from_secs(60);
+
+pub(super) struct OutageAlarm<'a> {
+    epilogue: &'a Epilogue,
+    due: Option<&'a Due>,
+    started: Tick,
+    console: Console,
+    is_raised: bool,
+}
+
+impl<'a> OutageAlarm<'a> {
+    pub(super) fn new(
+        epilogue: &'a Epilogue,
+        due: Option<&'a Due>,
+        started: Tick,
+        console: Console,
+    ) -> Self {
+        Self {
+            epilogue,
+            due,
+            started,
+            console,
+            is_raised: false,
+        }
+    }
+
+    /// Runs the hook once the outage is long enough. Returns the signal that ended the hook, if any.
+    pub(super) fn observe(
+        &mut self,
+        error: &StoreError,
+        length: Duration,
+        events: &mut Events,
+    ) -> Option<Sig> {
+        let due = self
+            .due
+            .filter(|_| length >= TOLERATED && !self.is_raised)?;
+        self.is_raised = true;
+        let waited = to_millis(clock::now() - self.started);
+        let variables = vec![("DBLOCK_WAITED_MS", waited.to_string())];
+        let reason = output::not_run_yet(&self.epilogue.key, due, error);
+        self.epilogue.run_hook(
+            Hook::Failure,
+            ("error", Some(&reason)),
+            variables,
+            self.console,
+            Some(events),
+        )
+    }
+
+    /// Returns whether the hook has already run for what became this refusal.
+    pub(super) fn has_reported(&self, refusal: &Refusal) -> bool {
+        self.is_raised && matches!(refusal, Refusal::Failed(_))
+    }
+}
