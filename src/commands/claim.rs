@@ -107,6 +107,7 @@ impl Claim {
             console,
             remind_at: None,
             was_failing: false,
+            has_wait_option: self.has_wait_option,
             is_scheduled: due.is_some(),
             attended: due.is_some_and(|due| due.attended),
             probe: BlockerProbe::Idle(settings),
@@ -133,6 +134,7 @@ struct WaitingCommand<'a> {
     /// Set after the first message.
     remind_at: Option<Tick>,
     was_failing: bool,
+    has_wait_option: bool,
     /// Whether it waits for an unreachable store without having been asked to.
     is_scheduled: bool,
     /// Whether a person is waiting without having asked to, and needs a reason at once.
@@ -157,7 +159,8 @@ impl Surroundings for WaitingCommand<'_> {
         let has_begun_to_fail =
             !mem::replace(&mut self.was_failing, error.is_some()) && error.is_some();
         if has_begun_to_fail || self.remind_at.is_none_or(|moment| now >= moment) {
-            let urgent = self.attended || self.remind_at.is_some() || machine.settling().is_some();
+            let is_unasked = machine.settling().is_some() && !self.has_wait_option;
+            let urgent = self.attended || self.remind_at.is_some() || is_unasked;
             let line = match (error, machine.holders()) {
                 (Some(error), _) => Some(format!("{error}; waiting for the store")),
                 (_, []) => None,

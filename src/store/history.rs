@@ -17,12 +17,11 @@ pub(crate) enum Retention {
 }
 
 impl Retention {
-    /// Returns the age at which entries are deleted, if they are.
-    pub(super) fn limit(self, is_enabled: impl FnOnce() -> bool) -> Option<Duration> {
+    /// Returns the age at which entries are old.
+    pub(super) fn limit(self) -> Option<Duration> {
         match self {
             Self::Forever => None,
-            Self::Limited(keep) => Some(keep),
-            Self::IfEnabled(keep) => is_enabled().then_some(keep),
+            Self::Limited(keep) | Self::IfEnabled(keep) => Some(keep),
         }
     }
 }

@@ -246,16 +246,6 @@ impl MysqlStore {
         Ok(())
     }
 
-    /// Deletes old entries of a key, if it is this release's turn.
-    fn trim(&mut self, latest: &Entry) -> Result<()> {
-        let Some(keep) = self.link.turn_to_trim(self.retention) else {
-            return Ok(());
-        };
-        let oldest = [SQL.oldest(&latest.grant.key, keep)];
-        let old = self.link.select(&oldest, |row| row.entry())?;
-        self.link.trim(old, latest)
-    }
-
     /// Executes statements in one transaction, and returns how many rows each has changed.
     fn transact(&mut self, mut statements: Vec<String>) -> Result<Vec<u64>> {
         statements.insert(0, BEGIN.to_owned());
@@ -322,6 +312,8 @@ impl Store for MysqlStore {
         }
         // A client that returns a lease that it must not use continues to wait.
         packet.extend(self.queue.forget_shown().filter(|_| end != End::Dropped));
+        let keep = sql::turn_to_trim(self.retention).filter(|_| records);
+        let old = keep.map(|keep| packet.push(SQL.oldest(&grant.key, keep)));
         let exchange = self.link.exchange(&packet);
 
         if let Err(error) = exchange.answer(commit.unwrap_or(deletion)) {
@@ -351,9 +343,10 @@ impl Store for MysqlStore {
             self.change_schedule(&grant.key, |rows, now| schedule::note_end(rows, entry, now))
                 .ok();
         }
-        if let Some(entry) = entry.filter(|_| records) {
+        if let Some((old, entry)) = old.and_then(|old| exchange.get(old)).zip(entry) {
+            let old = old.read(|row| row.entry()).unwrap_or_default();
             // After a failure, a later release does it.
-            self.trim(entry).ok();
+            self.link.trim(old, entry, self.retention).ok();
         }
         self.link.dialer.is_holding = false;
         Ok(match released {
@@ -484,7 +477,9 @@ impl Store for MysqlStore {
     fn skip(&mut self, skip: &Skip) -> Result<()> {
         if self.history != History::Off {
             self.link.ask(SQL.count_skip(skip))?;
-            if let Some(keep) = self.link.turn_to_trim(self.retention) {
+            if let Some(keep) = sql::turn_to_trim(self.retention)
+                && self.link.may_trim(self.retention)
+            {
                 self.link.ask(SQL.trim_skips(Some(&skip.key), keep)).ok();
             }
         }

@@ -157,12 +157,12 @@ impl PostgresStore {
 
     /// Deletes old entries of a key, if it is this release's turn.
     fn trim(&mut self, latest: &Entry) -> Result<()> {
-        let Some(keep) = self.link.turn_to_trim(self.retention) else {
+        let Some(keep) = sql::turn_to_trim(self.retention).filter(|_| self.has_history) else {
             return Ok(());
         };
         let queries = [IMPATIENT.to_owned(), SQL.oldest(&latest.grant.key, keep)];
         let old = self.link.select(&queries, |row| row.entry())?;
-        self.link.trim(old, latest)
+        self.link.trim(old, latest, self.retention)
     }
 }
 
@@ -229,9 +229,7 @@ impl Store for PostgresStore {
                 let rule = |rows: &mut _, now| schedule::note_end(rows, entry, now);
                 self.link.change_schedule(&grant.key, rule).ok();
             }
-            if self.has_history {
-                self.trim(entry).ok();
-            }
+            self.trim(entry).ok();
         }
         self.link.dialer.is_holding = false;
         Ok(match was_held {
@@ -362,7 +360,9 @@ impl Store for PostgresStore {
             packet.push(UNFLUSHED);
             let counted = packet.push(SQL.count_skip(skip));
             self.link.exchange(&packet).answer(counted)?;
-            if let Some(keep) = self.link.turn_to_trim(self.retention) {
+            if let Some(keep) = sql::turn_to_trim(self.retention)
+                && self.link.may_trim(self.retention)
+            {
                 let mut packet = Packet::default();
                 begin_chores(&mut packet);
                 packet.push(SQL.trim_skips(Some(&skip.key), keep));

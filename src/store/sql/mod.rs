@@ -25,5 +25,6 @@ pub(super) use dialect::{Assignment, Dialect, into, join};
 pub(super) use packet::{Exchange, Handle, Packet, SqlLink, StatementResult, TextRow};
 pub(super) use server::{
     LockTable, holders, read_as, read_row, renewed, schema_finding, statements, still_held,
+    turn_to_trim,
 };
 pub(super) use tables::{LATEST_FIRST, Tables, ended, page};

@@ -22,13 +22,6 @@ pub(crate) trait LockTable: Tables + SqlLink {
     /// Returns the statement that inserts a row unless the slot has one.
     fn insert_once(row: Vec<Assignment>) -> String;
 
-    /// Returns the age of the rows to delete, if it is this call's turn. One call in 16 deletes
-    /// a batch, which outpaces the growth and costs the others nothing.
-    fn turn_to_trim(&mut self, retention: Retention) -> Option<Duration> {
-        let has_turn = fastrand::u8(..16) == 0;
-        has_turn.then(|| retention.limit(|| self.is_trimming_enabled()))?
-    }
-
     /// Applies a rule to the schedule of a key, without keeping a row locked meanwhile.
     fn change_schedule(&mut self, key: &Key, rule: impl FnOnce(&mut Rows, Now)) -> Result<()> {
         let results = self.exchange_all(&[
@@ -159,6 +152,12 @@ pub(crate) fn still_held(mut rows: Vec<Holder>, slot: u16) -> Vec<Holder> {
         (row.state, row.remaining) = (State::Held, OVERDUE);
     }
     rows
+}
+
+/// Returns the age of the rows to delete, if it is this call's turn. One call in 16 deletes a
+/// batch, which outpaces the growth and costs the others nothing.
+pub(crate) fn turn_to_trim(retention: Retention) -> Option<Duration> {
+    retention.limit().filter(|_| fastrand::u8(..16) == 0)
 }
 
 /// Splits a schema file into statements, without comments.

@@ -7,7 +7,9 @@ use std::time::Duration;
 use super::columns::Columns;
 use super::dialect::{Dialect, join};
 use crate::lock::{Ending, Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, State, Waiter};
-use crate::store::{Finding, GROWTH, HistoryPage, Page, Recent, Result, SWEEP, Span, Swept};
+use crate::store::{
+    Finding, GROWTH, HistoryPage, Page, Recent, Result, Retention, SWEEP, Span, Swept,
+};
 
 /// How many entries a store examines for one page.
 const PAGE: usize = 4000;
@@ -40,6 +42,15 @@ pub(crate) trait Tables {
 
     /// Returns whether runs may delete old history. In doubt, they may not.
     fn is_trimming_enabled(&mut self) -> bool;
+
+    /// Returns whether this client may delete old history. It may take a query to know.
+    fn may_trim(&mut self, retention: Retention) -> bool {
+        match retention {
+            Retention::Forever => false,
+            Retention::Limited(_) => true,
+            Retention::IfEnabled(_) => self.is_trimming_enabled(),
+        }
+    }
 
     /// Returns the FROM and WHERE of a search in the history. A store may steer it to an index.
     fn search(&self, _keys: &[Key], _ends: Ends, which: &str) -> String {
@@ -134,7 +145,7 @@ pub(crate) trait Tables {
     /// Deletes what [`Dialect::oldest`] found after `latest` was recorded, except the entry
     /// that may be the key's last success. It uses the primary key, so that it locks no gap that
     /// others insert into.
-    fn trim(&mut self, mut old: Vec<Entry>, latest: &Entry) -> Result<()> {
+    fn trim(&mut self, mut old: Vec<Entry>, latest: &Entry, retention: Retention) -> Result<()> {
         let table = Self::SQL.table("history");
         old.retain(|entry| entry.grant != latest.grant);
         if !latest.succeeded()
@@ -142,7 +153,7 @@ pub(crate) trait Tables {
         {
             old.remove(last_success);
         }
-        if !old.is_empty() {
+        if !old.is_empty() && self.may_trim(retention) {
             let which = join(old.iter().map(|old| Self::SQL.of_entry(&old.grant)), " OR ");
             self.execute(&format!("DELETE FROM {table} WHERE {which}"))?;
         }

@@ -88,8 +88,7 @@ impl Transaction<'_> {
             return Ok(());
         }
         self.record(entry)?;
-        let keep = retention.limit(|| self.is_trimming_enabled());
-        let Some(keep) = keep.filter(|_| self.file.is_indexed) else {
+        let Some(keep) = retention.limit().filter(|_| self.file.is_indexed) else {
             return Ok(());
         };
         // Most releases find nothing, and one column compiles faster than all.
@@ -103,7 +102,7 @@ impl Transaction<'_> {
         }
         let oldest = SQL.oldest(&entry.grant.key, keep);
         let old = self.scan(&oldest, "", TRIM, |row| Ok(row.entry().ok()))?;
-        self.trim(old, entry)
+        self.trim(old, entry, retention)
     }
 
     pub(super) fn known_keys(&self, after: Option<&Key>, limit: usize) -> Result<Vec<Key>> {

@@ -274,7 +274,7 @@ impl Store for SqliteStore {
         }
         let retention = self.retention;
         self.locked((), |tx| {
-            if let Some(keep) = retention.limit(|| tx.is_trimming_enabled()) {
+            if let Some(keep) = retention.limit().filter(|_| tx.may_trim(retention)) {
                 tx.write(&SQL.trim_skips(Some(&skip.key), keep))?;
             }
             tx.write(&SQL.count_skip(skip)).map(drop)

@@ -73,8 +73,14 @@ fn wait_limit_holds_while_the_server_settles() {
     let url = url(&[&server]).replace(SETTLE, "settle=1h");
     for limit in [&["--no-wait"][..], &["--wait", "1s"]] {
         let refused = run(&url, limit).job("echo one").run().code(75);
-        refused.stdout("").says(&["has just started"]);
+        refused.stdout("").one_line(&["has just started"]);
     }
+    let soon = url.replace("settle=1h", SETTLE);
+    run(&soon, &["--wait", "25s"])
+        .job("true")
+        .run()
+        .code(0)
+        .quiet();
 }
 
 /// Waits until a server has been up for longer than [`SETTLE`].
