@@ -66,3 +66,21 @@ mod beside_19563c4 {
         [fleet::a_scheduled_job_runs_once, stored::schedules_stay]
     );
 }
+
+mod beside_71a80f3 {
+    beside!(
+        "71a80f3",
+        [
+            sqlite: Sqlite,
+            mariadb: MariaDb,
+            row_lock: RowLock,
+            postgres: Postgres,
+            session_lock: SessionLock,
+            etcd: Etcd,
+            redis: Redis,
+            redis_quorum: RedisQuorum,
+            zookeeper: ZooKeeper
+        ],
+        [fleet::a_scheduled_job_runs_once, stored::schedules_stay]
+    );
+}

@@ -9,13 +9,14 @@ use serde_json::Value;
 use crate::support::database::Database;
 use crate::support::dblock::{Dblock, Output, PROGRAM};
 use crate::support::etcd::Etcd;
+use crate::support::postgres::{self, Postgres};
 use crate::support::redis::{Redis, quorum};
 use crate::support::server::Server;
 use crate::support::zookeeper::ZooKeeper;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, wait};
 
 /// Shared by all tests, because Java is slow to start.
-static ZOOKEEPER: LazyLock<ZooKeeper> = LazyLock::new(ZooKeeper::start);
+pub(super) static ZOOKEEPER: LazyLock<ZooKeeper> = LazyLock::new(ZooKeeper::start);
 
 /// Returns the program of a released commit.
 pub(super) fn released(commit: &str) -> PathBuf {
@@ -28,6 +29,8 @@ pub(super) enum Store {
     Sqlite,
     MariaDb,
     RowLock,
+    Postgres,
+    SessionLock,
     Etcd,
     Redis,
     RedisQuorum,
@@ -36,7 +39,10 @@ pub(super) enum Store {
 
 impl Store {
     pub(super) fn is_sql_server(self) -> bool {
-        matches!(self, Self::MariaDb | Self::RowLock)
+        matches!(
+            self,
+            Self::MariaDb | Self::RowLock | Self::Postgres | Self::SessionLock
+        )
     }
 
     pub(super) fn has_history(self) -> bool {
@@ -95,6 +101,17 @@ impl Pairing {
                     second.init();
                 }
                 grant_by_table(&database);
+                case(&first, &second);
+            }
+            Store::Postgres | Store::SessionLock => {
+                let database = postgres::Database::without_tables(Postgres::shared());
+                let query = if self.store == Store::SessionLock {
+                    "?lock=session"
+                } else {
+                    ""
+                };
+                let [first, second] = set_up(&(database.url() + query), &database.admin_url());
+                database.grant();
                 case(&first, &second);
             }
             Store::Sqlite => {

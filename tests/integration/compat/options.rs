@@ -12,9 +12,6 @@ use crate::support::soak;
 /// What may follow an option without fixed values: nothing, a number, a duration, an owner.
 const SAMPLES: [&str; 4] = ["", "=1", "=5m", "=00000000-0000-4000-8000-000000000001"];
 
-/// What is refused on purpose, as the changelog says: it meant seconds.
-const CORRECTED: &str = "gc --keep=1";
-
 pub(super) fn every_option_is_still_accepted(release: &str) {
     let (old, new) = (released(release), Path::new(PROGRAM));
     // This proves something only as long as --help hides no mistake in front of it.
@@ -33,10 +30,10 @@ pub(super) fn every_option_is_still_accepted(release: &str) {
         );
     }
     for line in &lines {
-        help(new, line).code(if line.trim() == CORRECTED { 64 } else { 0 });
+        help(new, line).code(0);
     }
     soak::tell(&format!(
-        "\n{release}: of {} uses of options, only {CORRECTED:?} is refused",
+        "\n{release}: all {} uses of options are accepted",
         lines.len()
     ));
 }

@@ -16,7 +16,7 @@ test "$(./dblock run -k k --reentrant printenv DBLOCK_TOKEN)" = "$DBLOCK_TOKEN"
 "#;
 
 /// The end of the job on a store that has SQL for it.
-const FENCE: &str = "./dblock check --print-sql | grep dblock_lock";
+const FENCE: &str = "./dblock check --print-sql | grep 'dblock.*lock'";
 
 /// Unlinks the program at `path`, as a package manager does, and puts another there.
 fn install(program: &Path, path: &Path) {
