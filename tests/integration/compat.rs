@@ -1,10 +1,13 @@
 //! Released versions beside this one, on every store that both have.
 //!
 //! `tests/compat` builds the releases and runs these tests. A new release needs its
-//! commit there, and a module here.
+//! commit there and in `corpus.rs`, and a module here.
 
+mod corpus;
 mod cross;
+mod decade;
 mod fleet;
+mod fresh;
 mod hosts;
 mod options;
 mod stored;
@@ -47,8 +50,23 @@ macro_rules! cases {
     };
 }
 
+/// Makes the test of old history for each store of a release that keeps any.
+macro_rules! decade {
+    ($release:literal, [$($name:ident: $kind:ident),+]) => {
+        mod ten_years_of_history_stay {
+            use crate::compat::{decade, fresh::Kind};
+            $(#[test]
+            #[ignore = "needs the released programs; run tests/compat"]
+            fn $name() {
+                decade::every_row_stays($release, Kind::$kind);
+            })+
+        }
+    };
+}
+
 mod beside_b7f870a {
     beside!("b7f870a", [sqlite: Sqlite, mariadb: MariaDb], []);
+    decade!("b7f870a", [sqlite: Sqlite, mariadb: MariaDb]);
 }
 
 mod beside_19563c4 {
@@ -65,6 +83,7 @@ mod beside_19563c4 {
         ],
         [fleet::a_scheduled_job_runs_once, stored::schedules_stay]
     );
+    decade!("19563c4", [sqlite: Sqlite, mariadb: MariaDb]);
 }
 
 mod beside_71a80f3 {
@@ -83,4 +102,5 @@ mod beside_71a80f3 {
         ],
         [fleet::a_scheduled_job_runs_once, stored::schedules_stay]
     );
+    decade!("71a80f3", [sqlite: Sqlite, mariadb: MariaDb, postgres: Postgres]);
 }
