@@ -12,6 +12,8 @@ pub(crate) struct InitExtras {
 
 /// Adds its extra options to a subcommand.
 pub(super) fn augment(command: Command) -> Command {
+    // Otherwise they would be listed under the heading of the subcommand's last option.
+    let command = command.next_help_heading(None);
     match command.get_name() {
         "init" => InitExtras::augment_args(command),
         _ => command,

@@ -106,6 +106,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn every_option_is_in_the_help_of_its_command_or_in_the_connection_topic() {
+        let topic = connection();
+        for command in with_help(crate::cli::command()).get_subcommands_mut() {
+            let help = command.render_long_help().to_string() + &topic;
+            let options = command.get_arguments().filter(|it| !it.is_hide_set());
+            for name in options.filter_map(Arg::get_long) {
+                let name = format!("--{name}");
+                assert!(help.contains(&name), "{command} {name}");
+            }
+        }
+    }
+
+    #[test]
     fn each_command_with_a_connection_has_examples() {
         let mut all = crate::cli::command();
         all.build();
