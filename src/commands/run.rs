@@ -6,6 +6,7 @@ mod outage;
 mod runner;
 mod setup;
 mod spec;
+mod verdict;
 
 use std::time::Duration;
 

@@ -84,6 +84,7 @@ pub(crate) struct Supervisor {
     interrupted: Option<i32>,
     /// When SIGTSTP last reached dblock itself.
     stop_forwarded_at: Option<Tick>,
+    was_cut_short: bool,
 }
 
 impl Supervisor {
@@ -101,6 +102,7 @@ impl Supervisor {
             suspended: false,
             interrupted: None,
             stop_forwarded_at: None,
+            was_cut_short: false,
         };
         let first = machine.handle_all(Vec::new(), now);
         (machine, first)
@@ -113,6 +115,12 @@ impl Supervisor {
             RunPhase::Over(outcome) => Some(outcome),
             _ => None,
         }
+    }
+
+    /// Returns whether a job that has to run once was told to stop. Whatever its status, it may
+    /// have left its work half done.
+    pub(crate) fn was_cut_short(&self) -> bool {
+        self.was_cut_short
     }
 
     /// Returns what the job may assume about its lease. Publish it before the actions
@@ -354,6 +362,7 @@ impl Supervisor {
             RunPhase::Stopping(stopping) => Some(stopping.why.clone()),
             _ => return,
         };
+        self.was_cut_short = self.plan.runs_once && why == Some(StopReason::Signal);
         let outcome = match (why, self.ended) {
             (Some(StopReason::Lost(loss)), ended) => Outcome::Lost(loss, ended),
             (_, None) => Outcome::Unseen,
@@ -370,9 +379,11 @@ impl Supervisor {
         // A revoked lease is released as after a normal end, because somebody waits
         // for it.
         let lost = matches!(&outcome, Outcome::Lost(loss, _) if !matches!(loss, Loss::Revoked(_)));
-        let end = match self.plan.accepted.contains(&outcome) {
-            true => End::Finished { succeeded: true },
-            false => outcome.end(),
+        let end = match outcome.end() {
+            End::Finished { .. } => End::Finished {
+                succeeded: self.is_success(&outcome),
+            },
+            End::Dropped => End::Dropped,
         };
         self.lease.give_back(end, lost, now);
         self.lease
@@ -382,8 +393,11 @@ impl Supervisor {
 
     /// Returns whether the job would be repeated if the release did not arrive.
     fn must_be_recorded(&self, outcome: &Outcome) -> bool {
-        let succeeded = *outcome == Outcome::Ended(Ended::Exited(0));
-        self.plan.runs_once && (succeeded || self.plan.accepted.contains(outcome))
+        self.plan.runs_once && self.is_success(outcome)
+    }
+
+    fn is_success(&self, outcome: &Outcome) -> bool {
+        self.plan.accepted.is_success(outcome) && !self.was_cut_short
     }
 
     /// Appends the actions whose deadlines have passed.

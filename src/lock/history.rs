@@ -24,7 +24,7 @@ pub enum Ending {
     Lost,
     /// An operator revoked the lease, and the job was stopped.
     Revoked,
-    /// A signal ended dblock before the job started.
+    /// A signal ended dblock before the job started, or cut short a job that has to run once.
     Interrupted,
     /// The command could not be started.
     NotStarted,

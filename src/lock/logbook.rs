@@ -36,7 +36,7 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
         (notes.done, notes.took, notes.failed_at) = (true, Some(to_millis(entry.held)), None);
         (notes.on, notes.exit) = (None, None);
     } else {
-        // A lost lease or a missing command is the host's fault, and uses up no try.
+        // A lost lease, a missing command or a shutdown is the host's fault, and uses up no try.
         let is_try = matches!(
             entry.ending,
             Ending::Exited | Ending::Signaled | Ending::Timeout

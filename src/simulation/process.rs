@@ -10,7 +10,7 @@ use super::world::{Happening, MILLI, World, key};
 use crate::exit::Exit;
 use crate::job::supervisor::{Action, Event, Leftovers, Note, Supervisor};
 use crate::lease::acquire::{AcquireEvent, Acquisition, Chance, Step, Wanted};
-use crate::lock::{End, Entry, Grant, Kind};
+use crate::lock::{End, Ending, Entry, Grant, Kind};
 use crate::store::Call;
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
@@ -92,10 +92,14 @@ impl Run {
         };
         let outcome = machine.outcome().expect("the job is over");
         let claimant = self.wanted.claimant.clone();
+        let ending = match machine.was_cut_short() {
+            true => Ending::Interrupted,
+            false => outcome.ending(),
+        };
         let entry = Entry {
             status: Exit::after(outcome).status(),
             held: now - self.job.map_or(now, |job| job.started),
-            ..Entry::new(grant, Kind::Run, claimant, outcome.ending())
+            ..Entry::new(grant, Kind::Run, claimant, ending)
         };
         let call = Call::Conclude(Box::new(due.clone()), end, Box::new(entry));
         self.calls.push_back(call);

@@ -1,7 +1,10 @@
-//! Delivery of the job's captured output after the lock has been released.
+//! Delivery of the job's captured output once the job has ended.
 
 use std::os::fd::AsFd;
 use std::time::Duration;
+
+use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 use crate::job::capture::{Capture, Faults, OutputReport};
 use crate::lease::events::{Events, Incoming};
@@ -13,10 +16,13 @@ use crate::system::clock::{self, Tick};
 /// How long a slow reader, and a slow store, may hold up the report and the hook.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// The captured output of a job that has ended, if any.
+/// The captured output of a job, if any.
 #[derive(Default)]
 pub(super) struct Delivery {
     capture: Option<Capture>,
+    /// Whether the job has to run once, so that a reader who leaves early has lost something.
+    must_arrive: bool,
+    has_begun: bool,
     tail: String,
     /// Set once all output has been dealt with.
     faults: Option<Faults>,
@@ -25,15 +31,45 @@ pub(super) struct Delivery {
 }
 
 impl Delivery {
-    /// Passes the output on or discards it. Waits briefly, so that dblock's own messages follow it.
-    pub(super) fn begin(capture: Option<Capture>, succeeded: bool, events: &mut Events) -> Self {
-        let mut delivery = Self {
-            capture: capture.inspect(|capture| capture.conclude(succeeded)),
+    pub(super) fn new(capture: Option<Capture>, must_arrive: bool) -> Self {
+        Self {
+            capture,
+            must_arrive,
             ..Self::default()
-        };
+        }
+    }
+
+    /// Passes the output on or discards it, once the job has ended.
+    fn conclude(&mut self, succeeded: bool) {
+        if let Some(capture) = self.capture.as_ref().filter(|_| !self.has_begun) {
+            capture.conclude(succeeded);
+        }
+        self.has_begun = true;
+    }
+
+    /// Finds out within `limit` whether the output of a successful job has arrived, if it must.
+    /// All other events stay queued, because the lease is still held.
+    pub(super) fn confirm(&mut self, limit: Duration) {
+        if !self.must_arrive || self.has_begun {
+            return;
+        }
+        self.conclude(true);
+        let end = clock::now() + limit;
+        while let (Some(capture), None) = (&self.capture, &self.faults) {
+            let left = PollTimeout::try_from(end - clock::now()).unwrap_or(PollTimeout::ZERO);
+            match poll(&mut [PollFd::new(capture.as_fd(), PollFlags::POLLIN)], left) {
+                Ok(1..) => self.read_report(),
+                Err(Errno::EINTR) => {}
+                Ok(_) | Err(_) => break,
+            }
+        }
+    }
+
+    /// Waits briefly for the output to be passed on, so that dblock's own messages follow it.
+    pub(super) fn begin(&mut self, succeeded: bool, events: &mut Events) {
+        self.conclude(succeeded);
         let limit = clock::now() + PATIENCE;
-        while clock::now() < limit && delivery.listen(Some(limit), events) {}
-        delivery
+        while clock::now() < limit && self.listen(Some(limit), events) {}
     }
 
     /// Stores the last lines with the history. This is the last call to the store.
@@ -58,7 +94,10 @@ impl Delivery {
 
     /// Describes the loss of output, if any is known yet.
     pub(super) fn loss(&self) -> Option<String> {
-        let why = self.faults.as_ref()?.lost.as_ref()?;
+        let faults = self.faults.as_ref()?;
+        let is_cut_off = faults.is_cut_off && self.must_arrive;
+        let cut_off = is_cut_off.then_some("its reader has closed the pipe");
+        let why = faults.lost.as_deref().or(cut_off)?;
         Some(format!("some of the job's output was lost: {why}"))
     }
 
@@ -83,12 +122,16 @@ impl Delivery {
             return false;
         };
         self.interrupted |= happened.iter().any(asks_to_stop);
-        match capture.report() {
+        self.read_report();
+        true
+    }
+
+    fn read_report(&mut self) {
+        match self.capture.as_ref().and_then(Capture::report) {
             Some(OutputReport::Tail(lines)) => self.tail = lines,
             Some(OutputReport::Done(faults)) => self.faults = Some(faults),
             None => {}
         }
-        true
     }
 }
 

@@ -11,7 +11,8 @@ use super::delivery::Delivery;
 use super::epilogue::Hook;
 use super::setup::Setup;
 use super::spec::RunSpec;
-use crate::exit::{Exit, Status};
+use super::verdict::Verdict;
+use crate::exit::Exit;
 use crate::job::guard::Report;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::nesting::{self, Outer};
@@ -19,7 +20,7 @@ use crate::job::outcome::{Outcome, StartFault};
 use crate::job::supervisor::{Action, Event, Naming, Note, Supervisor};
 use crate::lease::acquire::Granted;
 use crate::lease::events::Incoming;
-use crate::lock::{Entry, Grant, Kind, Owner, fit, to_millis};
+use crate::lock::{End, Entry, Grant, Kind, Owner, fit, to_millis};
 use crate::output::{self, RunReport};
 use crate::store::{Call, Endpoint, Released, Reply};
 use crate::system::clock::{self, Tick};
@@ -47,12 +48,13 @@ pub(super) struct Runner<'a> {
     renewals: u64,
     /// Why the guard was asked to name the survivors.
     naming: Option<Naming>,
+    delivery: Delivery,
 }
 
 impl<'a> Runner<'a> {
     pub(super) fn new(
         spec: &'a RunSpec,
-        setup: Setup,
+        mut setup: Setup,
         granted: Granted,
         waited: Duration,
         store: &dyn Endpoint,
@@ -63,6 +65,7 @@ impl<'a> Runner<'a> {
             grant.key, grant.token, grant.owner
         ));
         Self {
+            delivery: Delivery::new(setup.capture.take(), spec.plan.runs_once),
             spec,
             setup,
             record: LeaseFacts {
@@ -86,32 +89,28 @@ impl<'a> Runner<'a> {
     pub(super) fn run_job(mut self) -> Result<Exit, Error> {
         let (console, epilogue) = (self.setup.console, &self.spec.epilogue);
         let acquired_at = epilogue.report.as_ref().map(|_| output::time_of_day());
-        let outcome = self.supervise()?;
+        let (outcome, ended) = self.supervise()?;
         let (grant, held_ms) = (&self.record.grant, to_millis(self.held()));
-        let (exit, reason) = (Exit::after(&outcome), self.reason(&outcome));
-        let is_zero = outcome == Outcome::Ended(Ended::Exited(0));
-        let succeeded = is_zero || self.spec.plan.accepted.contains(&outcome);
 
-        let events = &mut self.setup.events;
-        let mut delivery = Delivery::begin(self.setup.capture, succeeded, events);
-        if self.spec.keep_output && !succeeded {
+        let (events, mut delivery) = (&mut self.setup.events, self.delivery);
+        delivery.begin(ended.succeeded, events);
+        let verdict = ended.with_loss(delivery.loss());
+        if self.spec.keep_output && !verdict.succeeded {
             delivery.keep(grant, console, events);
         }
         events.dismiss_store();
         self.setup.guard.dismiss();
 
-        if let Some(reason) = &reason {
-            console.warn(reason);
+        match (&ended.reason, &outcome) {
+            // Not worth a mail from cron: the next host runs the job, or the alarm sounds.
+            (Some(reason), Outcome::Ended(_)) => console.advise(reason),
+            (Some(reason), _) => console.warn(reason),
+            (None, _) => {}
         }
-        // The job could not see that its writes failed, so dblock fails in its place.
-        let verdict = |delivery: &Delivery| match delivery.loss() {
-            Some(loss) if is_zero => (Status::Internal.into(), Some(loss)),
-            _ => (exit, reason.clone()),
-        };
-        let report = |(exit, reason): (Exit, Option<String>)| RunReport {
-            outcome: outcome.ending().as_str(),
-            status: exit.status(),
-            signal: exit.signal(),
+        let report = |verdict: &Verdict| RunReport {
+            outcome: verdict.ending.as_str(),
+            status: verdict.exit.status(),
+            signal: verdict.exit.signal(),
             key: &grant.key,
             slot: Some(grant.slot),
             owner: Some(&grant.owner),
@@ -120,14 +119,14 @@ impl<'a> Runner<'a> {
             waited_ms: to_millis(self.waited),
             held_ms: Some(held_ms),
             renewals: self.renewals,
-            reason,
+            reason: verdict.reason.clone(),
             holder: None,
         };
-        let mut written = report(verdict(&delivery));
+        let mut written = report(&verdict);
         epilogue.write_report(&written, console);
 
-        if !succeeded && !matches!(outcome, Outcome::Interrupted(_)) {
-            if let Outcome::Ended(ended) = outcome {
+        if !verdict.succeeded && !matches!(outcome, Outcome::Interrupted(_)) {
+            if let (Outcome::Ended(ended), None) = (&outcome, &verdict.reason) {
                 written.reason = Some(format!("the job under \"{}\" failed: {ended}", grant.key));
             }
             let is_lost = matches!(outcome, Outcome::Lost(..));
@@ -149,14 +148,14 @@ impl<'a> Runner<'a> {
         }
         delivery.print_faults(console);
         // Behind a slow reader, output can be lost after the report was written.
-        let (exit, reason) = verdict(&delivery);
-        if exit.status() != written.status {
-            epilogue.write_report(&report((exit, reason)), console);
+        let verdict = ended.with_loss(delivery.loss());
+        if verdict.exit.status() != written.status {
+            epilogue.write_report(&report(&verdict), console);
         }
-        Ok(exit)
+        Ok(verdict.exit)
     }
 
-    fn supervise(&mut self) -> io::Result<Outcome> {
+    fn supervise(&mut self) -> io::Result<(Outcome, Verdict)> {
         let (mut machine, first) = Supervisor::begin(self.spec.plan, self.sent, clock::now());
         let mut actions = VecDeque::from(first);
         loop {
@@ -168,7 +167,8 @@ impl<'a> Runner<'a> {
                 && let Some(action) = actions.pop_front()
             {
                 if let Action::Finish(outcome) = action {
-                    return Ok(outcome);
+                    let verdict = Verdict::of(self.spec, &outcome, machine.was_cut_short());
+                    return Ok((outcome, verdict));
                 }
                 events.extend(self.execute(action, &machine));
             }
@@ -278,14 +278,7 @@ impl<'a> Runner<'a> {
             Action::Start(deadline) => return self.start(deadline).err().map(Event::NotStarted),
             Action::Extend(deadline) => self.setup.guard.extend(deadline),
             Action::Renew => events.ask(Call::Renew(grant.clone(), self.spec.claim.ttl)),
-            Action::Release(end) => {
-                events.forget(&grant.key, std::mem::take(&mut self.former));
-                let entry = machine.outcome().map(|outcome| self.entry(outcome));
-                events.ask(match (&self.setup.due, entry) {
-                    (Some(due), Some(entry)) => Call::Conclude(Box::new(due.clone()), end, entry),
-                    (_, entry) => Call::Release(grant.clone(), end, entry),
-                });
-            }
+            Action::Release(end) => self.release(end, machine),
             Action::Forward(Sig::Cont) | Action::Resume => {
                 self.hand_terminal_over();
                 self.setup.guard.forward(Sig::Cont);
@@ -305,11 +298,27 @@ impl<'a> Runner<'a> {
                 self.renewals += u64::from(matches!(note, Note::Renewed(_)));
                 self.setup.console.note(&grant.key, &note);
             }
-            Action::Record(outcome) => events.ask(Call::Record(self.entry(&outcome))),
+            Action::Record(outcome) => {
+                let entry = self.entry(&outcome, machine);
+                self.setup.events.ask(Call::Record(entry));
+            }
             // `supervise` ends on it.
             Action::Finish(_) => {}
         }
         None
+    }
+
+    fn release(&mut self, mut end: End, machine: &Supervisor) {
+        let entry = machine.outcome().map(|it| self.entry(it, machine));
+        if let (End::Finished { succeeded }, Some(entry)) = (&mut end, &entry) {
+            *succeeded = entry.succeeded();
+        }
+        let (grant, events) = (&self.record.grant, &self.setup.events);
+        events.forget(&grant.key, std::mem::take(&mut self.former));
+        events.ask(match (&self.setup.due, entry) {
+            (Some(due), Some(entry)) => Call::Conclude(Box::new(due.clone()), end, entry),
+            (_, entry) => Call::Release(grant.clone(), end, entry),
+        });
     }
 
     fn start(&mut self, deadline: Tick) -> Result<(), StartFault> {
@@ -341,27 +350,27 @@ impl<'a> Runner<'a> {
         Some(Event::Signal(Sig::Cont))
     }
 
-    /// Explains an outcome that the exit status alone does not.
-    fn reason(&self, outcome: &Outcome) -> Option<String> {
-        let timeout = self.spec.plan.timeout.unwrap_or_default();
-        output::why_ended(&self.record.grant.key, timeout, outcome)
-    }
-
     /// Returns the run's entry for the history.
-    fn entry(&self, outcome: &Outcome) -> Box<Entry> {
+    fn entry(&mut self, outcome: &Outcome, machine: &Supervisor) -> Box<Entry> {
+        let verdict = Verdict::of(self.spec, outcome, machine.was_cut_short());
+        if verdict.succeeded {
+            // The release has to arrive within the lease, too.
+            let limit = self.spec.plan.lease.line.call_limit() / 4;
+            self.delivery.confirm(limit);
+        }
+        let verdict = verdict.with_loss(self.delivery.loss());
         let (grant, claimant) = (self.record.grant.clone(), self.setup.claimant.clone());
-        let exit = Exit::after(outcome);
         Box::new(Entry {
-            status: exit.status(),
-            signal: exit.signal(),
-            reason: match self.spec.plan.accepted.contains(outcome) {
+            status: verdict.exit.status(),
+            signal: verdict.exit.signal(),
+            reason: match verdict.succeeded && self.spec.plan.accepted.contains(outcome) {
                 true => Some(Entry::ACCEPTED.to_owned()),
-                false => self.reason(outcome).map(|reason| fit(&reason)),
+                false => verdict.reason.map(|reason| fit(&reason)),
             },
             waited: Some(self.waited),
             held: self.held(),
             renewals: self.renewals,
-            ..Entry::new(grant, Kind::Run, claimant, outcome.ending())
+            ..Entry::new(grant, Kind::Run, claimant, verdict.ending)
         })
     }
 

@@ -74,7 +74,7 @@ impl Capture {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => None,
             Ok(None) | Err(_) => Some(OutputReport::Done(Faults {
                 lost: Some("the process lock-output has died".to_owned()),
-                not_held: None,
+                ..Faults::default()
             })),
         }
     }

@@ -32,6 +32,8 @@ pub(crate) struct Faults {
     pub(crate) not_held: Option<String>,
     /// The error that caused output to be lost.
     pub(crate) lost: Option<String>,
+    /// Whether a reader closed its pipe before the output had ended.
+    pub(crate) is_cut_off: bool,
 }
 
 /// What to do with the output.
@@ -194,6 +196,7 @@ impl Pump {
             Err(Errno::EAGAIN) => 0,
             // The job gets its SIGPIPE, as in `yes | head`.
             Err(Errno::EPIPE) => {
+                self.faults.is_cut_off = true;
                 (self.pipes[stream], self.outlets[stream]) = (None, None);
                 piece.bytes.len()
             }

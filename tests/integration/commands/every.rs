@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use nix::sys::signal::Signal::SIGKILL;
+use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
 use crate::support::on_every_store;
 use crate::support::running::Running;
@@ -12,6 +12,8 @@ on_every_store!(
     each_tick_has_one_success_whatever_hosts_and_clocks_do,
     a_tick_is_not_lost_with_the_host_that_runs_it,
     a_job_that_fails_is_run_by_the_next_host,
+    a_job_that_was_told_to_stop_is_run_by_the_next_host,
+    a_job_whose_output_was_lost_is_run_by_the_next_host,
     a_crowd_runs_it_once,
     a_run_out_of_turn_is_possible,
     an_overdue_job_is_trouble_until_it_is_retired,
@@ -82,6 +84,45 @@ fn a_job_that_fails_is_run_by_the_next_host(store: &TestStore) {
     first.wait().code(3).quiet();
     second.wait().code(0).quiet().stdout("ran\n");
     host(store, "echo ran").wait().code(0).quiet().stdout("");
+}
+
+fn a_job_that_was_told_to_stop_is_run_by_the_next_host(store: &TestStore) {
+    for (key, options, status) in [
+        ("every", "--every=1h --tries=1", 0),
+        ("accepted", "--every=1h --success-exit=3", 3),
+        ("once", "--once-per=1h", 0),
+    ] {
+        let run = || store.run(key).args(options.split(' '));
+        let job = format!("trap 'exit {status}' TERM; echo $$; while :; do sleep 1 & wait; done");
+        let mut first = run().job(&job).start();
+        first.job();
+        first.signal(SIGTERM);
+        first.wait().code(status).quiet();
+        let history = store.dblock().args(["history", key, "--json"]).run();
+        assert!(history.text().contains("told to stop"), "{history:?}");
+        run().job("echo ran").run().code(0).stdout("ran\n");
+        run().job("echo ran").run().stdout("");
+    }
+}
+
+fn a_job_whose_output_was_lost_is_run_by_the_next_host(store: &TestStore) {
+    // The last sink is a pipe that has had a reader.
+    let closed = "mkfifo $FIFO; exec 4<>$FIFO 5>$FIFO 4<&-";
+    for (key, option, sink) in [
+        ("every", "--every=1h", "exec 5>/dev/full"),
+        ("once", "--once-per=1h", "exec 5>/dev/full"),
+        ("pipe", "--every=1h", closed),
+    ] {
+        let run = format!(
+            "dblock run -k {key} {option} --ttl 1m --keep-output \
+             --on-failure 'echo hook-ran' echo data"
+        );
+        let first = store.shell(&format!("{sink}; {run} >&5"));
+        let first = first.env("FIFO", store.file("fifo")).run();
+        first.code(70).says(&["output was lost", "hook-ran"]);
+        store.shell(&run).run().code(0).quiet().stdout("data\n");
+        store.shell(&run).run().stdout("");
+    }
 }
 
 fn a_crowd_runs_it_once(store: &TestStore) {
