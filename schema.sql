@@ -4,7 +4,7 @@
 -- A row is a lease. The primary key enforces mutual exclusion.
 CREATE TABLE IF NOT EXISTS dblock_lock (
   lock_key    VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
-  slot        SMALLINT UNSIGNED NOT NULL DEFAULT 0, -- 65535 is a block, 65534 the logbook of a scheduled job
+  slot        SMALLINT UNSIGNED NOT NULL DEFAULT 0, -- 65535 is a block, 65533 and 65534 the logbook of a scheduled job
   owner_id    CHAR(36) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, -- UUID, new for each attempt to acquire
   token       BIGINT UNSIGNED NOT NULL AUTO_INCREMENT, -- fencing token: about the time of the grant in microseconds; never UNIQUE
   expire_at   BIGINT NOT NULL, -- milliseconds since 1970 UTC, by the server's clock
@@ -66,6 +66,8 @@ CREATE TABLE IF NOT EXISTS dblock_history (
   renewals    BIGINT UNSIGNED NOT NULL,
   hearsay     TINYINT NOT NULL, -- 1: reported by someone other than the holder
   output      TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL, -- the last lines of a failed job, if keep-output is set
+  due         VARCHAR(32) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL, -- the due time of a scheduled run, as in RFC 3339
+  directory   TEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NULL, -- the working directory of a scheduled or failed run
   PRIMARY KEY (token, owner_id),
   KEY ended_at (ended_at),
   KEY lock_key (lock_key, ended_at)

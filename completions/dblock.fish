@@ -86,6 +86,9 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l server-public-key-
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l grace -d 'With --every, how late a start may be; default: a quarter of the period, for crontab fields from 1m to 1h' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l trigger -d 'With --every, what has started this run; default: manual in a terminal, else scheduled' -r -f -a "manual\t'A person, who is told at once why the job does not run'
+scheduled\t'A scheduler, which hears only of problems'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s n -l no-wait -d 'Give up at once if the key is busy (the default)'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l reentrant -d 'If the enclosing job holds the key, run the command under that lease'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l keep-output -d 'If the job fails, keep the last 4 KiB of its output in the history, where other users can read it'

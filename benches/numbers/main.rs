@@ -18,6 +18,7 @@
 )]
 
 mod contention;
+mod due_time;
 mod memory;
 mod parts;
 mod report;
@@ -57,6 +58,7 @@ const GROUPS: &[Group] = &[
     ("contention", contention::measure),
     ("hand-off", waiting::hand_off),
     ("crowd", waiting::crowd),
+    ("due-time", due_time::measure),
     ("renewal", waiting::renewal),
 ];
 

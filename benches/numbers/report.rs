@@ -20,6 +20,8 @@ pub(crate) enum Goal {
     Mebibytes(f64),
     /// At most so many a second.
     PerSecond(f64),
+    /// At most so many for each host.
+    PerHost(f64),
     /// No goal is stated: for the record.
     None,
 }
@@ -30,7 +32,8 @@ impl Goal {
             Self::Times(limit)
             | Self::Millis(limit)
             | Self::Mebibytes(limit)
-            | Self::PerSecond(limit) => Some(limit),
+            | Self::PerSecond(limit)
+            | Self::PerHost(limit) => Some(limit),
             Self::None => None,
         }
     }
@@ -41,6 +44,7 @@ impl Goal {
             Self::Millis(limit) => format!("at most {limit} ms"),
             Self::Mebibytes(limit) => format!("at most {limit} MiB"),
             Self::PerSecond(limit) => format!("at most {limit} /s"),
+            Self::PerHost(limit) => format!("at most {limit} /host"),
             Self::None => "-".to_owned(),
         }
     }
@@ -51,6 +55,7 @@ impl Goal {
             Self::Millis(_) => " ms",
             Self::Mebibytes(_) => " MiB",
             Self::PerSecond(_) => " /s",
+            Self::PerHost(_) => " /host",
         }
     }
 }

@@ -166,7 +166,7 @@ pub(crate) fn crowd(report: &mut Report) {
     drop(holder);
 }
 
-fn questions(server: &Server) -> u32 {
+pub(crate) fn questions(server: &Server) -> u32 {
     let asked = server.status("Questions").expect("the server answers");
     u32::try_from(asked).expect("it has just started")
 }

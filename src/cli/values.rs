@@ -39,8 +39,12 @@ pub(super) fn every(text: &str) -> Result<Every, String> {
         return text.trim().parse().map(Every::Calendar);
     }
     let length = duration(text).map_err(|why| format!("{why}, nor five crontab fields"))?;
-    if length < Duration::from_secs(60) {
-        return Err("must be at least 1m, or five crontab fields in quotes".to_owned());
+    if length < Duration::from_secs(10) {
+        return Err("must be at least 10s, or five crontab fields in quotes".to_owned());
+    }
+    // Whoever writes 15 probably means minutes.
+    if length < Duration::from_secs(60) && text.trim().ends_with(|c: char| c.is_ascii_digit()) {
+        return Err(format!("needs a unit: {0}s or {0}m", text.trim()));
     }
     up_to_a_year(text).map(Every::Interval)
 }

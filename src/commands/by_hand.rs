@@ -30,7 +30,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireArgs) -> Result<Exit, 
     }
     let mut events = claim.open_store(settings, settings.connect_timeout)?;
     let claimant = config::claimant(&[], claim.note.clone());
-    let answer = claim.acquire_with_progress(
+    let obtained = claim.acquire_with_progress(
         claimant,
         None,
         settings,
@@ -38,7 +38,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireArgs) -> Result<Exit, 
         console,
         |_, _, _| None,
     )?;
-    let granted = match answer {
+    let granted = match obtained.answer {
         Ok(granted) => granted,
         Err(refusal) => return Ok(Refused::of(refusal, &claim).print(console)),
     };

@@ -8,9 +8,9 @@ use anyhow::{Context, Error};
 use super::probe::BlockerProbe;
 use crate::cli::{LockArgs, WakeArg};
 use crate::config::Settings;
-use crate::lease::acquire::{Acquisition, Granted, Patience, Refusal, Wanted};
+use crate::lease::acquire::{Acquisition, Patience, Refusal, Wanted};
 use crate::lease::events::{Events, Incoming};
-use crate::lease::obtain::{Surroundings, obtain_through_outages};
+use crate::lease::obtain::{Obtained, Surroundings, obtain_through_outages};
 use crate::lock::{Cause, Claimant, Due, Excuse, Key, Kind, Skip, Terms, Ttl, slot_of};
 use crate::output::{self, Console};
 use crate::store::{Call, Limits, StoreError};
@@ -86,7 +86,7 @@ impl Claim {
         events: &mut Events,
         console: Console,
         on_outage: impl FnMut(&StoreError, Duration, &mut Events) -> Option<Sig>,
-    ) -> io::Result<Result<Granted, Refusal>> {
+    ) -> io::Result<Obtained> {
         let mut wanted = Wanted {
             key: self.key.clone(),
             ttl: self.ttl,
@@ -112,8 +112,8 @@ impl Claim {
             attended: due.is_some_and(|due| due.attended),
             probe: BlockerProbe::Idle(settings),
         };
-        let answer = obtain_through_outages(wanted, events, &mut command, on_outage)?;
-        if let Err(refusal) = &answer {
+        let obtained = obtain_through_outages(wanted, events, &mut command, on_outage)?;
+        if let Err(refusal) = &obtained.answer {
             if let Refusal::Busy(rows) | Refusal::Excused(_, rows) = refusal {
                 let mut skip = Skip::of(&self.key, rows);
                 if let Refusal::Excused(Excuse::Done { .. } | Excuse::OutOfTries(_), _) = refusal {
@@ -123,7 +123,7 @@ impl Claim {
             }
             events.dismiss_store();
         }
-        Ok(answer)
+        Ok(obtained)
     }
 }
 

@@ -18,7 +18,7 @@ use crate::cli::{HistoryArgs, LanesArg, Since};
 use crate::exit::Exit;
 use crate::lock::{Ends, Entry, Grant, Holder, Key, Query, Skips, State, millis};
 use crate::output::history::{self as view, HistoryChart, HistoryTable};
-use crate::output::{self, HistoryRow, JsonArray, Overview, SkipsRow};
+use crate::output::{self, Details, HistoryRow, JsonArray, Overview, SkipsRow};
 use crate::system::clock::{self, Tick};
 use crate::system::shell::quote;
 use crate::system::signals::Interrupt;
@@ -107,10 +107,10 @@ fn json(mut session: Session, query: &Query, from: i64) -> Result<(), Error> {
     let mut array = JsonArray::default();
     let found = Matches::search(&mut session, query, from, ROOM, |_| ())?;
     found.each_page(&mut session, |session, entries| {
-        let outputs = outputs(session, entries)?;
+        let details = details(session, entries)?;
         let rows = entries
             .iter()
-            .map(|entry| array.element(&HistoryRow::new(entry, &outputs)));
+            .map(|entry| array.element(&HistoryRow::new(entry, &details)));
         Ok(output::deliver(&rows.collect::<Result<String, _>>()?)?)
     })?;
     Ok(output::deliver(&array.end())?)
@@ -121,6 +121,14 @@ fn outputs(session: &mut Session, entries: &[Entry]) -> Result<HashMap<Grant, St
     let failed = entries.iter().filter(|entry| entry.failed());
     let grants: Vec<Grant> = failed.map(|entry| entry.grant.clone()).collect();
     session.optional(|store| store.outputs(&grants))
+}
+
+fn details(session: &mut Session, entries: &[Entry]) -> Result<Details, Error> {
+    let grants = Vec::from_iter(entries.iter().map(|entry| entry.grant.clone()));
+    Ok(Details {
+        outputs: outputs(session, entries)?,
+        contexts: session.optional(|store| store.contexts(&grants))?,
+    })
 }
 
 fn skips(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Result<(), Error> {
@@ -251,10 +259,10 @@ fn follow(session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Res
     let print = |session: &mut Session, entries: &[Entry]| -> Result<(), Error> {
         let quoted = if args.json { entries } else { &[] };
         // A database that has just gone away must not end the watch.
-        let outputs = outputs(session, quoted).unwrap_or_default();
+        let details = details(session, quoted).unwrap_or_default();
         for entry in entries {
             output::deliver(&match args.json {
-                true => output::json_line(&HistoryRow::new(entry, &outputs))?,
+                true => output::json_line(&HistoryRow::new(entry, &details))?,
                 false => view::history_line(entry),
             })?;
         }

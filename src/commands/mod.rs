@@ -55,7 +55,7 @@ pub(crate) fn dispatch(
         console.advise(&advice);
     }
     let done = match &cli.command {
-        Command::Run(args) => run::run(session, args),
+        Command::Run(args) => run::run(session, args, &cli::extras(matches)?),
         Command::Acquire(args) => by_hand::acquire(session, args),
         Command::Renew(args) => by_hand::renew(session, args),
         Command::Release(args) => by_hand::release(session, args),

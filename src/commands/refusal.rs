@@ -8,7 +8,7 @@ use super::session::Session;
 use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lease::acquire::{Patience, Refusal};
-use crate::lock::{Due, Excuse, Holder, Key, State, Who, foremost};
+use crate::lock::{Due, Excuse, Holder, Key, Mismatch, State, Who, foremost};
 use crate::output::diagnosis::{on_key, run_line};
 use crate::output::{self, Console, Diagnosis};
 use crate::store::StoreError;
@@ -28,6 +28,8 @@ pub(super) struct Refused {
 pub(super) enum RefusalKind {
     Busy,
     Served,
+    /// Served, but not provably the same job for the same due time.
+    Dropped,
     /// Busy, but not worth an email from cron.
     Overrun,
     OutOfTries,
@@ -107,6 +109,25 @@ impl Refused {
         }
     }
 
+    /// Returns the refusal of a start that is served, but has a mismatch to report.
+    pub(super) fn of_dropped(
+        refusal: &Refusal,
+        claim: &Claim,
+        due: &Due,
+        mismatch: Option<Mismatch>,
+    ) -> Option<Self> {
+        let Refusal::Excused(excuse, rows) = refusal else {
+            return None;
+        };
+        let mismatch = mismatch.filter(|_| excuse.is_served())?;
+        let reason = output::dropped(&claim.key, due, excuse, rows, &mismatch);
+        Some(Self {
+            kind: RefusalKind::Dropped,
+            exit: Exit::SUCCESS,
+            ..Self::busy(claim, reason, rows.first())
+        })
+    }
+
     pub(super) fn of_scheduled(
         refusal: Refusal,
         claim: &Claim,
@@ -145,9 +166,10 @@ impl Refused {
             let line = format!("{reason}{}", self.advice);
             match self.kind {
                 RefusalKind::Busy => console.notice(&line),
-                RefusalKind::Interrupted | RefusalKind::Error | RefusalKind::Reported => {
-                    console.warn(&line)
-                }
+                RefusalKind::Dropped
+                | RefusalKind::Interrupted
+                | RefusalKind::Error
+                | RefusalKind::Reported => console.warn(&line),
                 _ => console.waiting(&line),
             }
         }

@@ -20,7 +20,7 @@ use self::spec::RunSpec;
 use super::nested::enclosing_lease;
 use super::refusal::{RefusalKind, Refused};
 use super::session::Session;
-use crate::cli::RunArgs;
+use crate::cli::{RunArgs, RunExtras};
 use crate::config;
 use crate::exit::Exit;
 use crate::job::child;
@@ -31,13 +31,13 @@ use crate::output::Console;
 use crate::system::clock;
 use crate::system::signals::Inherited;
 
-pub(super) fn run(mut session: Session, args: &RunArgs) -> Result<Exit, Error> {
+pub(super) fn run(mut session: Session, args: &RunArgs, extras: &RunExtras) -> Result<Exit, Error> {
     // Usage errors come before those of the configuration.
     let line = Timeline::new(args.lock.ttl, args.kill_after)?;
     let console = session.console;
     let outers = config::outer_leases()?;
     let settings = session.settings_if_any()?;
-    let spec = RunSpec::new(args, line, settings);
+    let spec = RunSpec::new(args, extras, line, settings);
     let (claim, epilogue) = (&spec.claim, &spec.epilogue);
 
     // Prepare. Fork first: the check for an enclosing lease may leave a thread behind.
@@ -48,7 +48,7 @@ pub(super) fn run(mut session: Session, args: &RunArgs) -> Result<Exit, Error> {
             drop(helpers);
             return run_under(&spec, console, &record, &place);
         }
-        Err(refused) => return Ok(epilogue.refuse(refused, Duration::ZERO, console, None)),
+        Err(refused) => return Ok(epilogue.refuse(refused, None, Duration::ZERO, console, None)),
     }
     let (settings, helpers) = settings
         .zip(helpers)
@@ -56,31 +56,34 @@ pub(super) fn run(mut session: Session, args: &RunArgs) -> Result<Exit, Error> {
     let mut setup = Setup::prepare(&spec, settings, console, helpers, outers)?;
 
     // Acquire.
-    let (store, console, due) = (&settings.endpoint, setup.console, setup.due.as_ref());
+    let (store, console, start) = (&settings.endpoint, setup.console, setup.due.take());
     let started = clock::now();
     console.info(&format_args!("asking {store:?} for \"{}\"", claim.key));
-    let claimant = setup.claimant.clone();
+    let (claimant, events, due) = (setup.claimant.clone(), &mut setup.events, start.as_ref());
     let mut outage = OutageAlarm::new(epilogue, due, started, console);
     let on_outage = |error: &_, length, events: &mut _| outage.observe(error, length, events);
-    let events = &mut setup.events;
-    let answer =
+    let obtained =
         claim.acquire_with_progress(claimant, due, settings, events, console, on_outage)?;
     let waited = clock::now() - started;
+    setup.due = obtained.due;
 
     // Run, or explain why not.
-    match answer {
+    match obtained.answer {
         Ok(granted) => Runner::new(&spec, setup, granted, waited, &**store).run_job(),
         Err(refusal) => {
             setup.guard.dismiss();
-            let is_reported = outage.has_reported(&refusal);
+            let (due, is_reported) = (setup.due.as_ref(), outage.has_reported(&refusal));
             let mut refused = match due {
-                Some(due) => Refused::of_scheduled(refusal, claim, due, &spec.command, session),
+                Some(due) => Refused::of_dropped(&refusal, claim, due, obtained.mismatch)
+                    .unwrap_or_else(|| {
+                        Refused::of_scheduled(refusal, claim, due, &spec.command, session)
+                    }),
                 None => Refused::of(refusal, claim),
             };
             if is_reported {
                 refused.kind = RefusalKind::Reported;
             }
-            Ok(epilogue.refuse(refused, waited, console, Some(&mut setup.events)))
+            Ok(epilogue.refuse(refused, due, waited, console, Some(&mut setup.events)))
         }
     }
 }

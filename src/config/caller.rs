@@ -26,6 +26,15 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
     .fitted()
 }
 
+/// Returns the working directory, if it still exists and its name is text.
+pub(crate) fn directory() -> Option<String> {
+    std::env::current_dir()
+        .ok()?
+        .into_os_string()
+        .into_string()
+        .ok()
+}
+
 /// Returns a command line that a shell splits into these words.
 fn quote(words: &[OsString]) -> String {
     let quote = |word: &OsString| shell::quote(&without_passwords(&word.to_string_lossy()));

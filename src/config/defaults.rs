@@ -8,20 +8,23 @@ use std::sync::LazyLock;
 
 use clap::error::{ContextKind, ContextValue};
 use clap::parser::ValueSource;
-use clap::{Arg, ArgMatches, Args, Command};
+use clap::{Arg, ArgMatches, Command};
 use wildmatch::WildMatch;
 
 use super::file::{ConfigFile, FileEntry, ValueType};
 use super::sourced::{ConfigError, invalid, unknown};
-use crate::cli::{self, AcquireArgs, RunArgs};
+use crate::cli;
 use crate::lock::Key;
 
 /// The definition of `run`, which has every option that can have a default.
-pub(super) static RUN: LazyLock<Command> = LazyLock::new(definition::<RunArgs>);
-static ACQUIRE: LazyLock<Command> = LazyLock::new(definition::<AcquireArgs>);
+pub(super) static RUN: LazyLock<Command> = LazyLock::new(|| definition("run"));
+static ACQUIRE: LazyLock<Command> = LazyLock::new(|| definition("acquire"));
 
-fn definition<T: Args>() -> Command {
-    let mut command = T::augment_args(Command::new("dblock"));
+fn definition(name: &str) -> Command {
+    let mut command = cli::command()
+        .find_subcommand(name)
+        .cloned()
+        .unwrap_or_default();
     command.build();
     command
 }

@@ -19,6 +19,8 @@ pub(super) struct Layer {
     pub(super) files: Vec<Sourced<PathBuf>>,
     pub(super) warnings: Vec<String>,
     pub(super) advice: Vec<String>,
+    /// See [`Settings::schema`](super::Settings::schema).
+    pub(super) schema: Option<String>,
 }
 
 impl Layer {
@@ -32,6 +34,7 @@ impl Layer {
         self.files.extend(weaker.files);
         self.warnings.extend(weaker.warnings);
         self.advice.extend(weaker.advice);
+        self.schema = self.schema.or(weaker.schema);
         self
     }
 

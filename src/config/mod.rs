@@ -32,7 +32,7 @@ mod settings;
 mod sourced;
 mod sources;
 
-pub(crate) use caller::{claimant, outer_leases, surrounding_lease};
+pub(crate) use caller::{claimant, directory, outer_leases, surrounding_lease};
 pub(crate) use defaults::with_defaults;
 pub(crate) use environment::{cron_zones, has_screen, search_path, wants_colors};
 pub(crate) use in_force::{InForce, in_force};

@@ -78,6 +78,16 @@ fn applies(field: Field, own: &Fields, environment: &Environment) -> bool {
     }
 }
 
+/// Returns the schema that a URL names for an application's own tables.
+pub(super) fn schema(url: &str) -> Option<String> {
+    let mut pairs = url.trim().split_once('?')?.1.split('&');
+    pairs.find_map(|pair| {
+        let (name, value) = pair.split_once('=')?;
+        let name = name.to_ascii_lowercase().replace(['-', '_'], "");
+        matches!(&*name, "schema" | "currentschema" | "searchpath").then(|| value.to_owned())
+    })
+}
+
 /// Returns a warning if a variable decides where the locks are, for a URL that all jobs share.
 pub(super) fn redirection(fields: &Fields) -> Option<String> {
     let (name, field) = VARIABLES.into_iter().find(|&(name, field)| {

@@ -17,6 +17,8 @@ pub(crate) struct Settings {
     /// Whether leases are recorded in the history.
     pub history: bool,
     pub history_keep: HistoryKeep,
+    /// The schema that the URL names for an application. The locks are not in it.
+    pub schema: Option<String>,
     /// What is unsafe, and what is only doubtful.
     pub warnings: Vec<String>,
     pub advice: Vec<String>,

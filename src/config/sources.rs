@@ -101,6 +101,7 @@ impl Sources {
             connect_timeout: connect_timeout.map_or(CONNECT_TIMEOUT, |limit| limit.value),
             history: file.get("history").is_none_or(|entry| entry.is_true()),
             history_keep: HistoryKeep::of(file)?,
+            schema: merged.schema.clone(),
             endpoint: address.endpoint().map_err(|why| match why.is_located() {
                 true => ConfigError::Config(why.to_string()),
                 false => invalid(&origin, why),
@@ -141,6 +142,9 @@ impl Sources {
             layer
                 .advice
                 .extend(lints::url(url).map(|why| format!("{origin}: {why}")));
+        }
+        if address.scheme() == "postgres" {
+            layer.schema = postgres_options::schema(url);
         }
         let password = address.fields.get(Field::Password).unwrap_or_default();
         if self.args.url.is_some() && !password.is_empty() {

@@ -7,11 +7,12 @@ mod backoff;
 mod chance;
 mod ending;
 mod queue;
+mod scheduled;
 mod wanted;
 
 use std::time::Duration;
 
-use crate::lock::{Grant, Holder, Logbook, Owner, Request, State, Waiter};
+use crate::lock::{CheckIn, Grant, Holder, Mismatch, Owner, Request, Stage, State, Waiter};
 use crate::store::{Acquired, Call, End, Place, Reply, StoreError};
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
@@ -36,6 +37,8 @@ pub(crate) enum AcquireEvent {
 pub(crate) enum Step {
     /// Make this call, and report the answer.
     Ask(Call),
+    /// Check in with the logbook of a scheduled job, and report the answer.
+    CheckIn(Box<CheckIn>),
     /// Abort the current call; its answer still arrives.
     Cancel,
     /// Wait for an event, or until [`Acquisition::wake_at`].
@@ -85,6 +88,9 @@ pub struct Acquisition {
     /// Successes for earlier due times, whose rows the next attempt removes.
     outdated: Vec<Owner>,
     pending: Option<Pending>,
+    /// The next check-in of a scheduled job, until it has found that it has to ask for the key.
+    stage: Option<Stage>,
+    mismatch: Option<Mismatch>,
     /// Whether earlier waiters go first.
     yields: bool,
     /// The entry in the queue, once there is one.
@@ -137,6 +143,7 @@ enum NextCall {
     Look,
     /// Wait in the queue again.
     Queue,
+    /// Ask for the key, after a check-in if one is still needed.
     Acquire,
 }
 
@@ -145,6 +152,7 @@ impl Acquisition {
     pub(crate) fn begin(wanted: Wanted, chance: Chance, now: Tick) -> (Self, Step) {
         let mut machine = Self {
             yields: wanted.patience != Patience::None,
+            stage: wanted.due.as_ref().map(|_| Stage::Arriving),
             wanted,
             started: now,
             asked: now,
@@ -167,12 +175,13 @@ impl Acquisition {
             former: Vec::new(),
             outdated: Vec::new(),
             pending: None,
+            mismatch: None,
             waiter: None,
             place: None,
             is_far: false,
             aborted: None,
         };
-        let step = machine.acquire(None, now);
+        let step = machine.start_over(now);
         (machine, step)
     }
 
@@ -284,7 +293,7 @@ impl Acquisition {
                 None if self.wanted.due.is_some() => {
                     // Until the logbook has been read, every exit path must remove the grant.
                     self.former.push(grant.owner.clone());
-                    self.read_logbook(Pending::Grant(grant, sent), now)
+                    self.confirm(Pending::Grant(grant, sent), now)
                 }
                 None => self.granted(grant, sent, now),
                 Some(_) => {
@@ -292,7 +301,7 @@ impl Acquisition {
                     self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
                 }
             },
-            Reply::Logbook(Ok(book)) => self.handle_logbook(book.as_deref(), now),
+            Reply::Logbook(Ok(book)) => self.checked_in(book, now),
             Reply::Acquired(Ok(Acquired::Contested(grant, rows))) => {
                 let owner = grant.owner.clone();
                 let rows = rows.into_iter().filter(|row| row.grant.owner != owner);
@@ -347,43 +356,8 @@ impl Acquisition {
     /// Gives up because the key is busy. A scheduled job checks its logbook first.
     fn refused_by(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
         match self.wanted.due {
-            Some(_) => self.read_logbook(Pending::Rows(rows), now),
+            Some(_) => self.confirm(Pending::Rows(rows), now),
             None => self.end(Refusal::Busy(rows), now),
-        }
-    }
-
-    fn read_logbook(&mut self, pending: Pending, now: Tick) -> Step {
-        self.answered = true;
-        self.pending = Some(pending);
-        self.ask(Call::Logbook(self.wanted.key.clone()), now)
-    }
-
-    fn handle_logbook(&mut self, book: Option<&Logbook>, now: Tick) -> Step {
-        let (Some(due), Some(pending), None) =
-            (&self.wanted.due, self.pending.take(), self.aborted)
-        else {
-            return self.give_up(now);
-        };
-        let waited = self.rows_at - self.started;
-        match pending {
-            Pending::Grant(grant, sent) => {
-                self.former.retain(|owner| *owner != grant.owner);
-                let Some(excuse) = due.excuse(book, &[], waited) else {
-                    return self.granted(grant, sent, now);
-                };
-                let refusal = Refusal::Excused(excuse, Vec::new());
-                self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
-            }
-            Pending::Rows(rows) => {
-                if let Some(excuse) = due.excuse(book, &rows, waited) {
-                    return self.end(Refusal::Excused(excuse, rows), now);
-                }
-                let Some(success) = rows.iter().find(|row| row.state == State::Done) else {
-                    return self.end(Refusal::Busy(rows), now);
-                };
-                self.outdated.push(success.grant.owner.clone());
-                self.handle_rows(rows, false, now)
-            }
         }
     }
 
@@ -395,7 +369,7 @@ impl Acquisition {
             Activity::Pausing { then, .. } => match *then {
                 NextCall::Look => self.look(now),
                 NextCall::Queue => self.queue(now),
-                NextCall::Acquire => self.acquire(None, now),
+                NextCall::Acquire => self.start_over(now),
             },
             Activity::Asking { give_up, .. } => match self.aborted {
                 None => {

@@ -12,7 +12,7 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 
 use super::store_thread::StoreThread;
 use crate::lock::{Key, Owner};
-use crate::store::{Answer, Call, Reply, Store};
+use crate::store::{Answer, Call, Reply, Store, Task};
 use crate::system::clock::{self, Tick, Timer};
 use crate::system::doorbell::Doorbell;
 use crate::system::signals::{Relay, Sig};
@@ -90,9 +90,9 @@ impl Events {
 
     /// Queues a call for the store thread. The response arrives as [`Incoming::Answer`]. If the
     /// thread has died, it has already sent [`Reply::Gone`].
-    pub(crate) fn ask(&self, call: Call) {
+    pub(crate) fn ask(&self, call: impl Into<Task>) {
         if let Some(store) = &self.store {
-            store.ask(call);
+            store.ask(call.into());
         }
     }
 

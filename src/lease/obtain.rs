@@ -11,8 +11,8 @@ use nix::sys::eventfd::EventFd;
 
 use crate::lease::acquire::{AcquireEvent, Acquisition, Chance, Granted, Refusal, Step, Wanted};
 use crate::lease::events::{Events, Incoming, bell};
-use crate::lock::Grant;
-use crate::store::{Call, End, Reply, StoreError};
+use crate::lock::{Due, Grant, Mismatch};
+use crate::store::{Call, End, Reply, StoreError, Task};
 use crate::system::clock::{self, Tick};
 use crate::system::doorbell::Doorbell;
 use crate::system::signals::Sig;
@@ -110,7 +110,16 @@ pub(crate) fn obtain_from_store(
     events: &mut Events,
     around: &mut impl Surroundings,
 ) -> io::Result<Result<Granted, Refusal>> {
-    obtain_through_outages(wanted, events, around, |_, _, _| None)
+    Ok(obtain_through_outages(wanted, events, around, |_, _, _| None)?.answer)
+}
+
+/// The end of an attempt.
+pub(crate) struct Obtained {
+    pub answer: Result<Granted, Refusal>,
+    /// The start of a scheduled job, with what the store has added to it.
+    pub due: Option<Due>,
+    /// What it has to report if another start has served its due time.
+    pub mismatch: Option<Mismatch>,
 }
 
 /// Like [`obtain_from_store`], and calls `on_outage` with the error and the length of an outage
@@ -121,24 +130,25 @@ pub(crate) fn obtain_through_outages(
     events: &mut Events,
     around: &mut impl Surroundings,
     mut on_outage: impl FnMut(&StoreError, Duration, &mut Events) -> Option<Sig>,
-) -> io::Result<Result<Granted, Refusal>> {
+) -> io::Result<Obtained> {
     let key = wanted.key.clone();
     let (mut machine, first) = Acquisition::begin(wanted, Chance::from_system(), clock::now());
     let mut steps = vec![first];
     let mut doorbell: Option<Doorbell> = None;
     let mut failing_since = None;
-    loop {
+    let answer = 'attempt: loop {
         for step in steps {
             match step {
                 Step::Ask(call) => events.ask(call),
+                Step::CheckIn(start) => events.ask(Task::CheckIn(start)),
                 Step::Cancel => events.cancel_call(),
                 Step::Wait => {}
                 Step::Granted(mut granted) => {
                     // The work under the lock does not wait for this call.
                     events.forget(&key, Vec::from_iter(granted.waiter.take()));
-                    return Ok(Ok(granted));
+                    break 'attempt Ok(granted);
                 }
-                Step::End(refusal) => return Ok(Err(refusal)),
+                Step::End(refusal) => break 'attempt Err(refusal),
             }
         }
         let show_at = around.show(&machine);
@@ -171,7 +181,12 @@ pub(crate) fn obtain_through_outages(
         };
         let batch = incoming.into_iter().filter_map(event).collect();
         steps = machine.handle_all(batch, clock::now());
-    }
+    };
+    Ok(Obtained {
+        answer,
+        due: machine.due().cloned(),
+        mismatch: machine.mismatch().cloned(),
+    })
 }
 
 /// The delay before retrying a release.

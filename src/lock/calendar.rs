@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use croner::Cron;
 use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
-use jiff::tz::TimeZone;
+use jiff::tz::{Offset, TimeZone};
 use jiff::{Timestamp, ZonedDateTime};
 
 /// The maximum length in bytes, which leaves room for a zone name in the column.
@@ -28,22 +28,43 @@ impl Calendar {
         &self.fields
     }
 
-    /// Sets the zone, unless the expression specifies one: the first of `zones` in which the job
-    /// has just become due, or else the first.
-    pub(crate) fn or_in(self, zones: &[TimeZone], now: i64) -> Self {
-        if self.zone.is_some() {
-            return self;
-        }
-        let within = |zone: &TimeZone| Self {
-            zone: Some(zone.clone()),
-            ..self.clone()
-        };
-        let fitting = zones
-            .iter()
-            .find(|zone| now - within(zone).last(now) < 60_000);
+    /// Returns it in `zone`, unless it has one.
+    pub(crate) fn or_in(&self, zone: &TimeZone) -> Self {
+        self.in_zone(self.zone.as_ref().unwrap_or(zone).clone())
+    }
+
+    pub(super) fn in_zone(&self, zone: TimeZone) -> Self {
         Self {
-            zone: fitting.or(zones.first()).cloned(),
-            ..self
+            zone: Some(zone),
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn zone(&self) -> TimeZone {
+        self.zone.clone().unwrap_or_else(TimeZone::system)
+    }
+
+    /// Returns the zone's offset from UTC at a moment, in seconds.
+    pub(super) fn offset(&self, moment: i64) -> i32 {
+        let moment = Timestamp::from_millisecond(moment).unwrap_or(Timestamp::MAX);
+        self.zone().to_offset(moment).seconds()
+    }
+
+    /// Returns that offset if the zone has no name by which another host could find it.
+    pub(super) fn nameless_offset(&self, moment: i64) -> Option<i32> {
+        self.zone()
+            .iana_name()
+            .is_none()
+            .then(|| self.offset(moment))
+    }
+
+    /// Returns it for a reader who knows only the `offset` of its zone at `moment`. The reader's
+    /// own zone is better if it agrees, because it also knows when the clocks change.
+    pub(super) fn or_at_offset(self, offset: Option<i32>, moment: i64) -> Self {
+        let other = offset.filter(|offset| self.zone.is_none() && *offset != self.offset(moment));
+        match other.and_then(|seconds| Offset::from_seconds(seconds).ok()) {
+            Some(offset) => self.in_zone(TimeZone::fixed(offset)),
+            None => self,
         }
     }
 
@@ -68,9 +89,8 @@ impl Calendar {
         moment: i64,
         find: impl Fn(&Cron, &ZonedDateTime) -> Option<ZonedDateTime>,
     ) -> impl Iterator<Item = i64> {
-        let zone = self.zone.clone().unwrap_or_else(TimeZone::system);
         let from = Timestamp::from_second(moment.div_euclid(1000)).ok();
-        let from = from.map(|from| from.to_zoned_datetime(zone));
+        let from = from.map(|from| from.to_zoned_datetime(self.zone()));
         let found = self
             .lines
             .iter()
@@ -182,7 +202,7 @@ mod tests {
         for line in table.lines() {
             let cells: Vec<&str> = line.split('|').map(str::trim).collect();
             let calendar: Calendar = cells[0].parse().expect(line);
-            let calendar = calendar.or_in(std::slice::from_ref(&berlin), 0);
+            let calendar = calendar.or_in(&berlin);
             let [start, last, next] = [1, 2, 3].map(|cell| {
                 let moment: Timestamp = format!("2027-{}", cells[cell]).parse().expect(line);
                 moment.as_millisecond()
@@ -192,16 +212,6 @@ mod tests {
                 (last, next),
                 "{line}"
             );
-        }
-    }
-
-    #[test]
-    fn the_zone_is_the_one_that_explains_the_start() {
-        let zones = [TimeZone::fixed(jiff::tz::offset(-5)), TimeZone::UTC];
-        let calendar: Calendar = "* 1-2 * * *".parse().expect("a calendar");
-        for hour in [1, 6] {
-            let start = hour * 3_600_000;
-            assert_eq!(calendar.clone().or_in(&zones, start).last(start), start);
         }
     }
 

@@ -1,22 +1,24 @@
-//! Maps an invocation of `run --every` to its due time. Timestamps are Unix milliseconds on the
+//! Maps a start of `run --every` to its due time. Timestamps are Unix milliseconds on the
 //! host's clock, which cron also uses.
 
 use std::time::Duration;
 
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
 
 use super::calendar::Calendar;
+use super::job::Job;
 use super::row::{after, millis};
 
-/// The window, in milliseconds, within which different crontab lines for one key count as
-/// staggered starts of the same run.
-const STAGGER: i64 = 30 * 60_000;
+pub(super) const MINUTE: Duration = Duration::from_secs(60);
+pub(super) const HOUR: Duration = Duration::from_secs(3600);
+pub(super) const DAY: Duration = Duration::from_secs(86_400);
 
-/// The maximum clock skew, in milliseconds. A due time further ahead comes from a broken clock,
-/// and must not suppress every run until then.
-const SKEW_MAX: i64 = 24 * 3_600_000;
+/// How far apart two lines for one key may be and still share a run, unless `--grace` says.
+const STAGGER: Duration = Duration::from_secs(1800);
 
-/// How long an interactive run of an interval job suppresses cron's runs.
+/// How long a manual run of an interval job suppresses cron's runs.
 pub(super) const TRIAL: Duration = Duration::from_secs(300);
 
 /// A job's schedule.
@@ -29,6 +31,11 @@ pub enum Every {
     Calendar(Calendar),
 }
 
+/// Returns the grace of a cron expression whose due times are `period` apart.
+pub(super) fn default_grace(period: Duration) -> Duration {
+    (period / 4).clamp(MINUTE, HOUR)
+}
+
 /// One invocation of a scheduled job on one host.
 #[derive(Clone, Debug, Hash)]
 pub struct Due {
@@ -39,37 +46,37 @@ pub struct Due {
     pub(crate) at: i64,
     previous: i64,
     pub(crate) next: i64,
-    /// Whether it was started interactively.
+    /// Whether a person has started it.
     pub(crate) attended: bool,
     /// How many runs may fail for one due time.
     pub(crate) tries: Option<u16>,
+    /// The value of `--grace`.
+    pub(crate) grace: Option<Duration>,
+    pub(crate) job: Job,
+    /// The calendar in each zone that the scheduler may use, the likeliest first.
+    readings: Vec<Calendar>,
+    /// How far the host's clock is ahead of the store's, if that could select another due time,
+    /// or else 0. Like `last_due`, it is known once the start has checked in.
+    pub(super) skew: i64,
+    /// The due time of the last success.
+    pub(crate) last_due: Option<i64>,
 }
 
 /// The stored form of a due time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Stamp {
-    at: i64,
+    pub(super) at: i64,
     /// The exclusive upper bound of due times that count as the same one.
-    until: i64,
+    pub(super) until: i64,
     /// A checksum of the crontab fields; 0 for an interval.
-    line: u32,
+    pub(super) line: u32,
 }
 
 impl Due {
     /// Creates a non-interactive invocation with unlimited tries.
     #[must_use]
     pub fn new(every: Every, started: i64) -> Self {
-        let (previous, at, next) = match &every {
-            Every::Interval(length) => (
-                started - after(0, *length),
-                started,
-                after(started, *length),
-            ),
-            Every::Calendar(calendar) => {
-                let at = calendar.last(started);
-                (calendar.last(at - 1), at, calendar.next(started))
-            }
-        };
+        let [previous, at, next] = due_times(&every, started);
         Self {
             every,
             started,
@@ -78,12 +85,97 @@ impl Due {
             next,
             attended: false,
             tries: None,
+            grace: None,
+            job: Job::default(),
+            readings: Vec::new(),
+            skew: 0,
+            last_due: None,
         }
+    }
+
+    /// Returns the invocation as by a scheduler that uses one of these zones.
+    pub(crate) fn in_one_of(mut self, zones: &[TimeZone]) -> Self {
+        if let Every::Calendar(calendar) = &self.every {
+            self.readings = zones.iter().map(|zone| calendar.or_in(zone)).collect();
+        }
+        self.in_best_zone(None)
+    }
+
+    /// Chooses the zone in which the start is on time. The zone that has fitted so far is given
+    /// up only for one in which it is punctual: a late start fits some other zone by chance.
+    pub(super) fn in_best_zone(self, known: Option<&Calendar>) -> Self {
+        let read = |it: &Calendar| self.moved(Every::Calendar(it.clone()), self.started);
+        let known = known.filter(|_| self.readings.len() > 1);
+        let known_at = known.map(|calendar| read(calendar).at);
+        let best = self.readings.iter().map(read).min_by_key(|due| {
+            let (is_known, is_on_time) = (Some(due.at) == known_at, due.is_on_time());
+            let fits = is_known && is_on_time || due.delay() < MINUTE;
+            (!fits, !is_known, !is_on_time)
+        });
+        best.unwrap_or(self)
+    }
+
+    /// Returns the same invocation by another reading of its schedule or its clock.
+    pub(super) fn moved(&self, every: Every, started: i64) -> Self {
+        let [previous, at, next] = due_times(&every, started);
+        Self {
+            every,
+            started,
+            at,
+            previous,
+            next,
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn calendar(&self) -> Option<&Calendar> {
+        match &self.every {
+            Every::Interval(_) => None,
+            Every::Calendar(calendar) => Some(calendar),
+        }
+    }
+
+    /// Formats a time as in RFC 3339, with the offset of the schedule's zone.
+    pub(crate) fn format(&self, moment: i64) -> Option<String> {
+        let zone = self
+            .calendar()
+            .map_or_else(TimeZone::system, Calendar::zone);
+        let moment = Timestamp::from_millisecond(moment)
+            .ok()?
+            .to_zoned_datetime(zone);
+        Some(moment.strftime("%Y-%m-%dT%H:%M:%S%:z").to_string())
     }
 
     /// Returns the time from this due time to the next.
     pub(crate) fn period(&self) -> Duration {
         millis(self.next.saturating_sub(self.at))
+    }
+
+    /// Returns the time to the nearer neighbour of this due time.
+    pub(super) fn spacing(&self) -> Duration {
+        self.period().min(millis(self.at - self.previous))
+    }
+
+    /// Returns how long after its due time the start came.
+    pub(super) fn delay(&self) -> Duration {
+        millis(self.started - self.at)
+    }
+
+    /// Returns how late a start may be.
+    pub(super) fn grace(&self) -> Duration {
+        self.grace.unwrap_or(match self.every {
+            Every::Interval(length) => length / 4,
+            Every::Calendar(_) => default_grace(self.period()),
+        })
+    }
+
+    /// Returns whether the start is within the grace of a time in its calendar.
+    pub(super) fn is_on_time(&self) -> bool {
+        self.calendar().is_some_and(|calendar| {
+            // Some schedulers start a job again when the clocks go back and repeat its time.
+            let repeated = (calendar.offset(self.at) - calendar.offset(self.started)).max(0);
+            millis(self.started - self.at - i64::from(repeated) * 1000) <= self.grace()
+        })
     }
 
     /// Returns the time from the start to the next due time.
@@ -111,41 +203,71 @@ impl Due {
         (self.patience() + ttl).min(self.remaining() * 9 / 10)
     }
 
-    /// Returns the time after which a run without a recorded due time counts for this one.
+    /// Returns the time after which a run under another line counts for this due time.
     pub(super) fn earliest(&self) -> i64 {
-        let half = (self.at - self.previous) / 2;
-        match self.every {
-            Every::Interval(_) => self.at - half,
-            Every::Calendar(_) => self.at - half.min(STAGGER),
-        }
+        let half = millis(self.at - self.previous) / 2;
+        let apart = match self.every {
+            Every::Interval(_) => half,
+            Every::Calendar(_) => half.min(self.grace.unwrap_or(STAGGER)),
+        };
+        self.at - after(0, apart)
     }
 
     pub(super) fn stamp(&self) -> Stamp {
-        let line = match &self.every {
-            Every::Interval(_) => 0,
-            Every::Calendar(calendar) => crc32fast::hash(calendar.fields().as_bytes()),
-        };
-        let mut until = self.at + (self.at - self.previous).min(self.next - self.at) / 2;
-        if self.attended && matches!(self.every, Every::Interval(_)) {
+        let checksum = |calendar: &Calendar| crc32fast::hash(calendar.fields().as_bytes());
+        let mut until = after(self.at, self.spacing() / 2);
+        if self.attended && self.calendar().is_none() {
             until = until.min(after(self.at, TRIAL));
         }
         Stamp {
             at: self.at,
             until,
-            line,
+            line: self.calendar().map_or(0, checksum),
         }
     }
 
-    /// Returns whether a run for `stamp` counts for this start: it was for the same due time, or
-    /// for a later one that this host's clock has not reached. `now` is the store's time.
-    pub(super) fn is_covered_by(&self, stamp: Stamp, now: i64) -> bool {
-        let earliest = match stamp.line == self.stamp().line {
-            // The same line in another time zone is the same job.
-            true => self.at.midpoint(self.previous),
-            false => self.earliest(),
+    /// Returns whether a stamp is that of this due time, or of a later one.
+    fn is_reached_by(&self, stamp: Stamp) -> bool {
+        // The same line in another time zone is the same job.
+        let earliest = if stamp.line == self.stamp().line {
+            self.at.midpoint(self.previous)
+        } else {
+            self.earliest()
         };
-        stamp.at > earliest
-            && self.at < stamp.until
-            && stamp.at <= now.max(self.started).saturating_add(SKEW_MAX)
+        stamp.at > earliest && self.at < stamp.until
+    }
+
+    /// Returns whether a stamp is that of this due time.
+    pub(super) fn matches(&self, stamp: Stamp) -> bool {
+        self.is_reached_by(stamp) && stamp.at < after(self.at, self.spacing() / 2)
+    }
+
+    /// Returns whether a run for `stamp` counts for this start: it was for the same due time, or
+    /// for a later one that has come by the store's time `now`, though not by this host's.
+    pub(super) fn is_covered_by(&self, stamp: Stamp, now: i64) -> bool {
+        let has_come = self.calendar().is_none() || stamp.at <= after(now, MINUTE);
+        self.matches(stamp) || self.is_reached_by(stamp) && has_come
+    }
+}
+
+/// Returns the due time of a start, between the previous and the next one.
+fn due_times(every: &Every, started: i64) -> [i64; 3] {
+    let calendar = match every {
+        Every::Interval(length) => {
+            return [
+                started - after(0, *length),
+                started,
+                after(started, *length),
+            ];
+        }
+        Every::Calendar(calendar) => calendar,
+    };
+    let (last, next) = (calendar.last(started), calendar.next(started));
+    // The scheduler may have another clock, which is a little ahead.
+    let lead = (millis(next.saturating_sub(last)) / 10).min(MINUTE);
+    if millis(next.saturating_sub(started)) <= lead {
+        [last, next, calendar.next(next)]
+    } else {
+        [calendar.last(last - 1), last, next]
     }
 }

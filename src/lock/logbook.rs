@@ -1,157 +1,37 @@
-//! The rules of `run --every`, as pure functions: the stored state of a scheduled job, whether a
-//! host has to run it, and when it is overdue.
+//! The stored state of a scheduled job, and when it is overdue. Its rules are pure functions:
 //!
-//! The logbook is the row of a key's [`Schedule`]. A host reads it after its grant and
-//! writes it before its release, so the lock protects it like any other data.
+//! | file | decides |
+//! |---|---|
+//! | `check_in.rs` | what a start records, and whether it has something to report |
+//! | `excuse.rs` | whether a start has to run the job |
+//! | `check_out.rs` | what the end of a run records |
+//! | `evidence.rs` | which mismatch the records show |
+//!
+//! The logbook is the row of a key's [`Schedule`], which all versions share, and its
+//! [`Journal`]. A host checks in once more after its grant and checks out before its release, so
+//! the lock protects the decision to run like any other data.
+
+mod check_in;
+mod check_out;
+mod evidence;
+mod excuse;
 
 use std::time::Duration;
 
+pub(crate) use self::check_in::{CheckIn, Stage};
+pub(crate) use self::check_out::{note_run, note_unscheduled, release};
 use super::calendar::Calendar;
-use super::due::{Due, Every, TRIAL};
+use super::decision::Decision;
+use super::due::{DAY, Due, Every, MINUTE, default_grace};
+use super::journal::{Journal, Missed};
 use super::notes::Notes;
 use super::row::after;
 use super::rules::Rows;
-use super::{
-    Ending, Entry, Holder, Kind, Now, Row, SCHEDULE_SLOT, Schedule, State, millis, schedule,
-    to_millis,
-};
-
-const MINUTE: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(3600);
-
-/// Records the end of a run. A duplicate, or a record that arrives after that of a later run,
-/// undoes nothing.
-pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
-    let mut notes = rows.get(&SCHEDULE_SLOT).map(Notes::of).unwrap_or_default();
-    let (token, is_covered) = (entry.grant.token.0, notes.cover(due, now.day));
-    let settles = entry.succeeded() && !notes.done && notes.due == Some(due.stamp());
-    if token <= notes.token && is_covered && !settles {
-        return;
-    }
-    if !is_covered || (notes.done && matches!(due.every, Every::Interval(_))) {
-        (notes.due, notes.done, notes.failures) = (Some(due.stamp()), false, 0);
-    }
-    (notes.token, notes.attended) = (token, due.attended);
-    if entry.succeeded() {
-        (notes.done, notes.took, notes.failed_at) = (true, Some(to_millis(entry.held)), None);
-        (notes.on, notes.exit) = (None, None);
-    } else {
-        // A lost lease, a missing command or a shutdown is the host's fault, and uses up no try.
-        let is_try = matches!(
-            entry.ending,
-            Ending::Exited | Ending::Signaled | Ending::Timeout
-        );
-        if is_try && !due.attended {
-            notes.failures = notes.failures.saturating_add(1);
-        }
-        notes.failed_at = Some(now.day);
-        (notes.on, notes.exit) = (Some(entry.claimant.host.clone()), entry.status);
-    }
-    let row = schedule::note(rows, entry, due.period(), now);
-    row.claimant.note = notes.text();
-    row.claimant.command = match &due.every {
-        Every::Interval(_) => String::new(),
-        Every::Calendar(calendar) => calendar.to_string(),
-    };
-}
-
-/// The reason for skipping a job that is due.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum Excuse {
-    /// A run for this due time has succeeded.
-    Done {
-        /// The host that ran it.
-        host: String,
-        /// Time since it finished.
-        ago: Duration,
-        /// Time until the job is due again.
-        next_in: Duration,
-    },
-    /// Another host is running it for this due time.
-    Running,
-    /// The run for an earlier due time is still going, and has not taken unusually long.
-    Overrun,
-    /// This many runs have failed, and no more are allowed.
-    OutOfTries(u16),
-}
-
-impl Due {
-    /// Decides whether to run the job, after waiting for `waited`: `None` means that it still has
-    /// to run. `rows` are the rows that prevent a grant.
-    pub(crate) fn excuse(
-        &self,
-        book: Option<&Logbook>,
-        rows: &[Holder],
-        waited: Duration,
-    ) -> Option<Excuse> {
-        let current = book.filter(|book| book.notes.cover(self, book.now));
-        let success = rows
-            .iter()
-            .find(|row| row.state == State::Done && self.is_done_by(row, book, waited));
-        let next_in = match self.every {
-            Every::Interval(_) => success.map(|row| row.remaining),
-            Every::Calendar(_) => {
-                let is_done = success.is_some() || current.is_some_and(|book| book.notes.done);
-                is_done.then(|| self.remaining().saturating_sub(waited))
-            }
-        };
-        if let Some(next_in) = next_in {
-            let noted =
-                book.and_then(|book| Some((book.schedule.host.clone()?, book.schedule.ago)));
-            let granted = success.map(|row| (row.claimant.host.clone(), row.held));
-            let (host, ago) = noted.or(granted).unwrap_or_default();
-            return Some(Excuse::Done { host, ago, next_in });
-        }
-        let failures = current
-            .filter(|book| !book.notes.done)
-            .map_or(0, |book| book.notes.failures);
-        if !self.attended && self.tries.is_some_and(|tries| failures >= tries) {
-            return Some(Excuse::OutOfTries(failures));
-        }
-        let run = rows.iter().find(|row| row.is_running())?;
-        // A run that started well before this due time may be a late run for the previous one.
-        let is_recent = matches!(self.every, Every::Interval(_))
-            || run.held < waited + millis(self.started - self.at) + self.period() / 10;
-        if is_recent && self.is_run_by(run, waited) {
-            return Some(Excuse::Running);
-        }
-        is_usual(run.held, book.and_then(Logbook::took)).then_some(Excuse::Overrun)
-    }
-
-    /// Returns whether a lease was granted to a run for this due time.
-    pub(crate) fn is_run_by(&self, row: &Holder, waited: Duration) -> bool {
-        let window = waited + millis(self.started - self.earliest());
-        row.state == State::Held && row.kind == Kind::Run && row.held < window
-    }
-
-    /// Returns whether a `done` row covers this invocation. Older versions read and write only
-    /// these rows.
-    fn is_done_by(&self, row: &Holder, book: Option<&Logbook>, waited: Duration) -> bool {
-        let notes = book
-            .map(|book| &book.notes)
-            .filter(|notes| notes.token == row.grant.token.0);
-        match self.every {
-            Every::Interval(length) => {
-                // The first age survives a reboot, the second a change of the interval.
-                let age = length.saturating_sub(row.remaining).max(row.held);
-                let age_at_start = age.saturating_sub(waited);
-                let was_trial = !self.attended && notes.is_some_and(|notes| notes.attended);
-                age_at_start < length / 2 && (!was_trial || age_at_start < TRIAL)
-            }
-            Every::Calendar(_) => notes.is_none() && row.acquired_at > Some(self.earliest()),
-        }
-    }
-}
+use super::{Now, Row, SCHEDULE_SLOT, Schedule, millis, to_millis};
 
 /// Returns whether `held` is a normal duration for a job that `usually` takes the given time.
 pub(crate) fn is_usual(held: Duration, usually: Option<Duration>) -> bool {
-    held <= usually.map_or(24 * HOUR, |usual| usual * 3 + MINUTE)
-}
-
-/// Returns the grace period between a cron due time and the expected success.
-fn grace(period: Duration) -> Duration {
-    (period / 4).clamp(MINUTE, HOUR)
+    held <= usually.map_or(DAY, |usual| usual * 3 + MINUTE)
 }
 
 /// The stored state of a scheduled job.
@@ -164,6 +44,9 @@ pub struct Logbook {
     /// The age of the run in progress, if the reader has found one.
     pub(crate) running: Option<Duration>,
     notes: Notes,
+    journal: Journal,
+    /// The answer to a start that has checked in.
+    pub(crate) decision: Option<Box<Decision>>,
 }
 
 impl Logbook {
@@ -175,25 +58,81 @@ impl Logbook {
             now,
             running: None,
             notes: Notes::default(),
+            journal: Journal::default(),
+            decision: None,
         }
     }
 
-    /// Parses a schedule row. Returns `None` for any other row.
-    pub(crate) fn of(row: Row, now: Now) -> Option<Self> {
-        if row.grant.slot != SCHEDULE_SLOT {
-            return None;
+    /// Reads the logbook in a key's rows, if it has one.
+    pub(crate) fn of(rows: &Rows, now: Now) -> Option<Self> {
+        let row = rows.get(&SCHEDULE_SLOT)?;
+        Some(Self::read(row, Journal::of(rows), now))
+    }
+
+    /// Reads the logbooks in the rows of several keys, which are sorted by key.
+    pub(crate) fn all(rows: impl IntoIterator<Item = (Row, Now)>) -> Vec<Self> {
+        let mut rows = rows.into_iter().peekable();
+        let mut books = Vec::new();
+        while let Some((first, now)) = rows.next() {
+            let key = first.grant.key.clone();
+            let mut own = Rows::from([(first.grant.slot, first)]);
+            while let Some((row, _)) = rows.next_if(|(row, _)| row.grant.key == key) {
+                own.insert(row.grant.slot, row);
+            }
+            books.extend(Self::of(&own, now));
         }
-        Some(Self {
-            notes: Notes::of(&row),
-            calendar: row.claimant.command.parse().ok(),
-            ..Self::new(row.as_schedule(now)?, now.day)
-        })
+        books
+    }
+
+    fn read(row: &Row, journal: Journal, now: Now) -> Self {
+        let last = journal.run.as_ref().map_or(now.day, |run| run.due);
+        let calendar = row.claimant.command.parse::<Calendar>().ok();
+        Self {
+            notes: Notes::of(row),
+            calendar: calendar.map(|it| it.or_at_offset(journal.offset, after(last, row.ttl))),
+            journal,
+            ..Self::new(row.schedule(now), now.day)
+        }
     }
 
     /// Orders copies of one logbook, the most recent first.
     #[cfg(feature = "net")]
     pub(crate) fn staleness(&self) -> impl Ord + use<> {
-        (std::cmp::Reverse(self.notes.token), self.schedule.ago)
+        let newest = std::cmp::Reverse((self.notes.token, self.journal.revision));
+        // Among equals all hosts choose the same server, which decides who reports a mismatch.
+        (newest, self.schedule.ago.as_secs() / 60)
+    }
+
+    fn every(&self) -> Every {
+        let calendar = self.calendar.clone();
+        calendar.map_or(Every::Interval(self.schedule.every), Every::Calendar)
+    }
+
+    /// Returns whether the notes are about the due time of a start. A run ahead of time by a
+    /// wrong clock does not count for a right one.
+    fn notes_cover(&self, due: &Due) -> bool {
+        let clock = self.journal.clock.as_ref().filter(|_| due.skew == 0);
+        let stamp = self.notes.due;
+        clock.is_none_or(|clock| clock.token != self.notes.token)
+            && stamp.is_some_and(|stamp| due.is_covered_by(stamp, self.now))
+    }
+
+    /// Returns whether the job has been started, but no run has ever ended.
+    fn is_new(&self) -> bool {
+        self.schedule.host.is_none() && self.notes.token == 0 && !self.journal.dues.is_empty()
+    }
+
+    /// Returns the due times that were missed before a later success.
+    pub(crate) fn missed(&self) -> Option<Missed> {
+        self.journal.missed
+    }
+
+    /// Returns the host and the time of the last recorded start that no success has followed.
+    pub(crate) fn last_start(&self) -> Option<(&str, i64)> {
+        let records = self.journal.dues.iter();
+        let open = records.filter(|record| !record.done || !record.dropped.is_empty());
+        let starts = open.map(|record| (&*record.host, record.last_start()));
+        starts.max_by_key(|(_, at)| *at)
     }
 
     /// Returns the length of the last successful run.
@@ -201,7 +140,7 @@ impl Logbook {
         self.notes.took.map(Duration::from_millis)
     }
 
-    /// Returns the end of the last success, or else of the first failure.
+    /// Returns the end of the last success, or else when the job became known.
     pub(crate) fn since(&self) -> i64 {
         self.now
             .saturating_sub_unsigned(to_millis(self.schedule.ago))
@@ -211,6 +150,7 @@ impl Logbook {
     pub(crate) fn failed_at(&self) -> Option<i64> {
         match self.schedule.host {
             Some(_) => self.notes.failed_at.filter(|at| *at >= self.since()),
+            None if self.is_new() => None,
             None => self.notes.failed_at.or(Some(self.since())),
         }
     }
@@ -223,62 +163,68 @@ impl Logbook {
         }
     }
 
+    /// Returns the first due time after `moment`.
+    pub(crate) fn next_due(&self, moment: i64) -> i64 {
+        let calendar = self.calendar.as_ref();
+        calendar.map_or(after(moment, self.schedule.every), |it| it.next(moment))
+    }
+
+    fn period(&self, due: i64) -> Duration {
+        millis(self.next_due(due).saturating_sub(due))
+    }
+
+    /// Returns whether `moment` is later than a due time and its grace.
+    fn is_past_grace(&self, due: i64, moment: i64) -> bool {
+        let grace = || match (self.journal.grace, &self.calendar) {
+            (Some(given), _) => Duration::from_millis(given),
+            (None, Some(_)) => default_grace(self.period(due)),
+            (None, None) => self.schedule.every / 4,
+        };
+        moment > due && millis(moment.saturating_sub(due)) > grace()
+    }
+
     /// Returns whether a host should have started the job again since `moment`.
     pub(crate) fn was_due_after(&self, moment: i64) -> bool {
-        let Some(calendar) = &self.calendar else {
-            let ago = millis(self.now.saturating_sub(moment));
-            return Schedule {
-                ago,
-                ..self.schedule.clone()
-            }
-            .is_overdue();
-        };
-        let due = calendar.next(moment);
-        let period = millis(calendar.next(due).saturating_sub(due));
-        millis(self.now.saturating_sub(due)) > grace(period)
+        self.is_past_grace(self.next_due(moment), self.now)
     }
 
     /// Returns the first due time without a success, which may lie in the future.
     pub(crate) fn due_at(&self) -> i64 {
         let since = self.since();
-        let Some(calendar) = &self.calendar else {
-            // An interval counts from the start of a run, unless the run has outlasted it.
-            let every = self.schedule.every;
-            let took = self.took().filter(|took| *took < every);
-            return after(since, every - took.unwrap_or_default());
-        };
-        if self.schedule.host.is_none() {
-            return calendar.last(since);
-        }
-        let first = Due::new(Every::Calendar(calendar.clone()), calendar.next(since));
-        // A host with a fast clock may finish before the job is due by the store's clock.
-        match self.notes.done && self.notes.cover(&first, self.now) {
-            true => first.next,
-            false => first.at,
+        match (&self.calendar, &self.schedule.host) {
+            (None, _) if self.is_new() => since,
+            (None, _) => {
+                // An interval counts from the start of a run, unless the run has outlasted it.
+                let every = self.schedule.every;
+                let took = self.took().filter(|took| *took < every);
+                after(since, every - took.unwrap_or_default())
+            }
+            (Some(_), None) => Due::new(self.every(), since).at,
+            (Some(calendar), Some(_)) => {
+                let first = Due::new(self.every(), calendar.next(since));
+                // A host with a fast clock may finish before the job is due by the store's.
+                let is_done = self.notes.done && self.notes.due.is_some_and(|it| first.matches(it));
+                if is_done { first.next } else { first.at }
+            }
         }
     }
 
     /// Returns the time since the job was due, if it is overdue. A job is not overdue while a run
     /// that started on time is within its normal duration.
     pub(crate) fn late(&self) -> Option<Duration> {
-        let (late, period) = match &self.calendar {
-            None => (self.schedule.late()?, self.schedule.every),
-            // Searching a calendar is slow, and this one search rules out most jobs in a long
-            // list.
-            Some(calendar)
-                if self.schedule.host.is_some() && calendar.next(self.since()) > self.now =>
-            {
-                return None;
-            }
-            Some(calendar) => {
-                let due = self.due_at();
-                let period = millis(calendar.next(due).saturating_sub(due));
-                let late = millis(self.now.saturating_sub(due));
-                (late > grace(period)).then_some((late, period))?
-            }
+        let next = self.next_due(self.since());
+        let due = match &self.calendar {
+            // The first start may come at any time.
+            _ if self.is_new() => self.since(),
+            None => next,
+            // Searching a calendar is slow, and one search rules out most jobs in a long list.
+            Some(_) if self.schedule.host.is_some() && next > self.now => return None,
+            Some(_) => self.due_at(),
         };
-        let is_under_way = |held| late < held + period / 2 && is_usual(held, self.took());
-        (!self.running.is_some_and(is_under_way)).then_some(late)
+        let late = millis(self.now.saturating_sub(due));
+        let is_under_way = |held| late < held + self.period(due) / 2 && is_usual(held, self.took());
+        (self.is_past_grace(due, self.now) && !self.running.is_some_and(is_under_way))
+            .then_some(late)
     }
 
     /// Returns whether the job is overdue.

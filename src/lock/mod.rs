@@ -5,12 +5,16 @@
 
 mod answer;
 mod calendar;
+mod decision;
 mod due;
 mod grant;
 mod history;
 mod holder;
+mod job;
+mod journal;
 mod key;
 pub(crate) mod logbook;
+mod mismatch;
 mod notes;
 mod request;
 mod row;
@@ -19,17 +23,23 @@ pub mod schedule;
 
 pub use answer::{Acquired, End, Released, Renewed, Revive};
 pub use calendar::Calendar;
+pub use decision::Excuse;
 pub use due::{Due, Every};
 pub use grant::{Grant, Owner, OwnerError, Token, Ttl, TtlError, to_millis};
 pub use history::{Cause, Ending, Ends, Entry, HOUR, Query, Skip, Skips, skipped_in_a_row};
 pub(crate) use holder::Who;
 pub use holder::{Holder, Phase, Revocation, State, Waiter, foremost};
 pub use key::{KEY_MAX_BYTES, Key, KeyError};
-pub use logbook::{Excuse, Logbook};
+pub use logbook::Logbook;
 pub use request::{
     BLOCK_SLOT, Claimant, Kind, Request, SCHEDULE_SLOT, SLOTS_MAX, TEXT_MAX_CHARS, Terms, slot_of,
 };
 pub use row::{Moments, Now, Row, millis};
 pub use schedule::Schedule;
 
-pub(crate) use request::fit;
+pub(crate) use decision::Decision;
+pub(crate) use job::Job;
+pub(crate) use journal::Missed;
+pub(crate) use logbook::{CheckIn, Stage};
+pub(crate) use mismatch::Mismatch;
+pub(crate) use request::{JOURNAL_SLOT, fit, is_logbook_slot};

@@ -1,8 +1,9 @@
-//! The details of a scheduled job's last runs, as stored in the row of its schedule.
+//! The outcome of a scheduled job's last runs, as stored in the row of its schedule. Hosts of
+//! version 0.2 read and write it too.
 
 use serde::{Deserialize, Serialize};
 
-use super::due::{Due, Stamp};
+use super::due::Stamp;
 use super::{Row, TEXT_MAX_CHARS};
 
 /// The JSON in the row's note, which earlier versions ignore.
@@ -40,9 +41,5 @@ impl Notes {
         let whole = serde_json::to_string(&self).ok();
         let whole = whole.filter(|text| text.len() <= TEXT_MAX_CHARS);
         whole.or_else(|| serde_json::to_string(&Self { on: None, ..self }).ok())
-    }
-
-    pub(super) fn cover(&self, due: &Due, now: i64) -> bool {
-        self.due.is_some_and(|stamp| due.is_covered_by(stamp, now))
     }
 }

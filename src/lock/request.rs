@@ -117,6 +117,14 @@ pub const BLOCK_SLOT: u16 = u16::MAX;
 /// The slot number reserved for a schedule.
 pub const SCHEDULE_SLOT: u16 = u16::MAX - 1;
 
+/// The slot of the row that holds a scheduled job's journal.
+pub(crate) const JOURNAL_SLOT: u16 = SCHEDULE_SLOT - 1;
+
+/// Returns whether a slot holds the state of a scheduled job, which never becomes obsolete.
+pub(crate) fn is_logbook_slot(slot: u16) -> bool {
+    matches!(slot, JOURNAL_SLOT | SCHEDULE_SLOT)
+}
+
 /// Returns the slot for a value: the CRC-32 of its bytes (IEEE 802.3, as in zlib,
 /// gzip and MySQL's `CRC32()`) modulo the number of slots, so that every language can
 /// compute it.

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::notes::Notes;
 pub use super::request::SCHEDULE_SLOT;
-use super::rules::{self, Rows};
-use super::{Claimant, End, Entry, Grant, Key, Now, Owner, Released, Row, millis};
+use super::rules::Rows;
+use super::{Claimant, Due, Entry, Grant, JOURNAL_SLOT, Key, Now, Owner, Row, Token, millis};
 
 /// A job that is due at regular intervals.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -41,29 +41,18 @@ impl Row {
     /// Converts a schedule row. Returns `None` for any other row.
     #[must_use]
     pub fn as_schedule(self, now: Now) -> Option<Schedule> {
-        let ended_at = self.acquired_at.unwrap_or(now.day);
-        (self.grant.slot == SCHEDULE_SLOT).then(|| Schedule {
-            key: self.grant.key,
-            every: self.ttl,
-            host: Some(self.claimant.host).filter(|host| !host.is_empty()),
-            ago: millis(now.day.saturating_sub(ended_at)),
-        })
+        (self.grant.slot == SCHEDULE_SLOT).then(|| self.schedule(now))
     }
-}
 
-/// Releases a lease and, if the row was still its own, records the end of its job in the schedule.
-pub(crate) fn release(
-    rows: &mut Rows,
-    grant: &Grant,
-    end: End,
-    entry: Option<&Entry>,
-    now: Now,
-) -> Released {
-    let released = rules::release(rows, grant, end, now);
-    if let Some(entry) = entry.filter(|_| released == Released::Released) {
-        note_end(rows, entry, now);
+    pub(super) fn schedule(&self, now: Now) -> Schedule {
+        let ended_at = self.acquired_at.unwrap_or(now.day);
+        Schedule {
+            key: self.grant.key.clone(),
+            every: self.ttl,
+            host: Some(self.claimant.host.clone()).filter(|host| !host.is_empty()),
+            ago: millis(now.day.saturating_sub(ended_at)),
+        }
     }
-    released
 }
 
 /// Records the end of a job in its key's schedule. Any success counts, even an unscheduled one.
@@ -75,8 +64,27 @@ pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
         // This success also satisfies the last attempted due time.
         if entry.succeeded() && notes.due.is_some() && entry.grant.token.0 > notes.token {
             notes.done = true;
-            row.claimant.note = serde_json::to_string(&notes).ok();
+            row.claimant.note = notes.text();
         }
+    }
+}
+
+/// Returns the row of a job that has been started for the first time.
+pub(super) fn first_row(key: &Key, due: &Due, now: Now) -> Row {
+    let grant = Grant {
+        key: key.clone(),
+        slot: SCHEDULE_SLOT,
+        owner: Owner::generate(),
+        token: Token(1),
+    };
+    let claimant = Claimant {
+        command: due.calendar().map(ToString::to_string).unwrap_or_default(),
+        note: Notes::default().text(),
+        ..Claimant::default()
+    };
+    Row {
+        ttl: due.period(),
+        ..Row::released(grant, claimant, now)
     }
 }
 
@@ -107,6 +115,7 @@ pub(super) fn note<'a>(
 
 /// Removes the schedule. Returns whether there was one.
 pub fn retire(rows: &mut Rows) -> bool {
+    rows.remove(&JOURNAL_SLOT);
     rows.remove(&SCHEDULE_SLOT).is_some()
 }
 

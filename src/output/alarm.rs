@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::diagnosis::Diagnosis;
+use super::diagnosis::{Diagnosis, Trouble};
 use super::sentences::frequency;
 use super::status::Overview;
 use super::text::{local, rough};
@@ -82,6 +82,8 @@ impl Verdict {
                     let text = format!("\"{key}\" has not succeeded for {ago}, due {every}");
                     (Level::Critical, text)
                 }
+                Some(book) if book.mismatch().is_some() => (Level::Warning, format!("\"{key}\"")),
+                _ if diagnosis.kind == Trouble::Missed => (Level::Ok, format!("\"{key}\"")),
                 _ => (Level::Ok, format!("no alarm yet for \"{key}\"")),
             };
             self.add(level, text, Some(diagnosis));

@@ -9,13 +9,17 @@ use std::time::Duration;
 
 pub(crate) use self::past::{Past, RUNS, Success};
 pub(crate) use self::typed::{on_key, run_line};
-use super::sentences::{at_host, note, obstacle, successor};
+use super::mismatch;
+use super::sentences::{at_host, missed_times, note, obstacle, successor};
 use super::text::{moment_in_zone, plain, rough};
 use crate::lock::logbook::is_usual;
-use crate::lock::{Claimant, Ending, Holder, Key, Kind, Logbook, State, Waiter, millis};
+use crate::lock::{
+    Claimant, Ending, Holder, Key, Kind, Logbook, Mismatch, Missed, State, Waiter, millis,
+};
 use crate::system::signals;
 
-/// How long the failures of a job without a schedule count. Such a job may no longer be wanted.
+/// How long past trouble is listed: missed due times, and the failures of a job without a
+/// schedule, which may no longer be wanted.
 const REMEMBERED: Duration = Duration::from_secs(7 * 86_400);
 
 /// The kinds of trouble, the most urgent first.
@@ -25,6 +29,8 @@ pub(crate) enum Trouble {
     Stuck,
     /// A lease has ended without a release.
     HostDied,
+    /// The starts do not fit `--every`, or hosts disagree about the job or the time.
+    Mismatch,
     /// A job is overdue, and no host has asked for its key.
     NotTried,
     /// The last runs have failed.
@@ -33,16 +39,20 @@ pub(crate) enum Trouble {
     Blocked,
     /// A run or a renewal is late, which may resolve itself.
     Late,
+    /// A job has recovered, but some due times had no success.
+    Missed,
 }
 
 impl Trouble {
-    pub(crate) const ALL: [Self; 6] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::Stuck,
         Self::HostDied,
+        Self::Mismatch,
         Self::NotTried,
         Self::Failing,
         Self::Blocked,
         Self::Late,
+        Self::Missed,
     ];
 }
 
@@ -55,6 +65,8 @@ impl fmt::Display for Trouble {
             Self::Failing => "FAILING",
             Self::Blocked => "BLOCKED",
             Self::Late => "LATE",
+            Self::Mismatch => "MISMATCH",
+            Self::Missed => "MISSED",
         })
     }
 }
@@ -135,9 +147,12 @@ pub(crate) fn diagnose(facts: Facts<'_>) -> Option<Diagnosis> {
         .or_else(|| facts.stuck())
         .or_else(|| facts.blocked())
         .or_else(|| facts.expired())
+        .or_else(|| facts.mismatch())
         .or_else(|| facts.not_tried())
         .or_else(|| facts.failing())
         .or_else(|| facts.late())
+        .or_else(|| facts.missed())
+        .or_else(|| facts.incident())
 }
 
 impl Facts<'_> {
@@ -289,10 +304,27 @@ impl Facts<'_> {
         Some(self.needs_a_run(Trouble::HostDied, &headline, Some(&row.claimant)))
     }
 
+    fn mismatch(&self) -> Option<Diagnosis> {
+        let book = self.book.filter(|book| book.failed_at().is_none())?;
+        Some(self.describe(&book.mismatch()?))
+    }
+
+    fn incident(&self) -> Option<Diagnosis> {
+        Some(self.describe(&self.book?.incident()?))
+    }
+
+    fn describe(&self, found: &Mismatch) -> Diagnosis {
+        let (headline, step) = mismatch::describe(found, self.now);
+        Diagnosis::new(Trouble::Mismatch, &headline, &step)
+    }
+
     fn not_tried(&self) -> Option<Diagnosis> {
         let book = self.book.filter(|book| book.is_overdue())?;
         let refused = self.past.refused_at.filter(|at| *at > book.since());
-        let asked = book.failed_at().max(self.recorded_failure()).max(refused);
+        let started = book.last_start().map(|(_, at)| at);
+        let started = started.filter(|at| *at > book.since() || book.schedule.host.is_none());
+        let failed = book.failed_at().max(self.recorded_failure());
+        let asked = failed.max(refused).max(started);
         let is_asking = self.obstacle().is_some() || !self.waiters.is_empty();
         if is_asking || asked.is_some_and(|at| !book.was_due_after(at)) {
             return None;
@@ -304,9 +336,16 @@ impl Facts<'_> {
             Some(host) => format!("check that cron is running on {host}, which ran it last"),
             None => "check that cron is running on its hosts".to_owned(),
         };
-        let headline = format!("no host has tried since {since}");
+        // A start that does not reach the store leaves no trace.
+        let headline = format!("no host has tried since {since}, or none has reached the store");
+        let retire = on_key("retire", self.key);
+        let mut other_causes = format!("if it was moved, renamed or removed: {retire}");
+        if book.was_started_late() {
+            other_causes.insert_str(0, "if it always starts late, add --grace; ");
+        }
+        let diagnosis = Diagnosis::new(Trouble::NotTried, &headline, &step);
         let command = who.and_then(|who| self.rerun(who));
-        Some(Diagnosis::new(Trouble::NotTried, &headline, &step).followed_by(command))
+        Some(diagnosis.with_effect(&other_causes).followed_by(command))
     }
 
     fn failing(&self) -> Option<Diagnosis> {
@@ -354,13 +393,31 @@ impl Facts<'_> {
     }
 
     fn late(&self) -> Option<Diagnosis> {
-        let late = rough(self.book?.late()?);
-        let headline = match (self.obstacle(), self.past.refused_at) {
-            (Some(row), _) => format!("overdue for {late}, {}", obstacle(row)),
-            (None, Some(at)) => format!("overdue for {late}, the key was busy at {}", self.at(at)),
-            (None, None) => format!("overdue for {late}"),
+        let (book, late) = (self.book?, rough(self.book?.late()?));
+        let cause = match (self.obstacle(), self.past.refused_at, book.last_start()) {
+            (Some(row), ..) => format!(", {}", obstacle(row)),
+            (None, Some(at), _) => format!(", the key was busy at {}", self.at(at)),
+            (None, None, Some((host, at))) if at >= book.due_at() => {
+                format!(", {host} started it at {} without a result", self.at(at))
+            }
+            _ => String::new(),
         };
+        let headline = format!("overdue for {late}{cause}");
         Some(self.needs_a_run(Trouble::Late, &headline, self.last_runner()))
+    }
+
+    fn missed(&self) -> Option<Diagnosis> {
+        let book = self.book?;
+        let is_recent = |missed: &Missed| {
+            millis(book.now.saturating_sub(missed.last)) <= REMEMBERED.max(book.schedule.every * 2)
+        };
+        let missed = book.missed().filter(is_recent)?;
+        let headline = format!(
+            "it runs again, but had no success {}",
+            missed_times(missed, self.now)
+        );
+        let step = "check whether that work has to be made up for";
+        Some(Diagnosis::new(Trouble::Missed, &headline, step))
     }
 }
 

@@ -8,6 +8,7 @@ mod console;
 pub(crate) mod diagnosis;
 pub(crate) mod history;
 pub(crate) mod metrics;
+mod mismatch;
 mod records;
 mod screen;
 pub(crate) mod sentences;
@@ -22,7 +23,10 @@ pub(crate) use console::{
 };
 pub(crate) use diagnosis::{Diagnosis, Trouble};
 pub(crate) use history::history_table;
-pub(crate) use records::{AcquiredReport, HistoryRow, RunReport, SkipsRow, StatusRow};
+pub(crate) use mismatch::dropped;
+pub(crate) use records::{
+    AcquiredReport, Details, DueTimes, HistoryRow, RunReport, SkipsRow, StatusRow,
+};
 pub(crate) use screen::Screen;
 pub(crate) use sentences::{excused, held_by, identify, not_run, not_run_yet, waiting, why_ended};
 pub(crate) use status::Overview;

@@ -6,9 +6,10 @@ use serde::Serialize;
 
 use super::text::rfc3339;
 use crate::lock::{
-    Cause, Claimant, Ending, Entry, Grant, Holder, Key, Kind, Owner, Skips, State, Token, Waiter,
-    to_millis,
+    Cause, Claimant, Due, Ending, Entry, Grant, Holder, Key, Kind, Owner, Skips, State, Token,
+    Waiter, to_millis,
 };
+use crate::store::RunContext;
 
 /// The fields that current and past leases share.
 #[derive(Debug, Serialize)]
@@ -91,6 +92,13 @@ impl<'a> StatusRow<'a> {
     }
 }
 
+/// What the history has about some grants, apart from their entries.
+#[derive(Debug, Default)]
+pub(crate) struct Details {
+    pub outputs: HashMap<Grant, String>,
+    pub contexts: HashMap<Grant, RunContext>,
+}
+
 /// A row of `history --json`.
 #[derive(Debug, Serialize)]
 pub(crate) struct HistoryRow<'a> {
@@ -108,10 +116,11 @@ pub(crate) struct HistoryRow<'a> {
     held_ms: u64,
     renewals: u64,
     output: Option<&'a str>,
+    due: Option<&'a str>,
 }
 
 impl<'a> HistoryRow<'a> {
-    pub(crate) fn new(entry: &'a Entry, outputs: &'a HashMap<Grant, String>) -> Self {
+    pub(crate) fn new(entry: &'a Entry, details: &'a Details) -> Self {
         Self {
             key: &entry.grant.key,
             slot: entry.grant.slot,
@@ -125,7 +134,11 @@ impl<'a> HistoryRow<'a> {
             waited_ms: entry.waited.map(to_millis),
             held_ms: to_millis(entry.held),
             renewals: entry.renewals,
-            output: outputs.get(&entry.grant).map(String::as_str),
+            output: details.outputs.get(&entry.grant).map(String::as_str),
+            due: details
+                .contexts
+                .get(&entry.grant)
+                .and_then(|it| it.due.as_deref()),
         }
     }
 }
@@ -186,4 +199,35 @@ pub(crate) struct RunReport<'a> {
     pub reason: Option<String>,
     /// The first holder, if the key was busy.
     pub holder: Option<StatusRow<'a>>,
+    #[serde(flatten)]
+    pub due: DueTimes,
+}
+
+/// The due time of a scheduled run, and that of the last success before it: RFC 3339 with the
+/// schedule's offset.
+#[derive(Clone, Debug, Default, Serialize)]
+pub(crate) struct DueTimes {
+    pub due: Option<String>,
+    last_due: Option<String>,
+}
+
+impl DueTimes {
+    pub(crate) fn of(due: Option<&Due>) -> Self {
+        Self {
+            due: due.and_then(|due| due.format(due.at)),
+            last_due: due.and_then(|due| due.format(due.last_due?)),
+        }
+    }
+
+    /// Returns them for a job or a hook. One that is unknown is empty, so that none is inherited
+    /// from an enclosing job.
+    pub(crate) fn variables(&self) -> Vec<(&'static str, String)> {
+        let Some(due) = self.due.clone() else {
+            return Vec::new();
+        };
+        vec![
+            ("DBLOCK_DUE", due),
+            ("DBLOCK_LAST_DUE", self.last_due.clone().unwrap_or_default()),
+        ]
+    }
 }

@@ -6,7 +6,7 @@ use super::text::{after, moment_in_zone, now, plain, rough};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
 use crate::lock::{
-    Claimant, Due, Every, Excuse, Holder, Key, Kind, Logbook, State, Waiter, Who, foremost,
+    Claimant, Due, Every, Excuse, Holder, Key, Kind, Logbook, Missed, State, Waiter, Who, foremost,
     to_millis,
 };
 use crate::store::{Place, StoreError};
@@ -164,6 +164,15 @@ pub(crate) fn note(who: &Claimant) -> String {
 /// Returns the time of day at which a row's state ends.
 pub(super) fn end_of(row: &Holder, now: i64) -> String {
     moment_in_zone(now.saturating_add_unsigned(to_millis(row.remaining)), now)
+}
+
+/// Returns `at TIME`, or `at 3 due times from TIME to TIME`.
+pub(super) fn missed_times(missed: Missed, now: i64) -> String {
+    let [first, last] = [missed.first, missed.last].map(|at| moment_in_zone(at, now));
+    match missed.count {
+        1 => format!("at {first}"),
+        count => format!("at {count} due times from {first} to {last}"),
+    }
 }
 
 /// Returns how often a job is due: `every 1d`, or `every '0 2 * * *'`.

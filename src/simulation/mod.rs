@@ -11,6 +11,7 @@
 //! | `process.rs` | a dblock process, its guard and its job |
 //! | `network.rs` | store calls and network faults |
 //! | `dice.rs` | the source of all decisions |
+//! | `fleet/` | a second simulation: weeks of a scheduled job, judged by what was intended |
 
 #![expect(
     clippy::print_stdout,
@@ -18,6 +19,7 @@
 )]
 
 mod dice;
+mod fleet;
 mod network;
 mod process;
 mod promises;

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use super::world::{Happening, MILLI, World};
 use crate::job::supervisor::Event;
+use crate::lock::Stage;
 use crate::store::memory::MemoryStore;
-use crate::store::{Call, Reply, StoreError};
+use crate::store::{Call, Reply, StoreError, Task};
 use crate::system::clock::Tick;
 
 #[derive(Clone, Copy, Debug)]
@@ -78,16 +79,25 @@ impl World {
         }
     }
 
-    pub(super) fn serve(&mut self, id: usize, call: Call, back: Option<(Tick, Duration)>) {
+    pub(super) fn serve(&mut self, id: usize, call: Task, back: Option<(Tick, Duration)>) {
         let reply = call.clone().make(&mut MemoryStore(&mut self.memory));
-        self.check_reply(id, &call, &reply);
+        match &call {
+            Task::Call(call) => self.check_reply(id, call, &reply),
+            Task::KeepContext(..) => {}
+            Task::CheckIn(start) => {
+                self.runs[id].truth.announced |= matches!(start.stage, Stage::Granted(_));
+            }
+        }
         if let Some((sent, delay)) = back {
             self.after(delay, id, Happening::Wake(Event::Answer(sent, reply)));
         }
     }
 }
 
-fn failure(call: &Call, error: StoreError) -> Reply {
+pub(super) fn failure(task: &Task, error: StoreError) -> Reply {
+    let Task::Call(call) = task else {
+        return Reply::Logbook(Err(error));
+    };
     match call {
         Call::Acquire(_) => Reply::Acquired(Err(error)),
         Call::Look(_) => Reply::Looked(Err(error)),

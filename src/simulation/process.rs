@@ -11,7 +11,7 @@ use crate::exit::Exit;
 use crate::job::supervisor::{Action, Event, Leftovers, Note, Supervisor};
 use crate::lease::acquire::{AcquireEvent, Acquisition, Chance, Step, Wanted};
 use crate::lock::{End, Ending, Entry, Grant, Kind};
-use crate::store::Call;
+use crate::store::{Call, Task};
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
 use crate::system::signals::Sig;
@@ -83,12 +83,12 @@ impl Run {
     fn release(&mut self, end: End, now: Duration) {
         let former = take(&mut self.granted.as_mut().expect("a grant").former);
         if !former.is_empty() {
-            self.calls.push_back(Call::Forget(key(), former));
+            self.calls.push_back(Call::Forget(key(), former).into());
         }
         let grant = self.grant().clone();
         let (Some(due), Some(Machine::Supervising(machine))) = (&self.wanted.due, &self.machine)
         else {
-            return self.calls.push_back(Call::Release(grant, end, None));
+            return self.calls.push_back(Call::Release(grant, end, None).into());
         };
         let outcome = machine.outcome().expect("the job is over");
         let claimant = self.wanted.claimant.clone();
@@ -102,7 +102,7 @@ impl Run {
             ..Entry::new(grant, Kind::Run, claimant, ending)
         };
         let call = Call::Conclude(Box::new(due.clone()), end, Box::new(entry));
-        self.calls.push_back(call);
+        self.calls.push_back(call.into());
     }
 }
 
@@ -196,11 +196,16 @@ impl World {
     fn follow(&mut self, id: usize, step: Step) {
         let run = &mut self.runs[id];
         match step {
-            Step::Ask(call) => run.calls.push_back(call),
+            Step::Ask(call) => run.calls.push_back(call.into()),
+            Step::CheckIn(start) => run.calls.push_back(Task::CheckIn(start)),
             Step::Cancel | Step::Wait => {}
             Step::Granted(mut granted) => {
                 if let Some(waiter) = granted.waiter.take() {
-                    run.calls.push_back(Call::Forget(key(), vec![waiter]));
+                    run.calls
+                        .push_back(Call::Forget(key(), vec![waiter]).into());
+                }
+                if let Some(Machine::Acquiring(machine)) = &run.machine {
+                    run.wanted.due = machine.due().cloned();
                 }
                 let now = run.clock(self.now);
                 let (machine, actions) = Supervisor::begin(self.options.plan, granted.sent, now);
@@ -230,7 +235,7 @@ impl World {
             }
             Action::Renew => {
                 let call = Call::Renew(run.grant().clone(), run.wanted.ttl);
-                run.calls.push_back(call);
+                run.calls.push_back(call.into());
             }
             Action::Release(end) => run.release(end, self.now),
             Action::Terminate(_) | Action::Forward(_) => {

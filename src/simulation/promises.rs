@@ -116,10 +116,13 @@ impl World {
                 "a job that is said to be done has succeeded",
                 serving().any(|other| other.job.is_some_and(|job| job.ended == Some(SUCCESS))),
             ),
-            Refusal::Excused(Excuse::OutOfTries(count), _) => (
-                "each failure counts once",
-                serving().count() >= usize::from(*count),
-            ),
+            Refusal::Excused(Excuse::OutOfTries(count), _) => {
+                // The store cannot tell whether a host died before or after its job started.
+                let is_unproven = |other: &&Run| other.truth.announced && other.job.is_none();
+                let unproven = self.runs.iter().filter(is_unproven);
+                let failures = serving().chain(unproven).count();
+                ("each failure counts once", failures >= usize::from(*count))
+            }
             Refusal::Excused(Excuse::Running, _) if self.options.is_ordinary => (
                 "nobody leaves the job to a dead host",
                 serving().any(|other| other.machine.is_some() || other.truth.released),

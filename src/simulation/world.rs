@@ -9,7 +9,7 @@ use crate::job::supervisor::{Event, RunPlan};
 use crate::lease::acquire::Patience;
 use crate::lock::{Claimant, End, Key, Now, Revocation, Terms, Ttl, to_millis};
 use crate::store::memory::{Memory, MemoryStore};
-use crate::store::{Call, Store};
+use crate::store::{Store, Task};
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
 
@@ -45,7 +45,7 @@ pub(super) enum Happening {
     Resume,
     Crash,
     /// A call reaches the store. If it gets a response: its send time and the return latency.
-    Arrival(Box<Call>, Option<(Tick, Duration)>),
+    Arrival(Box<Task>, Option<(Tick, Duration)>),
     /// The job's first process ends.
     JobEnds(Ended),
     /// All its processes end.

@@ -3,9 +3,12 @@
 use std::time::Duration;
 
 use super::{
-    Acquired, Connected, End, Released, Renewed, Result, Revive, Store, StoreError, Waited,
+    Acquired, Connected, End, Released, Renewed, Result, Revive, RunContext, Store, StoreError,
+    Waited,
 };
-use crate::lock::{Due, Entry, Grant, Holder, Key, Logbook, Owner, Request, Skip, Ttl, Waiter};
+use crate::lock::{
+    CheckIn, Due, Entry, Grant, Holder, Key, Logbook, Owner, Request, Skip, Ttl, Waiter,
+};
 use crate::system::clock::Tick;
 
 /// A call to the store.
@@ -64,6 +67,37 @@ impl Call {
                     .logbooks(Some(&key))
                     .map(|mut found| found.pop().map(Box::new)),
             ),
+        }
+    }
+}
+
+/// Work for a store: a [`Call`], which is public and cannot grow, or a later addition.
+#[derive(Clone, Debug, Hash)]
+pub(crate) enum Task {
+    Call(Call),
+    /// Its answer is a [`Reply::Logbook`].
+    CheckIn(Box<CheckIn>),
+    /// Adds to the history entry of a run that has ended. A failure is not reported.
+    KeepContext(Grant, RunContext),
+}
+
+impl From<Call> for Task {
+    fn from(call: Call) -> Self {
+        Self::Call(call)
+    }
+}
+
+impl Task {
+    pub(crate) fn make(self, store: &mut dyn Store) -> Reply {
+        match self {
+            Self::Call(call) => call.make(store),
+            Self::CheckIn(start) => {
+                Reply::Logbook(store.check_in(&start).map(|book| Some(Box::new(book))))
+            }
+            Self::KeepContext(grant, context) => {
+                store.keep_context(&grant, &context).ok();
+                Reply::Recorded(Ok(()))
+            }
         }
     }
 }

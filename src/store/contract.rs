@@ -7,10 +7,10 @@ use std::time::Duration;
 use super::answers::{Connected, Initialized, Page, Swept, Turn, Waited};
 use super::error::{Result, StoreError};
 use super::finding::Finding;
-use super::history::{HistoryPage, Recent, Span};
+use super::history::{HistoryPage, Recent, RunContext, Span};
 use crate::lock::{
-    Acquired, Claimant, Due, End, Entry, Grant, Holder, Key, Logbook, Owner, Query, Released,
-    Renewed, Request, Revive, Revocation, Schedule, Skip, Skips, Ttl, Waiter,
+    Acquired, CheckIn, Claimant, Due, End, Entry, Grant, Holder, Key, Logbook, Owner, Query,
+    Released, Renewed, Request, Revive, Revocation, Schedule, Skip, Skips, Ttl, Waiter,
 };
 
 /// A database that holds locks.
@@ -110,6 +110,12 @@ pub trait Store: Debug + Send {
         Ok(Vec::new())
     }
 
+    /// Records the start of a scheduled job in the logbook of its key, and returns that.
+    #[doc(hidden)]
+    fn check_in(&mut self, _start: &CheckIn) -> Result<Logbook> {
+        Err(StoreError::not_offered("schedules"))
+    }
+
     /// Notes the end of a scheduled run in the logbook of its key, before the release.
     fn note_run(&mut self, _entry: &Entry, _due: &Due) -> Result<()> {
         Ok(())
@@ -160,6 +166,18 @@ pub trait Store: Debug + Send {
 
     /// Returns the lines that were kept for these grants.
     fn outputs(&mut self, _grants: &[Grant]) -> Result<HashMap<Grant, String>> {
+        Ok(HashMap::new())
+    }
+
+    /// Adds its context to the entry of a run.
+    #[doc(hidden)]
+    fn keep_context(&mut self, _grant: &Grant, _context: &RunContext) -> Result<()> {
+        Ok(())
+    }
+
+    /// Returns the contexts that were kept for these grants.
+    #[doc(hidden)]
+    fn contexts(&mut self, _grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
         Ok(HashMap::new())
     }
 

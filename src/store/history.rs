@@ -80,3 +80,12 @@ pub struct Recent {
     /// The last successes, which may be older.
     pub successes: Vec<Entry>,
 }
+
+/// What the history has about a run beside its entry, where the tables have columns for it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct RunContext {
+    /// The due time of a scheduled run, as in RFC 3339.
+    pub(crate) due: Option<String>,
+    /// The working directory, which a command to repeat the run needs.
+    pub(crate) directory: Option<String>,
+}

@@ -11,8 +11,8 @@ use super::{
 };
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
-    Claimant, Due, Entry, Grant, Holder, Key, Logbook, Now, Owner, Request, Revocation, Row, Token,
-    Ttl, Waiter, logbook, millis, schedule,
+    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Logbook, Now, Owner, Request, Revocation,
+    Row, Token, Ttl, Waiter, logbook, millis, schedule,
 };
 
 /// The whole state of the store.
@@ -84,7 +84,7 @@ impl<A: Access> Store for MemoryStore<A> {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let release = |rows: &mut Rows, now| schedule::release(rows, grant, end, entry, now);
+        let release = |rows: &mut Rows, now| logbook::release(rows, grant, end, entry, now);
         self.0.lock().apply(&grant.key, release)
     }
 
@@ -135,7 +135,15 @@ impl<A: Access> Store for MemoryStore<A> {
     }
 
     fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
-        Ok(self.0.lock().read(key, Logbook::of))
+        Ok(Logbook::all(
+            self.0.lock().read(key, |row, now| Some((row, now))),
+        ))
+    }
+
+    fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
+        self.0
+            .lock()
+            .apply(&start.key, |rows, now| start.apply(rows, now))
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {

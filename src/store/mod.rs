@@ -76,7 +76,10 @@ pub use history::{HistoryPage, Recent, Span};
 pub use offers::{Feature, Need, Offers};
 
 use {answers::SWEEP, error::Result, fields::UrlFields, history::Retention};
-pub(crate) use {fields::Extra, finding::GROWTH, finding::ORIGIN, passwords::Passwords};
+pub(crate) use {
+    call::Task, fields::Extra, finding::GROWTH, finding::ORIGIN, history::RunContext,
+    passwords::Passwords,
+};
 
 /// The statements that create the tables in MySQL.
 #[deprecated(since = "0.2.0", note = "use `Endpoint::schema`")]

@@ -100,7 +100,11 @@ mod beside_71a80f3 {
             redis_quorum: RedisQuorum,
             zookeeper: ZooKeeper
         ],
-        [fleet::a_scheduled_job_runs_once, stored::schedules_stay]
+        [
+            fleet::a_scheduled_job_runs_once,
+            fleet::a_cron_line_runs_once_whoever_fails_first,
+            stored::schedules_stay
+        ]
     );
     decade!("71a80f3", [sqlite: Sqlite, mariadb: MariaDb, postgres: Postgres]);
 }

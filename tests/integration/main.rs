@@ -100,6 +100,7 @@ mod commands {
     mod history;
     mod hooks;
     mod lease;
+    mod mismatches;
     mod nights;
     mod retention;
     mod retire;

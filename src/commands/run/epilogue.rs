@@ -14,8 +14,8 @@ use crate::commands::refusal::{RefusalKind, Refused};
 use crate::exit::Exit;
 use crate::job::child::Helper;
 use crate::lease::events::{Events, Incoming};
-use crate::lock::{Key, to_millis};
-use crate::output::{self, Console, RunReport, StatusRow};
+use crate::lock::{Due, Key, to_millis};
+use crate::output::{self, Console, DueTimes, RunReport, StatusRow};
 use crate::system::clock;
 use crate::system::files::expand_home;
 use crate::system::processes::Ended;
@@ -47,6 +47,7 @@ impl Epilogue {
     pub(super) fn refuse(
         &self,
         refused: Refused,
+        due: Option<&Due>,
         waited: Duration,
         console: Console,
         events: Option<&mut Events>,
@@ -54,7 +55,7 @@ impl Epilogue {
         let exit = refused.print(console);
         let (outcome, hook) = match refused.kind {
             RefusalKind::Busy | RefusalKind::Overrun => ("busy", Some(Hook::Busy)),
-            RefusalKind::Served => ("served", None),
+            RefusalKind::Served | RefusalKind::Dropped => ("served", None),
             RefusalKind::OutOfTries => ("out-of-tries", None),
             RefusalKind::Interrupted => ("interrupted", None),
             RefusalKind::Error => ("error", Some(Hook::Failure)),
@@ -74,11 +75,13 @@ impl Epilogue {
             held_ms: None,
             renewals: 0,
             reason: refused.reason,
+            due: DueTimes::of(due),
             holder: holder.map(|row| StatusRow::new(row, &[])),
         };
         self.write_report(&report, console);
         let Some(hook) = hook else { return exit };
         let mut variables = vec![("DBLOCK_WAITED_MS", report.waited_ms.to_string())];
+        variables.extend(report.due.variables());
         if let Some(row) = holder {
             let who = &row.claimant;
             variables.extend([

@@ -7,7 +7,7 @@ use super::epilogue::{Epilogue, Hook};
 use crate::lease::acquire::Refusal;
 use crate::lease::events::Events;
 use crate::lock::{Due, to_millis};
-use crate::output::{self, Console};
+use crate::output::{self, Console, DueTimes};
 use crate::store::StoreError;
 use crate::system::clock::{self, Tick};
 use crate::system::signals::Sig;
@@ -51,7 +51,8 @@ impl<'a> OutageAlarm<'a> {
             .filter(|_| length >= TOLERATED && !self.is_raised)?;
         self.is_raised = true;
         let waited = to_millis(clock::now() - self.started);
-        let variables = vec![("DBLOCK_WAITED_MS", waited.to_string())];
+        let mut variables = vec![("DBLOCK_WAITED_MS", waited.to_string())];
+        variables.extend(DueTimes::of(Some(due)).variables());
         let reason = output::not_run_yet(&self.epilogue.key, due, error);
         self.epilogue.run_hook(
             Hook::Failure,

@@ -12,6 +12,7 @@ use super::epilogue::Hook;
 use super::setup::Setup;
 use super::spec::RunSpec;
 use super::verdict::Verdict;
+use crate::config;
 use crate::exit::Exit;
 use crate::job::guard::Report;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
@@ -21,8 +22,8 @@ use crate::job::supervisor::{Action, Event, Naming, Note, Supervisor};
 use crate::lease::acquire::Granted;
 use crate::lease::events::Incoming;
 use crate::lock::{End, Entry, Grant, Kind, Owner, fit, to_millis};
-use crate::output::{self, RunReport};
-use crate::store::{Call, Endpoint, Released, Reply};
+use crate::output::{self, DueTimes, RunReport};
+use crate::store::{Call, Endpoint, Released, Reply, RunContext, Task};
 use crate::system::clock::{self, Tick};
 use crate::system::processes::Ended;
 use crate::system::signals::{self, Sig};
@@ -91,10 +92,18 @@ impl<'a> Runner<'a> {
         let acquired_at = epilogue.report.as_ref().map(|_| output::time_of_day());
         let (outcome, ended) = self.supervise()?;
         let (grant, held_ms) = (&self.record.grant, to_millis(self.held()));
+        let due = DueTimes::of(self.setup.due.as_ref());
 
         let (events, mut delivery) = (&mut self.setup.events, self.delivery);
         delivery.begin(ended.succeeded, events);
         let verdict = ended.with_loss(delivery.loss());
+        if self.setup.due.is_some() || !verdict.succeeded {
+            let context = RunContext {
+                due: due.due.clone(),
+                directory: config::directory(),
+            };
+            events.ask(Task::KeepContext(grant.clone(), context));
+        }
         if self.spec.keep_output && !verdict.succeeded {
             delivery.keep(grant, console, events);
         }
@@ -121,6 +130,7 @@ impl<'a> Runner<'a> {
             renewals: self.renewals,
             reason: verdict.reason.clone(),
             holder: None,
+            due: due.clone(),
         };
         let mut written = report(&verdict);
         epilogue.write_report(&written, console);
@@ -133,6 +143,7 @@ impl<'a> Runner<'a> {
             let hook = if is_lost { Hook::Lost } else { Hook::Failure };
             let mut variables = grant_variables(grant);
             variables.push(("DBLOCK_RAN_MS", held_ms.to_string()));
+            variables.extend(due.variables());
             epilogue.run_hook(
                 hook,
                 (written.outcome, written.reason.as_deref()),
@@ -335,6 +346,10 @@ impl<'a> Runner<'a> {
         });
         let mut variables = job_variables(&self.record, place);
         variables.push(("DBLOCK_HELD".to_owned(), nesting::encode(&held)));
+        let due = DueTimes::of(self.setup.due.as_ref())
+            .variables()
+            .into_iter();
+        variables.extend(due.map(|(name, value)| (name.to_owned(), value)));
         self.setup.guard.start(variables, deadline)
     }
 

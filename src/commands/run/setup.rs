@@ -41,11 +41,12 @@ impl Setup {
         // First, so that the store connects while the guard starts and the rest is set up.
         let call_limit = spec.plan.lease.line.call_limit();
         let events = spec.claim.open_store(settings, call_limit)?;
-        let due = spec.due();
+        let claimant = config::claimant(&spec.command, spec.claim.note.clone());
+        let due = spec.due(&claimant, settings);
         console.mailed = due.as_ref().is_some_and(|due| !due.attended);
         let mut setup = Self {
             console,
-            claimant: config::claimant(&spec.command, spec.claim.note.clone()),
+            claimant,
             due,
             outers,
             lease_file: lease_file()?,

@@ -1,18 +1,19 @@
 //! The arguments of `dblock run` as plain values. Nothing after this reads the command line.
 
 use std::ffi::OsString;
+use std::time::Duration;
 
 use nix::unistd::getpgrp;
 
 use super::epilogue::Epilogue;
-use crate::cli::{LeftoversArg, RunArgs};
+use crate::cli::{LeftoversArg, RunArgs, RunExtras, Trigger};
 use crate::commands::claim::Claim;
 use crate::job::child::JobSpec;
 use crate::job::outcome::Accepted;
 use crate::job::supervisor::{Leftovers, RunPlan};
 use crate::lease::Timeline;
 use crate::lease::hold::LeasePlan;
-use crate::lock::{Due, Every, Kind};
+use crate::lock::{Claimant, Due, Every, Job, Kind};
 use crate::system::signals::Inherited;
 use crate::system::terminal;
 use crate::{config, output};
@@ -29,10 +30,17 @@ pub(super) struct RunSpec {
     pub need_own_lease: Vec<&'static str>,
     every: Option<Every>,
     tries: Option<u16>,
+    grace: Option<Duration>,
+    trigger: Option<Trigger>,
 }
 
 impl RunSpec {
-    pub(super) fn new(args: &RunArgs, line: Timeline, settings: Option<&config::Settings>) -> Self {
+    pub(super) fn new(
+        args: &RunArgs,
+        extras: &RunExtras,
+        line: Timeline,
+        settings: Option<&config::Settings>,
+    ) -> Self {
         let need_own_lease = [
             args.timeout.map(|_| "--timeout"),
             args.kill_after.map(|_| "--kill-after"),
@@ -74,20 +82,21 @@ impl RunSpec {
             need_own_lease: need_own_lease.into_iter().flatten().collect(),
             every: args.every.clone(),
             tries: args.tries,
+            grace: extras.grace,
+            trigger: extras.trigger,
         }
     }
 
     /// Returns the due time that this start belongs to, if the job is a scheduled one.
-    pub(super) fn due(&self) -> Option<Due> {
-        let (every, now) = (self.every.clone()?, output::now());
-        let every = match every {
-            Every::Calendar(line) => Every::Calendar(line.or_in(&config::cron_zones(), now)),
-            interval => interval,
+    pub(super) fn due(&self, who: &Claimant, settings: &config::Settings) -> Option<Due> {
+        let mut due = Due::new(self.every.clone()?, output::now());
+        (due.tries, due.grace) = (self.tries, self.grace);
+        due.attended = match self.trigger {
+            Some(trigger) => trigger == Trigger::Manual,
+            None => output::is_attended(),
         };
-        let mut due = Due::new(every, now);
-        due.attended = output::is_attended();
-        due.tries = self.tries;
-        Some(due)
+        due.job = Job::new(who, settings.schema.as_deref());
+        Some(due.in_one_of(&config::cron_zones()))
     }
 
     pub(super) fn job(&self, inherited: Inherited) -> JobSpec {

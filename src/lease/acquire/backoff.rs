@@ -16,6 +16,8 @@ const PAUSE_FIRST_FOR_SLOTS: (Duration, Duration) =
 const PAUSE_PER_PLACE: Duration = PAUSE_FIRST.1;
 /// The bounds of that interval. The first waiter polls more often if it has a connection.
 const PAUSE_FAR: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(20));
+/// The bounds of the pause of a scheduled job that others stand by for as well.
+const PAUSE_STANDBY: (Duration, Duration) = (Duration::from_secs(4), Duration::from_secs(30));
 /// The initial and maximum delay after a transient error, and the maximum for a waiting caller.
 const RETRY: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(640));
 const RETRY_WAITING: Duration = Duration::from_millis(3200);
@@ -47,6 +49,13 @@ pub(super) fn while_busy(waited: Waited, slots: u16, polls: u32) -> Duration {
             whole.clamp(PAUSE_FAR.0, PAUSE_FAR.1)
         }
     }
+}
+
+/// Returns the pause of a scheduled job that stands by outside the queue, after it has `waited`.
+/// `left` is how much longer the run usually takes.
+pub(super) fn standing_by(waited: Duration, left: Duration) -> Duration {
+    // Jitter may halve it.
+    (waited.max(left) * 2).clamp(PAUSE_STANDBY.0, PAUSE_STANDBY.1)
 }
 
 /// Returns the pause after `times` consecutive failures.

@@ -1,7 +1,10 @@
 //! An hourly job. Times are minutes since 1970.
 
 use super::*;
-use crate::lock::{Claimant, Grant, Key, Owner, Token};
+use crate::lock::due::HOUR;
+use crate::lock::{
+    Claimant, Ending, Entry, Excuse, Grant, Holder, Key, Kind, Owner, State, Token, schedule,
+};
 
 fn now(minute: u32) -> Now {
     let day = i64::from(minute) * 60_000;
@@ -45,7 +48,12 @@ fn ended(run: &Holder, status: u8) -> Entry {
 }
 
 fn book(rows: &Rows, minute: u32) -> Logbook {
-    Logbook::of(rows[&SCHEDULE_SLOT].clone(), now(minute)).expect("a logbook")
+    Logbook::of(rows, now(minute)).expect("a logbook")
+}
+
+fn empty() -> Logbook {
+    let row = schedule::first_row(&Key::from_store("k".into()), &due(0), now(0));
+    Logbook::read(&row, Journal::default(), now(0))
 }
 
 #[test]
@@ -62,10 +70,7 @@ fn a_long_run_is_no_trouble_while_its_length_is_usual() {
         assert!(book.is_overdue(), "without the run");
         book.running = Some(running.held);
         assert_eq!(book.is_overdue(), excuse.is_none());
-        assert_eq!(
-            due(minute).excuse(Some(&book), &[running], 30 * MINUTE),
-            excuse
-        );
+        assert_eq!(book.excuse(&due(minute), &[running], 30 * MINUTE), excuse);
     }
 }
 
@@ -73,7 +78,7 @@ fn a_long_run_is_no_trouble_while_its_length_is_usual() {
 fn a_silent_holder_is_no_excuse() {
     let mut dying = run(1, 30);
     dying.remaining = MINUTE / 10;
-    assert_eq!(due(60).excuse(None, &[dying], 30 * MINUTE), None);
+    assert_eq!(empty().excuse(&due(60), &[dying], 30 * MINUTE), None);
 }
 
 #[test]
@@ -97,7 +102,7 @@ fn a_clock_that_is_ahead_raises_no_alarm_and_a_broken_one_cancels_no_run() {
     assert!(!book(&rows, 119).is_overdue());
     note_run(&mut rows, &ended(&run(2, 1), 0), &due(600_000), now(119));
     assert_eq!(
-        due(120).excuse(Some(&book(&rows, 120)), &[], Duration::ZERO),
+        book(&rows, 120).excuse(&due(120), &[], Duration::ZERO),
         None
     );
 }
@@ -122,14 +127,14 @@ fn the_host_of_a_failure_is_noted_if_it_fits() {
         let (mut rows, mut entry) = (Rows::new(), ended(&run(1, 1), 3));
         entry.claimant.host = host;
         note_run(&mut rows, &entry, &due(60), now(61));
-        let book = Logbook::of(rows[&SCHEDULE_SLOT].clone(), now(62)).expect("a logbook");
+        let book = Logbook::of(&rows, now(62)).expect("a logbook");
         assert_eq!(book.failure(), (noted, Some(3)));
     }
 }
 
 #[test]
 fn a_late_run_for_the_last_due_time_does_not_serve_this_one() {
-    let excuse = due(120).excuse(None, &[run(1, 45)], 30 * MINUTE);
+    let excuse = empty().excuse(&due(120), &[run(1, 45)], 30 * MINUTE);
     assert_eq!(excuse, Some(Excuse::Overrun));
 }
 
@@ -138,15 +143,15 @@ fn a_shorter_interval_takes_effect_at_once() {
     let mut success = run(1, 60);
     (success.state, success.remaining) = (State::Done, 23 * HOUR);
     let hourly = Due::new(Every::Interval(HOUR), 0);
-    assert_eq!(hourly.excuse(None, &[success], Duration::ZERO), None);
+    assert_eq!(empty().excuse(&hourly, &[success], Duration::ZERO), None);
 }
 
 #[test]
 fn a_repair_settles_a_due_time_and_a_trial_does_not() {
     let mut rows = Rows::new();
     let is_open = |rows: &Rows, minute| {
-        due(minute)
-            .excuse(Some(&book(rows, minute)), &[], Duration::ZERO)
+        book(rows, minute)
+            .excuse(&due(minute), &[], Duration::ZERO)
             .is_none()
     };
     note_run(&mut rows, &ended(&run(1, 1), 3), &due(60), now(61));

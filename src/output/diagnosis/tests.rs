@@ -1,6 +1,6 @@
 use super::*;
 use crate::lock::rules::Rows;
-use crate::lock::{Due, Entry, Every, Grant, Now, Owner, SCHEDULE_SLOT, Token, logbook};
+use crate::lock::{Due, Entry, Every, Grant, Now, Owner, Token, logbook};
 use crate::output::Overview;
 
 /// 08:00 UTC.
@@ -126,10 +126,7 @@ fn tell(seen: &mut Overview, name: &str, story: &str) {
             }
         }
     }
-    if let Some(mut book) = noted
-        .remove(&SCHEDULE_SLOT)
-        .and_then(|row| Logbook::of(row, now(NOW)))
-    {
+    if let Some(mut book) = Logbook::of(&noted, now(NOW)) {
         book.running = seen
             .rows_of(&key)
             .iter()
@@ -188,11 +185,11 @@ fn each_trouble_has_its_word_and_its_step() {
             HOST DIED: started at <5h> by deploy@web-2, then went silent
             dblock run --key k -- ./job.sh (as deploy on a host that is up)
         cron, ok 29h
-            NOT TRIED: no host has tried since <29h>
-            check that cron is running on web-2, which ran it last
+            NOT TRIED: no host has tried since <29h>, or none has reached the store
+            check that cron is running on web-2, which ran it last (if it was moved, renamed or removed: dblock retire k)
         cron, ok 53h, failed 29h, no-history
-            NOT TRIED: no host has tried since <29h>
-            check that cron is running on web-2, which ran it last
+            NOT TRIED: no host has tried since <29h>, or none has reached the store
+            check that cron is running on web-2, which ran it last (if it was moved, renamed or removed: dblock retire k)
         ok 3h, failed 2h, failed 1h
             FAILING: failed 2 times since <2h>, last on web-2 (exit 3)
             dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed)

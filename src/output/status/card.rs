@@ -4,7 +4,7 @@ use super::Overview;
 use crate::lock::{Holder, Key, Kind, State};
 use crate::output::diagnosis::{Diagnosis, Facts, Trouble, is_command, on_key};
 use crate::output::screen::{Screen, Tone, max_width, shortened, wrapped};
-use crate::output::sentences::{at_host, end_of, frequency, successor};
+use crate::output::sentences::{at_host, end_of, frequency, missed_times, successor};
 use crate::output::tables::{outcome, reason};
 use crate::output::text::{moment_in_zone, plain, rough};
 
@@ -200,6 +200,9 @@ impl Card {
             match book.late() {
                 Some(late) => self.add("due", &format!("{every}; overdue for {}", rough(late))),
                 None => self.add("due", &format!("{at}, {every}")),
+            }
+            if let Some(missed) = book.missed() {
+                self.add("missed", &missed_times(missed, facts.now));
             }
         }
     }

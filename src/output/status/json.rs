@@ -16,6 +16,8 @@ pub(crate) struct ScheduleRow<'a> {
     last_success_at: Option<String>,
     cron: Option<String>,
     due_at: Option<String>,
+    missed: u64,
+    last_missed_at: Option<String>,
     kind: &'static str,
     #[serde(flatten)]
     lease: NoLease,
@@ -54,6 +56,8 @@ impl<'a> ScheduleRow<'a> {
             last_success_at: host.and(rfc3339(ended_at)),
             cron: book.calendar.as_ref().map(ToString::to_string),
             due_at: rfc3339(book.due_at()),
+            missed: book.missed().map_or(0, |missed| missed.total),
+            last_missed_at: book.missed().and_then(|missed| rfc3339(missed.last)),
             kind: "schedule",
             lease: NoLease::default(),
         }

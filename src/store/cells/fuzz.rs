@@ -69,6 +69,6 @@ fn check(mut seen: Seen) -> bool {
     let _holders = rules::holders(&rows, now);
     let ttl = Ttl::new(Duration::from_secs(30)).expect("a TTL");
     let _renewed = rules::renew(&mut rows, &row.grant, ttl, Revive::Allowed, now);
-    let _due = Logbook::of(row.clone(), now).map(|book| (book.due_at(), book.late()));
+    let _due = Logbook::of(&rows, now).map(|book| (book.due_at(), book.late(), book.mismatch()));
     !row.claimant.host.is_empty()
 }

@@ -17,8 +17,8 @@ use std::time::Duration;
 use super::contract::Cells;
 use super::store::CellStore;
 use crate::lock::{
-    Claimant, Due, Entry, Grant, Holder, Key, Kind, Logbook, Owner, Request, Revocation, Terms,
-    Ttl, Waiter,
+    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Kind, Logbook, Owner, Request, Revocation,
+    Terms, Ttl, Waiter,
 };
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
 use crate::store::{
@@ -328,6 +328,12 @@ impl<C: Cells> Store for Quorum<C> {
         all.sort_by_key(|book| (book.schedule.key.clone(), book.staleness()));
         all.dedup_by(|next, last| next.schedule.key == last.schedule.key);
         Ok(all)
+    }
+
+    fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
+        let books = self.ask(|server| server.check_in(start))?.into_iter();
+        let newest = books.min_by_key(Logbook::staleness);
+        newest.ok_or_else(|| Unreachable("there is no server".to_owned()))
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {

@@ -6,8 +6,8 @@ use super::contract::{Basis, Cells, Change, Seen};
 use super::record::UNKNOWN;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
-    Claimant, Due, Entry, Grant, Holder, Key, Logbook, Now, Owner, Request, Revocation, Row,
-    SCHEDULE_SLOT, State, Token, Ttl, Waiter, logbook, schedule, to_millis,
+    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Logbook, Now, Owner, Request, Revocation,
+    Row, State, Token, Ttl, Waiter, is_logbook_slot, logbook, schedule, to_millis,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Page, Place, Released, Renewed, Result, Revive,
@@ -186,7 +186,7 @@ fn settling(seen: &Seen) -> Option<Holder> {
 
 /// Returns whether a row is obsolete, or an expired lease.
 fn is_over(row: &Row, now: Now) -> bool {
-    row.grant.slot != SCHEDULE_SLOT && matches!(row.state(now), None | Some((State::Expired, _)))
+    !is_logbook_slot(row.grant.slot) && matches!(row.state(now), None | Some((State::Expired, _)))
 }
 
 impl<C: Cells> Store for CellStore<C> {
@@ -254,7 +254,7 @@ impl<C: Cells> Store for CellStore<C> {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let release = |rows: &mut Rows, now| schedule::release(rows, grant, end, entry, now);
+        let release = |rows: &mut Rows, now| logbook::release(rows, grant, end, entry, now);
         let released = self.begin().apply(&grant.key, release)?;
         self.own.take_if(|own| own.grant == *grant);
         Ok(released)
@@ -337,8 +337,13 @@ impl<C: Cells> Store for CellStore<C> {
     }
 
     fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
-        let book = |seen: &Seen| Logbook::of(seen.rows().remove(&SCHEDULE_SLOT)?, seen.moment());
+        let book = |seen: &Seen| Logbook::of(&seen.rows(), seen.moment());
         Ok(self.all(key)?.iter().filter_map(book).collect())
+    }
+
+    fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
+        self.begin().read(&start.key)?;
+        self.apply(&start.key, |rows, now| start.apply(rows, now))
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {

@@ -53,8 +53,8 @@ pub(super) const HISTORY: &str = "dblock_history";
 pub(super) const ENABLE_TRIMMING: &str = "INSERT INTO dblock_meta (name, value) \
      VALUES ('trim_history', '1') ON DUPLICATE KEY UPDATE value='1'";
 
-/// This column is needed only to keep the output of jobs.
-const OUTPUT: &str = "output";
+/// The columns of the history that a separate statement fills. All else works without them.
+const DETAILS: [&str; 3] = ["output", "due", "directory"];
 
 /// The schema version. A dblock refuses a newer one: raise it with a change that
 /// older dblocks must not work with.
@@ -262,7 +262,7 @@ pub(super) fn judge(
 /// Returns the columns that a table of an earlier version lacks, and that dblock can do
 /// without.
 fn missing(want: &TableSchema, table: &TableSchema) -> Missing {
-    let is_missed = |column: &&Column| column.is_nullable() && column.name != OUTPUT;
+    let is_missed = |column: &&Column| column.is_nullable() && !DETAILS.contains(&&*column.name);
     let name = |column: &Column| format!("{}.{}", want.name, column.name);
     Missing(want.lacking(table).filter(is_missed).map(name).collect())
 }
@@ -275,7 +275,7 @@ pub(super) fn init(link: &mut Link) -> Result<Initialized> {
         let table = show(link, &want.name)?;
         all_exist &= table.is_some();
         for column in table.iter().flat_map(|table| want.lacking(table)) {
-            suffices &= column.name == OUTPUT;
+            suffices &= DETAILS.contains(&&*column.name);
             // Both servers add a column without touching a row.
             let (table, name, definition) = (&want.name, &column.name, &column.definition);
             let add = format!("ALTER TABLE {table} ADD COLUMN {name} {definition}");

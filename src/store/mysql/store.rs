@@ -10,17 +10,17 @@ use super::row_lock::{self, RowLock};
 use super::schema::{self, Missing};
 use super::sql::{ASSERTION_FAILED, NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
-use crate::lock::rules::Rows;
 use crate::lock::{
-    BLOCK_SLOT, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query,
-    Request, Revocation, Row, SCHEDULE_SLOT, Skip, Skips, Ttl, Waiter, logbook, schedule,
+    BLOCK_SLOT, CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Owner, Query,
+    Request, Revocation, Row, SCHEDULE_SLOT, Skip, Skips, Ttl, Waiter, logbook,
 };
 use crate::store::sql::{
     self, Exchange, Handle, LockTable, Packet, Result, SqlLink, Tables, holders, read_as, read_row,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
-    Released, Renewed, Retention, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
+    Released, Renewed, Retention, Revive, RunContext, SWEEP, Span, Store, StoreError, Swept,
+    Waited,
 };
 
 /// The error number of ER_LOCK_DEADLOCK, after which the server has already rolled back.
@@ -240,12 +240,6 @@ impl MysqlStore {
         }
     }
 
-    fn change_schedule(&mut self, key: &Key, rule: impl FnOnce(&mut Rows, Now)) -> Result<()> {
-        self.link.change_schedule(key, rule)?;
-        self.is_scheduled = false;
-        Ok(())
-    }
-
     /// Executes statements in one transaction, and returns how many rows each has changed.
     fn transact(&mut self, mut statements: Vec<String>) -> Result<Vec<u64>> {
         statements.insert(0, BEGIN.to_owned());
@@ -340,8 +334,8 @@ impl Store for MysqlStore {
             && (self.is_scheduled || entry.every.is_some())
         {
             // The lease is released, even if this fails.
-            self.change_schedule(&grant.key, |rows, now| schedule::note_end(rows, entry, now))
-                .ok();
+            let rule = |rows: &mut _, now| logbook::note_unscheduled(rows, entry, now);
+            self.link.change_logbook(&grant.key, rule).ok();
         }
         if let Some((old, entry)) = old.and_then(|old| exchange.get(old)).zip(entry) {
             let old = old.read(|row| row.entry()).unwrap_or_default();
@@ -404,19 +398,28 @@ impl Store for MysqlStore {
     }
 
     fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
-        let answer = self.link.ask(Link::select_locks(&SQL.of_schedules(key)))?;
-        read_as(&answer, Logbook::of)
+        self.link.logbooks(key)
+    }
+
+    fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
+        let book = self
+            .link
+            .change_logbook(&start.key, |rows, now| start.apply(rows, now))?;
+        if book.polls() {
+            self.link.disconnect();
+        }
+        Ok(book)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        self.change_schedule(&entry.grant.key, |rows, now| {
-            logbook::note_run(rows, entry, due, now)
-        })
+        let rule = |rows: &mut _, now| logbook::note_run(rows, entry, due, now);
+        self.link.change_logbook(&entry.grant.key, rule)?;
+        self.is_scheduled = false;
+        Ok(())
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        let schedule = SQL.of_slot(key, SCHEDULE_SLOT);
-        Ok(self.link.execute(&SQL.delete_locks(&schedule))? > 0)
+        self.link.retire(key)
     }
 
     fn record(&mut self, entry: &Entry) -> Result<()> {
@@ -460,6 +463,17 @@ impl Store for MysqlStore {
 
     fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>> {
         self.link.outputs(grants)
+    }
+
+    fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
+        if self.history != History::Off {
+            self.link.ask(SQL.keep_context(grant, context))?;
+        }
+        Ok(())
+    }
+
+    fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
+        self.link.contexts(grants)
     }
 
     fn set_retention(&mut self, keep: Duration) {

@@ -272,11 +272,21 @@ fn missing(link: &mut Link) -> Result<Missing> {
     })
 }
 
+/// The columns that all else works without, in the order in which they are added.
+const CONTEXT: [&str; 2] = ["dblock.history.due", "dblock.history.directory"];
+
+pub(super) fn keeps_contexts(link: &mut Link) -> Result<bool> {
+    let query = "SELECT attnum FROM pg_attribute WHERE attname='directory' AND attrelid=(SELECT oid FROM pg_class \
+                 WHERE relname='history' AND relnamespace=to_regnamespace('dblock'))";
+    Ok(!link.ask(query)?.rows.is_empty())
+}
+
 /// Judges the lock table, and returns advice if anything else is missing.
 pub(super) fn inspect(link: &mut Link) -> Result<Option<String>> {
     check(link)?;
     let Missing { objects, columns } = missing(link)?;
-    let names = join(objects.into_iter().chain(columns).map(|it| it.0), ", ");
+    let names = objects.into_iter().chain(columns).map(|it| it.0);
+    let names = join(names.filter(|name| !CONTEXT.contains(&&**name)), ", ");
     Ok((!names.is_empty()).then(|| format!("the schema lacks {names}: run 'dblock init'")))
 }
 
@@ -293,7 +303,8 @@ pub(super) fn init(link: &mut Link) -> Result<Initialized> {
     {
         objects.push((String::new(), enable_trimming()));
     }
-    let state = match (objects.len(), columns.len()) {
+    let suffices = objects.is_empty() && columns.iter().all(|(name, _)| CONTEXT.contains(&&**name));
+    let mut state = match (objects.len(), columns.len()) {
         (0, 0) => Initialized::Unchanged,
         (_, 0) => Initialized::Created,
         _ => Initialized::Upgraded,
@@ -308,7 +319,12 @@ pub(super) fn init(link: &mut Link) -> Result<Initialized> {
         // A session that waits for a table blocks all later ones, including renewals.
         packet.push(IMPATIENT);
         packet.extend(steps.iter().map(|(_, statement)| statement.clone()));
-        link.exchange(&packet).answer(turn)?;
+        match link.exchange(&packet).answer(turn) {
+            Err(StoreError::Denied(_) | StoreError::ReadOnly(_)) if suffices => {
+                state = Initialized::Unchanged;
+            }
+            answer => answer.map(drop)?,
+        }
     }
     check(link).map(|()| state)
 }

@@ -6,7 +6,7 @@ CREATE SCHEMA IF NOT EXISTS dblock;
 -- A row is a slot with its latest lease. The primary key enforces mutual exclusion.
 CREATE TABLE IF NOT EXISTS dblock.lock (
   lock_key      text COLLATE "C" NOT NULL,
-  slot          integer NOT NULL DEFAULT 0, -- 65535 is a block, 65534 the logbook of a scheduled job
+  slot          integer NOT NULL DEFAULT 0, -- 65535 is a block, 65533 and 65534 the logbook of a scheduled job
   owner_id      text COLLATE "C" NOT NULL, -- UUID, new for each attempt to acquire
   token         bigint NOT NULL, -- fencing token: about the time of the grant in microseconds
   state         text NOT NULL DEFAULT 'held', -- 'held', 'revoked', 'released', 'done' or 'blocked'
@@ -68,6 +68,8 @@ CREATE TABLE IF NOT EXISTS dblock.history (
   renewals    bigint NOT NULL,
   hearsay     boolean NOT NULL, -- reported by someone other than the holder
   output      text, -- the last lines of a failed job, if keep-output is set
+  due         text, -- the due time of a scheduled run, as in RFC 3339
+  directory   text, -- the working directory of a scheduled or failed run
   PRIMARY KEY (token, owner_id)
 );
 CREATE INDEX IF NOT EXISTS history_end ON dblock.history (ended_at);

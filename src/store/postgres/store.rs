@@ -10,15 +10,16 @@ use super::queue::{self, Queue};
 use super::sql::{IMPATIENT, NOW, SQL, UNFLUSHED, begin_chores};
 use super::{examine, history, locks, schema, session_lock};
 use crate::lock::{
-    BLOCK_SLOT, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Owner, Query, Request,
-    Revocation, Row, SCHEDULE_SLOT, Skip, Skips, Ttl, Waiter, logbook, schedule,
+    BLOCK_SLOT, CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Owner, Query,
+    Request, Revocation, Row, Skip, Skips, Ttl, Waiter, logbook,
 };
 use crate::store::sql::{
     self, Exchange, Handle, LockTable, Packet, Result, SqlLink, Tables, holders, read_as, read_row,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
-    Released, Renewed, Retention, Revive, SWEEP, Span, Store, StoreError, Swept, Waited,
+    Released, Renewed, Retention, Revive, RunContext, SWEEP, Span, Store, StoreError, Swept,
+    Waited,
 };
 
 /// The SQLSTATE of a lock timeout.
@@ -226,8 +227,8 @@ impl Store for PostgresStore {
         // The lease is released, even if the rest fails.
         if let Some(entry) = entry {
             if was_held && (self.is_scheduled || entry.every.is_some()) {
-                let rule = |rows: &mut _, now| schedule::note_end(rows, entry, now);
-                self.link.change_schedule(&grant.key, rule).ok();
+                let rule = |rows: &mut _, now| logbook::note_unscheduled(rows, entry, now);
+                self.link.change_logbook(&grant.key, rule).ok();
             }
             self.trim(entry).ok();
         }
@@ -290,20 +291,28 @@ impl Store for PostgresStore {
     }
 
     fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
-        let answer = self.link.ask(Link::select_locks(&SQL.of_schedules(key)))?;
-        read_as(&answer, Logbook::of)
+        self.link.logbooks(key)
+    }
+
+    fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
+        let book = self
+            .link
+            .change_logbook(&start.key, |rows, now| start.apply(rows, now))?;
+        if book.polls() {
+            self.link.disconnect();
+        }
+        Ok(book)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
         let rule = |rows: &mut _, now| logbook::note_run(rows, entry, due, now);
-        self.link.change_schedule(&entry.grant.key, rule)?;
+        self.link.change_logbook(&entry.grant.key, rule)?;
         self.is_scheduled = false;
         Ok(())
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        let schedule = SQL.of_slot(key, SCHEDULE_SLOT);
-        Ok(self.link.execute(&SQL.delete_locks(&schedule))? > 0)
+        self.link.retire(key)
     }
 
     fn record(&mut self, entry: &Entry) -> Result<()> {
@@ -339,6 +348,21 @@ impl Store for PostgresStore {
 
     fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>> {
         self.link.outputs(grants)
+    }
+
+    fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
+        // The server would log an error for each run.
+        if self.has_history && schema::keeps_contexts(&mut self.link)? {
+            self.link.ask(SQL.keep_context(grant, context))?;
+        }
+        Ok(())
+    }
+
+    fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
+        if !schema::keeps_contexts(&mut self.link)? {
+            return Ok(HashMap::new());
+        }
+        self.link.contexts(grants)
     }
 
     fn set_retention(&mut self, keep: Duration) {

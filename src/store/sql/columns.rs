@@ -9,6 +9,7 @@ use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, Key, Kind, Owner, Phase, Request, Revocation, Row,
     Skips, Token, Waiter,
 };
+use crate::store::RunContext;
 use crate::store::error::{Result, StoreError};
 
 /// The value of a column. A text protocol sends numbers as text, too.
@@ -129,6 +130,13 @@ impl dyn Columns + '_ {
             acquired_at: self.optional("acquired_at")?,
             ended_at: Some(self.number("ended_at")?),
             reported_by_others: self.count("hearsay")? != 0,
+        })
+    }
+
+    pub(super) fn context(&self) -> Result<RunContext> {
+        Ok(RunContext {
+            due: self.optional_text("due")?,
+            directory: self.optional_text("directory")?,
         })
     }
 

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::lock::{Grant, Key, Owner, SCHEDULE_SLOT, to_millis};
+use crate::lock::{Grant, JOURNAL_SLOT, Key, Owner, SCHEDULE_SLOT, to_millis};
 
 /// A database's syntax for the parts of SQL that are not portable.
 #[derive(Debug)]
@@ -104,9 +104,12 @@ impl Dialect {
         format!("{key} AND owner_id IN ({ids})")
     }
 
-    /// Matches the schedule of a key, or of all keys.
+    /// Matches the logbook of a key, or of all keys.
     pub(crate) fn of_schedules(&self, key: Option<&Key>) -> String {
-        format!("slot={SCHEDULE_SLOT} AND {}", self.of_keys(key))
+        format!(
+            "slot IN ({JOURNAL_SLOT},{SCHEDULE_SLOT}) AND {}",
+            self.of_keys(key)
+        )
     }
 
     /// Matches the history entry of a grant by its primary key.

@@ -8,7 +8,9 @@ use super::dialect::{Assignment, assign};
 use super::packet::{SqlLink, StatementResult};
 use super::tables::Tables;
 use crate::lock::rules::Rows;
-use crate::lock::{Grant, Holder, Key, Now, Renewed, Revive, Row, SCHEDULE_SLOT, State};
+use crate::lock::{
+    Grant, Holder, JOURNAL_SLOT, Key, Logbook, Now, Renewed, Revive, Row, SCHEDULE_SLOT, State,
+};
 use crate::store::{Finding, Result, Retention, StoreError};
 
 /// Access to the lock table.
@@ -22,32 +24,57 @@ pub(crate) trait LockTable: Tables + SqlLink {
     /// Returns the statement that inserts a row unless the slot has one.
     fn insert_once(row: Vec<Assignment>) -> String;
 
-    /// Applies a rule to the schedule of a key, without keeping a row locked meanwhile.
-    fn change_schedule(&mut self, key: &Key, rule: impl FnOnce(&mut Rows, Now)) -> Result<()> {
-        let results = self.exchange_all(&[
-            Self::select_locks(&Self::SQL.of_schedules(Some(key))),
-            format!("SELECT {} AS now_ms", Self::SQL.clock),
-        ])?;
-        let before = read_as(&results[0], |row, _| Some(row))?.pop();
-        let mut rows = Rows::from_iter(before.clone().map(|row| (SCHEDULE_SLOT, row)));
-        rule(
-            &mut rows,
-            results[1].read(read_now)?.pop().unwrap_or_default(),
-        );
-        let before = before.as_ref();
-        if let Some(row) = rows.get(&SCHEDULE_SLOT).filter(|row| Some(*row) != before)
-            && self.execute(&write_schedule::<Self>(row, before))? == 0
-        {
-            return Err(StoreError::Transient(format!(
-                "another host is changing the schedule of \"{key}\""
-            )));
+    /// Applies a rule to the logbook of a key, without keeping a row locked meanwhile. The rule
+    /// sees all rows of the key. It is applied again if another host has changed the logbook.
+    fn change_logbook<T>(&mut self, key: &Key, rule: impl Fn(&mut Rows, Now) -> T) -> Result<T> {
+        let select = Self::select_locks(&Self::SQL.of_keys([key]));
+        'attempts: for _ in 0..ATTEMPTS {
+            let found = self.ask(select.clone())?.read(read_row)?;
+            let now = match found.first() {
+                Some((_, now)) => *now,
+                None => {
+                    let time = self.ask(format!("SELECT {} AS now_ms", Self::SQL.clock))?;
+                    time.read(read_now)?.pop().unwrap_or_default()
+                }
+            };
+            let before = Rows::from_iter(found.into_iter().map(|(row, _)| (row.grant.slot, row)));
+            let mut rows = before.clone();
+            let answer = rule(&mut rows, now);
+            // The journal comes first, because it is the row that others compete for, and a run
+            // that the schedule already has is not recorded again.
+            for slot in [JOURNAL_SLOT, SCHEDULE_SLOT] {
+                if let Some(row) = rows
+                    .get(&slot)
+                    .filter(|row| Some(*row) != before.get(&slot))
+                    && self.execute(&write_logbook::<Self>(row, before.get(&slot)))? == 0
+                {
+                    continue 'attempts;
+                }
+            }
+            return Ok(answer);
         }
-        Ok(())
+        Err(StoreError::Transient(format!(
+            "other hosts keep changing the schedule of \"{key}\""
+        )))
+    }
+
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
+        let answer = self.ask(Self::select_locks(&Self::SQL.of_schedules(key)))?;
+        Ok(Logbook::all(answer.read(read_row)?))
+    }
+
+    /// Removes the logbook of a key. Returns whether it had a schedule.
+    fn retire(&mut self, key: &Key) -> Result<bool> {
+        let delete = |slot| Self::SQL.delete_locks(&Self::SQL.of_slot(key, slot));
+        Ok(self.exchange_all(&[SCHEDULE_SLOT, JOURNAL_SLOT].map(delete))?[0].affected > 0)
     }
 }
 
-/// Writes the row of a schedule, unless somebody has changed it since it was `before`.
-fn write_schedule<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String {
+/// How often a change to a logbook is retried because other hosts have changed it.
+const ATTEMPTS: u32 = 20;
+
+/// Writes a row of a logbook, unless somebody has changed it since it was `before`.
+fn write_logbook<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String {
     let sql = T::SQL;
     let mut values = sql.claimant_columns(&row.claimant);
     values.extend([
@@ -65,7 +92,7 @@ fn write_schedule<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> Str
     let Some(before) = before else {
         values.extend([
             ("lock_key", sql.text(row.grant.key.as_str())),
-            ("slot", SCHEDULE_SLOT.to_string()),
+            ("slot", row.grant.slot.to_string()),
             ("token", row.grant.token.to_string()),
             ("slots", "0".to_owned()),
             ("kind", "'run'".to_owned()),

@@ -6,6 +6,7 @@ use super::dialect::{Assignment, Dialect, assign};
 use crate::lock::{
     BLOCK_SLOT, Claimant, End, Grant, HOUR, Key, Kind, Owner, Revive, Revocation, Skip, Ttl, Waiter,
 };
+use crate::store::RunContext;
 use crate::store::{SWEEP, WAITER_FORGOTTEN};
 
 /// Leases, where the server decides. These must agree with [`crate::lock::rules`].
@@ -171,6 +172,13 @@ impl Dialect {
         let table = self.table("history");
         let (output, which) = (self.text(output), self.of_entry(grant));
         format!("UPDATE {table} SET output={output} WHERE {which}")
+    }
+
+    pub(crate) fn keep_context(&self, grant: &Grant, context: &RunContext) -> String {
+        let (table, which) = (self.table("history"), self.of_entry(grant));
+        let [due, directory] =
+            [&context.due, &context.directory].map(|it| self.optional(it.as_deref()));
+        format!("UPDATE {table} SET due={due}, directory={directory} WHERE {which}")
     }
 
     /// Selects some entries of a key that are older than `keep`, the oldest first.

@@ -8,7 +8,7 @@ use super::columns::Columns;
 use super::dialect::{Dialect, join};
 use crate::lock::{Ending, Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, State, Waiter};
 use crate::store::{
-    Finding, GROWTH, HistoryPage, Page, Recent, Result, Retention, SWEEP, Span, Swept,
+    Finding, GROWTH, HistoryPage, Page, Recent, Result, Retention, RunContext, SWEEP, Span, Swept,
 };
 
 /// How many entries a store examines for one page.
@@ -138,6 +138,23 @@ pub(crate) trait Tables {
             let query = format!("SELECT * FROM {table} WHERE {which}");
             let read = |row: &dyn Columns| Ok(Some(row.grant()?).zip(row.optional_text("output")?));
             found.extend(self.select(&[query], read)?.into_iter().flatten());
+        }
+        Ok(found)
+    }
+
+    fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
+        let table = Self::SQL.table("history");
+        let mut found = HashMap::new();
+        for grants in grants.chunks(PAGE) {
+            let tokens = join(
+                grants.iter().map(|grant| Self::SQL.number(grant.token.0)),
+                ",",
+            );
+            let query = format!(
+                "SELECT lock_key, slot, owner_id, token, due, directory FROM {table} \
+                 WHERE token IN ({tokens}) AND COALESCE(due, directory) IS NOT NULL"
+            );
+            found.extend(self.select(&[query], |row| Ok((row.grant()?, row.context()?)))?);
         }
         Ok(found)
     }

@@ -108,6 +108,8 @@ const HISTORY: Definition = Definition {
         ("ended_at", "INTEGER NOT NULL"),
         ("hearsay", "INTEGER NOT NULL"),
         ("output", "TEXT"),
+        ("due", "TEXT"),
+        ("directory", "TEXT"),
     ],
     rest: ", PRIMARY KEY (token, owner_id)) WITHOUT ROWID; \
            CREATE INDEX dblock_history_ended_at ON dblock_history (ended_at)",

@@ -14,14 +14,14 @@ use super::open::{OpenFile, SPARE, open};
 use super::transaction::{SQL, Transaction};
 use super::{file, schema};
 use crate::lock::{
-    Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query, Request,
+    CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query, Request,
     Revocation, Row, Skip, Skips, Ttl, Waiter, logbook, rules, schedule,
 };
 use crate::store::sql::{Result, Tables};
 use crate::store::{
     Acquired, Canceller, End, Finding, HistoryPage, Initialized, Limits, Page, Place, Recent,
-    Released, Renewed, Retention, Revive, Span, Store, Swept, Turn, WAITER_FORGOTTEN, WRITABLE,
-    Waited,
+    Released, Renewed, Retention, Revive, RunContext, Span, Store, Swept, Turn, WAITER_FORGOTTEN,
+    WRITABLE, Waited,
 };
 use crate::system::clock::{self, Tick};
 
@@ -201,13 +201,20 @@ impl Store for SqliteStore {
             if let Some(entry) = entry.filter(|_| history) {
                 tx.record_release(entry, retention)?;
             }
-            let rule = |rows: &mut _, now| schedule::release(rows, grant, end, entry, now);
+            let rule = |rows: &mut _, now| logbook::release(rows, grant, end, entry, now);
             tx.apply(&grant.key, rule)
         })
     }
 
     fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
-        self.read(|tx| tx.rows(key, Logbook::of))
+        self.read(|tx| tx.rows(key, |row, now| Some((row, now))))
+            .map(Logbook::all)
+    }
+
+    fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
+        self.transact(Immediate, |tx| {
+            tx.apply(&start.key, |rows, now| start.apply(rows, now))
+        })
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
@@ -254,6 +261,17 @@ impl Store for SqliteStore {
 
     fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>> {
         self.read(|tx| tx.outputs(grants))
+    }
+
+    fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
+        self.locked((), |tx| {
+            tx.write(&SQL.keep_context(grant, context)).map(drop)
+        })
+    }
+
+    fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
+        // A reader cannot add the columns to a file of an earlier version.
+        self.read(|tx| Ok(tx.contexts(grants).unwrap_or_default()))
     }
 
     fn set_retention(&mut self, keep: Duration) {

@@ -99,8 +99,8 @@ fn a_scheduled_run_that_gives_up_says_what_to_do(store: &TestStore) {
     hang(store, "k");
     // Hours later, and so close to the next due time that a host soon gives up.
     let clock = FalseClock::new();
-    clock.set_to(jiff::Timestamp::now().as_second() / 3600 * 3600 + 3 * 3600 - 15);
-    let run = store.run("k").args(["--every", "CRON_TZ=UTC 0 * * * *"]);
+    clock.set_to(jiff::Timestamp::now().as_second() / 3600 * 3600 + 3 * 3600 + 45);
+    let run = store.run("k").args(["--every", "CRON_TZ=UTC * * * * *"]);
     let refused = clock.on_the_host_of(run.job("true")).run().code(75);
     refused.one_line(&["STUCK: held for 2d by ", "do now: dblock force-release k ("]);
 }

@@ -1,172 +1,28 @@
-//! What a night may bring to a line in every crontab, on each kind of store. The hosts'
-//! clocks are set to 2027, in which 8 January is a Friday.
+//! What a night may bring to a correct line in every crontab, on each kind of store.
 
-use std::sync::LazyLock;
 use std::time::Duration;
 
 use jiff::Timestamp;
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
-use crate::support::dblock::{Dblock, Output};
-use crate::support::etcd::Etcd;
-use crate::support::faketime::FalseClock;
-use crate::support::jobs::quoted;
-use crate::support::postgres::Postgres;
+use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet, on_fleets_with_one_clock, ran};
 use crate::support::proxy::Proxy;
-use crate::support::redis::{Redis, quorum};
-use crate::support::running::Running;
-use crate::support::server::{Server, free_port};
+use crate::support::redis::Redis;
+use crate::support::server::free_port;
 use crate::support::store::TestStore;
-use crate::support::zookeeper::ZooKeeper;
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
+use crate::support::wait;
 
-const NIGHTLY: &str = "--every '0 2 * * *'";
-
-macro_rules! nights {
-    ($($test:ident),+ $(,)?) => {
-        $(mod $test {
-            use super::Fleet;
-            #[test] fn embedded() { super::$test(&Fleet::embedded()); }
-            #[test] fn on_server() { super::$test(&Fleet::on_server()); }
-            #[test] fn postgres() { super::$test(&Fleet::postgres()); }
-            #[test] fn etcd() { super::$test(&Fleet::etcd()); }
-            #[test] fn redis() { super::$test(&Fleet::redis(1)); }
-            #[test] fn redis_quorum() { super::$test(&Fleet::redis(3)); }
-            #[test] fn zookeeper() { super::$test(&Fleet::zookeeper()); }
-        })+
-    };
-}
-
-nights!(
+on_every_fleet!(
     each_due_time_has_one_run,
     a_person_is_told_and_cancels_no_night,
     any_success_ends_the_alarm,
     statuses_and_tries_limit_the_runs,
     the_run_follows_a_dead_host_and_a_block,
     nothing_piles_up_behind_a_long_run,
+    hosts_outside_the_queue_take_over_too,
 );
 
-/// Hosts in Berlin that share a store, and a key of their own in it.
-struct Fleet<'server> {
-    store: TestStore<'server>,
-    url: String,
-    key: String,
-    clock: FalseClock,
-}
-
-impl<'server> Fleet<'server> {
-    fn on(store: TestStore<'server>) -> Self {
-        Self {
-            url: store.url(),
-            store,
-            key: format!("job-{}", fastrand::u64(..)),
-            clock: FalseClock::new(),
-        }
-    }
-
-    fn embedded() -> Self {
-        Self::on(TestStore::embedded())
-    }
-
-    fn on_server() -> Self {
-        Self::on(TestStore::on_server())
-    }
-
-    fn postgres() -> Self {
-        Self::on(TestStore::postgres())
-    }
-
-    fn at_url(url: String) -> Self {
-        Self {
-            url,
-            ..Self::embedded()
-        }
-    }
-
-    fn etcd() -> Self {
-        static SERVER: LazyLock<Etcd> = LazyLock::new(|| Etcd::start(&[]));
-        Self::at_url(SERVER.url())
-    }
-
-    fn redis(count: usize) -> Self {
-        static SERVERS: LazyLock<[Redis; 3]> =
-            LazyLock::new(|| [(); 3].map(|()| Redis::start(&[])));
-        Self::at_url(match count {
-            1 => SERVERS[0].url(0),
-            _ => quorum(&*SERVERS, 1, "0s"),
-        })
-    }
-
-    fn zookeeper() -> Self {
-        static SERVER: LazyLock<ZooKeeper> = LazyLock::new(ZooKeeper::start);
-        Self::at_url(SERVER.url("nights"))
-    }
-
-    /// Sets the clock to a day and a time, which is in winter unless it ends with `+02`.
-    fn at(&self, time: &str) -> &Self {
-        let offset = if time.contains('+') { "" } else { "+01" };
-        let moment: Timestamp = format!("2027-{time}{offset}").parse().expect(time);
-        self.clock.set_to(moment.as_second() + 1);
-        self
-    }
-
-    fn shell(&self, command: &str) -> Dblock {
-        let call = self
-            .store
-            .shell(&format!("exec {command}"))
-            .env("DBLOCK_URL", &self.url)
-            .env("K", &self.key);
-        let call = match self.url.starts_with("redis") {
-            true => call.env(PASSWORD_VARIABLE, PASSWORD),
-            false => call,
-        };
-        self.clock
-            .on_the_host_of(call.env("TZ", "CET-1CEST,M3.5.0,M10.5.0/3"))
-    }
-
-    fn dblock(&self, words: &str) -> Output {
-        self.shell(&format!("dblock {words}")).run()
-    }
-
-    /// Starts the line as cron does.
-    fn cron(&self, options: &str, job: &str) -> Running {
-        self.shell(&format!(
-            "dblock run --key $K {options} -- sh -c {}",
-            quoted(job)
-        ))
-        .start()
-    }
-
-    /// Returns whether the job ran, on a night without mail.
-    #[track_caller]
-    fn runs(&self, options: &str) -> bool {
-        ran(self.cron(options, "echo ran"))
-    }
-
-    /// Returns what a person sees who types the line.
-    #[track_caller]
-    fn typed(&self, options: &str) -> String {
-        let line = quoted(&format!("dblock run --key $K {options} -- echo ran"));
-        let output = self
-            .shell(&format!("script -qec {line} /dev/null"))
-            .run()
-            .code(0);
-        output.text().trim().to_owned()
-    }
-
-    fn wait_for_waiters(&self, count: usize) {
-        wait::until("the hosts to wait", || {
-            let rows = self.dblock("status --json $K").json();
-            let waiting = rows[0]["waiters"].as_array().map(Vec::len);
-            wait::check(waiting == Some(count), rows.to_string())
-        });
-    }
-}
-
-#[track_caller]
-fn ran(host: Running) -> bool {
-    host.wait().code(0).quiet().text() == "ran\n"
-}
+on_fleets_with_one_clock!(the_alarm_knows_weekends_and_lost_crontabs);
 
 fn each_due_time_has_one_run(fleet: &Fleet) {
     let table = "\
@@ -175,8 +31,6 @@ fn each_due_time_has_one_run(fleet: &Fleet) {
         01-04 02:05    | 0 2 * * *         | skips | a staggered start
         01-04 02:10    | 10 2 * * *        | skips | a staggered line
         01-04 03:00    | CRON_TZ=UTC 0 2 * * * | skips | a host in another zone
-        01-04 07:00    | 0 2 * * *         | skips | booted late
-        01-04 23:00    | 0 2 * * *         | skips | booted very late
         01-05 23:00    | 0 2 * * *         | runs  | late, but the only one
         01-06 02:00    | 0 2 * * *         | runs  | the next night all the same
         01-06 04:00    | 0 4 * * *         | runs  | a second line for the key
@@ -186,7 +40,6 @@ fn each_due_time_has_one_run(fleet: &Fleet) {
         01-08 18:30    | */15 8-18 * * 1-5 | skips | a clock that is a whole period behind
         01-08 19:00    | 0 19 * * *        | runs  | close to another line, and not staggered
         02-01 03:00    | 0 3 1 * *         | runs  |
-        02-28 03:00    | 0 3 1 * *         | skips |
         03-01 03:00    | 0 3 1 * *         | runs  | after a short month
         03-27 02:30    | 30 2 * * *        | runs  |
         03-28 03:00+02 | 30 2 * * *        | runs  | there is no 02:30
@@ -210,7 +63,11 @@ fn a_person_is_told_and_cancels_no_night(fleet: &Fleet) {
         "{told}"
     );
     assert_eq!(fleet.typed(""), "ran");
-    assert!(!fleet.runs(NIGHTLY), "a run out of turn erases no success");
+    let catching_up = format!("{NIGHTLY} --grace 1d");
+    assert!(
+        !fleet.runs(&catching_up),
+        "a run out of turn erases no success"
+    );
 }
 
 fn any_success_ends_the_alarm(fleet: &Fleet) {
@@ -287,8 +144,10 @@ fn nothing_piles_up_behind_a_long_run(fleet: &Fleet) {
         .at("01-07 02:00")
         .cron(NIGHTLY, &format!("echo $$; {}", gate.wait()));
     long.job();
+    // This line is next due in a few seconds.
+    let often = "--every '* 2 * * *' --ttl 1s";
     assert!(
-        !fleet.at("01-08 01:59:50").runs(NIGHTLY),
+        !fleet.at("01-07 02:00:50").runs(often),
         "it leaves before the next start"
     );
     fleet.at("01-09 02:00");
@@ -298,6 +157,15 @@ fn nothing_piles_up_behind_a_long_run(fleet: &Fleet) {
     long.wait().code(0).quiet();
     let [first, second] = hosts.map(ran);
     assert_ne!(first, second);
+}
+
+fn hosts_outside_the_queue_take_over_too(fleet: &Fleet) {
+    fleet.at("01-07 02:00");
+    for _ in 0..4 {
+        fleet.cron(NIGHTLY, "exit 3").wait().code(3).quiet();
+    }
+    let hosts = [(); 3].map(|()| fleet.cron(NIGHTLY, "echo ran"));
+    assert_eq!(hosts.map(ran).iter().filter(|it| **it).count(), 1);
 }
 
 #[test]
@@ -336,9 +204,11 @@ fn hosts_wait_for_a_store_that_is_away() {
 #[test]
 fn a_store_that_stays_away_costs_one_line() {
     let fleet = Fleet::at_url(format!("mysql://jobs@127.0.0.1:{}/ops", free_port()));
-    let host = fleet.at("01-09 01:59:45").cron(NIGHTLY, "true");
+    let host = fleet
+        .at("01-08 02:00:45")
+        .cron("--every '* 2 * * *'", "true");
     host.wait().code(69).one_line(&[
-        "was due at Fri 02:00 CET and did not run here",
+        "was due at 02:00 CET and did not run here",
         "dblock run --key job-",
     ]);
     // A person hears of it at once.
@@ -411,63 +281,45 @@ fn a_long_wait_sends_no_mail() {
     }
 }
 
-/// These need a store whose clock follows that of the hosts.
-#[test]
-fn the_alarm_knows_weekends_and_lost_crontabs() {
-    let clock = FalseClock::new();
-    let server = Server::start_under(&clock, "UTC");
-    let postgres_clock = FalseClock::new();
-    let postgres = Postgres::start_under(&postgres_clock, "UTC");
-    for fleet in [
-        Fleet::embedded(),
-        Fleet {
-            clock,
-            ..Fleet::on(TestStore::on(&server))
-        },
-        Fleet {
-            clock: postgres_clock,
-            ..Fleet::on(TestStore::on_postgres(&postgres))
-        },
-    ] {
-        let weekdays = "--every '0 2 * * 1-5'";
-        let check = |time| fleet.at(time).dblock("status --check");
-        assert!(fleet.at("01-07 02:00").runs(weekdays));
-        check("01-08 02:30").code(0);
-        let alarm = check("01-08 08:00").code(2);
-        assert!(
-            alarm
-                .text()
-                .contains("no host has tried since Thu 02:00 CET"),
-            "{alarm:?}"
-        );
-        assert!(fleet.runs(weekdays));
-        check("01-09 10:00").code(0);
-        check("01-11 01:00").code(0);
-        let card = fleet.dblock("status $K");
-        assert!(
-            card.text()
-                .contains("due       02:00 CET, every '0 2 * * 1-5'"),
-            "{card:?}"
-        );
-        check("01-11 08:00").code(2);
+fn the_alarm_knows_weekends_and_lost_crontabs(fleet: &Fleet) {
+    let weekdays = "--every '0 2 * * 1-5'";
+    let check = |time| fleet.at(time).dblock("status --check");
+    assert!(fleet.at("01-07 02:00").runs(weekdays));
+    check("01-08 02:30").code(0);
+    let alarm = check("01-08 08:00").code(2);
+    assert!(
+        alarm
+            .text()
+            .contains("no host has tried since Thu 02:00 CET"),
+        "{alarm:?}"
+    );
+    assert!(fleet.runs(weekdays));
+    check("01-09 10:00").code(0);
+    check("01-11 01:00").code(0);
+    let card = fleet.dblock("status $K");
+    assert!(
+        card.text()
+            .contains("due       02:00 CET, every '0 2 * * 1-5'"),
+        "{card:?}"
+    );
+    check("01-11 08:00").code(2);
 
-        // The short form survives a trial in the afternoon, too.
-        assert_eq!(fleet.at("01-11 15:00").typed("--every 1d"), "ran");
-        assert!(!fleet.at("01-11 15:01").runs("--every 1d"));
-        assert!(fleet.at("01-12 02:00").runs("--every 1d"));
-        let told = fleet.at("01-12 09:00").typed("--every 1d");
-        assert!(
-            told.contains("again at Wed 02:00 CET (a start after 14:00 CET runs it)"),
-            "{told}"
-        );
+    // The short form survives a trial in the afternoon, too.
+    assert_eq!(fleet.at("01-11 15:00").typed("--every 1d"), "ran");
+    assert!(!fleet.at("01-11 15:01").runs("--every 1d"));
+    assert!(fleet.at("01-12 02:00").runs("--every 1d"));
+    let told = fleet.at("01-12 09:00").typed("--every 1d");
+    assert!(
+        told.contains("again at Wed 02:00 CET (a start after 14:00 CET runs it)"),
+        "{told}"
+    );
 
-        fleet
-            .at("01-14 02:00")
-            .cron("--success-exit 1", "exit 1")
-            .wait()
-            .code(1);
-        fleet.dblock("status --check --max-age 1h $K").code(0);
-    }
+    fleet
+        .at("01-14 02:00")
+        .cron("--success-exit 1", "exit 1")
+        .wait()
+        .code(1);
+    fleet.dblock("status --check --max-age 1h $K").code(0);
 }
 
 #[test]

@@ -551,11 +551,13 @@ fn reported(store: &TestStore) -> Dblock {
     store.run("k").arg("--report").arg(store.file("report"))
 }
 
-const REPORT_FIELDS: [&str; 13] = [
+const REPORT_FIELDS: [&str; 15] = [
     "acquired_at",
+    "due",
     "held_ms",
     "holder",
     "key",
+    "last_due",
     "outcome",
     "owner",
     "reason",

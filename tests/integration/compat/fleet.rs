@@ -3,6 +3,8 @@
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use jiff::Timestamp;
+
 use super::hosts::{Host, Pairing};
 use crate::support::turns::assert_in_pairs;
 use crate::support::{cleanup, soak};
@@ -63,5 +65,33 @@ pub(super) fn a_scheduled_job_runs_once(pairing: Pairing) {
             .into_iter()
             .map(|run| run.wait().code(0).quiet().text().to_owned());
         assert_eq!(printed.collect::<String>(), "ran\n");
+    });
+}
+
+/// The journal's row must neither confuse an old host nor be needed for a single run.
+pub(super) fn a_cron_line_runs_once_whoever_fails_first(pairing: Pairing) {
+    pairing.both_ways(|first, second| {
+        // Due half a day ago, so that the next due time does not come during the test.
+        let hour = (Timestamp::now().as_second() / 3600 + 12) % 24;
+        let every = format!("CRON_TZ=UTC 0 {hour} * * *");
+        let start = |host: &Host, tries: &str, job: &str| {
+            let call = host
+                .call("run -k k -t 5s --tries")
+                .args([tries, "--every", &every]);
+            call.job(&format!("echo ran; exit {job}")).start()
+        };
+        start(first, "1", "3").wait().code(3);
+        start(second, "1", "3").wait().code(75).stdout("");
+        let crowd = [first, second].repeat(HOSTS).into_iter();
+        let crowd = Vec::from_iter(crowd.map(|host| start(host, "2", "0")));
+        let printed = crowd
+            .into_iter()
+            .map(|run| run.wait().code(0).text().to_owned());
+        assert_eq!(printed.collect::<String>(), "ran\n");
+        for host in [first, second] {
+            host.ok("gc");
+            host.ok("status --check");
+            start(host, "2", "0").wait().code(0).stdout("");
+        }
     });
 }

@@ -10,6 +10,7 @@ pub(crate) mod dblock;
 pub(crate) mod etcd;
 pub(crate) mod faketime;
 pub(crate) mod faulty;
+pub(crate) mod fleet;
 pub(crate) mod frozen;
 pub(crate) mod jobs;
 pub(crate) mod mysql_proxy;

@@ -1,6 +1,8 @@
 //! Grants, slots, blocks and earlier successes.
 
 use super::*;
+use crate::lock::Now;
+use crate::lock::rules::Rows;
 
 #[test]
 fn a_free_key_is_granted_and_counts_from_the_request() {
@@ -114,11 +116,19 @@ fn a_success_that_counted_when_the_wait_began_still_counts() {
 fn a_pause_does_not_make_an_old_success_count() {
     let due = Due::new(crate::lock::Every::Interval(60 * SECOND), 0);
     let wanted = wanted(Patience::None).scheduled(due);
-    let (mut machine, _) = Acquisition::begin(wanted, Chance::with_seed(7), at(0));
+    let (mut machine, first) = Acquisition::begin(wanted, Chance::with_seed(7), at(0));
+    let logbook = |step| match step {
+        Step::CheckIn(start) => {
+            let book = start.apply(&mut Rows::new(), Now::default());
+            Reply::Logbook(Ok(Some(Box::new(book))))
+        }
+        other => panic!("not a check-in: {other:?}"),
+    };
+    request(machine.answer(at(0), logbook(first), at(0)));
     let mut done = beside(State::Done, 0, 1);
     done.remaining = 15 * SECOND;
     let rows = Reply::Acquired(Ok(Acquired::Busy(vec![done.clone()])));
-    machine.answer(at(0), rows, at(20_000));
-    let step = machine.answer(at(20_000), Reply::Logbook(Ok(None)), at(20_000));
+    let step = machine.answer(at(0), rows, at(20_000));
+    let step = machine.answer(at(20_000), logbook(step), at(20_000));
     assert_eq!(request(step).former, [done.grant.owner]);
 }

@@ -1,0 +1,122 @@
+//! The check-ins of a scheduled job: before it asks for the key, after a grant, and before it
+//! gives up.
+
+use super::{Acquisition, Activity, NextCall, Patience, Pending, Refusal, Step, backoff};
+use crate::lock::{CheckIn, Decision, Due, Excuse, Holder, Logbook, Mismatch, Stage, State};
+use crate::store::{Call, End};
+use crate::system::clock::Tick;
+
+impl Acquisition {
+    /// Returns the start of a scheduled job, with what its check-ins have shown.
+    pub(crate) fn due(&self) -> Option<&Due> {
+        self.wanted.due.as_ref()
+    }
+
+    /// Returns what a scheduled job has to report about a refusal that would be silent otherwise.
+    pub(crate) fn mismatch(&self) -> Option<&Mismatch> {
+        self.mismatch.as_ref()
+    }
+
+    /// Makes the first call, or the first after a pause.
+    pub(super) fn start_over(&mut self, now: Tick) -> Step {
+        match self.stage {
+            Some(stage) => self.check_in(stage, now),
+            None => self.acquire(None, now),
+        }
+    }
+
+    /// Checks an intermediate result against the logbook.
+    pub(super) fn confirm(&mut self, pending: Pending, now: Tick) -> Step {
+        let stage = match &pending {
+            Pending::Grant(grant, _) => Stage::Granted(grant.token),
+            Pending::Rows(_) => Stage::Refused,
+        };
+        self.pending = Some(pending);
+        self.check_in(stage, now)
+    }
+
+    fn check_in(&mut self, stage: Stage, now: Tick) -> Step {
+        let Some(due) = self.wanted.due.clone() else {
+            return self.acquire(None, now);
+        };
+        self.activity = Activity::Asking {
+            give_up: self.call_deadline(now),
+            owner: None,
+        };
+        Step::CheckIn(Box::new(CheckIn {
+            key: self.wanted.key.clone(),
+            due,
+            waited: now - self.started,
+            stage,
+        }))
+    }
+
+    pub(super) fn checked_in(&mut self, book: Option<Box<Logbook>>, now: Tick) -> Step {
+        let answer = book.and_then(|mut book| Some((*book.decision.take()?, book)));
+        let (Some((decision, book)), None) = (answer, self.aborted) else {
+            return self.give_up(now);
+        };
+        let Decision { due, excuse, .. } = decision;
+        if self.stage == Some(Stage::Arriving) {
+            // The logbook may have changed the due time.
+            self.wanted.patience = Patience::For(due.patience());
+        }
+        (self.answered, self.last_error, self.failures) = (true, None, 0);
+        self.wanted.due = Some(due.clone());
+        self.mismatch = self.mismatch.take().or(decision.mismatch);
+        match (self.pending.take(), excuse) {
+            (None, Some(excuse)) if excuse.is_final() => {
+                self.end(Refusal::Excused(excuse, decision.holders), now)
+            }
+            (None, _) if decision.polls && !self.is_over(now) => {
+                self.stand_by(&book, decision.holders, now)
+            }
+            (None, _) => {
+                self.stage = None;
+                // These successes are for earlier due times, and so no obstacle.
+                let successes = decision.holders.iter().filter(|it| it.state == State::Done);
+                self.outdated
+                    .extend(successes.map(|row| row.grant.owner.clone()));
+                self.acquire(None, now)
+            }
+            (Some(Pending::Grant(grant, sent)), excuse) => {
+                self.former.retain(|owner| *owner != grant.owner);
+                let Some(excuse) = excuse else {
+                    return self.granted(grant, sent, now);
+                };
+                let refusal = Refusal::Excused(excuse, Vec::new());
+                self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
+            }
+            (Some(Pending::Rows(rows)), _) => {
+                let excuse = book.excuse(&due, &rows, self.rows_at - self.started);
+                self.refuse_or_go_on(excuse, rows, now)
+            }
+        }
+    }
+
+    fn refuse_or_go_on(&mut self, excuse: Option<Excuse>, rows: Vec<Holder>, now: Tick) -> Step {
+        if let Some(excuse) = excuse {
+            return self.end(Refusal::Excused(excuse, rows), now);
+        }
+        let Some(success) = rows.iter().find(|row| row.state == State::Done) else {
+            return self.end(Refusal::Busy(rows), now);
+        };
+        self.outdated.push(success.grant.owner.clone());
+        self.handle_rows(rows, false, now)
+    }
+
+    /// Pauses outside the queue, which has enough hosts to take over.
+    fn stand_by(&mut self, book: &Logbook, holders: Vec<Holder>, now: Tick) -> Step {
+        let run = holders.iter().find(|row| row.state == State::Held);
+        let age = run.map(|run| run.held).unwrap_or_default();
+        let left = book.took().unwrap_or_default().saturating_sub(age);
+        let pause = backoff::standing_by(now - self.started, left);
+        let until = now + self.chance.jitter(pause);
+        (self.stage, self.holders) = (Some(Stage::Polling), holders);
+        self.activity = Activity::Pausing {
+            until: self.wait_ends_at().map_or(until, |end| end.min(until)),
+            then: NextCall::Acquire,
+        };
+        Step::Wait
+    }
+}

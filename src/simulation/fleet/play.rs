@@ -1,0 +1,219 @@
+//! Plays a story: each start is a real acquisition, and the store is checked as by monitoring.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::scheduler::MINUTE;
+use super::story::{BEGIN, END, Intent, Start, Story};
+use crate::lease::acquire::{AcquireEvent, Acquisition, Chance, Patience, Refusal, Step, Wanted};
+use crate::lock::{
+    Claimant, Due, End, Ending, Entry, Every, Grant, Job, Kind, Now, Terms, Ttl, millis,
+};
+use crate::output::alarm::{Level, Verdict};
+use crate::output::{self, Overview};
+use crate::simulation::network::failure;
+use crate::simulation::world::key;
+use crate::store::memory::{Memory, MemoryStore};
+use crate::store::{Call, Reply, Store, StoreError, Task};
+use crate::system::clock::Tick;
+
+/// What people and monitoring could see. Times are true ones.
+#[derive(Default)]
+pub(super) struct Record {
+    /// How often each intended run has happened.
+    pub runs: BTreeMap<Intent, u32>,
+    /// The starts that have reached the store.
+    pub arrivals: Vec<i64>,
+    /// What the starts have printed.
+    pub mail: Vec<(i64, String)>,
+    /// The diagnosis at each check that found one, and whether it raised an alarm.
+    pub diagnoses: Vec<(i64, String, bool)>,
+}
+
+enum Event {
+    Check,
+    Start(usize),
+    Wake(usize, Box<Acquisition>),
+    JobEnds(usize, Grant, Box<Due>),
+}
+
+struct Player<'a> {
+    story: &'a Story,
+    memory: Memory,
+    /// By time, and then in the order of planning.
+    events: BTreeMap<(i64, usize), Event>,
+    planned: usize,
+    record: Record,
+}
+
+pub(super) fn play(story: &Story) -> Record {
+    let mut player = Player {
+        story,
+        memory: Memory::default(),
+        events: BTreeMap::new(),
+        planned: 0,
+        record: Record::default(),
+    };
+    for (id, start) in story.starts.iter().enumerate() {
+        player.plan(start.at, Event::Start(id));
+    }
+    // An odd step, so that the checks fall on any minute after a due time.
+    for at in (BEGIN..END).step_by((story.period.min(240 * MINUTE) / 4 + 7001) as usize) {
+        player.plan(at, Event::Check);
+    }
+    while let Some(((now, _), event)) = player.events.pop_first() {
+        player.memory.now = Now {
+            clock: now,
+            day: now,
+        };
+        player.handle(event);
+    }
+    player.record
+}
+
+impl Player<'_> {
+    fn plan(&mut self, at: i64, event: Event) {
+        self.planned += 1;
+        self.events.insert((at, self.planned), event);
+    }
+
+    fn now(&self) -> i64 {
+        self.memory.now.day
+    }
+
+    fn tick(&self) -> Tick {
+        Tick::from_boot(millis(self.now()))
+    }
+
+    fn is_store_away(&self) -> bool {
+        self.story.store_away.contains(&self.now())
+    }
+
+    fn handle(&mut self, event: Event) {
+        match event {
+            Event::Check if self.is_store_away() => {}
+            Event::Check => self.check(),
+            Event::Start(id) => {
+                if !self.is_store_away() {
+                    self.record.arrivals.push(self.now());
+                }
+                let wanted = wanted(&self.story.starts[id]);
+                let chance = Chance::with_seed(id as u128);
+                let (machine, step) = Acquisition::begin(wanted, chance, self.tick());
+                self.follow(id, Box::new(machine), vec![step]);
+            }
+            Event::Wake(id, mut machine) => {
+                let steps = machine.handle_all(vec![AcquireEvent::Timer], self.tick());
+                self.follow(id, machine, steps);
+            }
+            // The lease outlasts any job, and the other simulation has the outages during one.
+            Event::JobEnds(id, grant, due) => {
+                let start = &self.story.starts[id];
+                let entry = Entry {
+                    status: Some(0),
+                    held: millis(start.length),
+                    ..Entry::new(grant, Kind::Run, claimant(start), Ending::Exited)
+                };
+                let end = End::Finished { succeeded: true };
+                Call::Conclude(due, end, Box::new(entry)).make(&mut MemoryStore(&mut self.memory));
+                *self.record.runs.entry(start.intent).or_default() += 1;
+            }
+        }
+    }
+
+    /// Answers a start's calls at once, until it pauses or ends.
+    fn follow(&mut self, id: usize, mut machine: Box<Acquisition>, mut steps: Vec<Step>) {
+        while let Some(step) = steps.pop() {
+            let reply = match step {
+                Step::Ask(call) => self.serve(call.into()),
+                Step::CheckIn(start) => self.serve(Task::CheckIn(start)),
+                Step::Cancel | Step::Wait => continue,
+                Step::Granted(granted) => {
+                    self.serve(Call::Forget(key(), Vec::from_iter(granted.waiter)).into());
+                    let due = machine.due().cloned().expect("a due time");
+                    let end = self.now() + self.story.starts[id].length;
+                    return self.plan(end, Event::JobEnds(id, granted.grant, Box::new(due)));
+                }
+                Step::End(refusal) => {
+                    let (now, line) = (self.now(), mail(&machine, refusal));
+                    return self.record.mail.extend(line.map(|line| (now, line)));
+                }
+            };
+            let answer = AcquireEvent::Answer(self.tick(), reply);
+            steps = machine.handle_all(vec![answer], self.tick());
+        }
+        let pause = machine.wake_at().expect("a timer") - self.tick();
+        let at = self.now() + 1 + pause.as_millis() as i64;
+        self.plan(at, Event::Wake(id, machine));
+    }
+
+    fn serve(&mut self, call: Task) -> Reply {
+        if self.is_store_away() {
+            return failure(&call, StoreError::Unreachable("away".to_owned()));
+        }
+        call.make(&mut MemoryStore(&mut self.memory))
+    }
+
+    /// Does what `dblock status --check` does.
+    fn check(&mut self) {
+        let mut seen = Overview {
+            now: self.now(),
+            ..Overview::default()
+        };
+        let mut store = MemoryStore(&mut self.memory);
+        seen.rows = store.holders(None).expect("rows");
+        seen.schedules = store.logbooks(None).expect("logbooks");
+        let run = seen.rows.iter().find(|row| row.is_running());
+        for book in &mut seen.schedules {
+            book.running = run.map(|row| row.held);
+        }
+        seen.judge();
+        let mut verdict = Verdict::default();
+        verdict.add_troubles(&seen, None);
+        if let Some(found) = seen.diagnoses.get(&key()) {
+            let is_alarm = verdict.level() > Level::Ok;
+            let diagnoses = &mut self.record.diagnoses;
+            diagnoses.push((seen.now, found.to_string(), is_alarm));
+        }
+    }
+}
+
+/// Returns what a start that ran nothing would print.
+fn mail(machine: &Acquisition, refusal: Refusal) -> Option<String> {
+    let Refusal::Excused(excuse, rows) = refusal else {
+        return Some(format!("did not run here: {refusal:?}"));
+    };
+    let (due, mismatch) = (machine.due()?, machine.mismatch()?);
+    Some(output::dropped(&key(), due, &excuse, &rows, mismatch))
+}
+
+fn claimant(start: &Start) -> Claimant {
+    Claimant {
+        host: start.line.host.clone(),
+        command: start.command.clone(),
+        ..Claimant::default()
+    }
+}
+
+fn wanted(start: &Start) -> Wanted {
+    let line = &start.line;
+    let every = match humantime::parse_duration(&line.every) {
+        Ok(length) => Every::Interval(length),
+        Err(_) => Every::Calendar(line.every.parse().expect("a calendar")),
+    };
+    let mut due = Due::new(every, start.at + line.clock);
+    (due.grace, due.job) = (line.grace, Job::new(&claimant(start), None));
+    let wanted = Wanted {
+        key: key(),
+        ttl: Ttl::new(Duration::from_secs(60)).expect("a TTL"),
+        terms: Terms::default(),
+        due: None,
+        slot: None,
+        kind: Kind::Run,
+        claimant: claimant(start),
+        patience: Patience::None,
+        outwaits_settling: false,
+        contact: Duration::from_secs(5),
+    };
+    wanted.scheduled(due.in_one_of(&line.zones))
+}

@@ -1,0 +1,190 @@
+//! Hosts with one scheduled job. Their clocks are set to 2021, in which 8 January is a Friday.
+
+use std::sync::LazyLock;
+
+use jiff::Timestamp;
+
+use super::dblock::{Dblock, Output};
+use super::etcd::Etcd;
+use super::faketime::FalseClock;
+use super::jobs::quoted;
+use super::redis::{Redis, quorum};
+use super::running::Running;
+use super::store::TestStore;
+use super::zookeeper::ZooKeeper;
+use super::{PASSWORD, PASSWORD_VARIABLE, wait};
+
+pub(crate) const NIGHTLY: &str = "--every '0 2 * * *'";
+
+/// Makes a test on each kind of store out of each function that takes a fleet. The servers keep
+/// the real time.
+macro_rules! on_every_fleet {
+    ($($test:ident),+ $(,)?) => {
+        $(mod $test {
+            use crate::support::fleet::Fleet;
+            #[test] fn embedded() { super::$test(&Fleet::embedded()); }
+            #[test] fn on_server() { super::$test(&Fleet::on_server()); }
+            #[test] fn postgres() { super::$test(&Fleet::postgres()); }
+            #[test] fn etcd() { super::$test(&Fleet::etcd()); }
+            #[test] fn redis() { super::$test(&Fleet::redis(1)); }
+            #[test] fn redis_quorum() { super::$test(&Fleet::redis(3)); }
+            #[test] fn zookeeper() { super::$test(&Fleet::zookeeper()); }
+        })+
+    };
+}
+pub(crate) use on_every_fleet;
+
+/// The same on the stores whose clock can follow that of the hosts.
+macro_rules! on_fleets_with_one_clock {
+    ($($test:ident),+ $(,)?) => {
+        $(mod $test {
+            use crate::support::faketime::FalseClock;
+            use crate::support::fleet::Fleet;
+            use crate::support::store::TestStore;
+            #[test] fn embedded() { super::$test(&Fleet::embedded()); }
+            #[test] fn on_server() {
+                let clock = FalseClock::new();
+                let server = crate::support::server::Server::start_under(&clock, "UTC");
+                super::$test(&Fleet::under(clock, TestStore::on(&server)));
+            }
+            #[test] fn postgres() {
+                let clock = FalseClock::new();
+                let server = crate::support::postgres::Postgres::start_under(&clock, "UTC");
+                super::$test(&Fleet::under(clock, TestStore::on_postgres(&server)));
+            }
+        })+
+    };
+}
+pub(crate) use on_fleets_with_one_clock;
+
+/// Hosts in Berlin that share a store, and a key of their own in it.
+pub(crate) struct Fleet<'server> {
+    pub(crate) store: TestStore<'server>,
+    pub(crate) url: String,
+    pub(crate) key: String,
+    clock: FalseClock,
+}
+
+impl<'server> Fleet<'server> {
+    pub(crate) fn on(store: TestStore<'server>) -> Self {
+        Self {
+            url: store.url(),
+            store,
+            key: format!("job-{}", fastrand::u64(..)),
+            clock: FalseClock::new(),
+        }
+    }
+
+    pub(crate) fn embedded() -> Self {
+        Self::on(TestStore::embedded())
+    }
+
+    pub(crate) fn on_server() -> Self {
+        Self::on(TestStore::on_server())
+    }
+
+    pub(crate) fn postgres() -> Self {
+        Self::on(TestStore::postgres())
+    }
+
+    /// Returns a fleet whose store follows the hosts' clock.
+    pub(crate) fn under(clock: FalseClock, store: TestStore<'server>) -> Self {
+        Self {
+            clock,
+            ..Self::on(store)
+        }
+    }
+
+    pub(crate) fn at_url(url: String) -> Self {
+        Self {
+            url,
+            ..Self::embedded()
+        }
+    }
+
+    pub(crate) fn etcd() -> Self {
+        static SERVER: LazyLock<Etcd> = LazyLock::new(|| Etcd::start(&[]));
+        Self::at_url(SERVER.url())
+    }
+
+    pub(crate) fn redis(count: usize) -> Self {
+        static SERVERS: LazyLock<[Redis; 3]> =
+            LazyLock::new(|| [(); 3].map(|()| Redis::start(&[])));
+        Self::at_url(match count {
+            1 => SERVERS[0].url(0),
+            _ => quorum(&*SERVERS, 1, "0s"),
+        })
+    }
+
+    pub(crate) fn zookeeper() -> Self {
+        static SERVER: LazyLock<ZooKeeper> = LazyLock::new(ZooKeeper::start);
+        Self::at_url(SERVER.url("nights"))
+    }
+
+    /// Sets the clock to a day and a time, which is in winter unless it ends with `+02`.
+    pub(crate) fn at(&self, time: &str) -> &Self {
+        let offset = if time.contains('+') { "" } else { "+01" };
+        let moment: Timestamp = format!("2021-{time}{offset}").parse().expect(time);
+        self.clock.set_to(moment.as_second() + 1);
+        self
+    }
+
+    pub(crate) fn shell(&self, command: &str) -> Dblock {
+        let call = self
+            .store
+            .shell(&format!("exec {command}"))
+            .env("DBLOCK_URL", &self.url)
+            .env("K", &self.key);
+        let call = match self.url.starts_with("redis") {
+            true => call.env(PASSWORD_VARIABLE, PASSWORD),
+            false => call,
+        };
+        self.clock
+            .on_the_host_of(call.env("TZ", "CET-1CEST,M3.5.0,M10.5.0/3"))
+    }
+
+    pub(crate) fn dblock(&self, words: &str) -> Output {
+        self.shell(&format!("dblock {words}")).run()
+    }
+
+    /// Starts the line as cron does.
+    pub(crate) fn cron(&self, options: &str, job: &str) -> Running {
+        self.shell(&format!(
+            "dblock run --key $K {options} -- sh -c {}",
+            quoted(job)
+        ))
+        .start()
+    }
+
+    /// Returns whether the job ran, on a night without mail.
+    #[track_caller]
+    pub(crate) fn runs(&self, options: &str) -> bool {
+        ran(self.cron(options, "echo ran"))
+    }
+
+    /// Returns what a person sees who types the line.
+    #[track_caller]
+    pub(crate) fn typed(&self, options: &str) -> String {
+        let line = quoted(&format!(
+            "dblock run --key $K {options} -- sh -c 'echo ran'"
+        ));
+        let output = self
+            .shell(&format!("script -qec {line} /dev/null"))
+            .run()
+            .code(0);
+        output.text().trim().to_owned()
+    }
+
+    pub(crate) fn wait_for_waiters(&self, count: usize) {
+        wait::until("the hosts to wait", || {
+            let rows = self.dblock("status --json $K").json();
+            let waiting = rows[0]["waiters"].as_array().map(Vec::len);
+            wait::check(waiting == Some(count), rows.to_string())
+        });
+    }
+}
+
+#[track_caller]
+pub(crate) fn ran(host: Running) -> bool {
+    host.wait().code(0).quiet().text() == "ran\n"
+}
