@@ -4,7 +4,7 @@
 -- A row is a lease. The primary key enforces mutual exclusion.
 CREATE TABLE IF NOT EXISTS dblock_lock (
   lock_key    VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
-  slot        SMALLINT UNSIGNED NOT NULL DEFAULT 0, -- 65535 is a block, 65533 and 65534 the logbook of a scheduled job
+  slot        SMALLINT UNSIGNED NOT NULL DEFAULT 0, -- 65535 is a block, 1000 to 65534 the state of a scheduled job or an alert
   owner_id    CHAR(36) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, -- UUID, new for each attempt to acquire
   token       BIGINT UNSIGNED NOT NULL AUTO_INCREMENT, -- fencing token: about the time of the grant in microseconds; never UNIQUE
   expire_at   BIGINT NOT NULL, -- milliseconds since 1970 UTC, by the server's clock

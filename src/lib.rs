@@ -73,6 +73,9 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> Exit {
 fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
     let mut definition = cli::command();
     let mut matches = definition.try_get_matches_from_mut(args)?;
+    if matches.subcommand_name() == Some("alert") {
+        return Ok(commands::alert(&cli::extras(&matches)?));
+    }
     let mut cli = Cli::from_arg_matches(&matches)?;
     let (store, key) = cli.command.common();
     let sources = config::Sources::new(store.unwrap_or(&StoreArgs::default()));

@@ -142,7 +142,9 @@ impl Command {
 /// Returns the definition of the command line.
 #[must_use]
 pub fn command() -> clap::Command {
-    Cli::command().mut_subcommands(extra::augment)
+    Cli::command()
+        .mut_subcommands(extra::augment)
+        .subcommand(extra::alert())
 }
 
 #[cfg(test)]

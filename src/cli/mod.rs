@@ -30,7 +30,7 @@ mod values;
 pub use advice::advice;
 pub use command::{Cli, Command, command};
 pub use completions::completions;
-pub(crate) use extra::{InitExtras, RunExtras, Trigger, extras};
+pub(crate) use extra::{AlertArgs, InitExtras, RunExtras, Trigger, extras};
 pub(crate) use help::is_connection;
 pub use help::{connection, first_steps, with_help};
 pub use lease::{

@@ -3,21 +3,26 @@
 
 use anyhow::Error;
 
+use super::listing::similar;
 use super::session::Session;
 use crate::cli::{BlockArgs, KeyArgs, KeyOnlyArgs, RetireArgs};
 use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
-use crate::lock::{Key, Kind};
+use crate::lock::{Ends, Key, Kind, Query};
 use crate::output::{self, diagnosis::on_key};
 
 pub(super) fn block(mut session: Session, args: &BlockArgs) -> Result<Exit, Error> {
     let (key, console) = (key(&args.key)?, session.console);
     let claimant = config::claimant(&[], args.reason.clone());
     session.ask(|store| store.block(key, args.length, &claimant))?;
+    // Like the rest of the message, this must not fail a block that stands.
+    let doubt = doubt(&mut session, key).unwrap_or_default();
     let unblock = format!("'{}'", on_key("unblock", key));
     let until = args.length.map_or(unblock, output::after);
     let others = others(&mut session, key);
-    console.notice(&format_args!("\"{key}\" is blocked until {until}{others}"));
+    console.notice(&format_args!(
+        "\"{key}\" is blocked until {until}{others}{doubt}"
+    ));
     Ok(Exit::SUCCESS)
 }
 
@@ -50,6 +55,23 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
         console.info(&text);
     }
     Ok(Exit::SUCCESS)
+}
+
+/// Points out a key that no job is known to use, which may be misspelled.
+fn doubt(session: &mut Session, key: &Key) -> Result<String, Error> {
+    let last = Query::last(key, Ends::All);
+    if session.rows(key)?.iter().any(|row| row.kind != Kind::Block)
+        || !session.ask(|store| store.logbooks(Some(key)))?.is_empty()
+        || !session.optional(|store| store.history(&last))?.is_empty()
+    {
+        return Ok(String::new());
+    }
+    let mut text = "; but this key is unknown".to_owned();
+    if key.as_str().contains(['*', '?']) {
+        text += ", and block takes no pattern";
+    }
+    text.extend(similar(session, key)?.map(|other| format!("; did you mean {other}?")));
+    Ok(text)
 }
 
 /// Describes a key's holders, which a block does not stop, and its waiters. Read errors are

@@ -17,10 +17,10 @@ use super::session::Session;
 use crate::cli::{HistoryArgs, LanesArg, Since};
 use crate::exit::Exit;
 use crate::lock::{Ends, Entry, Grant, Holder, Key, Query, Skips, State, millis};
+use crate::output::diagnosis::on_key;
 use crate::output::history::{self as view, HistoryChart, HistoryTable};
 use crate::output::{self, Details, HistoryRow, JsonArray, Overview, SkipsRow};
 use crate::system::clock::{self, Tick};
-use crate::system::shell::quote;
 use crate::system::signals::Interrupt;
 
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
@@ -94,8 +94,8 @@ fn table(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> 
     }
     let suggests_chart = !args.failed && found.count >= WORTH_DRAWING && screen().is_some();
     if suggests_chart && let [key] = &query.keys[..] {
-        let key = quote(key.as_str());
-        footer += &format!("'dblock history {key} --timeline' shows this as a chart\n");
+        let command = on_key("history", key);
+        footer += &format!("'{command} --timeline' shows this as a chart\n");
     }
     if !footer.is_empty() {
         output::deliver(&format!("\n{footer}"))?;
@@ -172,18 +172,16 @@ fn busy_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Er
     let mut keys: Vec<&Key> = query.keys.iter().chain(busy).collect();
     let mut unique = HashSet::new();
     keys.retain(|key| unique.insert(*key));
-    let listed = || keys.iter().copied().take(FOOTER_KEYS_MAX);
+    let count = keys.len();
+    let listed = Vec::from_iter(keys.into_iter().take(FOOTER_KEYS_MAX).cloned());
     // Skips and schedules are not kept by host.
     if query.host.is_none() {
         seen.schedules = session.logbooks(None)?;
-        for key in listed() {
-            seen.skips
-                .insert(key.clone(), session.skipped_in_a_row(key)?);
-        }
+        listing::read_runs(session, &listed, &mut seen)?;
     }
     seen.now = output::now();
     let line = |key| Some(format!("{key}: {}\n", view::current_state(key, &seen)?));
-    Ok((listed().filter_map(line).collect(), keys.len()))
+    Ok((listed.iter().filter_map(line).collect(), count))
 }
 
 /// Like [`busy_keys`], for the diagnoses of the keys that are named, busy or scheduled.
@@ -226,7 +224,11 @@ fn draw(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> R
     let whole = (entries.len() as u64) < query.limit.into();
     let since = reach(query, from).filter(|_| whole);
     let now = output::now();
-    let timeline = HistoryChart::new(&entries, &rows, &skips, grouping, now, since);
+    let mut timeline = HistoryChart::new(&entries, &rows, &skips, grouping, now, since);
+    // A due time belongs to no host.
+    if grouping == LanesArg::Key && query.host.is_none() {
+        timeline.add_troubles(&seen);
+    }
     let outputs = session.optional(|store| store.outputs(&view::quoted(&timeline)))?;
     match &args.html {
         None => output::print(&view::chart(&timeline, &seen, &outputs, screen()))?,

@@ -12,6 +12,7 @@ use crate::cli::StatusArgs;
 use crate::lock::{self, Cause, Holder, Key, Logbook, Query, Skips, State, Waiter};
 use crate::output::diagnosis::{Past, RUNS};
 use crate::output::{self, Overview, status};
+use crate::store::Recent;
 
 /// Number of rows in memory at a time.
 const PAGE: u32 = 1000;
@@ -53,6 +54,13 @@ impl RowFilter {
     pub(super) fn of_keys(keys: Vec<Key>) -> Self {
         Self {
             keys,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn matching(pattern: Option<&str>) -> Self {
+        Self {
+            pattern: pattern.map(WildMatch::new),
             ..Self::default()
         }
     }
@@ -250,9 +258,18 @@ pub(super) fn read_runs(
 ) -> Result<(), Error> {
     for keys in keys.chunks(KEYS as usize) {
         let recent = session.optional(|store| store.recent(keys, RUNS))?;
-        for (key, recent) in &recent {
-            let past = Past::of(&recent.entries, &recent.successes);
-            seen.pasts.insert(key.clone(), past);
+        let past = |recent: &Recent| Past::of(&recent.entries, &recent.successes);
+        let pasts = Vec::from_iter(recent.iter().map(|(key, runs)| (key.clone(), past(runs))));
+        let last = pasts.iter().filter_map(|(_, past)| past.last.as_ref());
+        let last = Vec::from_iter(last.map(|run| run.grant.clone()));
+        let mut contexts = session.optional(|store| store.contexts(&last))?;
+        for (key, mut past) in pasts {
+            let context = past
+                .last
+                .as_ref()
+                .and_then(|run| contexts.remove(&run.grant));
+            past.directory = context.and_then(|context| context.directory);
+            seen.pasts.insert(key, past);
         }
         for (key, counters) in counters(session, keys)? {
             let ended = recent.get(&key).map_or(&[][..], |recent| &recent.entries);
@@ -319,8 +336,8 @@ pub(super) fn text(session: &mut Session, filter: &RowFilter) -> Result<(String,
     Ok((text, filter.keys.iter().all(is_held)))
 }
 
-/// Returns a recently used key with a similar name.
-fn similar(session: &mut Session, key: &Key) -> Result<Option<String>, Error> {
+/// Returns a scheduled or recently used key with a similar name.
+pub(super) fn similar(session: &mut Session, key: &Key) -> Result<Option<String>, Error> {
     let recent = Query {
         limit: 10_000,
         ..Query::default()
@@ -330,6 +347,9 @@ fn similar(session: &mut Session, key: &Key) -> Result<Option<String>, Error> {
     each_row(session, &RowFilter::default(), |row| {
         keys.insert(row.grant.key);
     })?;
+    let books = session.ask(|store| store.logbooks(None))?;
+    keys.extend(books.into_iter().map(|book| book.schedule.key));
+    keys.remove(key);
     let likeness = |other: &Key| strsim::jaro_winkler(key.as_str(), other.as_str());
     let keys = keys.iter().map(|other| (likeness(other), other));
     let best = keys.max_by(|one, other| one.0.total_cmp(&other.0));

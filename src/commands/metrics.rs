@@ -9,20 +9,34 @@ use crate::cli::MetricsArgs;
 use crate::exit::Exit;
 use crate::lock::{Ends, Query};
 use crate::output;
-use crate::output::metrics::{NamedKey, render};
+use crate::output::metrics::{NamedKey, render, render_outage};
 use crate::store::StoreError;
 
 pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, Error> {
+    let (text, done) = match collect(&mut session, args) {
+        Ok(text) => (text, Ok(Exit::SUCCESS)),
+        // The last good file would keep every alert quiet.
+        Err(error) if error.is::<StoreError>() => (render_outage(output::now()), Err(error)),
+        Err(error) => return Err(error),
+    };
+    let written = match &args.output {
+        None => output::print(&text).map_err(Error::from),
+        Some(path) => replace(path, &text).map_err(Error::from),
+    };
+    done.and_then(|exit| written.map(|()| exit))
+}
+
+fn collect(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {
     // A scrape must not grow with every key that was ever used.
     let mut filter = RowFilter::default();
     filter.skips_former_keys = true;
-    let mut seen = survey(&mut session, &filter)?;
+    let mut seen = survey(session, &filter)?;
     if let Some(gap) = &seen.gap {
         // Missing series would resolve their alerts.
         return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());
     }
     let keys = args.keys.get();
-    read_runs(&mut session, &keys, &mut seen)?;
+    read_runs(session, &keys, &mut seen)?;
     seen.judge();
     let mut named = Vec::new();
     for key in &keys {
@@ -37,9 +51,5 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
             skipped: session.skipped_in_a_row(key)?,
         });
     }
-    match &args.output {
-        None => output::print(&render(&seen, &named))?,
-        Some(path) => replace(path, &render(&seen, &named))?,
-    }
-    Ok(Exit::SUCCESS)
+    Ok(render(&seen, &named))
 }

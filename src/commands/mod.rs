@@ -1,6 +1,7 @@
 //! The commands. This file dispatches to them, and turns errors into
 //! a message and an exit status.
 
+mod alert;
 mod block;
 mod by_hand;
 mod check;
@@ -27,10 +28,10 @@ use anyhow::Error;
 use clap::ArgMatches;
 
 use self::session::Session;
-use crate::cli::{self, Cli, Command, LogFormat};
+use crate::cli::{self, AlertArgs, Cli, Command, LogFormat, StoreArgs};
 use crate::config::{self, Sources};
 use crate::exit::{Exit, Status};
-use crate::lock::Owner;
+use crate::lock::{Key, Owner};
 use crate::output::{self, Console, JsonLog};
 
 /// Runs a command. An error becomes a message of one line.
@@ -40,11 +41,8 @@ pub(crate) fn dispatch(
     sources: Sources,
 ) -> Result<Exit, clap::Error> {
     let (store, key) = cli.command.common();
-    if store.is_some_and(|store| store.log_format == LogFormat::Json) {
-        output::log_as_json(JsonLog {
-            run: Owner::generate().to_string(),
-            key: key.cloned(),
-        });
+    if let Some(store) = store {
+        set_up_output(store, key);
     }
     let session = Session::new(&cli.command, sources);
     let console = session.console;
@@ -73,11 +71,33 @@ pub(crate) fn dispatch(
         Command::Config(args) => config_show::config(session, args),
         Command::Completions(args) => printed(&cli::completions(args.shell)),
     };
+    Ok(conclude(done, console))
+}
+
+/// Runs `dblock alert`, which is no variant of [`Command`].
+pub(crate) fn alert(args: &AlertArgs) -> Exit {
+    set_up_output(&args.store, None);
+    let session = Session::with(Some(&args.store), Sources::new(&args.store));
+    let console = session.console;
+    conclude(alert::alert(session, args), console)
+}
+
+fn set_up_output(store: &StoreArgs, key: Option<&Key>) {
+    output::diagnosis::suggest_with(store);
+    if store.log_format == LogFormat::Json {
+        output::log_as_json(JsonLog {
+            run: Owner::generate().to_string(),
+            key: key.cloned(),
+        });
+    }
+}
+
+fn conclude(done: Result<Exit, Error>, console: Console) -> Exit {
     let exit = done.unwrap_or_else(|error| failed(&error));
     if exit == Status::Config.into() {
         console.print_withheld_advice();
     }
-    Ok(exit)
+    exit
 }
 
 fn printed(text: &str) -> Result<Exit, Error> {

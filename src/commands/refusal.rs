@@ -181,7 +181,8 @@ impl Refused {
 fn rerun_line(key: &Key, command: &[OsString]) -> Option<String> {
     let words = command.iter().map(|word| word.to_str().map(quote));
     let job = words.collect::<Option<Vec<_>>>()?.join(" ");
-    run_line(key, &job).filter(|_| config::claimant(command, None).command == job)
+    run_line(key, &job, &config::directory()?)
+        .filter(|_| config::claimant(command, None).command == job)
 }
 
 /// Returns the key's diagnosis from `dblock status`. That takes a connection, which only a

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Error;
 
-use crate::cli::Command;
+use crate::cli::{Command, StoreArgs};
 use crate::config::{self, ConfigError, Settings, Sources};
 use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Logbook, Query, Token};
 use crate::output::Console;
@@ -32,21 +32,31 @@ pub(super) fn last_grant<'a>(
         .max()
 }
 
+/// How long a store may be away without an alarm: enough for a restart or a failover.
+pub(super) const TOLERATED_OUTAGE: Duration = Duration::from_secs(60);
+
 /// How many skip counters to read for one key: enough for months of constant contention.
 const COUNTERS: u32 = 10_000;
 
 impl Session {
     pub(super) fn new(command: &Command, sources: Sources) -> Self {
-        let (args, _) = command.common();
+        let mut session = Self::with(command.common().0, sources);
+        session.console.reviews_input = reviews_input(command);
+        session.need = need(command);
+        session
+    }
+
+    /// Returns the session of a command that every store can serve.
+    pub(super) fn with(args: Option<&StoreArgs>, sources: Sources) -> Self {
         Self {
             console: Console {
                 quiet: args.is_some_and(|args| args.quiet),
                 verbose: args.is_some_and(|args| args.verbose),
                 mailed: false,
-                reviews_input: reviews_input(command),
+                reviews_input: false,
             },
             sources,
-            need: need(command),
+            need: None,
             settings: None,
             store: None,
         }

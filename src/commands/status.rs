@@ -13,7 +13,7 @@ use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lock::{Claimant, Ends, Grant, Key, Query, State, foremost};
 use crate::output::alarm::{LastSuccess, Level, Verdict};
-use crate::output::status::ScheduleRow;
+use crate::output::status::{Diagnosed, ScheduleRow};
 use crate::output::{self, StatusRow, sentences};
 
 pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Error> {
@@ -44,19 +44,25 @@ pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Er
 
 /// Streams the array, so that it may be of any length.
 fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> {
+    let mut listed = filter.clone();
+    listed.skips_former_keys = true;
+    let diagnoses = listing::survey(session, &listed)?.diagnoses;
     let waiters = waiters(session, filter)?;
     let mut array = output::JsonArray::default();
     let all_held = each_page(session, filter, |rows| {
         let mut text = String::new();
         for row in &rows {
             let waiters = waiters.get(&row.grant.key).map_or(&[][..], Vec::as_slice);
-            text += &array.element(&StatusRow::new(row, waiters))?;
+            let found = diagnoses.get(&row.grant.key);
+            text += &array.element(&Diagnosed::new(StatusRow::new(row, waiters), found))?;
         }
         Ok(output::print(&text)?)
     })?;
     let now = output::now();
     for book in schedules(session, filter)? {
-        output::print(&array.element(&ScheduleRow::new(&book, now))?)?;
+        let found = diagnoses.get(&book.schedule.key);
+        let row = Diagnosed::new(ScheduleRow::new(&book, now), found);
+        output::print(&array.element(&row)?)?;
     }
     output::print(&array.end())?;
     Ok(all_held)

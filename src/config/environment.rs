@@ -102,6 +102,21 @@ pub(crate) fn cron_zones() -> Vec<TimeZone> {
         .collect()
 }
 
+/// Returns the address to which cron sends mail, if the crontab sets one.
+pub(crate) fn mail_to() -> Option<OsString> {
+    variable("MAILTO")
+}
+
+/// Returns the directories in which this user may keep small files, the best first.
+pub(crate) fn state_directories() -> Vec<PathBuf> {
+    let environment = Environment::of_process();
+    let in_home = || Some(environment.home()?.join(".local/state/dblock"));
+    let own = environment
+        .within("XDG_STATE_HOME", "dblock")
+        .or_else(in_home);
+    own.into_iter().chain([std::env::temp_dir()]).collect()
+}
+
 /// Returns the `PATH` that the job will have.
 pub(crate) fn search_path() -> Option<OsString> {
     variable("PATH")

@@ -75,7 +75,7 @@ impl Holder {
     }
 }
 
-/// Formats a holder as `web-3 (pid 4242, deploy)`, or `web-3 (by hand, deploy)`.
+/// Formats a holder as `web-3 (pid 4242, deploy)`, or `web-3 (dblock acquire, deploy)`.
 pub(crate) struct Who<'a>(pub(crate) &'a Holder);
 
 impl fmt::Display for Who<'_> {
@@ -84,7 +84,7 @@ impl fmt::Display for Who<'_> {
         match self.0.kind {
             Kind::Run => write!(f, "{} (pid {}, {})", who.host, who.pid, who.user),
             // The acquiring process exited long ago.
-            Kind::Acquire => write!(f, "{} (by hand, {})", who.host, who.user),
+            Kind::Acquire => write!(f, "{} (dblock acquire, {})", who.host, who.user),
             Kind::Block => write!(f, "{} on {}", who.user, who.host),
         }
     }

@@ -1,23 +1,19 @@
-//! The record of what happened at a key's last due times. It is a stored format: JSON in the
-//! text columns of one row, which earlier versions neither show nor obey.
+//! The record of what happened at a key's last due times. It is a stored format: JSON in a
+//! text row.
 
 use serde::{Deserialize, Serialize};
 
 use super::due::{Due, Stamp};
 use super::job::Job;
 use super::rules::Rows;
-use super::{
-    Claimant, Grant, JOURNAL_SLOT, Now, Owner, Row, SCHEDULE_SLOT, TEXT_MAX_CHARS, to_millis,
-};
+use super::text_row::ROOM;
+use super::{JOURNAL_SLOT, Now, Row, SCHEDULE_SLOT, to_millis};
 
 /// How many due times are kept, if there is room.
 const DUE_TIMES: usize = 6;
 
 /// How many examples of anything are kept.
 pub(super) const EXAMPLES: usize = 4;
-
-/// The room in the row's four text columns, in characters.
-const ROOM: usize = 4 * TEXT_MAX_CHARS;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
@@ -43,6 +39,9 @@ pub(super) struct Journal {
     pub clock: Option<WrongClock>,
     #[serde(skip_serializing_if = "is_default")]
     pub missed: Option<Missed>,
+    /// The first and the last due time of the gaps before that one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub gaps: Vec<(i64, i64)>,
 }
 
 /// What happened at one due time. Times are by the clocks of the hosts.
@@ -136,6 +135,9 @@ pub(crate) struct Missed {
     pub last: i64,
     /// Their number in all gaps. It never falls, so a reader can tell what is new.
     pub total: u64,
+    /// Whether `dblock alert` has told somebody of the last gap.
+    #[serde(skip_serializing_if = "is_default")]
+    pub told: bool,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -147,10 +149,7 @@ impl Journal {
     /// versions leaves it behind.
     pub(super) fn of(rows: &Rows) -> Self {
         let row = rows.get(&SCHEDULE_SLOT).and(rows.get(&JOURNAL_SLOT));
-        let journal = row.and_then(|Row { claimant: who, .. }| {
-            let parts = [&who.host, &who.user, &who.command].map(String::as_str);
-            serde_json::from_str(&(parts.concat() + who.note.as_deref()?)).ok()
-        });
+        let journal = row.and_then(|row| serde_json::from_str(&row.text()).ok());
         journal.unwrap_or_default()
     }
 
@@ -159,23 +158,9 @@ impl Journal {
         let Some(schedule) = rows.get(&SCHEDULE_SLOT) else {
             return;
         };
-        let grant = Grant {
-            slot: JOURNAL_SLOT,
-            owner: Owner::generate(),
-            ..schedule.grant.clone()
-        };
         self.revision = self.revision.saturating_add(1);
-        let text = Vec::from_iter(self.fitted().chars());
-        let mut parts = text.chunks(TEXT_MAX_CHARS).map(String::from_iter);
-        let mut part = || parts.next().unwrap_or_default();
-        let claimant = Claimant {
-            host: part(),
-            user: part(),
-            command: part(),
-            note: Some(part()),
-            pid: 0,
-        };
-        rows.insert(JOURNAL_SLOT, Row::released(grant, claimant, now));
+        let row = Row::with_text(&schedule.grant.key, JOURNAL_SLOT, &self.fitted(), now);
+        rows.insert(JOURNAL_SLOT, row);
     }
 
     /// Returns the JSON, without the oldest due times if they do not fit.
@@ -231,6 +216,13 @@ impl Journal {
         let last = self.run_for(due).filter(|run| !run.ended && !is_own(run));
         let earlier = self.record(due).map_or(0, |record| record.deaths);
         earlier.saturating_add(last.is_some().into())
+    }
+
+    pub(super) fn add_missed(&mut self, new: Option<Missed>) {
+        if let Some(before) = new.and_then(|new| self.missed.replace(new)) {
+            self.gaps.push((before.first, before.last));
+            self.gaps.drain(..self.gaps.len().saturating_sub(EXAMPLES));
+        }
     }
 
     /// Notes how the alarm has to read the schedule of a start.

@@ -19,7 +19,7 @@ mod excuse;
 use std::time::Duration;
 
 pub(crate) use self::check_in::{CheckIn, Stage};
-pub(crate) use self::check_out::{note_run, note_unscheduled, release};
+pub(crate) use self::check_out::{note_run, note_told, note_unscheduled, release};
 use super::calendar::Calendar;
 use super::decision::Decision;
 use super::due::{DAY, Due, Every, MINUTE, default_grace};
@@ -125,6 +125,13 @@ impl Logbook {
     /// Returns the due times that were missed before a later success.
     pub(crate) fn missed(&self) -> Option<Missed> {
         self.journal.missed
+    }
+
+    /// Returns the first and the last due time of each known gap, including the current one.
+    pub(crate) fn gaps(&self) -> impl Iterator<Item = (i64, i64)> {
+        let last = self.journal.missed.map(|it| (it.first, it.last));
+        let current = self.is_overdue().then(|| (self.due_at(), self.now));
+        self.journal.gaps.iter().copied().chain(last).chain(current)
     }
 
     /// Returns the host and the time of the last recorded start that no success has followed.

@@ -120,9 +120,10 @@ pub const SCHEDULE_SLOT: u16 = u16::MAX - 1;
 /// The slot of the row that holds a scheduled job's journal.
 pub(crate) const JOURNAL_SLOT: u16 = SCHEDULE_SLOT - 1;
 
-/// Returns whether a slot holds the state of a scheduled job, which never becomes obsolete.
-pub(crate) fn is_logbook_slot(slot: u16) -> bool {
-    matches!(slot, JOURNAL_SLOT | SCHEDULE_SLOT)
+/// Returns whether a slot holds the state of a scheduled job or of an alert, which never becomes
+/// obsolete.
+pub(crate) fn is_state_slot(slot: u16) -> bool {
+    (SLOTS_MAX..=SCHEDULE_SLOT).contains(&slot)
 }
 
 /// Returns the slot for a value: the CRC-32 of its bytes (IEEE 802.3, as in zlib,

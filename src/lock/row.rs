@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::lock::{
     BLOCK_SLOT, Claimant, Grant, Holder, Key, Kind, Owner, Phase, Request, Revocation, State,
-    Token, is_logbook_slot, to_millis,
+    Token, is_state_slot, to_millis,
 };
 
 /// The store's current time in milliseconds. On a server, both values come from one
@@ -126,7 +126,7 @@ impl Row {
     /// Returns whether the row survives a reboot: an indefinite block, a success or a schedule.
     #[must_use]
     pub fn outlives_reboot(&self) -> bool {
-        self.expires_at == i64::MAX || self.phase == Phase::Done || is_logbook_slot(self.grant.slot)
+        self.expires_at == i64::MAX || self.phase == Phase::Done || is_state_slot(self.grant.slot)
     }
 
     /// Returns what remains of the row after a reboot of the host: no holder has

@@ -8,7 +8,7 @@ use std::fmt;
 use std::time::Duration;
 
 pub(crate) use self::past::{Past, RUNS, Success};
-pub(crate) use self::typed::{on_key, run_line};
+pub(crate) use self::typed::{is_command, on_key, run_line, suggest_with};
 use super::mismatch;
 use super::sentences::{at_host, missed_times, note, obstacle, successor};
 use super::text::{moment_in_zone, plain, rough};
@@ -83,6 +83,8 @@ pub(crate) struct Diagnosis {
     pub effect: Option<String>,
     /// The command to run afterwards, if the step is a sentence.
     pub then: Option<String>,
+    /// The command for a job that was moved, renamed or removed.
+    pub retire: Option<String>,
 }
 
 impl Diagnosis {
@@ -93,6 +95,7 @@ impl Diagnosis {
             step: plain(step),
             effect: None,
             then: None,
+            retire: None,
         }
     }
 
@@ -108,10 +111,25 @@ impl Diagnosis {
     /// Returns the step and its effect, for a message of one line. A shell refuses the
     /// parentheses if they are copied with a command.
     pub(crate) fn advice(&self) -> String {
-        match &self.effect {
-            Some(effect) => format!("{} ({effect})", self.step),
-            None => self.step.clone(),
+        let retire = self.retire.as_ref();
+        let retire =
+            retire.map(|command| format!("if it was moved, renamed or removed: {command}"));
+        match Vec::from_iter(self.effect.clone().into_iter().chain(retire)).join("; ") {
+            remarks if remarks.is_empty() => self.step.clone(),
+            remarks => format!("{} ({remarks})", self.step),
         }
+    }
+
+    /// Returns the commands that follow the step, each with a short label.
+    pub(crate) fn further_commands(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let label = if self.kind == Trouble::Blocked {
+            "if so"
+        } else {
+            "run it"
+        };
+        let then = self.then.as_deref().map(|command| (label, command));
+        let retire = self.retire.as_deref().map(|command| ("if gone", command));
+        then.into_iter().chain(retire)
     }
 }
 
@@ -119,11 +137,6 @@ impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.kind, self.headline)
     }
-}
-
-/// Returns whether a step is meant to be copied, and so must not be cut or wrapped.
-pub(super) fn is_command(step: &str) -> bool {
-    step.starts_with("dblock ")
 }
 
 /// Everything known about a key.
@@ -212,11 +225,13 @@ impl Facts<'_> {
         (!self.book.is_some_and(has_recovered)).then_some(at)
     }
 
-    /// Returns the command that repeats a run. The history does not record `--slots`, and a
-    /// run with another number would turn all others away.
+    /// Returns the command that repeats a run, if its directory is known. The history does not
+    /// record `--slots`, and a run with another number would turn all others away.
     fn rerun(&self, who: &Claimant) -> Option<String> {
         let has_slots = self.past.has_slots || self.rows.iter().any(|row| row.slots > 1);
-        typed::run_again(self.key, &who.command).filter(|_| !has_slots)
+        self.last_runner()
+            .filter(|last| last.command == who.command && !has_slots)?;
+        typed::run_again(self.key, &who.command, self.past.directory.as_deref()?)
     }
 
     /// Returns a diagnosis whose remedy is another run like that of `who`.
@@ -284,7 +299,7 @@ impl Facts<'_> {
         let late = rough(self.book?.late()?);
         let (how, command) = match row.state {
             State::Blocked => ("blocked", on_key("unblock", self.key)),
-            _ => ("held by hand", self.force_release(row).0),
+            _ => ("held with 'dblock acquire'", self.force_release(row).0),
         };
         let (held, note) = (rough(row.held), note(&row.claimant));
         let headline = format!("overdue for {late}, {how} for {held}{note}");
@@ -296,7 +311,7 @@ impl Facts<'_> {
         let row = self.oldest(|row| row.state == State::Expired)?;
         let (who, ago) = (at_host(&row.claimant), rough(row.held));
         if row.kind != Kind::Run {
-            let headline = format!("acquired by hand {ago} ago, and never released");
+            let headline = format!("taken with 'dblock acquire' {ago} ago, and never released");
             let step = format!("ask {who} whether the work was finished");
             return Some(Diagnosis::new(Trouble::HostDied, &headline, &step));
         }
@@ -338,14 +353,13 @@ impl Facts<'_> {
         };
         // A start that does not reach the store leaves no trace.
         let headline = format!("no host has tried since {since}, or none has reached the store");
-        let retire = on_key("retire", self.key);
-        let mut other_causes = format!("if it was moved, renamed or removed: {retire}");
-        if book.was_started_late() {
-            other_causes.insert_str(0, "if it always starts late, add --grace; ");
-        }
-        let diagnosis = Diagnosis::new(Trouble::NotTried, &headline, &step);
-        let command = who.and_then(|who| self.rerun(who));
-        Some(diagnosis.with_effect(&other_causes).followed_by(command))
+        let late = book.was_started_late();
+        Some(Diagnosis {
+            effect: late.then(|| "if it always starts late, add --grace".to_owned()),
+            then: who.and_then(|who| self.rerun(who)),
+            retire: Some(on_key("retire", self.key)),
+            ..Diagnosis::new(Trouble::NotTried, &headline, &step)
+        })
     }
 
     fn failing(&self) -> Option<Diagnosis> {
@@ -411,13 +425,17 @@ impl Facts<'_> {
         let is_recent = |missed: &Missed| {
             millis(book.now.saturating_sub(missed.last)) <= REMEMBERED.max(book.schedule.every * 2)
         };
-        let missed = book.missed().filter(is_recent)?;
+        let missed = book.missed().filter(|it| !it.told && is_recent(it))?;
+        Some(self.describe_misses(missed))
+    }
+
+    pub(super) fn describe_misses(&self, missed: Missed) -> Diagnosis {
         let headline = format!(
             "it runs again, but had no success {}",
             missed_times(missed, self.now)
         );
         let step = "check whether that work has to be made up for";
-        Some(Diagnosis::new(Trouble::Missed, &headline, step))
+        Diagnosis::new(Trouble::Missed, &headline, step)
     }
 }
 

@@ -3,6 +3,7 @@
 //! Names follow Prometheus' conventions: base units, with the unit at the end. Only
 //! keys that the user named and some in trouble become labels, which bounds their number.
 
+use std::cmp::Reverse;
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -26,17 +27,34 @@ pub(crate) struct NamedKey<'a> {
 /// The labels of a series, in braces, and its value.
 type Sample = (String, String);
 
-/// The name of a gauge, its help text, and its series.
-type Gauge = (&'static str, &'static str, Vec<Sample>);
+/// The name of a metric, its help text, and its series.
+type Metric = (&'static str, &'static str, Vec<Sample>);
 
 pub(crate) fn render(seen: &Overview, named: &[NamedKey<'_>]) -> String {
-    let mut gauges = totals(seen, named);
+    let mut metrics = health(true, seen.now);
+    metrics.extend(totals(seen, named));
+    metrics.extend(misses(seen, named));
     if !named.is_empty() {
-        gauges.extend(by_key(named));
+        metrics.extend(by_key(named));
     }
+    text(metrics)
+}
+
+/// Returns all that can be said without the store.
+pub(crate) fn render_outage(now: i64) -> String {
+    text(health(false, now))
+}
+
+fn text(metrics: Vec<Metric>) -> String {
     let mut text = String::new();
-    for (name, help, samples) in gauges {
-        text += &format!("# HELP {name} {help}\n# TYPE {name} gauge\n");
+    for (name, help, samples) in metrics {
+        // Only Prometheus' counters may have this suffix.
+        let kind = if name.ends_with("_total") {
+            "counter"
+        } else {
+            "gauge"
+        };
+        text += &format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
         for (labels, value) in samples {
             text += &format!("{name}{labels} {value}\n");
         }
@@ -44,7 +62,51 @@ pub(crate) fn render(seen: &Overview, named: &[NamedKey<'_>]) -> String {
     text
 }
 
-fn totals(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Gauge> {
+fn health(is_up: bool, now: i64) -> Vec<Metric> {
+    vec![
+        (
+            "dblock_up",
+            "1 if the store has answered, else 0.",
+            vec![(String::new(), u8::from(is_up).to_string())],
+        ),
+        (
+            "dblock_collected_timestamp_seconds",
+            "Time when these metrics were written.",
+            vec![(String::new(), timestamp(now))],
+        ),
+    ]
+}
+
+/// Returns the misses of the named keys, and of those that have missed last.
+fn misses(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
+    let books = seen.schedules.iter();
+    let mut all = Vec::from_iter(books.filter_map(|it| Some((&it.schedule.key, it.missed()?))));
+    all.sort_by_key(|(_, missed)| Reverse(missed.last));
+    let is_named = |key: &Key| named.iter().any(|one| one.facts.key == key);
+    let shown = (0..)
+        .zip(all)
+        .filter(|(place, (key, _))| *place < UNNAMED || is_named(key));
+    let (totals, times) = shown
+        .map(|(_, (key, missed))| {
+            let total = sample(&[("key", key)], missed.total);
+            (total, sample(&[("key", key)], timestamp(missed.last)))
+        })
+        .unzip();
+    vec![
+        (
+            "dblock_missed_due_times_total",
+            "Number of due times that had no success before a later one had one.",
+            totals,
+        ),
+        (
+            "dblock_last_missed_timestamp_seconds",
+            "The last of these due times.",
+            times,
+        ),
+    ]
+}
+
+fn totals(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
     let total = |count: usize| vec![(String::new(), count.to_string())];
     let states = ["held", "revoked", "expired", "closing", "blocked"].map(|state| {
         let rows = seen.rows.iter().filter(|row| row.state.as_str() == state);
@@ -91,7 +153,7 @@ fn totals(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Gauge> {
     ]
 }
 
-fn by_key(named: &[NamedKey<'_>]) -> Vec<Gauge> {
+fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
     let keys = |value: fn(&NamedKey<'_>) -> Option<String>| {
         let of = |one: &NamedKey<'_>| Some(sample(&[("key", one.facts.key)], value(one)?));
         named.iter().filter_map(of).collect()

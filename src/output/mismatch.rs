@@ -62,10 +62,12 @@ fn step_for_starts(delay: Duration, are_late: bool, offset: Option<i32>) -> Stri
         let offset = utc(seconds);
         format!("they would fit at {offset}: begin --every with CRON_TZ= and the scheduler's zone")
     }));
-    if !are_late {
+    // A start that is nearly a day late is rather an early one, or an extra one.
+    let may_be_late = (60..20 * 3600).contains(&delay.as_secs());
+    if !(are_late && may_be_late) {
         steps.push("make --every say what the scheduler does".to_owned());
     }
-    if delay >= Duration::from_secs(60) {
+    if may_be_late {
         let grace = rounded_up(delay);
         steps.push(format!("if starts may be this late, add --grace {grace}"));
     }
@@ -81,18 +83,17 @@ pub(crate) fn dropped(
     mismatch: &Mismatch,
 ) -> String {
     let now = now();
-    let run = match due.calendar() {
-        Some(_) => format!("the run due at {}", moment_in_zone(due.at, now)),
-        None => "it".to_owned(),
-    };
     let served = match (excuse, rows.first()) {
         (Excuse::Done { host, ago, .. }, _) => {
             let ended = moment_in_zone(now.saturating_sub_unsigned(to_millis(*ago)), now);
-            format!("{host} finished {run} at {ended}")
+            format!("{host} finished it at {ended}")
         }
-        (_, Some(row)) => format!("{} is doing {run}", row.claimant.host),
-        (_, None) => format!("another host is doing {run}"),
+        (_, Some(row)) => format!("{} is running it", row.claimant.host),
+        (_, None) => "another host is running it".to_owned(),
     };
+    let due = due.calendar().map(|_| moment_in_zone(due.at, now));
+    let due = due.map(|at| format!("it was due at {at}, and "));
+    let served = due.unwrap_or_default() + &served;
     let (problem, step) = describe(mismatch, now);
     format!(
         "\"{key}\" did not run here: {served}; leave out --every to run it now. MISMATCH: \

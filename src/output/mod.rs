@@ -4,6 +4,7 @@
 //! This module never queries a store and makes no decisions.
 
 pub(crate) mod alarm;
+pub(crate) mod alert;
 mod console;
 pub(crate) mod diagnosis;
 pub(crate) mod history;

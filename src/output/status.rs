@@ -8,8 +8,8 @@ mod locks;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::LazyLock;
 
-pub(crate) use self::card::{INDENT, card, headline};
-pub(crate) use self::json::ScheduleRow;
+pub(crate) use self::card::{INDENT, card, headline, paragraph};
+pub(crate) use self::json::{Diagnosed, ScheduleRow};
 pub(crate) use self::list::{KeyedLine, lines, overview};
 pub(super) use self::locks::last_success;
 use super::diagnosis::{Diagnosis, Facts, Past, Trouble, diagnose};

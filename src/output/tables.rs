@@ -5,7 +5,7 @@ use super::screen::{Screen, Tone, max_width, wrapped};
 use super::table::{column, table};
 use crate::config::InForce;
 use crate::lock::{Ending, Entry};
-use crate::store::{Finding, Severity};
+use crate::store::{Finding, JOBS, Severity};
 use crate::system::signals;
 
 /// Returns the table of `doctor`, worst findings last, and the advice for each problem.
@@ -30,7 +30,9 @@ pub(crate) fn findings(findings: &[Finding], screen: Option<Screen>) -> String {
         let (result, check, why) = (finding.severity.as_str(), finding.check, &finding.why);
         let host = if several { &finding.host } else { "" };
         let seen = plain(&finding.seen);
-        rows.push(([result, check, host, &seen].map(String::from), tone));
+        if check != JOBS {
+            rows.push(([result, check, host, &seen].map(String::from), tone));
+        }
         if finding.severity != Severity::Ok {
             let at = if host.is_empty() { "" } else { " at " };
             let remedy = Vec::from_iter(finding.remedy.lines().map(plain)).join("\n        ");

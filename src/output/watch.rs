@@ -120,7 +120,7 @@ impl WatchView {
     /// Returns why the screen is out of date, and by how much.
     fn warnings(&self, screen: Screen, now: Tick) -> Vec<String> {
         let (what, read_at) = match &self.card {
-            Some(card) => ("card", card.read_at),
+            Some(card) => ("page", card.read_at),
             None => ("list", self.list.read_at),
         };
         let wrap = |fault| wrapped(fault, screen.width, 0);
@@ -142,8 +142,10 @@ impl WatchView {
         let (mut left, keys) = match &self.card {
             Some(_) => (String::new(), "↑↓ scroll  Esc back  q quit"),
             None if self.typing => (format!("/{filter}_  "), "Enter keep  Esc clear"),
-            None if filter.is_empty() => (String::new(), "↑↓ select  Enter card  / filter  q quit"),
-            None => (format!("/{filter}  "), "Enter card  Esc clear  q quit"),
+            None if filter.is_empty() => {
+                (String::new(), "↑↓ select  Enter details  / filter  q quit")
+            }
+            None => (format!("/{filter}  "), "Enter details  Esc clear  q quit"),
         };
         if below > 0 {
             left += &format!("{below} more below  ");

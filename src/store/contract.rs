@@ -8,8 +8,9 @@ use super::answers::{Connected, Initialized, Page, Swept, Turn, Waited};
 use super::error::{Result, StoreError};
 use super::finding::Finding;
 use super::history::{HistoryPage, Recent, RunContext, Span};
+use crate::lock::rules::Rows;
 use crate::lock::{
-    Acquired, CheckIn, Claimant, Due, End, Entry, Grant, Holder, Key, Logbook, Owner, Query,
+    Acquired, CheckIn, Claimant, Due, End, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query,
     Released, Renewed, Request, Revive, Revocation, Schedule, Skip, Skips, Ttl, Waiter,
 };
 
@@ -114,6 +115,13 @@ pub trait Store: Debug + Send {
     #[doc(hidden)]
     fn check_in(&mut self, _start: &CheckIn) -> Result<Logbook> {
         Err(StoreError::not_offered("schedules"))
+    }
+
+    /// Applies a rule to the rows of a key, which may change only those that hold no lease or
+    /// block. It is applied again after a concurrent change, and once on each server of a quorum.
+    #[doc(hidden)]
+    fn amend(&mut self, _key: &Key, _rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
+        Err(StoreError::not_offered("alerts"))
     }
 
     /// Notes the end of a scheduled run in the logbook of its key, before the release.

@@ -40,6 +40,9 @@ pub(crate) const ORIGIN: &str = "origin";
 /// The name of the check of the history's size.
 pub(crate) const GROWTH: &str = "growth";
 
+/// The check of the jobs, which is about their keys and not about the store.
+pub(crate) const JOBS: &str = "jobs";
+
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {

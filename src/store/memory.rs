@@ -146,6 +146,10 @@ impl<A: Access> Store for MemoryStore<A> {
             .apply(&start.key, |rows, now| start.apply(rows, now))
     }
 
+    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
+        self.0.lock().apply(key, rule)
+    }
+
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
         let note = |rows: &mut Rows, now| logbook::note_run(rows, entry, due, now);
         self.0.lock().apply(&entry.grant.key, note)

@@ -77,8 +77,8 @@ pub use offers::{Feature, Need, Offers};
 
 use {answers::SWEEP, error::Result, fields::UrlFields, history::Retention};
 pub(crate) use {
-    call::Task, fields::Extra, finding::GROWTH, finding::ORIGIN, history::RunContext,
-    passwords::Passwords,
+    call::Task, fields::Extra, finding::GROWTH, finding::JOBS, finding::ORIGIN,
+    history::RunContext, passwords::Passwords,
 };
 
 /// The statements that create the tables in MySQL.

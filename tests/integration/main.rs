@@ -91,6 +91,7 @@ mod output {
     mod text;
 }
 mod commands {
+    mod alert;
     mod check;
     mod completions;
     mod diagnosis;
@@ -105,5 +106,6 @@ mod commands {
     mod retention;
     mod retire;
     mod run;
+    mod suggestions;
     mod watch;
 }

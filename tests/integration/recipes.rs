@@ -1,6 +1,8 @@
 //! The recipes of the documentation, each run as it stands there. What they start beside
 //! dblock are scripts of the tests that note who has called them.
 
+mod alerts;
+
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
@@ -30,7 +32,12 @@ fn blocks(text: &str) -> Vec<(&str, &str)> {
 /// Returns the blocks of code under a heading.
 #[track_caller]
 fn recipe(title: &str) -> Vec<&'static str> {
-    let mut chapters = PAGE.split("\n## ");
+    recipe_in(PAGE, title)
+}
+
+#[track_caller]
+fn recipe_in(page: &'static str, title: &str) -> Vec<&'static str> {
+    let mut chapters = page.split("\n## ");
     let chapter = chapters.find(|text| text.starts_with(title));
     let chapter = chapter.unwrap_or_else(|| panic!("there is no recipe {title:?}"));
     let blocks: Vec<_> = blocks(chapter).into_iter().map(|(_, code)| code).collect();
@@ -161,16 +168,18 @@ fn the_same_crontab_on_ten_hosts() {
     assert_eq!(host.calls(), "report.sh \n");
 }
 
+/// The manual of version 0.2.0 has this recipe.
 #[test]
-fn an_alarm_by_mail() {
-    let command = cron_command(recipe("An alarm by mail")[0]);
+fn an_alarm_by_a_scheduled_check() {
+    let command = "dblock run --every '0 8 * * *' --key watch --success-exit 1,2 \
+                   --pass-credentials -- dblock status --check --quiet";
     for (hours, mails) in [(1, 0), (48, 1)] {
         let host = Host::new(&[]);
         host.call("dblock run --every 1d --key report -- true")
             .run()
             .code(0);
         host.store.age_schedules(hours * 3600);
-        let started = [(); 3].map(|()| host.call(&command).start());
+        let started = [(); 3].map(|()| host.call(command).start());
         let sent = started
             .map(|run| run.wait().quiet().text().to_owned())
             .concat();
@@ -297,28 +306,6 @@ fn a_ping_for_each_success_and_each_failure() {
         .run()
         .code(3);
     assert!(host.calls().ends_with(&format!("{ping}/fail\n")));
-}
-
-#[test]
-fn monitoring() {
-    let host = Host::new(&["report.sh"]);
-    let [check, metrics] = recipe("Monitoring")[..] else {
-        panic!("two recipes are expected");
-    };
-    host.call("dblock run --every 1d --key report -- report.sh")
-        .run()
-        .code(0);
-    let output = host.call(check).run().code(0);
-    assert!(output.text().starts_with("OK"), "{output:?}");
-    let file = host.store.file("dblock.prom");
-    let folder = "/var/lib/prometheus/node-exporter/dblock.prom";
-    let command = cron_command(metrics).replace(folder, &file.display().to_string());
-    host.call(&command).run().code(0);
-    let metrics = fs::read_to_string(file).expect("the metrics");
-    assert!(
-        metrics.contains("dblock_last_success_timestamp_seconds{key=\"report\"}"),
-        "{metrics}"
-    );
 }
 
 #[test]

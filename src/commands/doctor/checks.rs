@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::lease::Timeline;
 use crate::lock::{Key, Ttl};
 use crate::output::Diagnosis;
-use crate::store::{Finding, ORIGIN};
+use crate::store::{Finding, JOBS, ORIGIN};
 
 /// How far a server's clock is ahead of this host's, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -188,13 +188,15 @@ pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (key, found) in troubles.iter().take(LISTED) {
         let mut steps = vec![found.step.clone()];
-        steps.extend(found.effect.iter().chain(&found.then).cloned());
+        steps.extend(found.effect.clone());
+        let commands = found.further_commands();
+        steps.extend(commands.map(|(label, command)| format!("{label}: {command}")));
         let seen = format!("{key}: {found}");
-        findings.push(Finding::warning("jobs", seen, why, steps.join("\n")));
+        findings.push(Finding::warning(JOBS, seen, why, steps.join("\n")));
     }
     if troubles.len() > LISTED {
         let seen = format!("{} more in trouble", troubles.len() - LISTED);
-        findings.push(Finding::warning("jobs", seen, why, "dblock status"));
+        findings.push(Finding::warning(JOBS, seen, why, "dblock status"));
     }
     findings
 }

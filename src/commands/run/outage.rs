@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use super::epilogue::{Epilogue, Hook};
+use crate::commands::session::TOLERATED_OUTAGE;
 use crate::lease::acquire::Refusal;
 use crate::lease::events::Events;
 use crate::lock::{Due, to_millis};
@@ -11,9 +12,6 @@ use crate::output::{self, Console, DueTimes};
 use crate::store::StoreError;
 use crate::system::clock::{self, Tick};
 use crate::system::signals::Sig;
-
-/// How long a store may be away without an alarm: enough for a restart or a failover.
-const TOLERATED: Duration = Duration::from_secs(60);
 
 pub(super) struct OutageAlarm<'a> {
     epilogue: &'a Epilogue,
@@ -48,7 +46,7 @@ impl<'a> OutageAlarm<'a> {
     ) -> Option<Sig> {
         let due = self
             .due
-            .filter(|_| length >= TOLERATED && !self.is_raised)?;
+            .filter(|_| length >= TOLERATED_OUTAGE && !self.is_raised)?;
         self.is_raised = true;
         let waited = to_millis(clock::now() - self.started);
         let mut variables = vec![("DBLOCK_WAITED_MS", waited.to_string())];

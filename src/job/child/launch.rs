@@ -151,8 +151,18 @@ impl Helper {
     /// # Errors
     ///
     /// Returns an error if the process cannot be started.
-    #[expect(unsafe_code, reason = "the child sets itself up before exec")]
     pub fn start(
+        script: &OsStr,
+        remove: &[&str],
+        set: &[(&'static str, String)],
+    ) -> io::Result<Self> {
+        Self::start_with(Stdio::null(), script, remove, set)
+    }
+
+    /// Does the same with this input.
+    #[expect(unsafe_code, reason = "the child sets itself up before exec")]
+    pub(crate) fn start_with(
+        input: Stdio,
         script: &OsStr,
         remove: &[&str],
         set: &[(&'static str, String)],
@@ -162,7 +172,7 @@ impl Helper {
         let mut command = command(OsStr::new("/bin/sh"), remove, set);
         command
             .args([OsStr::new("-c"), script])
-            .stdin(Stdio::null())
+            .stdin(input)
             .stdout(io::stderr().as_fd().try_clone_to_owned()?)
             .process_group(0);
         // SAFETY: sigaction and setrlimit are async-signal-safe.

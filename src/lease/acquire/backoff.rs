@@ -17,7 +17,9 @@ const PAUSE_PER_PLACE: Duration = PAUSE_FIRST.1;
 /// The bounds of that interval. The first waiter polls more often if it has a connection.
 const PAUSE_FAR: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(20));
 /// The bounds of the pause of a scheduled job that others stand by for as well.
-const PAUSE_STANDBY: (Duration, Duration) = (Duration::from_secs(4), Duration::from_secs(30));
+const PAUSE_STANDBY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
+/// How long a run is assumed to take if none has succeeded yet.
+const FIRST_RUN: Duration = Duration::from_secs(5);
 /// The initial and maximum delay after a transient error, and the maximum for a waiting caller.
 const RETRY: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(640));
 const RETRY_WAITING: Duration = Duration::from_millis(3200);
@@ -52,9 +54,10 @@ pub(super) fn while_busy(waited: Waited, slots: u16, polls: u32) -> Duration {
 }
 
 /// Returns the pause of a scheduled job that stands by outside the queue, after it has `waited`.
-/// `left` is how much longer the run usually takes.
-pub(super) fn standing_by(waited: Duration, left: Duration) -> Duration {
-    // Jitter may halve it.
+/// The run has this `age`, and the last one `took` that long.
+pub(super) fn standing_by(waited: Duration, age: Duration, took: Option<Duration>) -> Duration {
+    let left = took.unwrap_or(FIRST_RUN).saturating_sub(age);
+    // Each look costs a login, so it had better come late than early.
     (waited.max(left) * 2).clamp(PAUSE_STANDBY.0, PAUSE_STANDBY.1)
 }
 

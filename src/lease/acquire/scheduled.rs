@@ -109,8 +109,7 @@ impl Acquisition {
     fn stand_by(&mut self, book: &Logbook, holders: Vec<Holder>, now: Tick) -> Step {
         let run = holders.iter().find(|row| row.state == State::Held);
         let age = run.map(|run| run.held).unwrap_or_default();
-        let left = book.took().unwrap_or_default().saturating_sub(age);
-        let pause = backoff::standing_by(now - self.started, left);
+        let pause = backoff::standing_by(now - self.started, age, book.took());
         let until = now + self.chance.jitter(pause);
         (self.stage, self.holders) = (Some(Stage::Polling), holders);
         self.activity = Activity::Pausing {

@@ -36,7 +36,7 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
         (notes.on, notes.exit) = (None, None);
         journal.open(due).done = true;
         journal.last_due = Some(due.at);
-        journal.missed = book.missed_before(due).or(journal.missed);
+        journal.add_missed(book.missed_before(due));
     } else {
         // A missing command or a shutdown is the host's fault, and uses up no try.
         let is_try = matches!(
@@ -64,12 +64,25 @@ pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
     let Some(book) = before else { return };
     let due = Due::new(book.every(), now.day - after(0, entry.held));
     let mut journal = book.journal.clone();
-    journal.missed = book.missed_before(&due).or(journal.missed);
+    journal.add_missed(book.missed_before(&due));
     // The notes know nothing of a run that took its host down.
     if journal.run_for(&due).is_some() {
         journal.open(&due).done = true;
     }
     if journal != book.journal {
+        journal.write(rows, now);
+    }
+}
+
+/// Records that somebody has been told of the misses up to the due time `last`.
+pub(crate) fn note_told(rows: &mut Rows, last: i64, now: Now) {
+    let mut journal = Journal::of(rows);
+    if let Some(missed) = journal
+        .missed
+        .as_mut()
+        .filter(|it| it.last == last && !it.told)
+    {
+        missed.told = true;
         journal.write(rows, now);
     }
 }
@@ -115,6 +128,7 @@ impl Logbook {
             first,
             last,
             total: known.total.saturating_add(count),
+            told: false,
         })
     }
 }

@@ -24,6 +24,8 @@ pub(crate) struct Success {
 pub(crate) struct Past {
     /// The last run. May be omitted if it adds nothing to `success`.
     pub last: Option<Box<Entry>>,
+    /// The working directory of that run, if it was recorded.
+    pub directory: Option<String>,
     pub success: Option<Success>,
     /// The median length of the last successes.
     pub usual: Option<Duration>,
@@ -56,6 +58,7 @@ impl Past {
             usual: (lengths.len() >= ENOUGH).then(|| lengths[lengths.len() / 2]),
             failures: u32::try_from(failed.len()).unwrap_or(RUNS),
             failing_since: failed.last().and_then(|entry| entry.ended_at),
+            directory: None,
             refused_at: None,
             has_slots: entries.iter().any(|entry| entry.grant.slot > 0),
         }

@@ -143,6 +143,7 @@ fn tell(seen: &mut Overview, name: &str, story: &str) {
         key,
         Past {
             refused_at,
+            directory: Some("/srv".to_owned()),
             ..Past::of(&entries, &successes)
         },
     );
@@ -177,13 +178,13 @@ fn each_trouble_has_its_word_and_its_step() {
             dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody is waiting)
         expired 3h
             HOST DIED: started 3h ago by deploy@web-2, then went silent
-            dblock run --key k -- ./job.sh (as deploy on a host that is up)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up)
         expired 3h, waiter
             HOST DIED: started 3h ago by deploy@web-2, then went silent
             wait: db-1 starts next
         daily, ok 2d, unnoted, died 5h
             HOST DIED: started at <5h> by deploy@web-2, then went silent
-            dblock run --key k -- ./job.sh (as deploy on a host that is up)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up)
         cron, ok 29h
             NOT TRIED: no host has tried since <29h>, or none has reached the store
             check that cron is running on web-2, which ran it last (if it was moved, renamed or removed: dblock retire k)
@@ -192,10 +193,10 @@ fn each_trouble_has_its_word_and_its_step() {
             check that cron is running on web-2, which ran it last (if it was moved, renamed or removed: dblock retire k)
         ok 3h, failed 2h, failed 1h
             FAILING: failed 2 times since <2h>, last on web-2 (exit 3)
-            dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed)
         cron, ok 29h, unnoted, failed 5h
             FAILING: the last run failed at <5h> on web-2 (exit 3)
-            dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed)
         cron, ok 29h, failed 5h, no-history
             FAILING: the last run failed at <5h> on web-2 (exit 3)
             run its crontab line by hand (once the cause is fixed)
@@ -206,7 +207,7 @@ fn each_trouble_has_its_word_and_its_step() {
             BLOCKED: overdue for 2d, blocked for 2d 12h
             ask deploy@web-2 whether the job may run
         daily, ok 3d, hand 60h
-            BLOCKED: overdue for 2d, held by hand for 2d 12h
+            BLOCKED: overdue for 2d, held with 'dblock acquire' for 2d 12h
             ask deploy@web-2 whether the job may run
         daily, ok 3d, held 1m
             LATE: overdue for 2d, held by web-2 for 1m
@@ -216,7 +217,7 @@ fn each_trouble_has_its_word_and_its_step() {
             wait: web-2 must stop within 24s
         daily, ok 3d, refused 2h
             LATE: overdue for 2d, the key was busy at <2h>
-            dblock run --key k -- ./job.sh (as deploy on web-2)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2)
         silent 1h
             LATE: no renewal from deploy@web-2 for 21s
             wait: the lease expires in 9s unless it is renewed";
@@ -273,12 +274,12 @@ fn only_exact_commands_are_offered() {
         "true; reboot",
         "echo $(id)",
     ] {
-        assert_eq!(typed::run_again(&key("k"), job), None, "{job}");
+        assert_eq!(typed::run_again(&key("k"), job, "/"), None, "{job}");
     }
-    let line = typed::run_again(&key("-a b"), "find -name '*.log' ''");
+    let line = typed::run_again(&key("-a b"), "find -name '*.log' ''", "/a b");
     assert_eq!(
         line.as_deref(),
-        Some("dblock run --key='-a b' -- find -name '*.log' ''")
+        Some("cd '/a b' && dblock run --key='-a b' -- find -name '*.log' ''")
     );
     assert_eq!(
         on_key("force-release", &key("--now")),

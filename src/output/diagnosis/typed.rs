@@ -1,25 +1,109 @@
-//! Commands that dblock suggests, ready to paste into a shell.
+//! Commands that dblock suggests, ready to paste into a shell in any directory.
 
+use std::ffi::OsStr;
+use std::path::{self, Path};
+use std::sync::OnceLock;
+
+use clap::ValueEnum as _;
+
+use crate::cli::StoreArgs;
+use crate::config::without_passwords;
 use crate::lock::Key;
 use crate::output::plain;
 use crate::system::shell::quote;
 
+/// The options that select the store, each after a space. Without them a suggestion would act on
+/// another one.
+static STORE_OPTIONS: OnceLock<String> = OnceLock::new();
+
+/// Makes all suggestions repeat the connection options of this command.
+pub(crate) fn suggest_with(args: &StoreArgs) {
+    let files = [
+        ("config", &args.config),
+        ("defaults-file", &args.defaults_file),
+        ("defaults-extra-file", &args.defaults_extra_file),
+        ("ssl-ca", &args.ssl_ca),
+        ("ssl-cert", &args.ssl_cert),
+        ("ssl-key", &args.ssl_key),
+        ("server-public-key-path", &args.server_public_key_path),
+    ];
+    let mode = args.ssl_mode.and_then(|mode| mode.to_possible_value());
+    let values = [
+        ("url", args.url.as_deref().map(url)),
+        ("defaults-group-suffix", args.defaults_group_suffix.clone()),
+        ("ssl-mode", mode.map(|mode| mode.get_name().to_owned())),
+    ];
+    let files = files.map(|(name, path)| (name, path.as_deref().map(absolute)));
+    let values = values.into_iter().chain(files);
+    let values = values.filter_map(|(name, value)| Some(format!(" --{name}={}", word(&value?))));
+    let flags = [
+        (" --local", args.local),
+        (" --no-defaults", args.no_defaults),
+    ];
+    let flags = flags.into_iter().filter(|(_, is_set)| *is_set);
+    STORE_OPTIONS.get_or_init(|| {
+        flags
+            .map(|(flag, _)| flag.to_owned())
+            .chain(values)
+            .collect()
+    });
+}
+
+/// Returns a URL that is valid in any directory. One with a password becomes a placeholder.
+fn url(given: &OsStr) -> String {
+    let given = given.to_string_lossy();
+    match given.strip_prefix("sqlite:") {
+        Some(path) => format!("sqlite:{}", absolute(Path::new(path))),
+        None if without_passwords(&given) != given => "URL".to_owned(),
+        None => given.into_owned(),
+    }
+}
+
+fn absolute(path: &Path) -> String {
+    let is_relative = path.is_relative() && !path.starts_with("~") && !path.starts_with("$HOME");
+    let whole = path::absolute(path).ok().filter(|_| is_relative);
+    whole.as_deref().unwrap_or(path).display().to_string()
+}
+
+/// Quotes a text. One that cannot be printed as it is, is spelled out for printf(1).
+fn word(text: &str) -> String {
+    if plain(text) == text {
+        return quote(text);
+    }
+    let bytes = text.bytes().map(|byte| match byte {
+        b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' => char::from(byte).to_string(),
+        _ => format!("\\{byte:03o}"),
+    });
+    format!("\"$(printf '{}')\"", String::from_iter(bytes))
+}
+
+fn store_options() -> &'static str {
+    STORE_OPTIONS.get().map_or("", String::as_str)
+}
+
 /// Returns a command of dblock that takes a key.
 pub(crate) fn on_key(command: &str, key: &Key) -> String {
     let option = if is_like_an_option(key) { "--key=" } else { "" };
-    plain(&format!("dblock {command} {option}{}", quote(key.as_str())))
+    let (key, options) = (word(key.as_str()), store_options());
+    format!("dblock {command} {option}{key}{options}")
 }
 
-/// Returns the command that runs a job under its key, if it can be printed as it is.
-pub(crate) fn run_line(key: &Key, job: &str) -> Option<String> {
+/// Returns the command that runs a job under its key in a directory, if it can be printed as it is.
+pub(crate) fn run_line(key: &Key, job: &str, directory: &str) -> Option<String> {
     let gap = if is_like_an_option(key) { '=' } else { ' ' };
-    let line = format!("dblock run --key{gap}{} -- {job}", quote(key.as_str()));
-    (plain(&line) == line).then_some(line)
+    let (key, options, directory) = (word(key.as_str()), store_options(), word(directory));
+    let line = format!("cd {directory} && dblock run --key{gap}{key}{options} -- {job}");
+    (plain(job) == job).then_some(line)
 }
 
 /// The same for a recorded job, if the store has its exact words.
-pub(super) fn run_again(key: &Key, job: &str) -> Option<String> {
-    run_line(key, job).filter(|_| is_exact(job))
+pub(super) fn run_again(key: &Key, job: &str, directory: &str) -> Option<String> {
+    run_line(key, job, directory).filter(|_| is_exact(job))
+}
+
+/// Returns whether a step is meant to be copied, and so must not be cut or wrapped.
+pub(crate) fn is_command(step: &str) -> bool {
+    step.starts_with("dblock ") || step.starts_with("cd ")
 }
 
 /// Returns a short name for a job, for use in a sentence.

@@ -8,7 +8,7 @@ use super::failures::Failures;
 use super::timeline::{HistoryChart, Lane, Mark};
 use crate::lock::{Grant, millis};
 use crate::output::diagnosis::is_command;
-use crate::output::screen::{Screen, max_width, shortened, width, without_colors, wrapped};
+use crate::output::screen::{Screen, Tone, max_width, shortened, width, without_colors, wrapped};
 use crate::output::text::{dated, zone, zoned};
 use crate::output::{Overview, Trouble, plain, rough};
 
@@ -127,9 +127,10 @@ fn lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
         .collect();
     let mut text = joined(&[dated(timeline.from) + " to", end], " ", full) + &axis;
     let mut used = Vec::new();
-    for (name, lane) in &timeline.lanes {
-        let mut line = shortened(&plain(name), margin - 2);
-        line += &" ".repeat(margin - width(&line));
+    for (name, lane) in timeline.ordered() {
+        let name = shortened(&plain(name), margin - 2);
+        let tone = lane.trouble.map_or(Tone::Good, |_| Tone::Bad);
+        let mut line = tone.paint_line(&name, screen) + &" ".repeat(margin - width(&name));
         for run in cells(timeline, lane, columns).chunk_by(PartialEq::eq) {
             used.extend(run[0]);
             line += &match run[0] {
@@ -148,7 +149,7 @@ fn lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
         text += &axis;
     }
     if !used.is_empty() {
-        let marks = Mark::BARS.into_iter().chain([Mark::Skipped]);
+        let marks = Mark::BARS.into_iter().chain([Mark::Missed, Mark::Skipped]);
         let entry = |mark| format!("{} {}", symbols(mark, 1, screen), mark.style().name);
         let legend = Vec::from_iter(marks.filter(|mark| used.contains(mark)).map(entry));
         text.extend(["\n", &joined(&legend, "   ", full)]);
@@ -316,6 +317,7 @@ mod tests {
             step: "dblock run".to_owned(),
             effect: Some("on web-1".to_owned()),
             then: None,
+            retire: None,
         };
         let mut seen = Overview::default();
         seen.diagnoses.insert(runs[0].grant.key.clone(), diagnosis);

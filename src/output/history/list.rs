@@ -127,7 +127,7 @@ impl HistoryTable {
 pub(super) fn command(kind: Kind, who: &Claimant) -> &str {
     match kind {
         Kind::Run => &who.command,
-        Kind::Acquire | Kind::Block => "(held by hand)",
+        Kind::Acquire | Kind::Block => "(dblock acquire)",
     }
 }
 

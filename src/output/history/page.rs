@@ -116,7 +116,7 @@ fn summary(timeline: &HistoryChart<'_>) -> Markup {
         numbers(&["Waited: median", "longest"]),
     ];
     let rows = html! {
-        @for (name, lane) in &timeline.lanes {
+        @for (name, lane) in timeline.ordered() {
             tr {
                 th scope="row" { (plain(name)) }
                 td class="number" { (lane.bars.len()) }
@@ -166,7 +166,7 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
         let left = percent(timeline, from);
         let width = (percent(timeline, to.min(timeline.to)) - left).max(0.0);
         // Keeps the narrowest bar visible at the end, too.
-        format!("left:min({left:.3}%,100% - 3px);width:{width:.3}%")
+        format!("left:min({left:.3}%,100% - 8px);width:{width:.3}%")
     };
     let ticks = ticks(timeline, COLUMNS);
     html! {
@@ -185,13 +185,20 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
                     }
                 }
             }
-            @for (name, lane) in &timeline.lanes {
-                span class="name" { (plain(name)) }
+            @for (name, lane) in timeline.ordered() {
+                span.name.trouble[lane.trouble.is_some()] {
+                    (plain(name))
+                    @if let Some(trouble) = lane.trouble { " " small { (trouble) } }
+                }
                 // Screen readers find the same data in the tables.
                 div class="lane" role="img" aria-label=(alt_text(name, lane)) {
                     @if let Some(block) = &lane.block {
                         span class="bar blocked" style=(place(block.from, block.to))
                             title=(tooltip(block)) {}
+                    }
+                    @for at in &lane.missed {
+                        span class="missed" style=(place(*at, *at))
+                            title={ "due at " (dated(*at)) ", but missed" } {}
                     }
                     @for bar in &lane.bars {
                         a class={ "bar " (bar.mark.style().class) } tabindex="-1"
@@ -200,7 +207,7 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
                     }
                     // On top, because skips happen while a lease is held.
                     @for skips in &lane.skips {
-                        span class="missed" style=(place(skips.hour, skips.last_at))
+                        span class="skipped" style=(place(skips.hour, skips.last_at))
                             title={ "skipped " (skips.count) " times" } {}
                     }
                 }
@@ -210,7 +217,9 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
             @for mark in Mark::BARS {
                 li { i { b class={ "bar " (mark.style().class) } {} } (mark.style().name) }
             }
-            li { i { b class="missed" {} } (Mark::Skipped.style().name) }
+            @for mark in [Mark::Missed, Mark::Skipped] {
+                li { i { b class=(mark.style().class) {} } (mark.style().name) }
+            }
         }
     }
 }
@@ -218,7 +227,12 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
 fn alt_text(name: &str, lane: &Lane<'_>) -> String {
     let leases = Mark::BARS.map(|mark| (mark.style().name, lane.count(mark)));
     let blocks = u64::from(lane.block.is_some());
-    let others = [("blocked", blocks), ("skipped", lane.skipped())];
+    let missed = lane.missed.len() as u64;
+    let others = [
+        ("blocked", blocks),
+        ("missed", missed),
+        ("skipped", lane.skipped()),
+    ];
     let counts = leases.iter().chain(&others).filter(|(_, count)| *count > 0);
     plain(name) + &String::from_iter(counts.map(|(what, count)| format!("; {what}: {count}")))
 }
@@ -298,7 +312,9 @@ fn right_now(seen: &Overview) -> Markup {
                     span class={ "outcome " (class) } { (diagnosis.kind) } " " (diagnosis.headline)
                     p { "Do now: " (step(&diagnosis.step)) }
                     @if let Some(effect) = &diagnosis.effect { p class="faint" { (effect) } }
-                    @if let Some(then) = &diagnosis.then { p { "Run it: " (step(then)) } }
+                    @for (label, command) in diagnosis.further_commands() {
+                        p { span class="label" { (label) } ": " (step(command)) }
+                    }
                 }
             }
             @for row in blocks.iter().take(LIST_MAX) {

@@ -3,14 +3,18 @@
 //! Times are milliseconds since 1970 UTC, by the store's time of day.
 
 use std::collections::{BTreeMap, HashSet};
+use std::iter::successors;
 use std::time::Duration;
 
 use crate::cli::LanesArg;
 use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, HOUR, Holder, Kind, Skips, State, to_millis,
 };
-use crate::output::Trouble;
 use crate::output::screen::Tone;
+use crate::output::{Overview, Trouble};
+
+/// The most missed due times that are drawn across a lane.
+const MISSES_MAX: i64 = 300;
 
 /// A kind of event in a chart. Where several overlap, the greatest is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,6 +24,7 @@ pub(super) enum Mark {
     Succeeded,
     ByHand,
     Held,
+    Missed,
     Failed,
     Broken,
 }
@@ -61,11 +66,12 @@ impl Mark {
 
     pub(super) fn style(self) -> MarkStyle {
         let (symbol, tone, class, name) = match self {
-            Self::Skipped => (".", Tone::Faint, "missed", "skipped, because it was busy"),
+            Self::Skipped => (".", Tone::Faint, "skipped", "skipped, because it was busy"),
             Self::Blocked => ("=", Tone::Paused, "blocked", "blocked"),
             Self::Succeeded => ("█", Tone::Good, "well", "ok"),
-            Self::ByHand => ("▒", Tone::Faint, "by-hand", "held by hand"),
+            Self::ByHand => ("▒", Tone::Faint, "by-hand", "dblock acquire"),
             Self::Held => (">", Tone::Busy, "held", "still held"),
+            Self::Missed => ("?", Tone::Bad, "missed", "due, but missed"),
             Self::Failed => ("x", Tone::Odd, "failed", "failed"),
             Self::Broken => ("!", Tone::Bad, "broken", "lost, revoked or expired"),
         };
@@ -156,6 +162,9 @@ pub(super) struct Lane<'a> {
     pub block: Option<Bar<'a>>,
     /// Skips that indicate trouble. Hosts have none, because skips are not counted by host.
     pub skips: Vec<&'a Skips>,
+    /// Due times without a success. Those too close to tell apart are left out.
+    pub missed: Vec<i64>,
+    pub trouble: Option<Trouble>,
 }
 
 impl Lane<'_> {
@@ -174,7 +183,9 @@ impl Lane<'_> {
         let bars = self.bars.iter().chain(&self.block).filter(overlaps);
         let is_inside = |skips: &&Skips| skips.hour < to && skips.last_at >= from;
         let skipped = self.skips.iter().any(is_inside).then_some(Mark::Skipped);
-        bars.map(|bar| bar.mark).chain(skipped).max()
+        let is_missed = self.missed.iter().any(|at| (from..to).contains(at));
+        let missed = is_missed.then_some(Mark::Missed);
+        bars.map(|bar| bar.mark).chain(skipped).chain(missed).max()
     }
 }
 
@@ -223,6 +234,35 @@ impl<'a> HistoryChart<'a> {
             lanes.entry(hour.key.as_str()).or_default().skips.push(hour);
         }
         Self { from, to, lanes }
+    }
+
+    /// Adds the diagnoses and the missed due times to the lanes of keys.
+    pub(crate) fn add_troubles(&mut self, seen: &'a Overview) {
+        let step = self.length() / MISSES_MAX;
+        for book in &seen.schedules {
+            for (first, last) in book.gaps() {
+                let first = match first {
+                    _ if first >= self.from => first,
+                    _ => book.next_due(self.from),
+                };
+                let times = successors(Some(first), |at| Some(book.next_due(at + step)));
+                let times = Vec::from_iter(times.take_while(|at| *at <= last.min(self.to)));
+                if !times.is_empty() {
+                    let lane = self.lanes.entry(book.schedule.key.as_str()).or_default();
+                    lane.missed.extend(times);
+                }
+            }
+        }
+        for (key, diagnosis) in &seen.diagnoses {
+            self.lanes.entry(key.as_str()).or_default().trouble = Some(diagnosis.kind);
+        }
+    }
+
+    /// Returns the lanes, those in trouble first.
+    pub(super) fn ordered(&self) -> Vec<(&'a str, &Lane<'a>)> {
+        let mut lanes = Vec::from_iter(self.lanes.iter().map(|(name, lane)| (*name, lane)));
+        lanes.sort_by_key(|(_, lane)| (lane.trouble.is_none(), lane.trouble));
+        lanes
     }
 
     pub(super) fn bars(&self) -> impl Iterator<Item = &Bar<'a>> {

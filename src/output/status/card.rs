@@ -57,17 +57,28 @@ pub(crate) fn card(
 /// Returns each diagnosis with its steps, after a blank line.
 pub(super) fn short_cards(seen: &Overview, screen: Option<Screen>) -> String {
     let cards = seen.troubles().into_iter().map(|(key, diagnosis)| {
-        let mut card = Card::new(key, Some(diagnosis), screen);
-        if let (Trouble::Failing, Some(output)) = (diagnosis.kind, seen.outputs.get(key))
-            && let Some(line) = output.trim_end().lines().last()
-        {
-            let room = max_width(screen).saturating_sub(INDENT);
-            card.verbatim("", &shortened(&plain(&format!("| {line}")), room));
-        }
-        card.steps(diagnosis);
-        format!("\n{}", card.text)
+        let output = seen.outputs.get(key);
+        format!("\n{}", paragraph(key, diagnosis, output, screen))
     });
     cards.collect()
+}
+
+/// Returns a diagnosis with its steps, and with the last line of a job that is failing.
+pub(crate) fn paragraph(
+    key: &Key,
+    diagnosis: &Diagnosis,
+    output: Option<&String>,
+    screen: Option<Screen>,
+) -> String {
+    let mut card = Card::new(key, Some(diagnosis), screen);
+    if let (Trouble::Failing, Some(output)) = (diagnosis.kind, output)
+        && let Some(line) = output.trim_end().lines().last()
+    {
+        let room = max_width(screen).saturating_sub(INDENT);
+        card.verbatim("", &shortened(&plain(&format!("| {line}")), room));
+    }
+    card.steps(diagnosis);
+    card.text
 }
 
 /// A title and labelled values, wrapped to the screen.
@@ -112,10 +123,8 @@ impl Card {
         if let Some(effect) = &diagnosis.effect {
             self.add("", effect);
         }
-        match &diagnosis.then {
-            Some(command) if diagnosis.kind == Trouble::Blocked => self.add("if so", command),
-            Some(command) => self.add("run it", command),
-            None => {}
+        for (label, command) in diagnosis.further_commands() {
+            self.add(label, command);
         }
     }
 
@@ -212,7 +221,7 @@ fn holder(row: &Holder) -> String {
     let who = at_host(&row.claimant);
     match row.kind {
         Kind::Run => format!("{who} (pid {})", row.claimant.pid),
-        Kind::Acquire => format!("{who}, by hand"),
+        Kind::Acquire => format!("{who}, with 'dblock acquire'"),
         Kind::Block => who,
     }
 }

@@ -1,10 +1,32 @@
-//! Schedules in `dblock status --json`.
+//! Schedules and diagnoses in `dblock status --json`.
 
 use serde::Serialize;
 
 use super::state;
 use crate::lock::{Key, Logbook, to_millis};
+use crate::output::diagnosis::Diagnosis;
 use crate::output::text::rfc3339;
+
+/// An object of `status --json`, with the diagnosis of its key.
+#[derive(Debug, Serialize)]
+pub(crate) struct Diagnosed<'a, T> {
+    #[serde(flatten)]
+    row: T,
+    diagnosis: Option<String>,
+    problem: Option<&'a str>,
+    next_step: Option<String>,
+}
+
+impl<'a, T> Diagnosed<'a, T> {
+    pub(crate) fn new(row: T, found: Option<&'a Diagnosis>) -> Self {
+        Self {
+            row,
+            diagnosis: found.map(|found| found.kind.to_string()),
+            problem: found.map(|found| &*found.headline),
+            next_step: found.map(Diagnosis::advice),
+        }
+    }
+}
 
 /// A schedule in the JSON output of `status`.
 #[derive(Debug, Serialize)]

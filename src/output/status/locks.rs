@@ -21,8 +21,15 @@ pub(super) struct LockLine<'a> {
 
 /// The words for states, the strongest obstacle first.
 const STATES: [&str; 7] = [
-    "held", "revoked", "overdue", "expired", "blocked", "closing", "idle",
+    "held", "revoked", "overdue", "expired", "blocked", "closed", "idle",
 ];
+
+fn word(state: State) -> &'static str {
+    match state {
+        State::Closing | State::Done => "closed",
+        other => other.as_str(),
+    }
+}
 
 /// Returns all lines, those in trouble first.
 pub(super) fn of(seen: &Overview) -> Vec<LockLine<'_>> {
@@ -39,7 +46,7 @@ pub(super) fn of(seen: &Overview) -> Vec<LockLine<'_>> {
         let mut states: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for row in seen.rows_of(key) {
             if row.state != State::Done || book.is_none() {
-                states.entry(row.state.as_str()).or_default().push(row);
+                states.entry(word(row.state)).or_default().push(row);
             }
         }
         for (state, mut rows) in states {
@@ -117,7 +124,7 @@ fn details(line: &LockLine<'_>, seen: &Overview) -> Vec<String> {
         State::Blocked => return until(note.unwrap_or(format!("by {who}"))),
         State::Closing | State::Done => return until(format!("after a run by {who}")),
         State::Expired => "silent".to_owned(),
-        _ if row.kind == Kind::Acquire => "by hand".to_owned(),
+        _ if row.kind == Kind::Acquire => "manual".to_owned(),
         _ => format!("{} ago", rough(silence.unwrap_or_default())),
     };
     let holders = match others.len() {

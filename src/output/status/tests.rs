@@ -38,7 +38,7 @@ job-42: STUCK. Held for 2d by deploy@web-2, usually 50m
             stops ./job.sh on web-2; db-1 starts next
 
 KEY     STATE  FOR  ALIVE    HOLDER
-job-41  held   7s   by hand  deploy@web-2
+job-41  held   7s   manual   deploy@web-2
 
 Another 41 idle, all on time: dblock status --all
 ";
@@ -126,7 +126,7 @@ fn a_card_answers_what_people_ask() {
             |  [2Jtwo
   last ok   <2d> on web-2, after 50m
   due       every 1d; overdue for 1d
-  do now    dblock run --key k -- ./job.sh
+  do now    cd /srv && dblock run --key k -- ./job.sh
             as deploy on web-2, once the cause is fixed
 ";
     assert_eq!(card_of("daily, ok 2d, failed 1h"), dated(failing));

@@ -16,9 +16,10 @@ use std::time::Duration;
 
 use super::contract::Cells;
 use super::store::CellStore;
+use crate::lock::rules::Rows;
 use crate::lock::{
-    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Kind, Logbook, Owner, Request, Revocation,
-    Terms, Ttl, Waiter,
+    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Kind, Logbook, Now, Owner, Request,
+    Revocation, Terms, Ttl, Waiter,
 };
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
 use crate::store::{
@@ -334,6 +335,10 @@ impl<C: Cells> Store for Quorum<C> {
         let books = self.ask(|server| server.check_in(start))?.into_iter();
         let newest = books.min_by_key(Logbook::staleness);
         newest.ok_or_else(|| Unreachable("there is no server".to_owned()))
+    }
+
+    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
+        self.ask(|server| server.amend(key, rule)).map(drop)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {

@@ -8,7 +8,7 @@ use super::contract::{Cell, Change, Name, Seen, To};
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
     Claimant, Grant, Holder, Kind, Now, Owner, Phase, Revocation, Row, Token, Waiter,
-    is_logbook_slot, millis, to_millis,
+    is_state_slot, millis, to_millis,
 };
 use crate::store::WAITER_FORGOTTEN;
 
@@ -222,7 +222,7 @@ impl Seen {
     fn retention(&self, row: &Row) -> Option<Duration> {
         let end = row.expires_at.saturating_add(row.delay);
         let end = end.max(row.keep_until).max(row.done_until);
-        let lasts = row.expires_at == i64::MAX || is_logbook_slot(row.grant.slot);
+        let lasts = row.expires_at == i64::MAX || is_state_slot(row.grant.slot);
         (!lasts).then(|| millis(end.saturating_sub(self.now)) + LEFTOVER)
     }
 

@@ -7,7 +7,7 @@ use super::record::UNKNOWN;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
     CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Logbook, Now, Owner, Request, Revocation,
-    Row, State, Token, Ttl, Waiter, is_logbook_slot, logbook, schedule, to_millis,
+    Row, State, Token, Ttl, Waiter, is_state_slot, logbook, schedule, to_millis,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Page, Place, Released, Renewed, Result, Revive,
@@ -186,7 +186,7 @@ fn settling(seen: &Seen) -> Option<Holder> {
 
 /// Returns whether a row is obsolete, or an expired lease.
 fn is_over(row: &Row, now: Now) -> bool {
-    !is_logbook_slot(row.grant.slot) && matches!(row.state(now), None | Some((State::Expired, _)))
+    !is_state_slot(row.grant.slot) && matches!(row.state(now), None | Some((State::Expired, _)))
 }
 
 impl<C: Cells> Store for CellStore<C> {
@@ -344,6 +344,11 @@ impl<C: Cells> Store for CellStore<C> {
     fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
         self.begin().read(&start.key)?;
         self.apply(&start.key, |rows, now| start.apply(rows, now))
+    }
+
+    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
+        self.begin().read(key)?;
+        self.apply(key, rule)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {

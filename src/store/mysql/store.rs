@@ -10,9 +10,10 @@ use super::row_lock::{self, RowLock};
 use super::schema::{self, Missing};
 use super::sql::{ASSERTION_FAILED, NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
+use crate::lock::rules::Rows;
 use crate::lock::{
-    BLOCK_SLOT, CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Owner, Query,
-    Request, Revocation, Row, SCHEDULE_SLOT, Skip, Skips, Ttl, Waiter, logbook,
+    BLOCK_SLOT, CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner,
+    Query, Request, Revocation, Row, SCHEDULE_SLOT, Skip, Skips, Ttl, Waiter, logbook,
 };
 use crate::store::sql::{
     self, Exchange, Handle, LockTable, Packet, Result, SqlLink, Tables, holders, read_as, read_row,
@@ -335,7 +336,7 @@ impl Store for MysqlStore {
         {
             // The lease is released, even if this fails.
             let rule = |rows: &mut _, now| logbook::note_unscheduled(rows, entry, now);
-            self.link.change_logbook(&grant.key, rule).ok();
+            self.link.change_state(&grant.key, rule).ok();
         }
         if let Some((old, entry)) = old.and_then(|old| exchange.get(old)).zip(entry) {
             let old = old.read(|row| row.entry()).unwrap_or_default();
@@ -404,16 +405,20 @@ impl Store for MysqlStore {
     fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
         let book = self
             .link
-            .change_logbook(&start.key, |rows, now| start.apply(rows, now))?;
+            .change_state(&start.key, |rows, now| start.apply(rows, now))?;
         if book.polls() {
             self.link.disconnect();
         }
         Ok(book)
     }
 
+    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
+        self.link.change_state(key, rule)
+    }
+
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
         let rule = |rows: &mut _, now| logbook::note_run(rows, entry, due, now);
-        self.link.change_logbook(&entry.grant.key, rule)?;
+        self.link.change_state(&entry.grant.key, rule)?;
         self.is_scheduled = false;
         Ok(())
     }

@@ -6,7 +6,7 @@ CREATE SCHEMA IF NOT EXISTS dblock;
 -- A row is a slot with its latest lease. The primary key enforces mutual exclusion.
 CREATE TABLE IF NOT EXISTS dblock.lock (
   lock_key      text COLLATE "C" NOT NULL,
-  slot          integer NOT NULL DEFAULT 0, -- 65535 is a block, 65533 and 65534 the logbook of a scheduled job
+  slot          integer NOT NULL DEFAULT 0, -- 65535 is a block, 1000 to 65534 the state of a scheduled job or an alert
   owner_id      text COLLATE "C" NOT NULL, -- UUID, new for each attempt to acquire
   token         bigint NOT NULL, -- fencing token: about the time of the grant in microseconds
   state         text NOT NULL DEFAULT 'held', -- 'held', 'revoked', 'released', 'done' or 'blocked'

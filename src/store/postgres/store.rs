@@ -9,9 +9,10 @@ use super::link::Link;
 use super::queue::{self, Queue};
 use super::sql::{IMPATIENT, NOW, SQL, UNFLUSHED, begin_chores};
 use super::{examine, history, locks, schema, session_lock};
+use crate::lock::rules::Rows;
 use crate::lock::{
-    BLOCK_SLOT, CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Owner, Query,
-    Request, Revocation, Row, Skip, Skips, Ttl, Waiter, logbook,
+    BLOCK_SLOT, CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner,
+    Query, Request, Revocation, Row, Skip, Skips, Ttl, Waiter, logbook,
 };
 use crate::store::sql::{
     self, Exchange, Handle, LockTable, Packet, Result, SqlLink, Tables, holders, read_as, read_row,
@@ -228,7 +229,7 @@ impl Store for PostgresStore {
         if let Some(entry) = entry {
             if was_held && (self.is_scheduled || entry.every.is_some()) {
                 let rule = |rows: &mut _, now| logbook::note_unscheduled(rows, entry, now);
-                self.link.change_logbook(&grant.key, rule).ok();
+                self.link.change_state(&grant.key, rule).ok();
             }
             self.trim(entry).ok();
         }
@@ -297,16 +298,20 @@ impl Store for PostgresStore {
     fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
         let book = self
             .link
-            .change_logbook(&start.key, |rows, now| start.apply(rows, now))?;
+            .change_state(&start.key, |rows, now| start.apply(rows, now))?;
         if book.polls() {
             self.link.disconnect();
         }
         Ok(book)
     }
 
+    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
+        self.link.change_state(key, rule)
+    }
+
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
         let rule = |rows: &mut _, now| logbook::note_run(rows, entry, due, now);
-        self.link.change_logbook(&entry.grant.key, rule)?;
+        self.link.change_state(&entry.grant.key, rule)?;
         self.is_scheduled = false;
         Ok(())
     }

@@ -10,6 +10,7 @@ use super::tables::Tables;
 use crate::lock::rules::Rows;
 use crate::lock::{
     Grant, Holder, JOURNAL_SLOT, Key, Logbook, Now, Renewed, Revive, Row, SCHEDULE_SLOT, State,
+    is_state_slot,
 };
 use crate::store::{Finding, Result, Retention, StoreError};
 
@@ -24,9 +25,9 @@ pub(crate) trait LockTable: Tables + SqlLink {
     /// Returns the statement that inserts a row unless the slot has one.
     fn insert_once(row: Vec<Assignment>) -> String;
 
-    /// Applies a rule to the logbook of a key, without keeping a row locked meanwhile. The rule
-    /// sees all rows of the key. It is applied again if another host has changed the logbook.
-    fn change_logbook<T>(&mut self, key: &Key, rule: impl Fn(&mut Rows, Now) -> T) -> Result<T> {
+    /// Applies a rule to the state rows of a key, without keeping one locked meanwhile. The rule
+    /// sees all rows of the key. It is applied again if another host has changed one of them.
+    fn change_state<T>(&mut self, key: &Key, rule: impl Fn(&mut Rows, Now) -> T) -> Result<T> {
         let select = Self::select_locks(&Self::SQL.of_keys([key]));
         'attempts: for _ in 0..ATTEMPTS {
             let found = self.ask(select.clone())?.read(read_row)?;
@@ -42,19 +43,24 @@ pub(crate) trait LockTable: Tables + SqlLink {
             let answer = rule(&mut rows, now);
             // The journal comes first, because it is the row that others compete for, and a run
             // that the schedule already has is not recorded again.
-            for slot in [JOURNAL_SLOT, SCHEDULE_SLOT] {
-                if let Some(row) = rows
-                    .get(&slot)
-                    .filter(|row| Some(*row) != before.get(&slot))
-                    && self.execute(&write_logbook::<Self>(row, before.get(&slot)))? == 0
-                {
+            let changed = rows.values().filter(|row| {
+                is_state_slot(row.grant.slot) && before.get(&row.grant.slot) != Some(row)
+            });
+            for row in changed {
+                if self.execute(&write_state::<Self>(row, before.get(&row.grant.slot)))? == 0 {
                     continue 'attempts;
                 }
+            }
+            for row in before
+                .values()
+                .filter(|row| !rows.contains_key(&row.grant.slot))
+            {
+                self.execute(&Self::SQL.delete_locks(&Self::SQL.of_grant(&row.grant)))?;
             }
             return Ok(answer);
         }
         Err(StoreError::Transient(format!(
-            "other hosts keep changing the schedule of \"{key}\""
+            "other hosts keep changing the state of \"{key}\""
         )))
     }
 
@@ -70,11 +76,11 @@ pub(crate) trait LockTable: Tables + SqlLink {
     }
 }
 
-/// How often a change to a logbook is retried because other hosts have changed it.
+/// How often a change is retried because other hosts have changed the same row.
 const ATTEMPTS: u32 = 20;
 
-/// Writes a row of a logbook, unless somebody has changed it since it was `before`.
-fn write_logbook<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String {
+/// Writes a state row, unless somebody has changed it since it was `before`.
+fn write_state<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String {
     let sql = T::SQL;
     let mut values = sql.claimant_columns(&row.claimant);
     values.extend([

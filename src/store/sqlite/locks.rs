@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::fault::broken;
 use super::transaction::{SQL, Transaction};
 use crate::lock::rules::Rows;
-use crate::lock::{Grant, Key, Now, Row, SCHEDULE_SLOT, State, Token, is_logbook_slot};
+use crate::lock::{Grant, Key, Now, Row, SCHEDULE_SLOT, State, Token, is_state_slot};
 use crate::store::sql::{self, Columns, Result, into};
 use crate::store::{Page, SWEEP, Swept};
 
@@ -145,7 +145,7 @@ impl Transaction<'_> {
         let over = self.scan("SELECT * FROM dblock_lock", "", SWEEP as usize, |row| {
             let (row, now) = (self.read(row)?.0, self.now());
             let is_over = matches!(row.state(now), None | Some((State::Expired, _)));
-            Ok((is_over && !is_logbook_slot(row.grant.slot)).then_some((row, now)))
+            Ok((is_over && !is_state_slot(row.grant.slot)).then_some((row, now)))
         })?;
         for (row, _) in &over {
             self.remove(&row.grant)?;

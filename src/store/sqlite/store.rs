@@ -13,6 +13,7 @@ use super::log_watch::{LogWatch, WaitCanceller};
 use super::open::{OpenFile, SPARE, open};
 use super::transaction::{SQL, Transaction};
 use super::{file, schema};
+use crate::lock::rules::Rows;
 use crate::lock::{
     CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query, Request,
     Revocation, Row, Skip, Skips, Ttl, Waiter, logbook, rules, schedule,
@@ -215,6 +216,10 @@ impl Store for SqliteStore {
         self.transact(Immediate, |tx| {
             tx.apply(&start.key, |rows, now| start.apply(rows, now))
         })
+    }
+
+    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
+        self.transact(Immediate, |tx| tx.apply(key, rule))
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {

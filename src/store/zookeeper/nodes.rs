@@ -4,7 +4,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 
 use super::wire::CreateMode::{Ephemeral, Persistent};
 use super::wire::{NodeStat, Op};
-use crate::lock::{Key, Owner, is_logbook_slot};
+use crate::lock::{Key, Owner, is_state_slot};
 use crate::store::cells::{Cell, Change, Countdown, Name, Seen, To};
 
 /// The parent of all of dblock's nodes.
@@ -129,7 +129,7 @@ pub(super) fn after(mut seen: Seen, changes: &[Change], group: &NodeStat) -> See
 
 /// Returns the cells that a waiter watches: the waiter ahead of it, or else the slots.
 pub(super) fn watched_cells<'a>(seen: &'a Seen, waiter: &Owner) -> Vec<&'a Cell> {
-    let is_slot = |cell: &&Cell| matches!(cell.name, Name::Slot(slot) if !is_logbook_slot(slot));
+    let is_slot = |cell: &&Cell| matches!(cell.name, Name::Slot(slot) if !is_state_slot(slot));
     let slots = || seen.cells.iter().filter(is_slot).collect();
     seen.ahead_of(waiter).map_or_else(slots, |next| vec![next])
 }

@@ -155,10 +155,7 @@ fn start_out_of_turn_says_what_served_it(fleet: &Fleet) {
             .runs(&format!("{NIGHTLY} --grace 1d"))
     );
     let unasked = fleet.at("01-05 14:00").dropped(NIGHTLY);
-    unasked.one_line(&[
-        "the run due at 02:00 CET",
-        "leave out --every to run it now",
-    ]);
+    unasked.one_line(&["it was due at 02:00 CET", "leave out --every to run it now"]);
     fleet.check_says(0, &["no alarm yet", "14:00"]);
     for _ in 0..2 {
         let manual = fleet.dropped(&format!("{NIGHTLY} --trigger manual"));

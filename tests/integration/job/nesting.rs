@@ -268,7 +268,7 @@ fn a_copy_of_the_environment_is_no_proof(store: &TestStore) {
         .run()
         .code(75)
         .stdout("")
-        .one_line(&["by hand"]);
+        .one_line(&["(dblock acquire, "]);
 }
 
 fn slots_must_agree_and_buckets_nest(store: &TestStore) {

@@ -1,0 +1,60 @@
+//! The file in which a host remembers that it has told of an outage, which the store cannot.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use nix::unistd::geteuid;
+
+use super::receiver::Receiver;
+use crate::config;
+use crate::output::Console;
+use crate::store::Endpoint;
+
+pub(super) struct OutageMark {
+    /// Where it may be, the best place first.
+    paths: Vec<PathBuf>,
+}
+
+impl OutageMark {
+    pub(super) fn of(receiver: &Receiver, store: &dyn Endpoint) -> Self {
+        // Several hosts may share a home directory.
+        let place = format!("{} {} {store:?}", receiver.host, geteuid());
+        let name = format!("{}-{:08x}", receiver.key, crc32fast::hash(place.as_bytes()));
+        let directories = config::state_directories().into_iter();
+        Self {
+            paths: directories.map(|directory| directory.join(&name)).collect(),
+        }
+    }
+
+    /// Returns the beginning of the outage that has been told of, if there is one.
+    pub(super) fn since(&self) -> Option<i64> {
+        self.paths.iter().find_map(|path| {
+            // In a shared directory, another user's file must not silence this one's alerts.
+            let facts = fs::symlink_metadata(path).ok()?;
+            let is_own = facts.is_file() && facts.uid() == geteuid().as_raw();
+            is_own.then(|| fs::read_to_string(path).ok()?.trim().parse().ok())?
+        })
+    }
+
+    pub(super) fn set(&self, since: i64, console: Console) {
+        let write = |path: &Path| -> io::Result<()> {
+            path.parent().map_or(Ok(()), fs::create_dir_all)?;
+            fs::remove_file(path).ok();
+            writeln!(File::create_new(path)?, "{since}")
+        };
+        if self.paths.iter().all(|path| write(path).is_err()) {
+            console.warn(
+                &"warning: each start will report this outage; set XDG_STATE_HOME to a writable \
+                  directory",
+            );
+        }
+    }
+
+    pub(super) fn clear(&self) {
+        for path in &self.paths {
+            fs::remove_file(path).ok();
+        }
+    }
+}

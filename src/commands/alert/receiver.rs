@@ -1,0 +1,120 @@
+//! Whom an alert line tells, and how.
+
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io::{self, Seek as _, Write as _};
+use std::os::fd::AsRawFd as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::time::Duration;
+
+use anyhow::Error;
+use nix::sys::memfd::{MFdFlags, memfd_create};
+
+use crate::cli::AlertArgs;
+use crate::commands::destination::screen;
+use crate::config::{self, Settings};
+use crate::job::child::Helper;
+use crate::lock::Key;
+use crate::output::{self, alert::Message};
+use crate::system::clock;
+use crate::system::processes::Ended;
+
+/// The beginning of the keys of all ledgers.
+const PREFIX: &str = "dblock-alert-";
+
+/// How long `--command` may take.
+const LIMIT: Duration = Duration::from_secs(60);
+const POLL: Duration = Duration::from_millis(10);
+
+/// The message has not arrived, so it is not marked as told.
+#[derive(Debug, thiserror::Error)]
+#[error("the --command {why}, so the next start will try again to tell this: {subject}")]
+pub(super) struct Undelivered {
+    why: String,
+    subject: String,
+}
+
+pub(super) struct Receiver {
+    /// The key of its ledger.
+    pub key: Key,
+    pub host: String,
+    command: Option<OsString>,
+    /// The variables that the command must not see.
+    hidden: &'static [&'static str],
+}
+
+impl Receiver {
+    pub(super) fn new(args: &AlertArgs, settings: &Settings) -> Result<Self, Error> {
+        let who = config::claimant(&[], None);
+        // This is a stored format: another checksum makes a receiver that has been told nothing.
+        let (kind, name): (&str, OsString) = match (&args.name, &args.command) {
+            (Some(name), _) => ("name", name.into()),
+            (None, Some(command)) => ("command", command.clone()),
+            // A person who tries the line must not take the news away from cron's mail.
+            (None, None) if screen().is_some() => ("terminal", who.user.into()),
+            (None, None) => ("mail", config::mail_to().unwrap_or(who.user.into())),
+        };
+        let pattern = args.r#match.as_deref().unwrap_or("*");
+        let identity = [kind.as_bytes(), name.as_bytes(), pattern.as_bytes()].join(&0);
+        Ok(Self {
+            key: Key::new(format!("{PREFIX}{:08x}", crc32fast::hash(&identity)))?,
+            host: who.host,
+            command: args.command.clone(),
+            hidden: config::credential_variables(Some(settings)),
+        })
+    }
+
+    /// Returns whether a key is that of any receiver's ledger.
+    pub(super) fn owns(key: &Key) -> bool {
+        let rest = key.as_str().strip_prefix(PREFIX);
+        rest.is_some_and(|id| id.len() == 8 && id.bytes().all(|it| it.is_ascii_hexdigit()))
+    }
+
+    /// Delivers a message, and calls `meanwhile` now and then while a command does that.
+    pub(super) fn deliver(&self, message: &Message, meanwhile: impl FnMut()) -> Result<(), Error> {
+        let Some(command) = &self.command else {
+            return Ok(output::deliver(&message.text)?);
+        };
+        let why = match self.run(command, message, meanwhile) {
+            Ok(Some(Ended::Exited(0))) => return Ok(()),
+            Ok(Some(ended)) => format!("failed: {ended}"),
+            Ok(None) => format!("took longer than {}s and was killed", LIMIT.as_secs()),
+            Err(error) => format!("could not be run: {error}"),
+        };
+        let subject = message.subject.trim_start_matches("dblock: ").to_owned();
+        Err(Undelivered { why, subject }.into())
+    }
+
+    /// Returns how the command has ended, or `None` if it was killed for taking too long.
+    fn run(
+        &self,
+        command: &OsStr,
+        message: &Message,
+        mut meanwhile: impl FnMut(),
+    ) -> io::Result<Option<Ended>> {
+        // Files, because a variable has a limit, and a pipe needs a reader.
+        let text = in_memory(&message.text, MFdFlags::MFD_CLOEXEC)?;
+        let json = in_memory(&output::json(message)?, MFdFlags::empty())?;
+        let variables = [
+            ("DBLOCK_SUBJECT", message.subject.clone()),
+            ("DBLOCK_JSON_FILE", format!("/dev/fd/{}", json.as_raw_fd())),
+        ];
+        let mut helper = Helper::start_with(text.into(), command, self.hidden, &variables)?;
+        let give_up = clock::now() + LIMIT;
+        while clock::now() < give_up {
+            if let Some(ended) = helper.ended()? {
+                return Ok(Some(ended));
+            }
+            meanwhile();
+            clock::pause(POLL);
+        }
+        helper.kill().map(|()| None)
+    }
+}
+
+fn in_memory(text: &str, flags: MFdFlags) -> io::Result<File> {
+    let mut file = File::from(memfd_create(c"dblock-alert", flags)?);
+    file.write_all(text.as_bytes())?;
+    file.rewind()?;
+    Ok(file)
+}

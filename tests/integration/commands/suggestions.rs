@@ -1,0 +1,87 @@
+//! Whatever dblock offers to type does what it says, in any shell and from any directory.
+
+use std::fs;
+
+use crate::support::dblock::{Dblock, Output};
+use crate::support::store::TestStore;
+
+const KEYS: [&str; 8] = [
+    "plain",
+    "=ls",
+    "-x",
+    "it's  two",
+    "~",
+    "a*$(false)!b\\",
+    "team-\u{1f469}\u{200d}\u{1f3a8}",
+    "-\u{200c}%s",
+];
+
+/// A key, in a store that only a relative `--url` names, with a job in an awkward directory.
+struct Desk {
+    store: TestStore<'static>,
+    key: &'static str,
+    shell: &'static str,
+}
+
+impl Desk {
+    fn each(test: impl Fn(&Self)) {
+        for shell in ["bash", "dash", "zsh"] {
+            for key in KEYS {
+                let store = TestStore::embedded();
+                fs::create_dir(store.file("job's  home")).expect("a directory");
+                test(&Self { store, key, shell });
+            }
+        }
+    }
+
+    fn dblock(&self, command: &str, rest: &[&str]) -> Output {
+        let call = Dblock::unconfigured().args([command, "--url", "sqlite:../own.db"]);
+        let call = call.arg(format!("--key={}", self.key)).args(rest);
+        call.cwd(&self.store.file("job's  home")).run()
+    }
+
+    /// Pastes the command that `status` shows after a label.
+    #[track_caller]
+    fn paste(&self, label: &str) -> Output {
+        let status = self.dblock("status", &[]);
+        let mut lines = status.text().lines();
+        let command = lines.find_map(|line| line.trim_start().strip_prefix(label));
+        let command = command.unwrap_or_else(|| panic!("no {label} in {}", status.text()));
+        let call = Dblock::program(self.shell).args(["-c", command.trim_start()]);
+        call.run().code(0)
+    }
+}
+
+#[test]
+fn suggestion_unblocks_its_key() {
+    Desk::each(|desk| {
+        desk.dblock("block", &[]).code(0);
+        desk.paste("to end it");
+        desk.dblock("run", &["true"]).code(0);
+    });
+}
+
+#[test]
+fn suggestion_runs_the_job_again_in_its_directory() {
+    Desk::each(|desk| {
+        desk.dblock("run", &["--every=1h", "cat", "=ls", "a*"])
+            .code(1);
+        let home = desk.store.file("job's  home");
+        for name in ["=ls", "a*"] {
+            fs::write(home.join(name), name).expect("a file");
+        }
+        desk.paste("do now").stdout("=lsa*");
+        let check = desk.dblock("status", &["--check"]).code(0);
+        assert!(check.text().contains("no problems"), "{}", check.text());
+    });
+}
+
+#[test]
+fn block_says_when_no_job_has_the_key() {
+    let store = TestStore::embedded();
+    store.run("etl-orders").job("true").run().code(0);
+    let block = |key| store.dblock().args(["block", key]).run().code(0);
+    block("etl-ordres").one_line(&["unknown", "did you mean etl-orders?"]);
+    block("etl-*").one_line(&["unknown", "no pattern"]);
+    assert!(!block("etl-orders").told().contains("unknown"));
+}

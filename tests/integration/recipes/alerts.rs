@@ -1,0 +1,235 @@
+//! The recipes of docs/alerts.md. Their services are a local HTTP server.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::{Host, cron_command, recipe_in};
+use crate::support::dblock::{Dblock, Output};
+use crate::support::server::free_port;
+use crate::support::wait;
+
+const PAGE: &str = include_str!("../../../docs/alerts.md");
+
+/// A stand-in for a web service.
+struct Service(TcpListener);
+
+impl Service {
+    fn start() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        listener.set_nonblocking(true).expect("a socket");
+        Self(listener)
+    }
+
+    /// Returns a recipe with this service in place of the real one.
+    fn instead_of(&self, host: &str, recipe: &str) -> String {
+        let own = format!("http://{}", self.0.local_addr().expect("an address"));
+        let recipe = recipe.replace(&format!("https://{host}"), &own);
+        assert!(!recipe.contains("https:"), "{recipe}");
+        recipe
+    }
+
+    /// Runs a line that makes one request, and returns its first line and its body.
+    #[track_caller]
+    fn serve(&self, line: Dblock, status: &str) -> (Output, String, Value) {
+        let running = line.start();
+        let accepted = || self.0.accept().map_err(|_| running.facts());
+        let (stream, _) = wait::until("a request", accepted);
+        let (request, body) = answer(&stream, status);
+        (running.wait(), request, body)
+    }
+}
+
+fn answer(mut stream: &TcpStream, status: &str) -> (String, Value) {
+    stream
+        .set_read_timeout(Some(wait::LIMIT))
+        .expect("a socket");
+    let mut reader = BufReader::new(stream);
+    let lines = reader.by_ref().lines().map(|line| line.expect("a header"));
+    let head = Vec::from_iter(lines.take_while(|line| !line.is_empty()));
+    let length = head
+        .iter()
+        .find_map(|it| it.strip_prefix("Content-Length: "));
+    let mut body = vec![0; length.map_or(0, |it| it.parse().expect("a number"))];
+    reader.read_exact(&mut body).expect("a body");
+    assert!(body.is_empty() || head.contains(&"Content-Type: application/json".to_owned()));
+    write!(stream, "HTTP/1.1 {status}\r\nContent-Length: 2\r\n\r\nok").expect("an answer");
+    (
+        head[0].clone(),
+        serde_json::from_slice(&body).unwrap_or_default(),
+    )
+}
+
+impl Host {
+    fn job(&self, key: &str, script: &str) {
+        let line = format!("dblock run --every 1d --key {key} --keep-output -- sh -c \"$JOB\"");
+        self.call(&line).env("JOB", script).run();
+    }
+
+    /// Installs the script of a recipe, and returns its line.
+    fn install(&self, title: &str, service: &Service, host: &str) -> String {
+        let [line, script] = recipe_in(PAGE, title)[..] else {
+            panic!("a line and a script are expected");
+        };
+        let line = cron_command(line).replace("/usr/local/bin/", "");
+        let name = line.rsplit(' ').next().expect("a script");
+        self.program(name, &service.instead_of(host, script));
+        line
+    }
+}
+
+#[test]
+fn mail() {
+    let host = Host::new(&[]);
+    host.program("mail", "cat >>\"$CALLS\"");
+    host.job("etl-orders", "exit 3");
+    host.job("report", "exit 3");
+    let line = cron_command(recipe_in(PAGE, "# Alerts")[0]);
+    assert_eq!(line, cron_command(super::recipe("An alarm by mail")[0]));
+    let by_cron = host.call(&line);
+    assert_eq!(by_cron.run().code(0).text().matches("FAILING").count(), 2);
+    let line = cron_command(recipe_in(PAGE, "Mail")[0]);
+    host.call(&line).run().code(0).quiet().stdout("");
+    let start = "mail -s dblock: etl-orders FAILING data@example.com\netl-orders: FAILING.";
+    assert!(host.calls().starts_with(start), "{}", host.calls());
+    assert!(!host.calls().contains("report"), "{}", host.calls());
+}
+
+#[test]
+fn slack() {
+    let (host, slack) = (Host::new(&[]), Service::start());
+    let line = host.install("Slack", &slack, "hooks.slack.com");
+    host.job("report", "echo '<!channel> & \"all\"'; exit 3");
+    slack.serve(host.call(&line), "500 Oops").0.code(69);
+    let (output, request, body) = slack.serve(host.call(&line), "200 OK");
+    output.code(0).quiet().stdout("");
+    assert_eq!(request, "POST /services/YOUR/WEBHOOK/PATH HTTP/1.1");
+    let text = body["text"].as_str().expect("a text");
+    assert!(text.starts_with("report: FAILING."), "{text}");
+    assert!(
+        text.contains("| &lt;!channel&gt; &amp; \"all\"\n"),
+        "{text}"
+    );
+}
+
+#[test]
+fn pagerduty() {
+    let (host, service) = (Host::new(&[]), Service::start());
+    let line = host.install("PagerDuty", &service, "events.pagerduty.com");
+    let event = || {
+        let (output, request, body) = service.serve(host.call(&line), "202 Accepted");
+        output.code(0).quiet().stdout("");
+        assert_eq!(request, "POST /v2/enqueue HTTP/1.1");
+        body
+    };
+    host.job("report", r"printf 'C:\\new\n'; exit 3");
+    service.serve(host.call(&line), "429 Later").0.code(69);
+    let trigger = event();
+    let payload = &trigger["payload"];
+    assert_eq!(
+        json!([
+            trigger["event_action"],
+            trigger["dedup_key"],
+            payload["severity"]
+        ]),
+        json!(["trigger", "report", "critical"])
+    );
+    for required in [
+        &trigger["routing_key"],
+        &payload["summary"],
+        &payload["source"],
+    ] {
+        assert!(
+            required.as_str().is_some_and(|it| !it.is_empty()),
+            "{trigger}"
+        );
+    }
+    let output = payload["custom_details"]["output"].as_str();
+    assert_eq!(output.map(str::trim), Some(r"C:\new"));
+    host.job("report", "true");
+    let resolve = event();
+    assert_eq!(
+        [&resolve["event_action"], &resolve["dedup_key"]],
+        ["resolve", "report"]
+    );
+}
+
+#[test]
+fn watcher_is_pinged_unless_the_line_could_not_tell() {
+    let (host, service) = (Host::new(&[]), Service::start());
+    let line = cron_command(recipe_in(PAGE, "Who watches")[0]);
+    let line = service.instead_of("hc-ping.com", &line);
+    let (output, request, _) = service.serve(host.call(&line), "200 OK");
+    output.code(0).quiet().stdout("");
+    assert_eq!(request, "GET /your-uuid HTTP/1.1");
+    host.job("report", "exit 3");
+    host.call(&format!("exec >/dev/full; {line}"))
+        .run()
+        .code(70);
+    assert!(service.0.accept().is_err());
+}
+
+fn promtool() -> Dblock {
+    let root = std::env::var("DBLOCK_TEST_PROMETHEUS").unwrap_or_default();
+    match root.as_str() {
+        "" => Dblock::program("promtool"),
+        root => Dblock::program(format!("{root}/usr/bin/promtool")),
+    }
+}
+
+#[test]
+fn prometheus() {
+    let host = Host::new(&[]);
+    let file = host.store.file("dblock.prom");
+    let usual = "/var/lib/prometheus/node-exporter/dblock.prom";
+    let line = cron_command(recipe_in(PAGE, "Prometheus")[0]);
+    let line = line.replace(usual, &file.display().to_string());
+    let written = || {
+        let text = fs::read_to_string(&file).expect("the metrics");
+        promtool()
+            .args(["check", "metrics"])
+            .stdin(&text)
+            .run()
+            .code(0);
+        text
+    };
+    host.job("report", "true");
+    host.call(&line).run().code(0).quiet();
+    let up = written();
+    assert!(up.contains("\ndblock_up 1\n"), "{up}");
+    assert!(
+        up.contains("dblock_last_success_timestamp_seconds{key=\"report\"}"),
+        "{up}"
+    );
+
+    let nowhere = format!("redis://127.0.0.1:{}", free_port());
+    host.call(&line).env("DBLOCK_URL", nowhere).run().code(69);
+    let down = written();
+    assert!(down.contains("\ndblock_up 0\n"), "{down}");
+    assert!(
+        down.contains("\ndblock_collected_timestamp_seconds "),
+        "{down}"
+    );
+
+    // The rules use only metrics that exist, and fire when they should.
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let rules = fs::read_to_string(root.join("packaging/examples/dblock.rules.yml"));
+    let rules = rules.expect("the rules");
+    let words = rules.split(|c: char| !c.is_ascii_lowercase() && c != '_');
+    for name in words.filter(|word| word.starts_with("dblock_")) {
+        assert!(up.contains(&format!("# TYPE {name} ")), "{name}");
+    }
+    let cases = root.join("tests/integration/recipes/rules.test.yml");
+    promtool().args(["test", "rules"]).arg(cases).run().code(0);
+}
+
+#[test]
+fn nagios() {
+    let host = Host::new(&[]);
+    host.job("report", "true");
+    let output = host.call(recipe_in(PAGE, "Nagios")[0]).run().code(0);
+    assert!(output.text().starts_with("OK"), "{output:?}");
+}

@@ -1,0 +1,71 @@
+# For `promtool test rules`. Series have one sample a minute.
+rule_files:
+  - ../../../packaging/examples/dblock.rules.yml
+evaluation_interval: 1m
+tests:
+  - name: all is well
+    interval: 1m
+    input_series:
+      - { series: 'dblock_up{instance="web-1"}', values: 1x30 }
+      - { series: 'dblock_collected_timestamp_seconds{instance="web-1"}', values: 0+60x30 }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 30m, exp_samples: [] }
+
+  - name: the store goes down, and then cron stops
+    interval: 1m
+    input_series:
+      - { series: 'dblock_up{instance="web-1"}', values: 1x4 0x30 }
+      - { series: 'dblock_collected_timestamp_seconds{instance="web-1"}', values: 0+60x10 600x30 }
+    alert_rule_test:
+      - { alertname: DblockStoreDown, eval_time: 6m }
+      - alertname: DblockStoreDown
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { instance: web-1, severity: critical }
+            exp_annotations: { summary: "web-1 cannot use dblock's store, so no job can run there" }
+      - { alertname: DblockMetricsStale, eval_time: 20m }
+      - alertname: DblockMetricsStale
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { instance: web-1, severity: warning }
+            exp_annotations: { summary: dblock metrics has not run on web-1 for ten minutes }
+
+  - name: no host writes the file
+    alert_rule_test:
+      - alertname: DblockMetricsAbsent
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations: { summary: No host exports dblock's metrics }
+
+  - name: two hosts report a job that has never succeeded, and a wrong line
+    interval: 1m
+    input_series:
+      - { series: 'dblock_key_trouble{instance="web-1",key="report",diagnosis="FAILING"}', values: 1x10 }
+      - { series: 'dblock_key_trouble{instance="web-2",key="report",diagnosis="FAILING"}', values: 1x10 }
+      - { series: 'dblock_key_trouble{instance="web-1",key="sync",diagnosis="MISMATCH"}', values: 1x10 }
+    alert_rule_test:
+      - alertname: DblockJobInTrouble
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { key: report, diagnosis: FAILING, severity: critical }
+            exp_annotations: { summary: report is FAILING; see dblock status }
+      - alertname: DblockJobMismatch
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { key: sync, severity: warning }
+            exp_annotations: { summary: The starts of sync do not fit its line; see dblock status }
+
+  - name: the first miss and each later one fire for an hour
+    interval: 1m
+    input_series:
+      - { series: 'dblock_missed_due_times_total{key="report"}', values: _x10 1x120 3x120 }
+    alert_rule_test:
+      - alertname: DblockJobMissed
+        eval_time: 15m
+        exp_alerts: &missed
+          - exp_labels: { key: report, severity: warning }
+            exp_annotations: { summary: "report runs again, but has missed a due time; see dblock status" }
+      - { alertname: DblockJobMissed, eval_time: 100m }
+      - { alertname: DblockJobMissed, eval_time: 140m, exp_alerts: *missed }
+      - { alertname: DblockJobMissed, eval_time: 220m }
