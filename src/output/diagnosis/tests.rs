@@ -178,6 +178,9 @@ fn each_trouble_has_its_word_and_its_step() {
             dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody is waiting)
         expired 3h
             HOST DIED: started 3h ago by deploy@web-2, then went silent
+            start the job again (as deploy on a host that is up)
+        ok 1d, expired 3h
+            HOST DIED: started 3h ago by deploy@web-2, then went silent
             cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up)
         expired 3h, waiter
             HOST DIED: started 3h ago by deploy@web-2, then went silent

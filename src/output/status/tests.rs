@@ -37,8 +37,8 @@ job-42: STUCK. Held for 2d by deploy@web-2, usually 50m
   do now    dblock force-release job-42
             stops ./job.sh on web-2; db-1 starts next
 
-KEY     STATE  FOR  ALIVE    HOLDER
-job-41  held   7s   manual   deploy@web-2
+KEY     STATE  FOR  ALIVE   HOLDER
+job-41  held   7s   manual  deploy@web-2
 
 Another 41 idle, all on time: dblock status --all
 ";
@@ -137,7 +137,7 @@ fn a_card_answers_what_people_ask() {
 
 #[test]
 fn a_narrow_screen_never_cuts_a_command() {
-    let text = overview(&fleet(&[(1, "expired 1h")]), screen(30), false);
+    let text = overview(&fleet(&[(1, "ok 1d, expired 1h")]), screen(30), false);
     assert!(
         text.contains(" dblock run --key job-0 -- ./job.sh\n"),
         "{text}"

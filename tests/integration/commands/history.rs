@@ -476,7 +476,7 @@ fn what_ran_when_is_a_page(store: &TestStore) {
             .unwrap_or_else(|| panic!("no {what} in {lane}"))
     };
     assert!(
-        place("class=\"bar held\"") < place("class=\"missed\""),
+        place("class=\"bar held\"") < place("class=\"skipped\""),
         "{lane}"
     );
     // It carries out nothing, and fetches nothing.
