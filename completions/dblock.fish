@@ -43,6 +43,7 @@ complete -c dblock -n "__fish_dblock_needs_command" -f -a "init" -d 'Create the 
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "doctor" -d 'Check the server and its configuration for problems'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "config" -d 'Show the configuration'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "completions" -d 'Print a completion script for a shell'
+complete -c dblock -n "__fish_dblock_needs_command" -f -a "crontab" -d 'Put each job of a crontab under a lock, or check a crontab'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "alert" -d 'Tell what has gone wrong or recovered since the last time'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
@@ -519,6 +520,36 @@ complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_su
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from help" -f -a "show" -d 'Show the effective settings and their sources'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand completions" -s h -l help -d 'Print help'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l prefix -d 'Begin each new key with this, to keep two fleets on one store apart' -r
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l format -d 'Kind of crontab; default: by its place and its lines' -r -f -a "user\t'A user\'s, for Debian\'s cron or cronie'
+system\t'With a user before each command, as in /etc/cron.d'
+busybox\t'A user\'s, for the crond of busybox, as on Alpine'"
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l config -d 'Read this configuration file instead of the default ones' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l defaults-file -d 'Read MySQL options from this file only' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l defaults-extra-file -d 'Read this option file after the system-wide ones' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l defaults-group-suffix -d 'Also read option groups with this suffix, such as [clientTEXT]' -r
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l ssl-mode -d 'TLS mode; default: verify-identity with --ssl-ca, otherwise preferred for MySQL and PostgreSQL' -r -f -a "disabled\t'No TLS'
+preferred\t'TLS if the server offers it'
+required\t'TLS, without checking the server\'s identity'
+verify-ca\t'TLS, with a server certificate issued by the CA'
+verify-identity\t'Like verify-ca, and the certificate must match the host in the URL'
+verify-password\t'TLS, and the server must prove that it knows the password (MariaDB 11.4 or newer)'"
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l ssl-ca -d 'CA certificate to verify the server with' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l ssl-cert -d 'Client certificate' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l ssl-key -d 'Private key of the client certificate' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l server-public-key-path -d 'Public key of the server, to encrypt the password if there is no TLS' -r -F
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
+json\t'One JSON object per line'"
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l check -d 'Print only the mistakes, and exit with 1 if there are any'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l undo -d 'Take the jobs out again'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l declare -d 'Also tell the store to expect the jobs, so that one which never starts is reported'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l no-defaults -d 'Do not read MySQL option files'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s q -l quiet -d 'Do not report a busy key or a successful check'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s v -l verbose -d 'Print progress messages'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l command -d 'Give the message to this shell command instead: as text on standard input, and as JSON in $DBLOCK_JSON_FILE' -r
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l match -d 'Watch only keys that match; * matches any text, and ? any character' -r
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l name -d 'Name of the receiver, which is told each change once; default: the command, or MAILTO, or the user' -r
@@ -545,25 +576,26 @@ complete -c dblock -n "__fish_dblock_using_subcommand alert" -l no-defaults -d '
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "run" -d 'Run a command while holding a lock'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "acquire" -d 'Acquire a lock and print its owner id'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "renew" -d 'Extend a lease'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "release" -d 'Release a lease'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "check" -d 'Check whether a lease is still held'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "status" -d 'Show locks and their holders'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "history" -d 'Show past leases and how they ended'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "metrics" -d 'Print metrics for Prometheus'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "force-release" -d 'Take a lock away from its holder'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "block" -d 'Stop granting a key, for maintenance'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "unblock" -d 'Resume granting a blocked key'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "retire" -d 'Stop expecting runs of a job'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "gc" -d 'Delete expired leases and old history'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "init" -d 'Create the tables, or check existing ones'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "doctor" -d 'Check the server and its configuration for problems'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "config" -d 'Show the configuration'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "completions" -d 'Print a completion script for a shell'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "alert" -d 'Tell what has gone wrong or recovered since the last time'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions alert help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "run" -d 'Run a command while holding a lock'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "acquire" -d 'Acquire a lock and print its owner id'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "renew" -d 'Extend a lease'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "release" -d 'Release a lease'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "check" -d 'Check whether a lease is still held'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "status" -d 'Show locks and their holders'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "history" -d 'Show past leases and how they ended'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "metrics" -d 'Print metrics for Prometheus'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "force-release" -d 'Take a lock away from its holder'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "block" -d 'Stop granting a key, for maintenance'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "unblock" -d 'Resume granting a blocked key'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "retire" -d 'Stop expecting runs of a job'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "gc" -d 'Delete expired leases and old history'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "init" -d 'Create the tables, or check existing ones'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "doctor" -d 'Check the server and its configuration for problems'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "config" -d 'Show the configuration'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "completions" -d 'Print a completion script for a shell'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "crontab" -d 'Put each job of a crontab under a lock, or check a crontab'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "alert" -d 'Tell what has gone wrong or recovered since the last time'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and __fish_seen_subcommand_from config" -f -a "show" -d 'Show the effective settings and their sources'
 
 # Completes keys from the store.

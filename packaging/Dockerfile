@@ -6,8 +6,7 @@
 #
 #   docker build -t dblock -f packaging/Dockerfile target/static/x86_64-unknown-linux-musl/dist
 #
-# The CA certificates are built in. Times are in UTC unless /usr/share/zoneinfo
-# and /etc/localtime are mounted.
+# The CA certificates and the time zones are built in. Times are in UTC unless TZ is set.
 FROM scratch
 COPY dblock /usr/bin/dblock
 ENTRYPOINT ["/usr/bin/dblock"]

@@ -25,6 +25,7 @@ pub mod cli;
 pub mod client;
 mod commands;
 mod config;
+mod crontab;
 pub mod exit;
 #[cfg(test)]
 mod fuzz;
@@ -73,8 +74,8 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> Exit {
 fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
     let mut definition = cli::command();
     let mut matches = definition.try_get_matches_from_mut(args)?;
-    if matches.subcommand_name() == Some("alert") {
-        return Ok(commands::alert(&cli::extras(&matches)?));
+    if let Some(exit) = commands::dispatch_extra(&matches)? {
+        return Ok(exit);
     }
     let mut cli = Cli::from_arg_matches(&matches)?;
     let (store, key) = cli.command.common();
@@ -110,6 +111,9 @@ fn usage(error: clap::Error, args: &[OsString]) -> Exit {
     if command.is_empty() && error.kind() == ErrorKind::MissingSubcommand {
         output::explain(&cli::first_steps());
         return Status::Usage.into();
+    }
+    if command == "crontab " {
+        commands::pass_through(args);
     }
     let paragraphs: Vec<String> = error
         .to_string()

@@ -144,7 +144,7 @@ impl Command {
 pub fn command() -> clap::Command {
     Cli::command()
         .mut_subcommands(extra::augment)
-        .subcommand(extra::alert())
+        .subcommands([extra::crontab(), extra::alert()])
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! match those types, so they cannot get another field or variant.
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgMatches, Args, Command, FromArgMatches, ValueEnum};
@@ -57,6 +58,59 @@ pub(crate) struct AlertArgs {
 fn command_line(text: &str) -> Result<OsString, &'static str> {
     let command = Some(text).filter(|text| !text.trim().is_empty());
     command.map(OsString::from).ok_or("must not be empty")
+}
+
+/// Put each job of a crontab under a lock, or check a crontab
+///
+/// It prints the crontab, changed so that each job runs on one of the hosts that have it. Cron
+/// remains the scheduler.
+#[derive(Debug, Args)]
+pub(crate) struct CrontabArgs {
+    /// The crontab; default: standard input
+    pub file: Option<PathBuf>,
+    /// Print only the mistakes, and exit with 1 if there are any
+    #[arg(long, conflicts_with_all = ["undo", "declare", "prefix"])]
+    pub check: bool,
+    /// Take the jobs out again
+    #[arg(long, conflicts_with = "declare")]
+    pub undo: bool,
+    /// Also tell the store to expect the jobs, so that one which never starts is reported
+    #[arg(long)]
+    pub declare: bool,
+    /// Begin each new key with this, to keep two fleets on one store apart
+    #[arg(long, value_name = "TEXT", value_parser = prefix)]
+    pub prefix: Option<String>,
+    /// Kind of crontab; default: by its place and its lines
+    #[arg(long, value_name = "KIND", value_enum)]
+    pub format: Option<CrontabFormat>,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum CrontabFormat {
+    /// A user's, for Debian's cron or cronie
+    User,
+    /// With a user before each command, as in /etc/cron.d
+    System,
+    /// A user's, for the crond of busybox, as on Alpine
+    Busybox,
+}
+
+/// Returns the prefix with a separator at its end.
+fn prefix(text: &str) -> Result<String, &'static str> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:".contains(c);
+    let begins_well = text.starts_with(|c: char| c.is_ascii_alphanumeric());
+    if !begins_well || !text.chars().all(is_plain) || text.len() > 100 {
+        return Err("must begin with a letter or digit, and have at most 100 of those and -_./:");
+    }
+    let is_open = text.ends_with(|c: char| c.is_ascii_alphanumeric());
+    Ok(format!("{text}{}", if is_open { "-" } else { "" }))
+}
+
+/// Returns the command `crontab`, which is listed beside `run`.
+pub(super) fn crontab() -> Command {
+    CrontabArgs::augment_args(Command::new("crontab")).display_order(0)
 }
 
 /// Returns the command `alert`, which is listed before `metrics`.

@@ -50,16 +50,23 @@ fn schedules() {
         "@daily",
         "*/5 2 * * 1-5; 0 6 1,29 feb sun",
         "CRON_TZ=UTC 0 2 31 * *",
+        "Mon..Fri *-*-* 02:0/15:00 UTC",
     ];
-    fuzz::text(2000, &samples, "*|/|,|;|?|#5|L|W|+|@reboot|TZ=", |text| {
-        let every = values::every(text);
-        if let Ok(Every::Calendar(calendar)) = &every {
-            let again: crate::lock::Calendar = calendar.to_string().parse().expect("its own text");
-            assert_eq!(again.to_string(), calendar.to_string());
-            assert!(calendar.last(NOW) <= NOW && NOW < calendar.next(NOW));
-        }
-        every.map(|every| Due::new(every, NOW).period()).is_ok()
-    });
+    fuzz::text(
+        2000,
+        &samples,
+        "*|/|,|;|?|#5|L|W|+|@reboot|TZ=|~|H|..|:",
+        |text| {
+            let every = super::every(text);
+            if let Ok(Every::Calendar(calendar)) = &every {
+                let again: crate::lock::Calendar =
+                    calendar.to_string().parse().expect("its own text");
+                assert_eq!(again.to_string(), calendar.to_string());
+                assert!(calendar.last(NOW) <= NOW && NOW < calendar.next(NOW));
+            }
+            every.map(|every| Due::new(every, NOW).period()).is_ok()
+        },
+    );
 }
 
 #[test]

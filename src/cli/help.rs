@@ -13,6 +13,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("check", include_str!("../../man/sections/check.txt")),
     ("status", include_str!("../../man/sections/status.txt")),
     ("history", include_str!("../../man/sections/history.txt")),
+    ("crontab", include_str!("../../man/sections/crontab.txt")),
     ("alert", include_str!("../../man/sections/alert.txt")),
     ("metrics", include_str!("../../man/sections/metrics.txt")),
     (

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
+use super::every::every;
 use super::values::{
-    duration, every, exit_status, key, positive_duration, slots, ttl, up_to_a_month, up_to_a_year,
+    duration, exit_status, key, positive_duration, slots, ttl, up_to_a_month, up_to_a_year,
 };
 use super::{KeyArgs, StoreArgs};
 use crate::exit::Status;
@@ -67,6 +68,9 @@ pub struct RunArgs {
     #[command(flatten)]
     pub lock: LockArgs,
     /// Run the job once per due time, on whichever host is first; WHEN is five crontab fields in quotes, or an interval
+    ///
+    /// SUN#1 is the first Sunday of a month, and the day L its last. Most calendar events of
+    /// systemd work too.
     #[arg(long, value_name = "WHEN", value_parser = every, help_heading = "Lock",
         conflicts_with_all = ["once_per", "wait", "no_wait", "slots", "slot_by", "reentrant"])]
     pub every: Option<Every>,

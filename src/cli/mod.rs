@@ -16,6 +16,7 @@
 mod advice;
 mod command;
 mod completions;
+mod every;
 mod extra;
 #[cfg(test)]
 mod fuzz;
@@ -30,7 +31,10 @@ mod values;
 pub use advice::advice;
 pub use command::{Cli, Command, command};
 pub use completions::completions;
-pub(crate) use extra::{AlertArgs, InitExtras, RunExtras, Trigger, extras};
+pub(crate) use every::{earliest_times, every};
+pub(crate) use extra::{
+    AlertArgs, CrontabArgs, CrontabFormat, InitExtras, RunExtras, Trigger, extras,
+};
 pub(crate) use help::is_connection;
 pub use help::{connection, first_steps, with_help};
 pub use lease::{

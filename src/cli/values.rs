@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::lock::{Every, Key, SLOTS_MAX, Ttl};
+use crate::lock::{Key, SLOTS_MAX, Ttl};
 
 pub(super) fn key(text: &str) -> Result<Key, crate::lock::KeyError> {
     Key::new(text)
@@ -28,25 +28,6 @@ pub(super) fn up_to_a_month(text: &str) -> Result<Duration, String> {
 
 pub(super) fn up_to_a_year(text: &str) -> Result<Duration, String> {
     positive_duration(text).and_then(|_| up_to(366, text))
-}
-
-pub(super) fn every(text: &str) -> Result<Every, String> {
-    let starts_with_number = text.split_whitespace().next().is_some_and(|word| {
-        word.chars()
-            .all(|c| c.is_ascii_digit() || "-,/".contains(c))
-    });
-    if text.contains(['*', '@', '=']) || (starts_with_number && duration(text).is_err()) {
-        return text.trim().parse().map(Every::Calendar);
-    }
-    let length = duration(text).map_err(|why| format!("{why}, nor five crontab fields"))?;
-    if length < Duration::from_secs(10) {
-        return Err("must be at least 10s, or five crontab fields in quotes".to_owned());
-    }
-    // Whoever writes 15 probably means minutes.
-    if length < Duration::from_secs(60) && text.trim().ends_with(|c: char| c.is_ascii_digit()) {
-        return Err(format!("needs a unit: {0}s or {0}m", text.trim()));
-    }
-    up_to_a_year(text).map(Every::Interval)
 }
 
 fn up_to(days: u64, text: &str) -> Result<Duration, String> {

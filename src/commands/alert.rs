@@ -118,12 +118,9 @@ impl Alert {
             Ok(turn) => turn,
             Err(holders) => return Ok(Some(turn::gave_up(&key, &holders, self.session.console))),
         };
-        let (current, now) = self.session.ask(|store| read_ledger(store, &key))?;
-        if current != ledger {
+        if self.session.ask(|store| read_ledger(store, &key))?.0 != ledger {
             return Ok(None);
         }
-        // ZooKeeper tells the time only with a key that has rows, as this one has now.
-        let news = News::of(&seen, &known, now);
         self.deliver(&news, || turn.keep())?;
         let changed = ledger.replace(news.known);
         let marked = changed.chunks(PAGES_PER_CALL).try_for_each(|slots| {

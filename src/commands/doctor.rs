@@ -9,6 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Error};
 
 use self::checks::{Offset, Trial};
+use super::crontab::machine::Machine;
 use super::destination::screen;
 use super::listing::{RowFilter, survey};
 use super::probe::in_background;
@@ -89,6 +90,21 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
             finding.host.clone_from(&host);
             findings.push(finding);
         }
+    }
+    let host = findings
+        .first()
+        .filter(|_| !several)
+        .map(|one| one.host.clone());
+    for problem in Machine::new(&args.store).check_own_crontab() {
+        findings.push(Finding {
+            host: host.clone().unwrap_or_default(),
+            ..Finding::warning(
+                "crontab",
+                format!("line {}: {}", problem.line, problem.text),
+                "the job may not run as you meant it",
+                "crontab -e",
+            )
+        });
     }
     output::print(&match args.json {
         true => output::json(&findings)?,

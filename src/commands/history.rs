@@ -98,7 +98,7 @@ fn table(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> 
         footer += &format!("'{command} --timeline' shows this as a chart\n");
     }
     if !footer.is_empty() {
-        output::deliver(&format!("\n{footer}"))?;
+        output::deliver(format!("\n{footer}"))?;
     }
     Ok(())
 }
@@ -113,7 +113,7 @@ fn json(mut session: Session, query: &Query, from: i64) -> Result<(), Error> {
             .map(|entry| array.element(&HistoryRow::new(entry, &details)));
         Ok(output::deliver(&rows.collect::<Result<String, _>>()?)?)
     })?;
-    Ok(output::deliver(&array.end())?)
+    Ok(output::deliver(array.end())?)
 }
 
 /// Returns the last lines of the failed jobs.

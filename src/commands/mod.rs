@@ -7,6 +7,7 @@ mod by_hand;
 mod check;
 mod claim;
 mod config_show;
+mod crontab;
 mod destination;
 mod doctor;
 mod exits;
@@ -27,8 +28,9 @@ mod watch;
 use anyhow::Error;
 use clap::ArgMatches;
 
+pub(crate) use self::crontab::pass_through;
 use self::session::Session;
-use crate::cli::{self, AlertArgs, Cli, Command, LogFormat, StoreArgs};
+use crate::cli::{self, AlertArgs, Cli, Command, CrontabArgs, LogFormat, StoreArgs};
 use crate::config::{self, Sources};
 use crate::exit::{Exit, Status};
 use crate::lock::{Key, Owner};
@@ -74,12 +76,25 @@ pub(crate) fn dispatch(
     Ok(conclude(done, console))
 }
 
-/// Runs `dblock alert`, which is no variant of [`Command`].
-pub(crate) fn alert(args: &AlertArgs) -> Exit {
-    set_up_output(&args.store, None);
-    let session = Session::with(Some(&args.store), Sources::new(&args.store));
-    let console = session.console;
-    conclude(alert::alert(session, args), console)
+/// Runs a command that is no variant of [`Command`]. Returns `None` for the others.
+pub(crate) fn dispatch_extra(matches: &ArgMatches) -> Result<Option<Exit>, clap::Error> {
+    let run = |store: &StoreArgs, command: &dyn Fn(Session) -> Result<Exit, Error>| {
+        set_up_output(store, None);
+        let session = Session::with(Some(store), Sources::new(store));
+        let console = session.console;
+        Some(conclude(command(session), console))
+    };
+    Ok(match matches.subcommand_name() {
+        Some("alert") => {
+            let args: AlertArgs = cli::extras(matches)?;
+            run(&args.store, &|session| alert::alert(session, &args))
+        }
+        Some("crontab") => {
+            let args: CrontabArgs = cli::extras(matches)?;
+            run(&args.store, &|session| crontab::crontab(session, &args))
+        }
+        _ => None,
+    })
 }
 
 fn set_up_output(store: &StoreArgs, key: Option<&Key>) {

@@ -86,7 +86,7 @@ fn interact(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
             }
             poller.refresh(&mut view, screen)?;
             let frame = view.frame(screen, clock::now());
-            output::deliver(&changes(&terminal.drawn, &frame))?;
+            output::deliver(changes(&terminal.drawn, &frame))?;
             terminal.drawn = frame;
         }
         wait(&relay, terminal.as_ref())?;

@@ -10,6 +10,7 @@ use nix::unistd::{User, geteuid};
 
 use super::layer::Layer;
 use super::sourced::{ConfigError, not_utf8};
+use crate::lock::named_zone;
 use crate::store::Field;
 
 /// A snapshot of the environment. It has no `Debug`, because it may contain passwords.
@@ -90,7 +91,7 @@ pub(super) fn variable(name: &str) -> Option<OsString> {
 /// Returns the time zones that cron may use, the likeliest first. Not every cron obeys the
 /// `CRON_TZ` and `TZ` that it passes on.
 pub(crate) fn cron_zones() -> Vec<TimeZone> {
-    let named = variable("CRON_TZ").and_then(|name| TimeZone::get(name.to_str()?).ok());
+    let named = cron_tz().and_then(|name| named_zone(&name));
     let of_host = variable("TZ").and_then(|_| {
         let file = std::fs::canonicalize("/etc/localtime").ok()?;
         TimeZone::get(file.to_str()?.split_once("zoneinfo/")?.1).ok()
@@ -100,6 +101,16 @@ pub(crate) fn cron_zones() -> Vec<TimeZone> {
         .chain([TimeZone::system()])
         .chain(of_host)
         .collect()
+}
+
+/// Returns whether the environment names the store.
+pub(crate) fn has_url_variable() -> bool {
+    variable("DBLOCK_URL").is_some()
+}
+
+/// Returns the value of `CRON_TZ`.
+pub(crate) fn cron_tz() -> Option<String> {
+    variable("CRON_TZ")?.into_string().ok()
 }
 
 /// Returns the address to which cron sends mail, if the crontab sets one.

@@ -7,10 +7,10 @@ use std::path::Path;
 use clap::ArgMatches;
 
 use super::defaults::RUN;
-use super::environment::Environment;
+use super::environment::{Environment, cron_tz};
 use super::file::{ConfigFile, FileEntry};
 use crate::cli::{self, Command};
-use crate::lock::Key;
+use crate::lock::{Key, named_zone};
 use crate::store::{Address, Field, Login, Secret};
 
 /// Returns advice about a command line and its environment.
@@ -27,6 +27,13 @@ pub(crate) fn lints(command: &Command, matches: &ArgMatches) -> Vec<String> {
         Command::Status(args) => args.r#match.as_deref().and_then(pattern),
         _ => claimed_key(command).and_then(|key| lookalike(key.as_str())),
     });
+    if let Some(name) = cron_tz().filter(|name| named_zone(name).is_none())
+        && matches!(command, Command::Run(args) if args.every.is_some())
+    {
+        lints.push(format!(
+            "the variable CRON_TZ is ignored: unknown time zone {name}"
+        ));
+    }
     for id in options.ids() {
         let text = options.get_raw(id.as_str()).and_then(|mut all| all.next());
         let name = id.as_str().replace('_', "-");

@@ -35,7 +35,8 @@ mod sources;
 pub(crate) use caller::{claimant, directory, outer_leases, surrounding_lease};
 pub(crate) use defaults::with_defaults;
 pub(crate) use environment::{
-    cron_zones, has_screen, mail_to, search_path, state_directories, wants_colors,
+    cron_tz, cron_zones, has_screen, has_url_variable, mail_to, search_path, state_directories,
+    wants_colors,
 };
 pub(crate) use in_force::{InForce, in_force};
 pub(crate) use lints::{file_lints, invisible_character, lints};

@@ -7,6 +7,9 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use nix::sys::statfs::{TMPFS_MAGIC, statfs};
+use nix::sys::statvfs::FsFlags;
+
 use super::access::why_unreadable;
 use super::sourced::{ConfigError, invalid};
 use crate::store::{Address, Secret};
@@ -89,9 +92,17 @@ pub(super) fn read_password(path: &Path, source: &str) -> Result<Secret, ConfigE
 
 /// Returns a warning if a file that contains a password is world-readable.
 pub(super) fn warning(path: &Path) -> Option<String> {
-    let shown = path.display();
-    is_world_readable(&expand_home(path))
+    let (shown, path) = (path.display(), expand_home(path));
+    (is_world_readable(&path) && !is_container_secret(&path))
         .then(|| format!("every user of this host can read the password in {shown}; chmod o-r it"))
+}
+
+/// Kubernetes and Docker Swarm give a secret to one container only, as a file that everyone in
+/// there may read, on a read-only tmpfs.
+fn is_container_secret(path: &Path) -> bool {
+    statfs(path).is_ok_and(|disk| {
+        disk.filesystem_type() == TMPFS_MAGIC && disk.flags().contains(FsFlags::ST_RDONLY)
+    })
 }
 
 /// Returns whether everyone may read a file and enter all of its directories.

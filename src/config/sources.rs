@@ -2,6 +2,7 @@
 //! LIVES" and "LOGIN".
 
 use std::ffi::OsStr;
+use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -58,6 +59,11 @@ impl Sources {
     pub(crate) fn file(&self) -> Result<&ConfigFile, ConfigError> {
         let find = || ConfigFile::find(&self.args, &self.environment);
         self.file.get_or_init(find).as_ref().map_err(Clone::clone)
+    }
+
+    /// Returns the password file that the configuration file names.
+    pub(crate) fn password_file(&self) -> Option<PathBuf> {
+        Some(PathBuf::from(&self.file().ok()?.get("password-file")?.text))
     }
 
     /// Merges all sources. Returns `None` if none of them names a store.

@@ -22,6 +22,7 @@ use std::time::Duration;
 use nix::libc;
 use nix::unistd::{Pid, getpid};
 
+pub(crate) use self::launch::output_of;
 pub use self::launch::{Helper, JobSpec, replace};
 use crate::job::outcome::StartFault;
 use crate::job::witness::Witness;

@@ -2,12 +2,19 @@
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
+use std::iter::successors;
 use std::str::FromStr;
+use std::time::Duration;
 
 use croner::Cron;
 use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
-use jiff::tz::{Offset, TimeZone};
+use jiff::tz::{Offset, TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ZonedDateTime};
+
+use super::row::{after, millis};
+
+/// The last moment of 2023. Any other would do, if it is the same on every host.
+const SAMPLE_START: i64 = 1_704_067_199_999;
 
 /// The maximum length in bytes, which leaves room for a zone name in the column.
 const TEXT_MAX: usize = 200;
@@ -23,6 +30,9 @@ pub struct Calendar {
 }
 
 impl Calendar {
+    /// The error for fields such as `0 0 31 2 *`, which people write to switch a job off.
+    pub(crate) const NEVER: &str = "this date never comes";
+
     /// Returns the text without the zone.
     pub(crate) fn fields(&self) -> &str {
         &self.fields
@@ -38,6 +48,13 @@ impl Calendar {
             zone: Some(zone),
             ..self.clone()
         }
+    }
+
+    /// Returns it without its zone, if that has the given name.
+    pub(crate) fn without_zone(mut self, name: Option<&str>) -> Self {
+        self.zone
+            .take_if(|zone| name.is_some() && zone.iana_name() == name);
+        self
     }
 
     pub(crate) fn zone(&self) -> TimeZone {
@@ -84,6 +101,35 @@ impl Calendar {
         found.min().unwrap_or(i64::MAX)
     }
 
+    /// Returns the shortest and the longest time between two due times, without changes of clocks.
+    pub(crate) fn gaps(&self) -> (Duration, Duration) {
+        let times = self.in_zone(TimeZone::UTC).sample();
+        let gaps = times
+            .windows(2)
+            .map(|pair| millis(pair[1].saturating_sub(pair[0])));
+        let (shortest, longest) = (gaps.clone().min(), gaps.max());
+        (shortest.unwrap_or_default(), longest.unwrap_or_default())
+    }
+
+    /// Returns whether the fields have each time that those of `other` have.
+    pub(crate) fn includes(&self, other: &Self) -> bool {
+        let [own, other] = [self, other].map(|it| it.in_zone(TimeZone::UTC));
+        // All days have the same times, and four years have each kind of day.
+        let days =
+            (0..1461).map(|day| other.next(after(SAMPLE_START, Duration::from_secs(day * 86_400))));
+        let mut times = other.sample().into_iter().chain(days);
+        times.all(|time| own.next(time - 1) == time)
+    }
+
+    /// Returns 25 due times in a row, or more if they lie within eight days.
+    fn sample(&self) -> Vec<i64> {
+        let end = after(SAMPLE_START, Duration::from_secs(8 * 86_400));
+        let times = successors(Some(SAMPLE_START), |time| Some(self.next(*time)));
+        let times = times.skip(1).take(1500).enumerate();
+        let times = times.take_while(|(count, time)| *count < 25 || *time < end);
+        times.map(|(_, time)| time).collect()
+    }
+
     fn search(
         &self,
         moment: i64,
@@ -108,7 +154,7 @@ impl FromStr for Calendar {
             .and_then(|rest| rest.split_once(' '));
         let (zone, text) = match named {
             Some((name, rest)) => {
-                let zone = TimeZone::get(name).map_err(|_| format!("unknown time zone {name}"))?;
+                let zone = named_zone(name).ok_or_else(|| format!("unknown time zone {name}"))?;
                 (Some(zone), rest)
             }
             None => (None, text),
@@ -134,6 +180,12 @@ impl FromStr for Calendar {
     }
 }
 
+/// Finds a zone in the host's files, or else among those that are built in.
+pub(crate) fn named_zone(name: &str) -> Option<TimeZone> {
+    let built_in = |_| TimeZoneDatabase::bundled().get(name);
+    TimeZone::get(name).or_else(built_in).ok()
+}
+
 fn parse_line(fields: &[&str]) -> Result<Cron, String> {
     let needs_both_days = match fields {
         [name] if name.starts_with('@') => false,
@@ -154,7 +206,7 @@ fn parse_line(fields: &[&str]) -> Result<Cron, String> {
     })?;
     let start = Timestamp::UNIX_EPOCH.to_zoned_datetime(TimeZone::UTC);
     line.find_next_occurrence(&start, true)
-        .map_err(|_| "this date never comes")?;
+        .map_err(|_| Calendar::NEVER)?;
     Ok(line)
 }
 

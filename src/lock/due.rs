@@ -32,7 +32,7 @@ pub enum Every {
 }
 
 /// Returns the grace of a cron expression whose due times are `period` apart.
-pub(super) fn default_grace(period: Duration) -> Duration {
+pub(crate) fn default_grace(period: Duration) -> Duration {
     (period / 4).clamp(MINUTE, HOUR)
 }
 

@@ -42,6 +42,18 @@ pub(super) struct Journal {
     /// The first and the last due time of the gaps before that one.
     #[serde(skip_serializing_if = "is_default")]
     pub gaps: Vec<(i64, i64)>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub declared: Option<Declaration>,
+}
+
+/// What `dblock crontab --declare` has said about a job.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Declaration {
+    /// A checksum of what identifies its crontab.
+    pub crontab: u32,
+    /// When its times became known, if that was not through a start.
+    pub since: Option<i64>,
 }
 
 /// What happened at one due time. Times are by the clocks of the hosts.

@@ -5,6 +5,7 @@
 //! | `check_in.rs` | what a start records, and whether it has something to report |
 //! | `excuse.rs` | whether a start has to run the job |
 //! | `check_out.rs` | what the end of a run records |
+//! | `declare.rs` | what a declaration records |
 //! | `evidence.rs` | which mismatch the records show |
 //!
 //! The logbook is the row of a key's [`Schedule`], which all versions share, and its
@@ -13,13 +14,17 @@
 
 mod check_in;
 mod check_out;
+mod declare;
 mod evidence;
 mod excuse;
 
 use std::time::Duration;
 
 pub(crate) use self::check_in::{CheckIn, Stage};
-pub(crate) use self::check_out::{note_run, note_told, note_unscheduled, release};
+#[cfg(any(feature = "mysql", feature = "postgres"))]
+pub(crate) use self::check_out::note_unscheduled;
+pub(crate) use self::check_out::{note_run, note_told, release};
+pub(crate) use self::declare::declare;
 use super::calendar::Calendar;
 use super::decision::Decision;
 use super::due::{DAY, Due, Every, MINUTE, default_grace};
@@ -117,9 +122,10 @@ impl Logbook {
             && stamp.is_some_and(|stamp| due.is_covered_by(stamp, self.now))
     }
 
-    /// Returns whether the job has been started, but no run has ever ended.
+    /// Returns whether the job has been started or declared, but no run has ever ended.
     fn is_new(&self) -> bool {
-        self.schedule.host.is_none() && self.notes.token == 0 && !self.journal.dues.is_empty()
+        let is_known = !self.journal.dues.is_empty() || self.journal.declared.is_some();
+        self.schedule.host.is_none() && self.notes.token == 0 && is_known
     }
 
     /// Returns the due times that were missed before a later success.
@@ -197,6 +203,9 @@ impl Logbook {
 
     /// Returns the first due time without a success, which may lie in the future.
     pub(crate) fn due_at(&self) -> i64 {
+        if let Some(first) = self.first_declared() {
+            return first;
+        }
         let since = self.since();
         match (&self.calendar, &self.schedule.host) {
             (None, _) if self.is_new() => since,
@@ -221,6 +230,7 @@ impl Logbook {
     pub(crate) fn late(&self) -> Option<Duration> {
         let next = self.next_due(self.since());
         let due = match &self.calendar {
+            _ if self.first_declared().is_some() => self.due_at(),
             // The first start may come at any time.
             _ if self.is_new() => self.since(),
             None => next,

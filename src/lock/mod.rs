@@ -25,7 +25,9 @@ mod text_row;
 
 pub use answer::{Acquired, End, Released, Renewed, Revive};
 pub use calendar::Calendar;
+pub(crate) use calendar::named_zone;
 pub use decision::Excuse;
+pub(crate) use due::default_grace;
 pub use due::{Due, Every};
 pub use grant::{Grant, Owner, OwnerError, Token, Ttl, TtlError, to_millis};
 pub use history::{Cause, Ending, Ends, Entry, HOUR, Query, Skip, Skips, skipped_in_a_row};

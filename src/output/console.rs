@@ -312,12 +312,12 @@ pub(crate) fn print(text: &str) -> io::Result<()> {
 }
 
 /// Writes data to standard output that must not get lost. A closed output is an error.
-pub(crate) fn deliver(text: &str) -> io::Result<()> {
+pub(crate) fn deliver(text: impl AsRef<[u8]>) -> io::Result<()> {
     if origin::was_closed(1) {
         return Err(io::Error::other("standard output is closed"));
     }
     let mut out = io::stdout().lock();
-    out.write_all(text.as_bytes())?;
+    out.write_all(text.as_ref())?;
     out.flush()
 }
 

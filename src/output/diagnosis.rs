@@ -8,7 +8,7 @@ use std::fmt;
 use std::time::Duration;
 
 pub(crate) use self::past::{Past, RUNS, Success};
-pub(crate) use self::typed::{is_command, on_key, run_line, suggest_with};
+pub(crate) use self::typed::{is_command, on_key, run_line, store_options, suggest_with};
 use super::mismatch;
 use super::sentences::{at_host, missed_times, note, obstacle, successor};
 use super::text::{moment_in_zone, plain, rough};

@@ -94,6 +94,7 @@ mod commands {
     mod alert;
     mod check;
     mod completions;
+    mod crontab;
     mod diagnosis;
     pub(crate) mod doctor;
     mod every;

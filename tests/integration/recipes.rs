@@ -77,6 +77,16 @@ impl Host {
         host
     }
 
+    /// Returns a host with `report.sh`, whose crontab(1) keeps a file.
+    fn with_crontab(text: &str) -> Self {
+        let host = Self::new(&["report.sh"]);
+        fs::write(host.programs.join("installed"), text).expect("a file");
+        let script =
+            "#!/bin/sh\ncase $1 in -l) cat installed ;; -) cat >new && mv new installed ;; esac";
+        host.program("crontab", script);
+        host
+    }
+
     /// Makes a program that notes its call before it runs a script.
     fn program(&self, name: &str, script: &str) {
         let path = self.programs.join(name);
@@ -108,7 +118,7 @@ impl Host {
 /// Those that install something are run by `packaging/test`, and these tests by `tests/run`.
 #[test]
 fn the_commands_of_the_readme() {
-    let host = Host::new(&["report.sh"]);
+    let host = Host::with_crontab("@daily true\n");
     let database = Database::without_tables(Server::alone());
     let home = administrator();
     let [password, config] = ["password", "config.toml"].map(|name| host.store.file(name));
@@ -139,13 +149,54 @@ fn the_commands_of_the_readme() {
             })),
         }
     }
-    assert_eq!((commands.len(), jobs.len()), (6, 2), "{commands:?}");
+    assert_eq!((commands.len(), jobs.len()), (8, 2), "{commands:?}");
     for command in commands.iter().chain(&jobs) {
         let call = host.call(command).env("HOME", home.path());
         let call = call.env("DBLOCK_CONFIG", &config);
         call.env_remove("DBLOCK_URL").run().code(0);
     }
-    assert_eq!(host.calls(), "report.sh \n", "the second one came too soon");
+    assert_eq!(host.calls(), "report.sh \n".repeat(jobs.len()));
+    let installed = host.call("crontab -l").run().code(0);
+    assert!(
+        installed.text().contains(" run --every '@daily' "),
+        "{installed:?}"
+    );
+}
+
+#[test]
+fn the_conversion_in_the_readme() {
+    let lines = blocks(README)
+        .into_iter()
+        .find(|(language, _)| *language == "crontab");
+    let (before, after) = lines
+        .and_then(|(_, code)| code.split_once('\n'))
+        .expect("two lines");
+    let path = format!("PATH={}\n", search_path().display());
+    let call = Dblock::unconfigured()
+        .arg("crontab")
+        .stdin(&format!("{path}{before}\n"));
+    call.run().code(0).stdout(format!("{path}{after}\n"));
+}
+
+#[test]
+fn a_line_by_ansible() {
+    let tasks = recipe("The same line by Ansible")[0];
+    let value = |name: &str| {
+        let value = tasks
+            .lines()
+            .find_map(|line| Some(line.split_once(name)?.1));
+        value.expect(name).trim_matches('"').replace("/opt/", "")
+    };
+    let [minute, hour, job] = ["minute: ", "hour: ", "job: "].map(value);
+    let path = search_path();
+    let host = Host::with_crontab(&format!(
+        "PATH={}\n{minute} {hour} * * * {job}\n",
+        path.display()
+    ));
+    for command in [&value("shell: "), &job, &job] {
+        host.call(command).run().code(0).stdout("");
+    }
+    assert_eq!(host.calls(), "report.sh \n");
 }
 
 /// Returns a home directory where `mysql` logs in to the server as its administrator.

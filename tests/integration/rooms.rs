@@ -13,6 +13,7 @@ const ROOMS: &[&str] = &[
     "exit",
     "lock",
     "cli",
+    "crontab",
     "store",
     "lease",
     "job",

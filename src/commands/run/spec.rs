@@ -89,7 +89,12 @@ impl RunSpec {
 
     /// Returns the due time that this start belongs to, if the job is a scheduled one.
     pub(super) fn due(&self, who: &Claimant, settings: &config::Settings) -> Option<Due> {
-        let mut due = Due::new(self.every.clone()?, output::now());
+        let every = match self.every.clone()? {
+            // Debian's cron passes CRON_TZ on without obeying it, so the start has to show the zone.
+            Every::Calendar(it) => Every::Calendar(it.without_zone(config::cron_tz().as_deref())),
+            interval => interval,
+        };
+        let mut due = Due::new(every, output::now());
         (due.tries, due.grace) = (self.tries, self.grace);
         due.attended = match self.trigger {
             Some(trigger) => trigger == Trigger::Manual,

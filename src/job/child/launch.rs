@@ -208,6 +208,16 @@ impl Helper {
     }
 }
 
+/// Returns what a program prints, if it exists and succeeds.
+pub(crate) fn output_of(program: &str, arguments: &[&str]) -> Option<String> {
+    signals::heed_children().ok()?;
+    let no_variables: [(&str, String); 0] = [];
+    let mut command = command(OsStr::new(program), &[], &no_variables);
+    let output = command.args(arguments).stdin(Stdio::null()).output().ok()?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    output.status.success().then(|| text.into_owned())
+}
+
 /// Closes the standard descriptors that were closed at the start, and restores the signals.
 #[expect(unsafe_code, reason = "the descriptors have no owner")]
 fn restore(inherited: Inherited) -> io::Result<()> {

@@ -77,7 +77,8 @@ fn word(text: &str) -> String {
     format!("\"$(printf '{}')\"", String::from_iter(bytes))
 }
 
-fn store_options() -> &'static str {
+/// Returns the options that select the store, each after a space.
+pub(crate) fn store_options() -> &'static str {
     STORE_OPTIONS.get().map_or("", String::as_str)
 }
 

@@ -160,9 +160,15 @@ impl ZooKeeperCells {
                 cells.push(nodes::cell(name, &text, &stat));
             }
             let latest = cells.iter().map(|cell| cell.renewed_at.max(cell.made_at));
-            let latest = latest.max().unwrap_or(0);
-            let now = self.clock.map(|leader| leader.time(clock::now(), latest));
-            Ok(Seen::new(key, now.unwrap_or(latest), cells))
+            let latest = latest.max();
+            let time = |leader: LeaderClock| leader.time(clock::now(), latest.unwrap_or(0));
+            // Asking for the time costs a write. Without cells, no lease depends on it.
+            let now = self.clock.map(time).or(latest);
+            Ok(Seen::new(
+                key,
+                now.unwrap_or_else(clock::time_of_day),
+                cells,
+            ))
         });
         seen.collect()
     }

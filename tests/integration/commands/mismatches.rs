@@ -20,6 +20,7 @@ on_every_fleet!(
     start_out_of_turn_says_what_served_it,
     job_that_takes_hosts_down_runs_out_of_tries,
     job_and_hook_are_told_their_due_times,
+    first_start_of_a_key_finds_no_fault_with_a_right_clock,
 );
 
 on_fleets_with_one_clock!(
@@ -368,4 +369,11 @@ fn interval_may_be_shorter_than_a_minute() {
             runs
         );
     }
+}
+
+fn first_start_of_a_key_finds_no_fault_with_a_right_clock(fleet: &Fleet) {
+    assert!(fleet.runs("--every @yearly --grace 366d"));
+    let status = fleet.dblock("status $K");
+    assert!(!status.text().contains("clock"), "{status:?}");
+    fleet.check_says(0, &["OK"]);
 }

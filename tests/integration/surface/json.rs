@@ -183,3 +183,13 @@ fn other_commands() {
     }
     assert_unchanged("json-other", &facts);
 }
+
+#[test]
+fn alert() {
+    let store = TestStore::embedded();
+    let job = call(&store, "run -k k --every 1h --keep-output");
+    job.job("echo why; exit 3").run().code(3);
+    let tell = call(&store, "alert --command").arg("cat \"$DBLOCK_JSON_FILE\"");
+    let message = parse(tell.run().code(0).told());
+    assert_unchanged("json-alert", &shape("", &message));
+}

@@ -1,0 +1,216 @@
+//! A line that starts `dblock run`.
+
+use std::collections::HashSet;
+use std::ops::Range;
+use std::sync::LazyLock;
+
+use clap::Command;
+
+use super::command::{is_preparation, random_delay, simple_commands};
+use super::naming::looks_generated;
+use super::shell::{self, Kind, Token};
+use super::table::{Job, Note, Table};
+use crate::cli;
+
+static DBLOCK: LazyLock<Command> = LazyLock::new(|| {
+    let mut command = cli::command();
+    command.build();
+    command
+});
+
+/// An option of `dblock run` among some tokens.
+#[derive(Clone, Debug)]
+pub(super) struct RunOption {
+    /// Its long name.
+    pub name: &'static str,
+    pub value: Option<String>,
+    /// Its place in the text.
+    pub span: Range<usize>,
+}
+
+/// Reads the options at the beginning of some tokens. Returns them and the number of their tokens,
+/// or the first option that `dblock run` does not have.
+pub(super) fn options(tokens: &[Token]) -> Result<(Vec<RunOption>, usize), &Token> {
+    let is_option = |it: &&Token| it.is_word() && it.text.starts_with('-') && it.text != "--";
+    let known = || {
+        DBLOCK
+            .find_subcommand("run")
+            .into_iter()
+            .flat_map(Command::get_arguments)
+    };
+    let (mut found, mut at) = (Vec::new(), 0);
+    while let Some(token) = tokens.get(at).filter(is_option) {
+        let (option, attached) = match token.text.strip_prefix("--") {
+            Some(long) => {
+                let (name, value) = long
+                    .split_once('=')
+                    .map_or((long, None), |(a, b)| (a, Some(b)));
+                (known().find(|it| it.get_long() == Some(name)), value)
+            }
+            None => {
+                let mut letters = token.text[1..].chars();
+                let short = letters.next();
+                let value = Some(letters.as_str()).filter(|rest| !rest.is_empty());
+                (
+                    known().find(|it| short.is_some() && it.get_short() == short),
+                    value,
+                )
+            }
+        };
+        let option = option.ok_or(token)?;
+        let takes_next = attached.is_none() && option.get_action().takes_values();
+        let is_value = |next: &&Token| takes_next && next.is_word() && !next.text.starts_with('-');
+        let next = tokens.get(at + 1).filter(is_value);
+        found.push(RunOption {
+            name: option.get_long().unwrap_or_default(),
+            value: attached.or(next.map(|it| &*it.text)).map(str::to_owned),
+            span: token.span.start..next.unwrap_or(token).span.end,
+        });
+        at += 1 + usize::from(next.is_some());
+    }
+    Ok((found, at))
+}
+
+/// Returns what is wrong with the words after `dblock run`, if anything.
+pub(super) fn refusal(words: &[Token]) -> Option<String> {
+    let words = ["dblock", "run"]
+        .into_iter()
+        .chain(words.iter().map(|it| &*it.text));
+    let error = DBLOCK
+        .clone()
+        .try_get_matches_from(words)
+        .err()?
+        .to_string();
+    let first = error.split("\n\n").next().unwrap_or_default();
+    let words = Vec::from_iter(first.trim_start_matches("error: ").split_whitespace());
+    Some(words.join(" "))
+}
+
+/// Returns the place of dblock in a command that starts it, for whatever purpose.
+pub(super) fn place_of_dblock(tokens: &[Token]) -> Option<usize> {
+    tokens.windows(2).position(|pair| {
+        pair[0].file_name().starts_with("dblock") && DBLOCK.find_subcommand(&pair[1].text).is_some()
+    })
+}
+
+/// Returns whether a command starts dblock, if only within a script.
+pub(super) fn mentions_dblock(job: &Job<'_>) -> bool {
+    place_of_dblock(&job.tokens).is_some() || job.command.contains("dblock run ")
+}
+
+#[derive(Debug)]
+pub(super) struct Locked<'a> {
+    pub before: &'a [Token],
+    pub program: &'a Token,
+    pub options: Vec<RunOption>,
+    /// The words that dblock runs.
+    pub command: &'a [Token],
+    /// Redirections and further commands.
+    pub after: &'a [Token],
+}
+
+impl<'a> Locked<'a> {
+    pub(super) fn of(job: &'a Job<'_>) -> Option<Self> {
+        let (before, rest) = job.tokens.split_at(place_of_dblock(&job.tokens)?);
+        let [program, run, rest @ ..] = rest else {
+            return None;
+        };
+        let (options, length) = options(rest).ok().filter(|_| run.text == "run")?;
+        let has_separator = rest.get(length).is_some_and(|it| it.text == "--");
+        let rest = &rest[length + usize::from(has_separator)..];
+        let (command, after) = rest.split_at(rest.iter().take_while(|it| it.is_word()).count());
+        (!command.is_empty()).then_some(Self {
+            before,
+            program,
+            options,
+            command,
+            after,
+        })
+    }
+
+    pub(super) fn option(&self, name: &str) -> Option<&RunOption> {
+        self.options.iter().find(|option| option.name == name)
+    }
+
+    pub(super) fn value(&self, name: &str) -> Option<&str> {
+        self.option(name)?.value.as_deref()
+    }
+
+    /// Returns the words of its job, for comparison.
+    pub(super) fn identity(&self) -> Vec<&'a str> {
+        self.command.iter().map(|word| &*word.text).collect()
+    }
+
+    /// Returns whether each start of the line reaches dblock.
+    pub(super) fn is_unconditional(&self) -> bool {
+        let is_test =
+            |command: &[Token]| ["test", "[", "[[", "if", "!"].contains(&command[0].file_name());
+        !simple_commands(self.before).any(is_test)
+    }
+
+    /// Returns whether a conversion has written the line.
+    pub(super) fn is_converted(&self, job: &Job<'_>, named_keys: &NamedKeys) -> bool {
+        let delay = random_delay(&job.tokens).map_or(0, |delay| delay.length);
+        let is_own = |key| looks_generated(key) || named_keys.contains(key);
+        let has_own_key = job.directive.is_some() || self.value("key").is_some_and(is_own);
+        has_own_key
+            && self.option("every").is_some()
+            && [0, delay].contains(&self.before.len())
+            && self.after.is_empty()
+    }
+
+    pub(super) fn warning_of_gap(&self, job: &Job<'_>) -> Option<Note> {
+        let operator = job.written(self.unprotected()?);
+        Some(job.note(format!(
+            "the {operator} is outside the lock, so it acts on every host; put the whole command \
+             into sh -c '…' after --"
+        )))
+    }
+
+    /// Returns the first operator with an effect on the hosts that do not run the job.
+    fn unprotected(&self) -> Option<&'a Token> {
+        let mut start = 0;
+        for (at, token) in self.before.iter().enumerate() {
+            if token.kind == Kind::Control {
+                if token.is(&["|", "|&"]) || !is_preparation(&self.before[start..at]) {
+                    return Some(token);
+                }
+                start = at + 1;
+            }
+        }
+        let rest = (0..self.after.len()).map(|at| &self.after[at..]);
+        rest.filter(|rest| !rest[0].is_word())
+            .find(|rest| !is_harmless(rest))
+            .map(|rest| &rest[0])
+    }
+}
+
+/// Judges the operator at the beginning of some tokens by what follows it.
+fn is_harmless(tokens: &[Token]) -> bool {
+    let next = tokens.get(1).map_or("", |it| &*it.text);
+    let program = tokens.get(1).map_or("", Token::file_name);
+    match &*tokens[0].text {
+        ">" | ">|" | "&>" | ">&" => {
+            next.starts_with("/dev/")
+                || next.starts_with("/proc/")
+                || next == "-"
+                || next.parse::<u8>().is_ok()
+        }
+        "|" | "|&" => ["logger", "systemd-cat", "ts"].contains(&program),
+        "&&" | "||" | ";" | "&" => ["", "true", ":", "fi", "}"].contains(&program),
+        _ => true,
+    }
+}
+
+/// Returns the key that the comment above a job names.
+pub(super) fn named_key(job: &Job<'_>) -> Option<String> {
+    let (options, _) = options(&shell::tokens(job.directive?)?).ok()?;
+    options.into_iter().find(|it| it.name == "key")?.value
+}
+
+/// The keys that the comments of a crontab name.
+pub(super) type NamedKeys = HashSet<String>;
+
+pub(super) fn named_keys(table: &Table<'_>) -> NamedKeys {
+    table.jobs.iter().filter_map(named_key).collect()
+}

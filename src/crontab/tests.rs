@@ -1,0 +1,246 @@
+use super::convert::Edit;
+use super::*;
+use crate::cli::CrontabFormat as Format;
+
+/// A machine with the users `deploy` and `mail`, and with dblock and mail in /usr/bin.
+pub(super) struct Machine;
+
+impl Host for Machine {
+    fn has_user(&self, name: &str) -> bool {
+        ["root", "deploy", "mail"].contains(&name)
+    }
+
+    fn finds(&self, program: &str, path: &str) -> bool {
+        let is_in_path = path.split(':').any(|it| it == "/usr/bin");
+        program == "/opt/dblock" || ["dblock", "mail"].contains(&program) && is_in_path
+    }
+
+    fn password_fault(&self, user: Option<&str>, files: [Option<&str>; 2]) -> Option<String> {
+        Some(format!("{} cannot read {}", user?, files[0]?))
+    }
+}
+
+pub(super) fn converted(text: &str, format: Option<Format>) -> Result<Edit, Note> {
+    let options = Options {
+        prefix: "",
+        program: "/opt/dblock",
+        store: "",
+    };
+    convert(&Table::read(text, format, &Machine)?, &options, &Machine)
+}
+
+/// Returns the conversion with `X` for each checksum, after checking that it is stable, passes the
+/// check and can be undone.
+#[track_caller]
+fn round_trip(text: &str, format: Option<Format>) -> String {
+    let once = converted(text, format).expect(text).text;
+    assert_eq!(converted(&once, format).expect(text).text, once);
+    let table = Table::read(&once, format, &Machine).expect(text);
+    assert_eq!(undo(&table).expect(text).text, text);
+    let before = check(&Table::read(text, format, &Machine).expect(text), &Machine);
+    let after = check(&table, &Machine);
+    assert!(
+        after.iter().all(|it| before.contains(it)),
+        "{once}{after:?}"
+    );
+    let words = once
+        .split(' ')
+        .map(|word| match naming::looks_generated(word) {
+            true => format!("{}X", &word[..word.len() - 4]),
+            false => word.to_owned(),
+        });
+    Vec::from_iter(words).join(" ")
+}
+
+#[test]
+fn whole_command_runs_under_the_lock() {
+    let table = r##"
+        0 2 * * * /opt/report.sh --all
+        0 2 * * * dblock run --every '0 2 * * *' --key report-X -- /opt/report.sh --all
+        @daily	pg_dump shop | gzip >/shared/dump.gz # it's big
+        @daily	dblock run --every '@daily' --key pg_dump-shop-X -- /bin/sh -c 'pg_dump shop | gzip >/shared/dump.gz' # it's big
+        0 22 * * 1-5 mail -s "It's late" joe %Joe,%%go home
+        0 22 * * 1-5 dblock run --every '0 22 * * 1-5' --key mail-X -- mail -s "It's late" joe %Joe,%%go home
+        * * * * * cd /srv && php8.2 artisan schedule:run >>"$(date +\%F)"
+        * * * * * dblock run --every '* * * * *' --key artisan-schedule-run-X -- /bin/sh -c 'cd /srv && php8.2 artisan schedule:run >>"$(date +\%F)"'
+        @hourly echo 'a b'
+        @hourly dblock run --every '@hourly' --key echo-X -- /bin/sh -c 'echo '"'"'a b'"'"''
+        @midnight /bin/sh -c 'sync'
+        @midnight dblock run --every '@midnight' --key sync-X -- /bin/sh -c '/bin/sh -c '"'"'sync'"'"''
+        0 3 * * * flock -w 5 /run/x.lock nice -n 19 /opt/index.py full
+        0 3 * * * dblock run --every '0 3 * * *' --key index-full-X -- flock -w 5 /run/x.lock nice -n 19 /opt/index.py full
+        0 4 * * * sleep $((RANDOM \% 1800)); /opt/renew
+        0 4 * * * sleep $((RANDOM \% 1800)); dblock run --every '0 4 * * *' --key renew-X --grace 90m -- /opt/renew
+        * * * * * sleep $((RANDOM\%50)) && /opt/poll
+        * * * * * dblock run --every '* * * * *' --key poll-X -- /bin/sh -c 'sleep $((RANDOM\%50)) && /opt/poll'
+        -10~40 2 * * * -n /opt/quiet
+        -10~40 2 * * * -n dblock run --every '10 2 * * *' --key quiet-X --grace 90m -- /opt/quiet
+        0 9 1-7 * * [ $(date +\%u) = 7 ] && cd /srv && ./monthly
+        0 9 1-7 * * dblock run --every '0 9 1-7 * *' --key monthly-X -- /bin/sh -c '! [ $(date +\%u) = 7 ] || { cd /srv && ./monthly; }'
+        0 1 * * * tar cf "$(date +%F).tar" .
+        0 1 * * * dblock run --every '0 1 * * *' --key tar-cf-X -- /bin/sh -c 'tar cf "$(date +%F).tar" .'
+        17 * * * * root cd / && run-parts /etc/cron.hourly
+        17 * * * * root dblock run --every '17 * * * *' --key run-parts-X -- /bin/sh -c 'cd / && run-parts /etc/cron.hourly'
+        5 5 * * * deploy A=1 sync
+        5 5 * * * deploy dblock run --every '5 5 * * *' --key sync-X -- /bin/sh -c 'A=1 sync'
+        @daily uv run -m jobs.report
+        @daily dblock run --every '@daily' --key jobs-report-X -- uv run -m jobs.report
+        @reboot /opt/warm-up
+        @reboot /opt/warm-up
+        0 0 31 2 * /opt/disabled
+        0 0 31 2 * /opt/disabled
+        */5 * * * * dblock alert
+        */5 * * * * dblock alert
+        0 2 * * * dblock run --every 1d --key own -- x >>log 2>&1
+        0 2 * * * dblock run --every 1d --key own -- x >>log 2>&1"##;
+    let lines = Vec::from_iter(table.lines().skip(1).map(str::trim_start));
+    for pair in lines.chunks(2) {
+        for end in ["\n", "\r\n", ""] {
+            assert_eq!(
+                round_trip(&(pair[0].to_owned() + end), None),
+                pair[1].to_owned() + end
+            );
+        }
+    }
+}
+
+#[test]
+fn variables_and_comments_apply_to_the_lines_below_them() {
+    let before = "\u{feff}# Jobs\n SHELL = \"/bin/bash\"\nPATH='/sbin'\nCRON_TZ=Asia/Tokyo\n\n\
+        # dblock: --key nightly --on-failure 'echo 1%'\n# Why\n0 2 * * 1-5 a | b\n0 6 * * 0,6 a | b\n\
+        # dblock: skip\n@daily logrotate x\n";
+    let start =
+        "/opt/dblock run --every 'CRON_TZ=Asia/Tokyo 0 2 * * 1-5; 0 6 * * 0,6' --key nightly";
+    let after = before
+        .replace(
+            "1-5 a | b",
+            &format!("1-5 {start} --on-failure 'echo 1\\%' -- /bin/bash -c 'a | b'"),
+        )
+        .replace("0,6 a | b", &format!("0,6 {start} -- /bin/bash -c 'a | b'"));
+    assert_eq!(round_trip(before, None), after);
+}
+
+#[test]
+fn busybox_has_no_percent_and_its_own_days() {
+    assert_eq!(
+        round_trip("0 2 */2 * * date +%F >x#y\n", Some(Format::Busybox)),
+        "0 2 */2 * * dblock run --every '0 2 2-31/2 * *' --key date-X -- /bin/sh -c 'date +%F >x'#y\n"
+    );
+}
+
+fn keys(text: &str) -> Vec<String> {
+    let text = converted(text, None).expect(text).text;
+    let keys = text.split("--key ").skip(1);
+    keys.filter_map(|rest| Some(rest.split_once(' ')?.0.to_owned()))
+        .collect()
+}
+
+#[test]
+fn keys_are_distinct_and_do_not_depend_on_other_lines() {
+    let jobs = "@daily /a/run\n@daily /b/run\n@daily /a/run %x\n@daily  sleep 30; /a/run\nDB=b\n@daily /a/run\n";
+    let mut all = keys(jobs);
+    // Hosts that convert with different versions must agree.
+    assert_eq!(all[1], "run-f1cb");
+    assert_eq!(keys("0 1 * * *\t/b/run  # moved\n"), [all[1].clone()]);
+    all.sort();
+    all.dedup();
+    assert_eq!(all.len(), 5, "{all:?}");
+}
+
+#[test]
+fn edits_of_a_converted_crontab_are_followed() {
+    let again = |text: &str| converted(text, None).expect(text).text;
+    let once = again("0 2 * * * /opt/a\n");
+    assert_eq!(
+        again(&once.replacen("0 2", "*/5 *", 1)),
+        once.replace("0 2", "*/5 *")
+    );
+    let both = again(&format!("{once}0 14 * * * /opt/a\n"));
+    assert_eq!(
+        both.matches("--every '0 2 * * *; 0 14 * * *'").count(),
+        2,
+        "{both}"
+    );
+    assert!(again(&format!("# dblock: --ttl 1m\n{once}")).contains(" --ttl 1m -- "));
+    assert_eq!(
+        again(&format!("# dblock: skip\n{once}")),
+        "# dblock: skip\n0 2 * * * /opt/a\n"
+    );
+    for on_purpose in [
+        "0 * * * * dblock run --every '0 2 * * *' --grace 1d -k k x\n",
+        "0 0 * * * dblock run --every @daily -k k x\n",
+        "0 9 1-7 * * test $(date +\\%u) = 7 && dblock run --every '0 9 * * SUN#1' -k k x\n",
+    ] {
+        assert_eq!(again(on_purpose), on_purpose);
+    }
+}
+
+#[test]
+fn user_of_another_machine_is_pointed_out() {
+    let doubts = |text| {
+        let notes = converted(text, None).expect(text).notes;
+        notes.iter().any(|it| it.text.contains("--format system"))
+    };
+    assert!(doubts("@daily ubuntu /opt/job\n"));
+    assert!(!doubts("@daily cd /opt && ./job\n@daily mail $TO\n"));
+}
+
+#[test]
+fn what_cannot_be_converted_is_named() {
+    for (text, words) in [
+        ("0 2 * * job\n", "no command"),
+        ("0 0 2 * * * job\n", "five time fields"),
+        ("61 2 * * * job\n", "minute (0-59)"),
+        ("0 2 * * ~ job\n", "random"),
+        ("export A=1 B=2\n", "neither a job"),
+        ("@daily echo 'a\n", "not closed"),
+        ("#\0\n", "not text"),
+        ("CRON_TZ=Mars\n@daily job\n", "unknown time zone"),
+        ("# dblock: off\n@daily job\n", "its comment has off"),
+        (
+            "# dblock: --tires 2\n@daily job\n",
+            "its comment has --tires",
+        ),
+        ("# dblock: --wait\n@daily job\n", "cannot be used with"),
+        (&format!("@daily job {}\n", "x".repeat(980)), "so long"),
+    ] {
+        let error = converted(text, None).expect_err(text);
+        assert!(error.text.contains(words), "{text}: {error:?}");
+        assert_eq!(error.line, text.lines().count(), "{text}");
+    }
+}
+
+#[test]
+fn check_finds_each_kind_of_mistake() {
+    let table = r#"
+        */15 * * * * RUN x                           => differs from the time fields
+        0 2 * * 1-5 RUN x                            => write '0 2 * * 1-5'
+        0 * * * * dblock run --every 1d -k k x       => differs from the time fields
+        0 2 * * * RUN dump | gzip >backup.gz         => the | is outside
+        0 2 * * * RUN export && send                 => the && is outside
+        0 2 * * * RUN dump 2>&1 >out                 => the > is outside
+        0 2 * * * dump | RUN load                    => the | is outside
+        0 2 * * * export_all; RUN send               => the ; is outside
+        0 2 * * * RUN a\n0 2 * * * RUN b             => line 1 has the key k
+        0 2 * * * RUN date +%F                       => within a word
+        0 2 * * * echo "50% done"                    => within a quotation
+        PATH=/sbin\n0 2 * * * RUN x                  => does not find dblock
+        DBLOCK_PASSWORD_FILE=/p\n0 2 * * * deploy RUN x => deploy cannot read /p
+        0 2 * * * cd /srv && RUN x >>log 2>&1        =>
+        0 2 * * * RUN x 2>&1 | /usr/bin/logger -t x  =>
+        0 2 * * 0-6 RUN x >/dev/null || true         =>
+        0 2 * * * RUN sh -c 'a | b >c' %input        =>
+        0 2 * * * RUN x\n@reboot RUN x               =>
+        0 1 * * * dblock run -k k a\n0 2 * * * dblock run -k k b =>"#;
+    for line in table.lines().skip(1) {
+        let (text, words) = line.split_once("=>").expect(line);
+        let text = text.trim().replace("\\n", "\n") + "\n";
+        let text = text.replace("RUN", "dblock run --every '0 2 * * *' --key k --");
+        let found = check(&Table::read(&text, None, &Machine).expect(line), &Machine);
+        match (&found[..], words.trim()) {
+            ([], "") => {}
+            ([one], words) if !words.is_empty() && one.text.contains(words) => {}
+            _ => panic!("{line}: {found:?}"),
+        }
+    }
+}
