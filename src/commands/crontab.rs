@@ -5,22 +5,28 @@ pub(super) mod machine;
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _, Read};
+use std::os::fd::AsFd as _;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
+use std::time::Duration;
 use std::{env, fs};
 
 use anyhow::{Context as _, Error, anyhow};
 
 use self::machine::Machine;
 use super::session::Session;
-use crate::cli::{CrontabArgs, CrontabFormat as Format};
+use crate::cli::{self, CrontabArgs, CrontabFormat as Format};
 use crate::config::{self, ConfigError};
 use crate::crontab::{self, Note, Options, Table};
 use crate::exit::{Exit, Status};
 use crate::output::{self, diagnosis};
+use crate::system::clock;
 
 /// The largest crontab, in bytes. A larger input only passes through.
 const SIZE_MAX: u64 = 4 << 20;
+
+/// How long a failing command waits for an input that it may not have been meant to get.
+const INPUT_WAIT: Duration = Duration::from_secs(5);
 
 pub(super) fn crontab(mut session: Session, args: &CrontabArgs) -> Result<Exit, Error> {
     let file = args.file.as_deref().filter(|path| *path != Path::new("-"));
@@ -34,7 +40,7 @@ pub(super) fn crontab(mut session: Session, args: &CrontabArgs) -> Result<Exit, 
             _ => Err(ConfigError::Config(format!("a crontab has at most {SIZE_MAX} bytes")).into()),
         });
     if args.check {
-        return check(&session, args, &input?);
+        return check(args, &input?);
     }
     let edit = AssertUnwindSafe(|| edit(&mut session, args, &input?));
     match panic::catch_unwind(edit).unwrap_or_else(|_| Err(anyhow!("internal error"))) {
@@ -51,33 +57,48 @@ pub(super) fn crontab(mut session: Session, args: &CrontabArgs) -> Result<Exit, 
 
 /// Prints the input of a `dblock crontab` whose command line is wrong, for the same reason.
 pub(crate) fn pass_through(args: &[OsString]) {
-    if args.iter().any(|word| word == "--check") {
-        return;
+    let definition = cli::command();
+    let options = definition.find_subcommand("crontab").into_iter();
+    let options = options.flat_map(clap::Command::get_arguments);
+    let with_value = options.filter(|option| option.get_action().takes_values());
+    let with_value =
+        Vec::from_iter(with_value.filter_map(|it| Some(format!("--{}", it.get_long()?))));
+    let file = args.windows(2).skip(1).rfind(|pair| {
+        Path::new(&pair[1]).is_file() && !with_value.iter().any(|option| pair[0] == **option)
+    });
+    match file.and_then(|pair| fs::File::open(&pair[1]).ok()) {
+        Some(mut file) => drop(io::copy(&mut file, &mut io::stdout())),
+        None => pass_standard_input(),
     }
-    let file = args
-        .iter()
-        .skip(2)
-        .map(Path::new)
-        .rfind(|path| path.is_file());
-    if let Ok(mut source) = open(file) {
-        io::copy(&mut source, &mut io::stdout()).ok();
+}
+
+/// Copies standard input to standard output, unless nothing seems to come.
+fn pass_standard_input() {
+    let mut input = io::stdin();
+    if !input.is_terminal() && clock::await_readable(&[input.as_fd()], INPUT_WAIT) == Ok(true) {
+        io::copy(&mut input, &mut io::stdout()).ok();
     }
 }
 
 fn open(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
-    match file {
-        Some(path) => match fs::File::open(path) {
-            Ok(file) => Ok(Box::new(file)),
-            Err(error) => Err(ConfigError::Config(format!(
-                "cannot read {}: {error}",
-                path.display()
-            ))),
-        },
-        None if io::stdin().is_terminal() => Err(ConfigError::Usage(
-            "name a file, or run: crontab -l | dblock crontab | crontab -".to_owned(),
-        )),
-        None => Ok(Box::new(io::stdin())),
-    }
+    let Some(path) = file else {
+        if io::stdin().is_terminal() {
+            let why = "name a file, or run: crontab -l | dblock crontab | crontab -";
+            return Err(ConfigError::Usage(why.to_owned()));
+        }
+        return Ok(Box::new(io::stdin()));
+    };
+    let error = match fs::File::open(path) {
+        Ok(_) if path.is_dir() => io::ErrorKind::IsADirectory.into(),
+        Ok(file) => return Ok(Box::new(file)),
+        Err(error) => error,
+    };
+    // The name may be a slip within the pipe, such as `undo` without its dashes.
+    pass_standard_input();
+    Err(ConfigError::Config(format!(
+        "cannot read {}: {error}",
+        path.display()
+    )))
 }
 
 /// A crontab as text.
@@ -128,7 +149,7 @@ impl<'a> Input<'a> {
     }
 }
 
-fn check(session: &Session, args: &CrontabArgs, input: &Input<'_>) -> Result<Exit, Error> {
+fn check(args: &CrontabArgs, input: &Input<'_>) -> Result<Exit, Error> {
     let machine = Machine::new(&args.store);
     let problems = match Table::read(&input.text, input.format(args), &machine) {
         Ok(table) => crontab::check(&table, &machine),
@@ -140,7 +161,10 @@ fn check(session: &Session, args: &CrontabArgs, input: &Input<'_>) -> Result<Exi
     if !problems.is_empty() {
         return Ok(Status::Warning.into());
     }
-    session.console.info(&"no problems");
+    if !args.store.quiet {
+        // If this is piped into crontab(1) by mistake, an empty output would be installed.
+        output::print("no problems\n")?;
+    }
     Ok(Exit::SUCCESS)
 }
 

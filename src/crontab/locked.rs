@@ -88,8 +88,13 @@ pub(super) fn refusal(words: &[Token]) -> Option<String> {
 
 /// Returns the place of dblock in a command that starts it, for whatever purpose.
 pub(super) fn place_of_dblock(tokens: &[Token]) -> Option<usize> {
-    tokens.windows(2).position(|pair| {
-        pair[0].file_name().starts_with("dblock") && DBLOCK.find_subcommand(&pair[1].text).is_some()
+    (0..tokens.len()).find(|&at| match &tokens[at..] {
+        // A conversion writes this, whatever the name of the program.
+        [_, run, every, ..] if run.text == "run" && every.text == "--every" => true,
+        [program, command, ..] => {
+            program.file_name() == "dblock" && DBLOCK.find_subcommand(&command.text).is_some()
+        }
+        _ => false,
     })
 }
 

@@ -85,6 +85,10 @@ fn whole_command_runs_under_the_lock() {
         5 5 * * * deploy dblock run --every '5 5 * * *' --key sync-X -- /bin/sh -c 'A=1 sync'
         @daily uv run -m jobs.report
         @daily dblock run --every '@daily' --key jobs-report-X -- uv run -m jobs.report
+        @daily /opt/slow &
+        @daily dblock run --every '@daily' --key slow-X -- /bin/sh -c '/opt/slow &'
+        @daily /opt/dblock-report.sh run
+        @daily dblock run --every '@daily' --key dblock-report-run-X -- /opt/dblock-report.sh run
         @reboot /opt/warm-up
         @reboot /opt/warm-up
         0 0 31 2 * /opt/disabled

@@ -194,7 +194,7 @@ fn a_line_by_ansible() {
         path.display()
     ));
     for command in [&value("shell: "), &job, &job] {
-        host.call(command).run().code(0).stdout("");
+        host.call(command).run().code(0).quiet();
     }
     assert_eq!(host.calls(), "report.sh \n");
 }

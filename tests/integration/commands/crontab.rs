@@ -135,6 +135,7 @@ fn converted_line_on_three_hosts_has_the_effects_of_the_original_on_one() {
         "echo dump | gzip | zcat >backup",
         "echo export && echo send >>sent",
         "cat %a%b",
+        "echo early & wait",
     ];
     let commands = known.map(str::to_owned).into_iter().chain(generated);
     for (command, shell) in commands.zip(["/bin/sh", "/bin/bash"].iter().cycle()) {
@@ -162,6 +163,10 @@ fn input_comes_out_unchanged_on_any_error() {
         (&[][..], "@daily /opt/report\n61 * * * * /opt/other", 78),
         (&["--undo"], "no crontab for deploy\n", 78),
         (&["--decalre"], good, 64),
+        (&["--check", "--undo"], good, 64),
+        (&["--config", "/etc/passwd", "--decalre"], good, 64),
+        (&["undo"], good, 78),
+        (&["/"], good, 78),
         (&["--prefix", "two words"], good, 64),
         (&["--url", "mysql://jobs:pw@127.0.0.1/ops"], good, 64),
         (&["--declare"], good, 78),
@@ -204,7 +209,8 @@ fn check_and_doctor_report_a_mistake() {
     crontab(&["--check"], right.text())
         .code(0)
         .quiet()
-        .stdout("");
+        .stdout("no problems\n");
+    crontab(&["--check", "-q"], right.text()).code(0).stdout("");
 
     let store = TestStore::embedded();
     let program = store.file("crontab");
