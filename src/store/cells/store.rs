@@ -77,6 +77,16 @@ impl<C: Cells> CellStore<C> {
         Ok(seen)
     }
 
+    /// Reads a key for a rule that needs the time of day. ZooKeeper has to be asked for that if
+    /// the key has no cells.
+    fn read_with_time(&mut self, key: &Key) -> Result<()> {
+        if self.read(key)?.now == 0 {
+            self.cells.time()?;
+            self.read(key)?;
+        }
+        Ok(())
+    }
+
     /// Applies the changes that `decide` returns, and calls it again if the key was not as
     /// remembered. Returns its last answer, and the key afterwards.
     fn decide<T>(
@@ -342,12 +352,12 @@ impl<C: Cells> Store for CellStore<C> {
     }
 
     fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
-        self.begin().read(&start.key)?;
+        self.begin().read_with_time(&start.key)?;
         self.apply(&start.key, |rows, now| start.apply(rows, now))
     }
 
     fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
-        self.begin().read(key)?;
+        self.begin().read_with_time(key)?;
         self.apply(key, rule)
     }
 

@@ -160,15 +160,9 @@ impl ZooKeeperCells {
                 cells.push(nodes::cell(name, &text, &stat));
             }
             let latest = cells.iter().map(|cell| cell.renewed_at.max(cell.made_at));
-            let latest = latest.max();
-            let time = |leader: LeaderClock| leader.time(clock::now(), latest.unwrap_or(0));
-            // Asking for the time costs a write. Without cells, no lease depends on it.
-            let now = self.clock.map(time).or(latest);
-            Ok(Seen::new(
-                key,
-                now.unwrap_or_else(clock::time_of_day),
-                cells,
-            ))
+            let latest = latest.max().unwrap_or(0);
+            let now = self.clock.map(|leader| leader.time(clock::now(), latest));
+            Ok(Seen::new(key, now.unwrap_or(latest), cells))
         });
         seen.collect()
     }
@@ -310,8 +304,20 @@ impl Cells for ZooKeeperCells {
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        let stat = self.ask_once(self.stamp())?.and_then(|reply| reply.stat());
-        Ok(stat.map(|stat| stat.changed_at))
+        self.within(&[], None, |cells| {
+            let sent = clock::now();
+            let mut reply = cells.ask(&[cells.stamp()])?.remove(0);
+            if reply.code == fault::NO_NODE {
+                cells.create(&cells.base())?;
+                reply = cells.ask(&[cells.stamp()])?.remove(0);
+            }
+            let stat = Some(reply)
+                .filter(|it| it.code == 0)
+                .and_then(|it| it.stat());
+            Ok(stat
+                .inspect(|stat| cells.set_clock(stat, sent))
+                .map(|stat| stat.changed_at))
+        })
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>> {
