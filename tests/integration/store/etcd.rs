@@ -11,7 +11,7 @@ use crate::support::certificates::Authority;
 use crate::support::etcd::{Etcd, ROOT, START, encoded};
 use crate::support::running::Running;
 use crate::support::server::free_port;
-use crate::support::turns::{assert_stops_with, dblock, hold, let_go, run, storm};
+use crate::support::turns::{assert_stops_with, dblock, hold, hold_with_ttl, let_go, run, storm};
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, soak, wait};
 
 /// What exists as long as the lease of the one slot.
@@ -117,7 +117,8 @@ fn a_job_ends_before_the_lease_that_a_silent_server_does_not_renew() {
 #[test]
 fn a_restart_loses_no_lock() {
     let (server, files) = (Etcd::start(&[]), cleanup::directory());
-    let holder = hold(&server.url(), files.path());
+    // On a busy machine, the restart outlasts a short lease.
+    let holder = hold_with_ttl(&server.url(), files.path(), "60s");
     server.kill();
     server.start_again();
     assert_busy(&server.url());

@@ -25,9 +25,13 @@ pub(crate) fn run(url: &str, options: &[&str]) -> Dblock {
 
 /// Starts a job that lasts until [`let_go`], and waits until it runs.
 pub(crate) fn hold(url: &str, files: &Path) -> Running {
+    hold_with_ttl(url, files, "4s")
+}
+
+pub(crate) fn hold_with_ttl(url: &str, files: &Path, ttl: &str) -> Running {
     let gate = files.join("gate");
     let job = format!("until [ -e '{}' ]; do sleep 0.05; done", gate.display());
-    let run = run(url, &["--wait", "20s"]);
+    let run = dblock(url).args(["run", "--key", "k", "--ttl", ttl, "--wait", "20s"]);
     let mut running = run.job(&format!("echo $$; {job}")).start();
     running.job();
     running
