@@ -48,6 +48,8 @@ pub struct Due {
     pub(crate) next: i64,
     /// Whether a person has started it.
     pub(crate) attended: bool,
+    /// Whether it makes up for a due time that may have passed while the host was off.
+    pub(crate) catches_up: bool,
     /// How many runs may fail for one due time.
     pub(crate) tries: Option<u16>,
     /// The value of `--grace`.
@@ -84,6 +86,7 @@ impl Due {
             previous,
             next,
             attended: false,
+            catches_up: false,
             tries: None,
             grace: None,
             job: Job::default(),

@@ -196,6 +196,21 @@ pub fn is_below(ancestor: Pid) -> bool {
         .any(|entry| entry.parent == ancestor)
 }
 
+/// Returns whether cron started this process for an `@reboot` line, which it runs as soon as it
+/// has started itself.
+pub(crate) fn is_reboot_job() -> bool {
+    /// Five seconds, in the clock ticks of `/proc`.
+    const AT_ONCE: u64 = 500;
+    let is_cron = |entry: &Entry| {
+        let name = fs::read_to_string(format!("/proc/{}/comm", entry.pid));
+        name.is_ok_and(|name| matches!(name.trim_end(), "cron" | "crond"))
+    };
+    let line = std::iter::successors(Entry::of(getpid()), |entry| Entry::of(entry.parent));
+    let line = Vec::from_iter(line);
+    let daemon = line.windows(2).rfind(|pair| is_cron(&pair[1]));
+    daemon.is_some_and(|pair| pair[0].started.saturating_sub(pair[1].started) <= AT_ONCE)
+}
+
 /// Returns all processes of the system.
 fn all() -> impl Iterator<Item = Entry> {
     let files = fs::read_dir("/proc").into_iter().flatten().flatten();

@@ -15,7 +15,7 @@ use crate::lease::Timeline;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Due, Every, Job, Kind};
 use crate::system::signals::Inherited;
-use crate::system::terminal;
+use crate::system::{processes, terminal};
 use crate::{config, output};
 
 pub(super) struct RunSpec {
@@ -100,6 +100,7 @@ impl RunSpec {
             Some(trigger) => trigger == Trigger::Manual,
             None => output::is_attended(),
         };
+        due.catches_up = processes::is_reboot_job();
         due.job = Job::new(who, settings.schema.as_deref());
         Some(due.in_one_of(&config::cron_zones()))
     }

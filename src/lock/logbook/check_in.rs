@@ -84,7 +84,7 @@ impl Logbook {
             Stage::Refused | Stage::Granted(_) => false,
         };
         if excuse.as_ref().is_some_and(Excuse::is_served) && !due.attended {
-            if is_arriving && !has_wrong_clock {
+            if is_arriving && !has_wrong_clock && !due.catches_up {
                 mismatch = self.check_fit(&due, &holders);
             }
             mismatch = self.check_job(&due).or(mismatch);

@@ -45,6 +45,24 @@ impl Fleet<'_> {
     }
 }
 
+#[test]
+fn reboot_line_that_finds_the_job_done_is_silent() {
+    let store = TestStore::embedded();
+    let cron = store.file("cron");
+    std::os::unix::fs::symlink("/bin/sh", &cron).expect("a link");
+    // Twelve hours from now, so that every start is late.
+    let hour = (Timestamp::now().as_second() / 3600 + 12) % 24;
+    let line = format!("dblock run --key k --every 'CRON_TZ=UTC 0 {hour} * * *' -- echo ran");
+    store.shell(&line).run().code(0).stdout("ran\n");
+    // Only the start that has served the due time would be within the grace.
+    store.age_schedules(7200);
+    store.query("DELETE FROM dblock_lock WHERE slot <> 65534");
+    let at_boot = format!("{} -c \"{line}; exit\"", cron.display());
+    store.shell(&at_boot).run().code(0).stdout("").quiet();
+    let later = store.shell(&line).run().code(0).stdout("");
+    later.one_line(&["starts do not fit --every"]);
+}
+
 fn line_that_starts_too_often_says_so_once_per_due_time(fleet: &Fleet) {
     for day in ["01-05", "01-06"] {
         let at = |time| fleet.at(&format!("{day} {time}"));
