@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::fmt::Display;
 
 use super::environment::variable;
-use super::secret::without_passwords;
+use super::masking::Masker;
 use super::sourced::{ConfigError, not_utf8};
 use crate::job::nesting::{self, Outer};
 use crate::lock::{Claimant, Key, Owner};
@@ -35,9 +35,10 @@ pub(crate) fn directory() -> Option<String> {
         .ok()
 }
 
-/// Returns a command line that a shell splits into these words.
+/// Returns a command line that a shell splits into these words, without their passwords.
 fn quote(words: &[OsString]) -> String {
-    let quote = |word: &OsString| shell::quote(&without_passwords(&word.to_string_lossy()));
+    let mut masker = Masker::default();
+    let quote = |word: &OsString| shell::quote(&masker.mask(&word.to_string_lossy()));
     words.iter().map(quote).collect::<Vec<_>>().join(" ")
 }
 

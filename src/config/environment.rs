@@ -79,6 +79,8 @@ impl Environment {
             layer.fields.set(Field::Password, text, "DBLOCK_PASSWORD");
         } else if has_login && let Some(path) = self.file("DBLOCK_PASSWORD_FILE") {
             layer.load_password(path, "DBLOCK_PASSWORD_FILE")?;
+        } else if has_login && let Some(command) = self.text("DBLOCK_PASSWORD_COMMAND")? {
+            layer.set_password_command(command, "DBLOCK_PASSWORD_COMMAND");
         }
         Ok(layer)
     }

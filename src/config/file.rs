@@ -14,7 +14,7 @@ use super::environment::Environment;
 use super::layer::Layer;
 use super::sourced::{ConfigError, Sourced, invalid, unknown};
 use crate::cli::{self, StoreArgs};
-use crate::store::Field;
+use crate::store::{Extra, Field};
 use crate::system::files::{expand_home, read_string};
 
 /// The top-level settings. A number is a duration, and may also be a string.
@@ -23,8 +23,12 @@ const NAMES: &[(&str, ValueType)] = &[
     ("user", ValueType::Text),
     ("password", ValueType::Text),
     ("password-file", ValueType::Text),
+    ("password-command", ValueType::Text),
     ("ssl-mode", ValueType::Text),
     ("ssl-ca", ValueType::Text),
+    ("ssl-capath", ValueType::Text),
+    ("ssl-crl", ValueType::Text),
+    ("ssl-crlpath", ValueType::Text),
     ("ssl-cert", ValueType::Text),
     ("ssl-key", ValueType::Text),
     ("server-public-key-path", ValueType::Text),
@@ -139,7 +143,12 @@ impl ConfigFile {
     }
 
     pub(super) fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
-        let source = TomlSource { path, text };
+        let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
+        let source = TomlSource {
+            path,
+            text,
+            line_ends,
+        };
         let table = DeTable::parse(text).map_err(|error| source.syntax_error(&error))?;
         let mut file = Self {
             path: path.to_owned(),
@@ -186,15 +195,29 @@ impl ConfigFile {
             };
             if let Some(field) = Field::named(&entry.name) {
                 layer.fields.set(field, text, &entry.origin);
+            } else if let Some(extra) = Extra::named(&entry.name, &Extra::TLS) {
+                layer.fields.set_extra(extra, text, &entry.origin);
             }
         }
-        if has_login && let Some(entry) = self.get("password-file") {
-            if self.get("password").is_some() {
+        let passwords = ["password", "password-file", "password-command"].into_iter();
+        match Vec::from_iter(passwords.filter_map(|name| self.get(name).filter(|_| has_login)))[..]
+        {
+            [
+                FileEntry { name: first, .. },
+                FileEntry { name: second, .. },
+                ..,
+            ] => {
                 let path = self.path.display();
-                let why = format!("{path} has both 'password' and 'password-file'; keep one");
+                let why = format!("{path} has both '{first}' and '{second}'; keep one");
                 return Err(ConfigError::Config(why));
             }
-            layer.load_password(Path::new(&entry.text), &entry.origin)?;
+            [entry] if entry.name == "password-file" => {
+                layer.load_password(Path::new(&entry.text), &entry.origin)?;
+            }
+            [entry] if entry.name == "password-command" => {
+                layer.set_password_command(&entry.text, &entry.origin);
+            }
+            _ => {}
         }
         if let Some(entry) = self.get("connect-timeout") {
             layer.connect_timeout = Some(Sourced::new(entry.duration()?, &entry.origin));
@@ -207,14 +230,14 @@ impl ConfigFile {
 struct TomlSource<'a> {
     path: &'a Path,
     text: &'a str,
+    line_ends: Vec<usize>,
 }
 
 type Pair<'a> = (&'a Spanned<DeString<'a>>, &'a Spanned<DeValue<'a>>);
 
 impl TomlSource<'_> {
     fn lines_before(&self, offset: usize) -> usize {
-        let before = self.text.bytes().take(offset);
-        before.filter(|&byte| byte == b'\n').count()
+        self.line_ends.partition_point(|&end| end < offset)
     }
 
     fn origin(&self, offset: usize) -> String {

@@ -54,11 +54,16 @@ fn of_store(settings: &Settings, file: &ConfigFile) -> Vec<InForce> {
     rows.push(row("store", address.scheme(), ""));
     for field in Field::ALL {
         if let Some((value, origin)) = merged.fields.get(field).zip(merged.fields.origin(field)) {
+            if field == Field::Password && merged.password_command.is_some() {
+                // The command may contain a secret of its own.
+                rows.push(row("password-command", "***", origin));
+                continue;
+            }
             let mask = (field == address.secret_field()).then_some("***");
             rows.push(row(field.name(), mask.unwrap_or(value), origin));
         }
     }
-    for extra in Extra::ALL {
+    for extra in Extra::TLS.into_iter().chain(Extra::LIBPQ) {
         if let Some((value, origin)) = merged.fields.extra(extra)
             && extra != Extra::ConnectTimeout
         {

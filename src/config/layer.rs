@@ -15,6 +15,9 @@ pub(super) struct Layer {
     pub(super) connect_timeout: Option<Sourced<Duration>>,
     /// The file that contains the password, if `fields` has one from a file.
     pub(super) password_file: Option<PathBuf>,
+    /// The command that gives the password. `fields` then has an empty one, which takes part in
+    /// the precedence of the sources.
+    pub(super) password_command: Option<Sourced<String>>,
     /// The files that were read.
     pub(super) files: Vec<Sourced<PathBuf>>,
     pub(super) warnings: Vec<String>,
@@ -28,6 +31,7 @@ impl Layer {
     pub(super) fn or(mut self, weaker: Self) -> Self {
         if self.fields.get(Field::Password).is_none() {
             self.password_file = weaker.fields.get(Field::Password).and(weaker.password_file);
+            self.password_command = weaker.password_command;
         }
         self.fields.fill(&weaker.fields);
         self.connect_timeout = self.connect_timeout.or(weaker.connect_timeout);
@@ -62,6 +66,12 @@ impl Layer {
             self.connect_timeout = Some(Sourced::new(limit, origin));
         }
         Ok(())
+    }
+
+    pub(super) fn set_password_command(&mut self, command: &str, origin: &str) {
+        self.fields.set(Field::Password, "", origin);
+        self.password_command = Some(Sourced::new(command.to_owned(), origin));
+        self.password_file = None;
     }
 
     pub(super) fn load_password(&mut self, path: &Path, origin: &str) -> Result<(), ConfigError> {

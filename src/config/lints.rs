@@ -91,12 +91,19 @@ pub(crate) fn invisible_character(command: &Command) -> Option<String> {
 /// Checks a variable with dblock's prefix. Names that resemble no setting, such as
 /// `DBLOCK_BIN`, belong to the user's scripts, or to jobs and hooks.
 fn variable(name: &str, is_empty: bool) -> Option<String> {
-    const READ: [&str; 4] = ["URL", "PASSWORD_FILE", "PASSWORD", "CONFIG"];
+    const READ: [&str; 5] = [
+        "URL",
+        "PASSWORD_FILE",
+        "PASSWORD_COMMAND",
+        "PASSWORD",
+        "CONFIG",
+    ];
     let rest = name.to_ascii_uppercase();
     let rest = rest.strip_prefix("DBLOCK_")?;
     let resembles = |known: &&str| match rest {
         "DSN" | "DB_URL" | "DATABASE_URL" => *known == "URL",
         "PASS" | "PWD" => *known == "PASSWORD",
+        "PASSWORD_CMD" => *known == "PASSWORD_COMMAND",
         "CONF" | "CONFIG_FILE" | "CONFIG_PATH" => *known == "CONFIG",
         _ => strsim::damerau_levenshtein(known, rest) <= 1 + known.len() / 8,
     };

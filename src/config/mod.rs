@@ -12,7 +12,8 @@
 //! | `in_force.rs` | `dblock config show` |
 //! | `caller.rs` | this process, and its enclosing jobs |
 //! | `lints.rs` | advice about likely mistakes |
-//! | `secret.rs`, `access.rs` | hiding passwords, and file permissions |
+//! | `rotation.rs` | passwords that change between logins |
+//! | `secret.rs`, `masking.rs`, `access.rs` | hiding passwords, and file permissions |
 
 mod access;
 mod caller;
@@ -24,9 +25,11 @@ mod fuzz;
 mod in_force;
 mod layer;
 mod lints;
+mod masking;
 mod mysql_options;
 pub mod option_file;
 mod postgres_options;
+mod rotation;
 mod secret;
 mod settings;
 mod sourced;
@@ -40,7 +43,8 @@ pub(crate) use environment::{
 };
 pub(crate) use in_force::{InForce, in_force};
 pub(crate) use lints::{file_lints, invisible_character, lints};
-pub(crate) use secret::{protect, without_passwords};
+pub(crate) use masking::without_passwords;
+pub(crate) use secret::protect;
 pub(crate) use settings::{Settings, credential_variables};
 pub use sourced::ConfigError;
 pub(crate) use sources::{Sources, nothing_configured, settings};

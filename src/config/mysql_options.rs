@@ -8,7 +8,7 @@ use super::layer::Layer;
 use super::option_file::{Found, OptionFileError, Setting};
 use super::sourced::{ConfigError, Sourced, invalid, unknown};
 use crate::cli::{self, StoreArgs};
-use crate::store::{Address, Field, Login};
+use crate::store::{Address, Extra, Field, Login};
 
 /// The groups to read. All but dblock's own may contain options of other programs.
 const GROUPS: [&str; 4] = ["client", "client-server", "client-mariadb", "dblock"];
@@ -24,6 +24,12 @@ const OPTIONS: &[&str] = &[
     "password",
     "ssl-mode",
     "ssl-ca",
+    "ssl-capath",
+    "ssl-crl",
+    "ssl-crlpath",
+    "ssl-fp",
+    "ssl-fplist",
+    "tls-version",
     "ssl-cert",
     "ssl-key",
     "server-public-key-path",
@@ -148,7 +154,14 @@ impl MysqlOptions {
         let layer = &mut self.layer;
         let (flag, is_on) = as_flag(name, value);
         let field = Field::named(name).filter(|_| OPTIONS.contains(&name));
+        if let Some((extra, text)) = Extra::named(name, &Extra::TLS).zip(value) {
+            layer.fields.set_extra(extra, text, origin);
+            return Ok(());
+        }
         match (flag, field, value) {
+            ("ssl-cipher" | "tls-ciphersuites", ..) if !is_own => layer.advice.push(format!(
+                "{origin}: {name} does not apply: dblock offers only ECDHE with AES-GCM or ChaCha20"
+            )),
             ("ssl", ..) => self.ssl = Some((is_on, origin.to_owned())),
             ("ssl-verify-server-cert", ..) => self.verify = Some((is_on, origin.to_owned())),
             ("get-server-public-key", ..) => {
@@ -186,7 +199,10 @@ impl MysqlOptions {
     /// Translates MariaDB's flags to `ssl-mode`, unless that is set too.
     fn translate_flags(&mut self) {
         let fields = &mut self.layer.fields;
-        let has_ca = fields.get(Field::SslCa).is_some();
+        let has_ca = fields
+            .get(Field::SslCa)
+            .or(fields.filled_extra(Extra::SslCapath))
+            .is_some();
         let (mode, origin) = match (&self.ssl, &self.verify) {
             _ if fields.get(Field::SslMode).is_some() => return,
             (Some((false, origin)), _) => ("disabled", origin),

@@ -5,18 +5,20 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
-use std::fs::{self, File};
-use std::io::{self, Read as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use thiserror::Error;
 
-use crate::system::files::{as_text, expand_home};
+use crate::system::files::{expand_home, read_text};
 
 /// How deeply includes may be nested.
 const MAX_DEPTH: usize = 10;
+
+/// How many options all files together may have.
+const MAX_SETTINGS: usize = 100_000;
 
 /// An option in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,7 +84,12 @@ impl Found {
 
     fn read_optional(&mut self, file: &Path, depth: usize) -> Parsed {
         let path = expand_home(file);
-        contents(&path).map_or(Ok(()), |text| self.parse(&path, text, depth))
+        match contents(&path) {
+            Ok(text) => self.parse(&path, text, depth),
+            // These are dblock's own limits: MySQL's clients would read the file.
+            Err(error) if error.raw_os_error().is_none() => Err(unreadable(file)(error)),
+            Err(_) => Ok(()),
+        }
     }
 
     /// Adds the [`contents`] of a file, with its includes in place.
@@ -108,6 +115,9 @@ impl Found {
                     (name, Some(_)) => group = Ok(trim_end(name)),
                     (_, None) => return Err(wrong("']' is missing after the name of the group")),
                 },
+                _ if self.settings.len() >= MAX_SETTINGS => {
+                    return Err(wrong("the option files have more than 100000 options"));
+                }
                 option => {
                     let (name, value) = split_once(without_comment(option), |byte| byte == b'=');
                     self.settings.push(Setting {
@@ -141,6 +151,13 @@ impl Found {
         if self.files.len() > 1000 || self.settings.len() > 10_000 {
             return Err(wrong("too many includes; remove the circular one"));
         } else if depth >= MAX_DEPTH {
+            // Nothing is lost of a file that includes itself.
+            let is_known = |file: &PathBuf| file.starts_with(expand_home(path));
+            if expand_home(path).exists() && !self.files.iter().any(is_known) {
+                let path = path.display();
+                let why = format!("{path} is ignored, because includes are nested ten deep");
+                self.left_out.push(why);
+            }
             return Ok(());
         } else if word == b"include" {
             return self.read_optional(path, depth);
@@ -164,14 +181,11 @@ fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> OptionFileError {
 
 /// Returns the contents of a file, or `None` if it is world-writable.
 fn contents(path: &Path) -> io::Result<Option<Vec<u8>>> {
-    let mut file = File::open(path)?;
-    let metadata = file.metadata()?;
+    let metadata = fs::metadata(path)?;
     if metadata.is_file() && metadata.permissions().mode() & 0o002 != 0 {
         return Ok(None);
     }
-    let mut bytes = Vec::new();
-    file.read_to_end(&mut bytes)?;
-    Ok(Some(as_text(&bytes)))
+    read_text(path).map(Some)
 }
 
 /// Cuts a line at the first `#` outside quotes. A backslash escapes a quote only inside

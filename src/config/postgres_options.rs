@@ -23,7 +23,12 @@ const VARIABLES: [(&str, Field); 9] = [
     ("PGSSLKEY", Field::SslKey),
 ];
 
-const EXTRAS: [(&str, Extra); 4] = [
+const EXTRAS: [(&str, Extra); 9] = [
+    ("PGSSLCRL", Extra::SslCrl),
+    ("PGSSLCRLDIR", Extra::SslCrlpath),
+    ("PGSSLMINPROTOCOLVERSION", Extra::SslMinProtocolVersion),
+    ("PGREQUIREAUTH", Extra::RequireAuth),
+    ("PGREQUIREPEER", Extra::Requirepeer),
     ("PGAPPNAME", Extra::ApplicationName),
     ("PGCHANNELBINDING", Extra::ChannelBinding),
     ("PGCONNECT_TIMEOUT", Extra::ConnectTimeout),
@@ -41,7 +46,20 @@ pub(super) fn complete(own: Layer, environment: &Environment) -> Result<Layer, C
             ));
         }
     }
+    for name in ["PGGSSENCMODE", "PGSSLCERTMODE"] {
+        if environment.get(name).is_some_and(|it| it == "require") {
+            let why = "dblock cannot enforce 'require'; set the variable only for the job";
+            return Err(invalid(name, why));
+        }
+    }
     let mut variables = Layer::default();
+    if environment.get("PGREQUIRESSL").is_some_and(|it| it == "1")
+        && own.fields.get(Field::SslCa).is_none()
+    {
+        variables
+            .fields
+            .set(Field::SslMode, "require", "PGREQUIRESSL");
+    }
     for (name, field) in VARIABLES {
         if applies(field, &own.fields, environment)
             && let Some(text) = environment.text(name)?
@@ -56,8 +74,10 @@ pub(super) fn complete(own: Layer, environment: &Environment) -> Result<Layer, C
     }
     variables.read_timeout()?;
     let mut layer = own.or(variables);
+    drop_missing_files(&mut layer.fields);
     add_certificates(&mut layer, environment);
-    if layer.fields.get(Field::Password).is_none_or(str::is_empty) {
+    let has_command = layer.password_command.is_some();
+    if !has_command && layer.fields.get(Field::Password).is_none_or(str::is_empty) {
         add_passwords(&mut layer, environment);
     }
     Ok(layer)
@@ -101,6 +121,34 @@ pub(super) fn redirection(fields: &Fields) -> Option<String> {
     ))
 }
 
+/// Ignores the variables that name no file, as libpq does wherever it can do without one.
+fn drop_missing_files(fields: &mut Fields) {
+    let is_missing = |(path, origin): (&str, &str)| {
+        origin.starts_with("PG") && !expand_home(Path::new(path)).exists()
+    };
+    let mode = fields.get(Field::SslMode).unwrap_or_default();
+    let needs_authority = mode.contains("verify") || fields.get(Field::SslCa) == Some("system");
+    let lacks = |field| {
+        fields
+            .get(field)
+            .zip(fields.origin(field))
+            .is_some_and(is_missing)
+    };
+    let lacks_authority = lacks(Field::SslCa) && !needs_authority;
+    let lacks_identity =
+        lacks(Field::SslCert) || fields.get(Field::SslCert).is_none() && lacks(Field::SslKey);
+    if lacks_authority {
+        fields.unset(Field::SslCa);
+    }
+    if lacks_identity {
+        fields.unset(Field::SslCert);
+        fields.unset(Field::SslKey);
+    }
+    if fields.extra(Extra::SslCrl).is_some_and(is_missing) {
+        fields.unset_extra(Extra::SslCrl);
+    }
+}
+
 fn add_certificates(Layer { fields, .. }: &mut Layer, environment: &Environment) {
     let directory = environment.home().map(|home| home.join(".postgresql"));
     let has_mode = fields.get(Field::SslMode).is_some();
@@ -116,6 +164,15 @@ fn add_certificates(Layer { fields, .. }: &mut Layer, environment: &Environment)
         if let (Some(path), None) = (path, fields.get(field)) {
             fields.set(field, path.to_string_lossy(), "default");
         }
+    }
+    let has_list = fields
+        .extra(Extra::SslCrl)
+        .or(fields.extra(Extra::SslCrlpath))
+        .is_some();
+    let list = directory.map(|directory| directory.join("root.crl"));
+    let list = list.filter(|path| path.metadata().is_ok_and(|file| file.len() > 0));
+    if let (Some(path), false, Some(_)) = (list, has_list, fields.get(Field::SslCa)) {
+        fields.set_extra(Extra::SslCrl, &path.to_string_lossy(), "default");
     }
 }
 

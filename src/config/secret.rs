@@ -11,6 +11,7 @@ use nix::sys::statfs::{TMPFS_MAGIC, statfs};
 use nix::sys::statvfs::FsFlags;
 
 use super::access::why_unreadable;
+use super::masking::{is_url, password_after};
 use super::sourced::{ConfigError, invalid};
 use crate::store::{Address, Secret};
 use crate::system::files::{expand_home, read_string};
@@ -36,45 +37,16 @@ fn mask(line: &mut [u8]) {
 
 /// Returns where the password is in an argument that is a URL.
 fn password(argument: &[u8]) -> Option<Range<usize>> {
+    let text = str::from_utf8(argument).unwrap_or_default();
+    if Address::has_keywords(text.trim_start_matches("--url=")) {
+        return Some(Secret::in_parameter(argument)?..argument.len());
+    }
     let scheme = argument.windows(3).position(|part| part == b"://")?;
     let (front, rest) = argument.split_at(scheme + 3);
     // In an argument of the job such text could be anything.
     let front = str::from_utf8(front).ok().filter(|front| is_url(front))?;
     let place = password_after(front, rest)?;
     Some(front.len() + place.start..front.len() + place.end)
-}
-
-/// Returns whether an argument is a URL and nothing else, judging by the part up to `://`.
-fn is_url(front: &str) -> bool {
-    let front = front
-        .trim_end_matches("://")
-        .trim_end_matches(|c| is_scheme_char(c) || c == ':');
-    ["", "--url=", "DBLOCK_URL="].contains(&front.trim_end_matches(Address::is_padding))
-}
-
-/// Returns where a password may be in the `rest` of a URL, whose `front` ends with `://`.
-fn password_after(front: &str, rest: &[u8]) -> Option<Range<usize>> {
-    let scheme = front
-        .trim_end_matches("://")
-        .rsplit(|c| !is_scheme_char(c))
-        .next()?;
-    let login = rest.iter().rposition(|&byte| byte == b'@').and_then(|end| {
-        let colon = rest[..end].iter().position(|&byte| byte == b':');
-        let alone = Address::takes_password_alone(scheme).then_some(0);
-        Some(colon.map(|colon| colon + 1).or(alone)?..end)
-    });
-    // There is no telling where an unencoded password ends.
-    let parameter = Secret::in_parameter(rest).map(|start| start..rest.len());
-    let places = login
-        .into_iter()
-        .chain(parameter)
-        .filter(|place| !place.is_empty());
-    places.reduce(|login, parameter| login.start.min(parameter.start)..parameter.end)
-}
-
-/// Returns whether a URL's scheme may contain the character (RFC 3986, 3.1).
-fn is_scheme_char(letter: char) -> bool {
-    letter.is_ascii_alphanumeric() || "+-.".contains(letter)
 }
 
 /// Reads a password from a file, without the newline that editors and `echo` add.
@@ -114,43 +86,6 @@ fn is_world_readable(path: &Path) -> bool {
         fs::metadata(path).is_ok_and(|facts| facts.permissions().mode() & bit != 0)
     };
     allows(&path, 0o004) && path.ancestors().skip(1).all(|folder| allows(folder, 0o001))
-}
-
-/// Hides passwords in an argument of a command, which may be a shell script: those in
-/// URLs, and dblock's own.
-pub(crate) fn without_passwords(argument: &str) -> String {
-    const VARIABLE: &str = "DBLOCK_PASSWORD=";
-    let shown = without_logins(argument);
-    let Some((before, value)) = shown.split_once(VARIABLE) else {
-        return shown;
-    };
-    let end = match value.chars().next() {
-        _ if before.is_empty() => None,
-        Some(quote @ ('\'' | '"')) => value[1..].find(quote).map(|end| end + 2),
-        _ => value.find(char::is_whitespace),
-    };
-    let behind = &value[end.unwrap_or(value.len())..];
-    format!("{before}{VARIABLE}***{behind}")
-}
-
-/// Hides the passwords in URLs.
-fn without_logins(argument: &str) -> String {
-    let mut shown = String::new();
-    let mut rest = argument;
-    while let Some(scheme) = rest.find("://") {
-        let (before, url) = rest.split_at(scheme + 3);
-        // A password may contain spaces if the URL is the whole argument.
-        let is_whole = shown.is_empty() && is_url(before);
-        shown.push_str(before);
-        let ends = |c: char| !is_whole && (c.is_whitespace() || "'\"".contains(c));
-        let (url, behind) = url.split_at(url.find(ends).unwrap_or(url.len()));
-        match password_after(before, url.as_bytes()) {
-            Some(place) => shown.extend([&url[..place.start], "***", &url[place.end..]]),
-            None => shown.push_str(url),
-        }
-        rest = behind;
-    }
-    shown + rest
 }
 
 #[cfg(test)]
@@ -215,36 +150,6 @@ mod tests {
                 facts.permissions().mode() & 0o001 != 0
             });
             assert_eq!(is_world_readable(&file), open && reachable);
-        }
-    }
-
-    #[test]
-    fn stored_commands_have_no_passwords() {
-        for (argument, stored) in [
-            ("mysql://u:p w@x@h/d", "mysql://u:***@h/d"),
-            ("--url=mysql://u:p@h/d", "--url=mysql://u:***@h/d"),
-            (
-                "dblock run --url 'mysql://u:p@h/d' -k k -- mail a@b",
-                "dblock run --url 'mysql://u:***@h/d' -k k -- mail a@b",
-            ),
-            ("mysql://u@h:3306/d", "mysql://u@h:3306/d"),
-            (
-                "redis-cli -u redis://p@h ping",
-                "redis-cli -u redis://***@h ping",
-            ),
-            ("mysql://u@h/d?pwd=p@w", "mysql://u@h/d?pwd=***"),
-            ("https://u:p@h/", "https://u:***@h/"),
-            (
-                "curl rediss://:p@h ftp://a:b@c",
-                "curl rediss://:***@h ftp://a:***@c",
-            ),
-            ("DBLOCK_PASSWORD=a b", "DBLOCK_PASSWORD=***"),
-            (
-                "cd x; DBLOCK_PASSWORD='a b' dblock",
-                "cd x; DBLOCK_PASSWORD=*** dblock",
-            ),
-        ] {
-            assert_eq!(without_passwords(argument), stored);
         }
     }
 }

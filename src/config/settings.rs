@@ -44,12 +44,13 @@ pub(crate) fn credential_variables(settings: Option<&Settings>) -> &'static [&'s
         "DBLOCK_URL",
         "DBLOCK_PASSWORD",
         "DBLOCK_PASSWORD_FILE",
+        "DBLOCK_PASSWORD_COMMAND",
         "PGPASSWORD",
     ];
     match settings.and_then(|settings| settings.merged.fields.origin(Field::Password)) {
-        Some("MYSQL_PWD") => &all[..4],
+        Some("MYSQL_PWD") => &all[..5],
         Some("PGPASSWORD") => &all[1..],
-        _ => &all[1..4],
+        _ => &all[1..5],
     }
 }
 

@@ -14,9 +14,10 @@ use super::layer::Layer;
 use super::mysql_options::MysqlOptions;
 use super::settings::{HistoryKeep, Settings};
 use super::sourced::{ConfigError, Sourced, invalid, not_utf8};
-use super::{lints, postgres_options, secret};
+use super::{lints, postgres_options, rotation, secret};
 use crate::cli::StoreArgs;
-use crate::store::{self, Address, Field, Login};
+use crate::store::{self, Address, Field, Login, LoginSource};
+use crate::system::files::{expand_home, is_stream};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -67,7 +68,7 @@ impl Sources {
     }
 
     /// Merges all sources. Returns `None` if none of them names a store.
-    pub(crate) fn settings(&self) -> Result<Option<Settings>, ConfigError> {
+    fn merge(&self) -> Result<Option<(Sourced<Address>, Layer)>, ConfigError> {
         let (args, environment, file) = (&self.args, &self.environment, self.file()?);
         let mut url = Layer::default();
         let named = self.address(&mut url)?;
@@ -91,20 +92,38 @@ impl Sources {
             }
         }
         address.fields = merged.fields.clone();
+        Ok(Some((Sourced::new(address, origin), merged)))
+    }
 
+    /// Returns the effective settings, or `None` if no source names a store.
+    pub(crate) fn settings(&self) -> Result<Option<Settings>, ConfigError> {
+        let Some((Sourced { value, origin }, merged)) = self.merge()? else {
+            return Ok(None);
+        };
+        let (mut address, file) = (value, self.file()?);
+        let connect_timeout = merged.connect_timeout.as_ref();
+        let connect_timeout = connect_timeout.map_or(CONNECT_TIMEOUT, |limit| limit.value);
+        address.fields.login_source = match &merged.password_command {
+            Some(command) => Some(rotation::by_command(
+                command,
+                &merged.fields,
+                connect_timeout,
+            )),
+            None if address.login() != Login::None => self.rereading(&merged),
+            None => None,
+        };
         let exposed = merged.password_file.as_deref().and_then(secret::warning);
         let warnings = merged.warnings.iter().cloned().chain(exposed);
         let advice = merged
             .advice
             .iter()
             .cloned()
-            .chain(lints::password(&address))
+            .chain(lints::password(&address).filter(|_| merged.password_command.is_none()))
             .chain(file.get("history-keep").and_then(lints::entry));
-        let connect_timeout = merged.connect_timeout.as_ref();
         Ok(Some(Settings {
             warnings: warnings.collect(),
             advice: advice.collect(),
-            connect_timeout: connect_timeout.map_or(CONNECT_TIMEOUT, |limit| limit.value),
+            connect_timeout,
             history: file.get("history").is_none_or(|entry| entry.is_true()),
             history_keep: HistoryKeep::of(file)?,
             schema: merged.schema.clone(),
@@ -114,6 +133,29 @@ impl Sources {
             })?,
             address,
             merged,
+        }))
+    }
+
+    /// Returns the source that merges everything again, unless a file can be read only once.
+    fn rereading(&self, merged: &Layer) -> Option<LoginSource> {
+        let variable = self.environment.file("DBLOCK_PASSWORD_FILE");
+        let passwords = variable
+            .map(PathBuf::from)
+            .into_iter()
+            .chain(self.password_file());
+        let mut paths = passwords.chain(merged.files.iter().map(|it| it.value.clone()));
+        if paths.any(|path| is_stream(&expand_home(&path))) {
+            return None;
+        }
+        let (args, environment) = (self.args.clone(), self.environment.clone());
+        Some(rotation::by_rereading(&merged.fields, move || {
+            let sources = Self {
+                args: args.clone(),
+                environment: environment.clone(),
+                file: OnceLock::new(),
+            };
+            let (_, merged) = sources.merge()?.ok_or_else(nothing_configured)?;
+            Ok(merged.fields)
         }))
     }
 
@@ -151,6 +193,12 @@ impl Sources {
         }
         if address.scheme() == "postgres" {
             layer.schema = postgres_options::schema(url);
+            layer.advice.extend(layer.schema.as_ref().map(|_| {
+                format!(
+                    "{origin}: the schema in the URL does not separate locks, which are always in \
+                     the schema dblock; use another database, or other keys"
+                )
+            }));
         }
         let password = address.fields.get(Field::Password).unwrap_or_default();
         if self.args.url.is_some() && !password.is_empty() {

@@ -14,6 +14,7 @@
 //!
 //! This module must not depend on leases.
 
+mod capture;
 mod launch;
 
 use std::io;
@@ -22,6 +23,7 @@ use std::time::Duration;
 use nix::libc;
 use nix::unistd::{Pid, getpid};
 
+pub(crate) use self::capture::{CaptureError, capture};
 pub(crate) use self::launch::output_of;
 pub use self::launch::{Helper, JobSpec, replace};
 use crate::job::outcome::StartFault;

@@ -6,7 +6,8 @@ use percent_encoding::percent_decode_str;
 
 use super::backends::{BACKENDS, Backend, Login, own_scheme};
 use super::endpoint::Endpoint;
-use super::fields::{Field, Fields, Secret, UrlError, normalise};
+use super::fields::{Extra, Field, Fields, Secret, UrlError};
+use super::keywords;
 
 /// A parsed URL: the kind of store, and its fields.
 #[derive(Clone, Debug)]
@@ -35,6 +36,8 @@ impl Address {
                  tools do not strip",
             ));
         }
+        let converted = keywords::to_url(url).transpose().map_err(UrlError::new)?;
+        let url = converted.as_deref().unwrap_or(url);
         let unknown = |what| {
             let forms: Vec<_> = BACKENDS.iter().map(|backend| backend.form).collect();
             UrlError::new(format!("{what}: expected {}", forms.join(" or ")))
@@ -64,17 +67,19 @@ impl Address {
 
     /// Reads the parameters that are not a [`Field`], and returns the URL without them.
     fn take_extras(&mut self, url: &str, origin: &str) -> Result<String, UrlError> {
-        let Some((place, query)) = url.split_once('?') else {
+        let parts = url.split_once('?').filter(|_| self.login() != Login::None);
+        let Some((place, query)) = parts else {
             return Ok(url.to_owned());
         };
-        let mut others = Vec::new();
+        let (known, mut others) = ([&Extra::TLS, self.backend.extras].concat(), Vec::new());
         for pair in query.split('&') {
             let (name, value) = pair.split_once('=').unwrap_or_default();
-            let mut known = self.backend.extras.iter();
-            if let Some(extra) = known.find(|extra| normalise(extra.name()) == normalise(name)) {
+            if let Some(extra) = Extra::named(name, &known) {
                 let value = percent_decode_str(value).decode_utf8_lossy();
                 Secret::reject_in(&value).map_err(UrlError::new)?;
-                self.fields.set_extra(*extra, &value, origin);
+                self.fields.set_extra(extra, &value, origin);
+                // The others keep their positions, by which messages name them.
+                others.push("");
             } else {
                 others.push(pair);
             }
@@ -85,6 +90,11 @@ impl Address {
     /// Returns whether a character is ignored in front of a URL.
     pub(crate) fn is_padding(c: char) -> bool {
         c.is_whitespace() || c == '\u{feff}'
+    }
+
+    /// Returns whether a text is a connection string of libpq, such as `host=db dbname=ops`.
+    pub(crate) fn has_keywords(text: &str) -> bool {
+        keywords::to_url(text).is_some()
     }
 
     /// Returns whether a login without a colon may be a password, as for redis-cli(1).

@@ -29,7 +29,7 @@ pub(super) struct Backend {
     /// The form of its URLs.
     pub(super) form: &'static str,
     pub(super) login: Login,
-    /// URL parameters that are removed before the driver parses the URL.
+    /// URL parameters that are removed before the driver parses the URL, beside [`Extra::TLS`].
     pub(super) extras: &'static [Extra],
     /// `None` if it is not in this build.
     driver: Option<Driver>,
@@ -47,7 +47,7 @@ pub(super) const BACKENDS: &[Backend] = &[
     Backend {
         scheme: "postgres",
         form: "postgres://USER@HOST[:PORT]/DATABASE",
-        extras: &Extra::ALL,
+        extras: &Extra::LIBPQ,
         #[cfg(feature = "postgres")]
         driver: Some(super::postgres::DRIVER),
         ..Backend::DEFAULT

@@ -3,10 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::panic::RefUnwindSafe;
 use std::sync::Arc;
+use std::time::Duration;
 
 use thiserror::Error;
 
+use super::error::Result;
 use super::passwords::Passwords;
 
 pub(super) type UrlFields = Vec<(Field, String)>;
@@ -189,31 +192,81 @@ impl Field {
 /// A setting beyond [`Field`], which is public and cannot grow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Extra {
+    SslCapath,
+    SslCrl,
+    SslCrlpath,
+    SslFp,
+    SslFplist,
+    TlsVersion,
     ApplicationName,
     ChannelBinding,
     ConnectTimeout,
     Options,
     Passfile,
+    RequireAuth,
+    Requirepeer,
+    SslMinProtocolVersion,
 }
 
 impl Extra {
-    pub(crate) const ALL: [Self; 5] = [
+    /// Those of every store on a server.
+    pub(crate) const TLS: [Self; 6] = [
+        Self::SslCapath,
+        Self::SslCrl,
+        Self::SslCrlpath,
+        Self::SslFp,
+        Self::SslFplist,
+        Self::TlsVersion,
+    ];
+
+    /// Those of PostgreSQL.
+    pub(crate) const LIBPQ: [Self; 8] = [
         Self::ApplicationName,
         Self::ChannelBinding,
         Self::ConnectTimeout,
         Self::Options,
         Self::Passfile,
+        Self::RequireAuth,
+        Self::Requirepeer,
+        Self::SslMinProtocolVersion,
     ];
 
     pub(crate) fn name(self) -> &'static str {
         match self {
+            Self::SslCapath => "ssl-capath",
+            Self::SslCrl => "ssl-crl",
+            Self::SslCrlpath => "ssl-crlpath",
+            Self::SslFp => "ssl-fp",
+            Self::SslFplist => "ssl-fplist",
+            Self::TlsVersion => "tls-version",
             Self::ApplicationName => "application-name",
             Self::ChannelBinding => "channel-binding",
             Self::ConnectTimeout => "connect-timeout",
             Self::Options => "options",
             Self::Passfile => "passfile",
+            Self::RequireAuth => "require-auth",
+            Self::Requirepeer => "requirepeer",
+            Self::SslMinProtocolVersion => "ssl-min-protocol-version",
         }
     }
+
+    /// Returns the one of `known` with this name, however clients spell it.
+    pub(crate) fn named(name: &str, known: &[Self]) -> Option<Self> {
+        let name = normalise(name).replace("sslcrldir", "sslcrlpath");
+        known
+            .iter()
+            .copied()
+            .find(|it| normalise(it.name()) == name)
+    }
+}
+
+/// Gives the current user and password for a later login.
+#[derive(Clone)]
+pub(crate) struct LoginSource {
+    /// Whether the first login needs it, too.
+    pub(crate) is_command: bool,
+    /// Takes a time limit if the login is urgent.
+    pub(crate) read: Arc<dyn Fn(Option<Duration>) -> Result<Fields> + Send + Sync + RefUnwindSafe>,
 }
 
 #[derive(Clone)]
@@ -231,6 +284,7 @@ pub struct Fields {
     pub(crate) passwords: Passwords,
     /// The user and password to try if the server refuses these. Set after the merge, too.
     pub(crate) other_login: Option<Box<Fields>>,
+    pub(crate) login_source: Option<LoginSource>,
 }
 
 /// Shows the names, but no values, because some are secrets.
@@ -256,6 +310,21 @@ impl Fields {
     /// Returns a value and its source.
     pub(crate) fn extra(&self, extra: Extra) -> Option<(&str, &str)> {
         self.extras.get(&extra).map(|it| (&*it.text, &*it.origin))
+    }
+
+    /// Returns a value, unless it is empty.
+    pub(crate) fn filled_extra(&self, extra: Extra) -> Option<&str> {
+        Some(self.extra(extra)?.0).filter(|text| !text.is_empty())
+    }
+
+    pub(crate) fn unset_extra(&mut self, extra: Extra) {
+        self.extras.remove(&extra);
+    }
+
+    /// Returns the error for an invalid value.
+    pub(super) fn wrong_extra(&self, extra: Extra, why: &dyn fmt::Display) -> UrlError {
+        let (_, origin) = self.extra(extra).unwrap_or_default();
+        UrlError::located(format!("{} ({origin}): {why}", extra.name()))
     }
 
     /// Removes the value of a field.
@@ -300,18 +369,23 @@ impl Fields {
 
     /// Fills the gaps from a weaker source. Only one source identifies the server,
     /// because the port of one does not belong to the host of another. `localhost` is
-    /// the exception, because its socket's path often comes from another source.
+    /// the exception, because its socket's path often comes from another source. Likewise, a
+    /// weaker source adds no authorities to those of a stronger one.
     pub fn fill(&mut self, weaker: &Self) {
         use Field::{Host, Port, Protocol, Socket};
         let settled: &[Field] = match (self.get(Host), self.get(Socket)) {
             (None, None) | (Some("localhost"), None) => &[],
             _ => &[Host, Port, Socket, Protocol],
         };
+        let has_authorities =
+            self.get(Field::SslCa).is_some() || self.extra(Extra::SslCapath).is_some();
         for (&extra, value) in &weaker.extras {
-            self.extras.entry(extra).or_insert_with(|| value.clone());
+            if extra != Extra::SslCapath || !has_authorities {
+                self.extras.entry(extra).or_insert_with(|| value.clone());
+            }
         }
         for (&field, value) in &weaker.values {
-            if !settled.contains(&field) {
+            if !settled.contains(&field) && (field != Field::SslCa || !has_authorities) {
                 self.values.entry(field).or_insert_with(|| value.clone());
             }
         }

@@ -10,7 +10,7 @@
 //! | `answers.rs`, `error.rs` | the results of calls |
 //! | `endpoint.rs`, `offers.rs` | what is known about a store before a connection |
 //! | `backends.rs` | the table of stores |
-//! | `address.rs`, `fields.rs`, `passwords.rs` | from a URL and other sources to an endpoint |
+//! | `address.rs`, `keywords.rs`, `fields.rs`, `passwords.rs` | from a URL and other sources to an endpoint |
 //! | `sql/` | what the stores with tables share |
 //! | `cells/` | locks on servers that have no tables |
 //! | `net/` | connections to servers |
@@ -42,6 +42,7 @@ mod etcd;
 mod fields;
 mod finding;
 mod history;
+mod keywords;
 #[doc(hidden)] // For the simulation, and for the contract suite that checks it.
 pub mod memory;
 #[cfg(feature = "mysql")]
@@ -77,8 +78,8 @@ pub use offers::{Feature, Need, Offers};
 
 use {answers::SWEEP, error::Result, fields::UrlFields, history::Retention};
 pub(crate) use {
-    call::Task, fields::Extra, finding::GROWTH, finding::JOBS, finding::ORIGIN,
-    history::RunContext, passwords::Passwords,
+    call::Task, fields::Extra, fields::LoginSource, finding::GROWTH, finding::JOBS,
+    finding::ORIGIN, history::RunContext, passwords::Passwords,
 };
 
 /// The statements that create the tables in MySQL.

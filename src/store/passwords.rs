@@ -1,7 +1,7 @@
 //! Passwords by host, port, database and user, in the format of `~/.pgpass`. Pure.
 
 /// The text of a password file. It has no `Debug`.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub(crate) struct Passwords(pub(crate) String);
 
 impl Passwords {

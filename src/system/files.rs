@@ -1,11 +1,55 @@
-//! Hand-written files and paths: Windows encodings, and `~`.
+//! Hand-written files and paths: a size limit, Windows encodings, and `~`.
 
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::os::fd::AsFd as _;
+use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::time::Duration;
+
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+
+use super::clock;
+
+/// The largest file with settings, in bytes.
+const SIZE_MAX: u64 = 8 << 20;
+
+/// How long a named pipe may be without a writer.
+const WRITER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Reads a file with settings, which may be a pipe.
+pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
+    let mut options = File::options();
+    let options = options.read(true).custom_flags(OFlag::O_NONBLOCK.bits());
+    let (file, mut bytes) = (options.open(path)?, Vec::new());
+    let mut limited = (&file).take(SIZE_MAX + 1);
+    // A writer that is merely slow makes the read fail with EAGAIN: see pipe(7).
+    if file.metadata()?.file_type().is_fifo()
+        && !clock::await_readable(&[file.as_fd()], WRITER_TIMEOUT)?
+        && matches!(limited.read_to_end(&mut bytes), Ok(0))
+    {
+        return Err(io::Error::other("it is a pipe that nothing writes to"));
+    }
+    fcntl(&file, FcntlArg::F_SETFL(OFlag::empty()))?;
+    limited.read_to_end(&mut bytes)?;
+    if limited.limit() == 0 {
+        let why = format!("it is larger than {} MiB; check the path", SIZE_MAX >> 20);
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
+    }
+    Ok(bytes)
+}
+
+/// Returns whether reading a file uses it up. It might also be the job's input.
+pub(crate) fn is_stream(path: &Path) -> bool {
+    path != Path::new("/dev/null")
+        && path
+            .metadata()
+            .is_ok_and(|it| !it.is_file() && !it.is_dir())
+}
 
 /// Reads a text file, see [`as_text`].
 pub(crate) fn read_text(path: &Path) -> io::Result<Vec<u8>> {
-    fs::read(path).map(|bytes| as_text(&bytes))
+    read(path).map(|bytes| as_text(&bytes))
 }
 
 /// Undoes what Windows does to text: a byte-order mark, UTF-16 after such a mark, and CRLF.

@@ -83,6 +83,7 @@ mod job {
 }
 mod config {
     mod forms;
+    mod limits;
     mod option_files;
     mod settings;
 }

@@ -131,7 +131,11 @@ pub fn replace(spec: &JobSpec, set: &[(String, String)]) -> StartFault {
 }
 
 #[expect(clippy::disallowed_methods, reason = "processes are started here")]
-fn command(program: &OsStr, remove: &[&str], set: &[(impl AsRef<OsStr>, String)]) -> Command {
+pub(super) fn command(
+    program: &OsStr,
+    remove: &[&str],
+    set: &[(impl AsRef<OsStr>, String)],
+) -> Command {
     let mut command = Command::new(program);
     for name in remove {
         command.env_remove(name);

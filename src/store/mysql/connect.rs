@@ -37,34 +37,7 @@ pub(super) fn to_host(
     connect(database, &mut dialer)
 }
 
-/// Logs in, with the other login if the first is refused. Both have the same TLS settings.
 pub(super) fn log_in(database: &Database, dial: &Dial<'_>) -> Result<Connection, Failure> {
-    log_in_once(database, dial).or_else(|failure| match (&failure.error, &database.other_login) {
-        (StoreError::Denied(_), Some(server)) => {
-            let (peer, mut database) = (dial.peer.clone(), database.clone());
-            database.server = server.clone();
-            // A passing error must not turn into a refusal, which nobody retries.
-            log_in_once(
-                &database,
-                &Dial {
-                    server,
-                    peer,
-                    ..*dial
-                },
-            )
-            .map_err(|other| {
-                if other.error.may_pass() {
-                    other
-                } else {
-                    failure
-                }
-            })
-        }
-        _ => Err(failure),
-    })
-}
-
-fn log_in_once(database: &Database, dial: &Dial<'_>) -> Result<Connection, Failure> {
     let greeted = Packets::greet(dial.open_plain()?, dial);
     let (packets, greeting) = greeted.map_err(|error| at_login(&error, dial.server, false))?;
     let encrypted = packets.is_encrypted();

@@ -2,7 +2,7 @@
 
 use super::public_key::ServerKey;
 use crate::store::net::{Server, Site, UrlSyntax, parse_port};
-use crate::store::{Field, Fields, UrlError};
+use crate::store::{Extra, Field, Fields, UrlError};
 
 pub(super) const URL: UrlSyntax = UrlSyntax {
     form: "mysql://USER@HOST[:PORT]/DATABASE",
@@ -34,8 +34,6 @@ pub(super) struct Database {
     pub(super) sockets: Vec<String>,
     /// What version 0.1 connects to in place of the socket, because TLS is required.
     pub(super) port: Option<Port>,
-    /// The same server with another user or password, to try if it refuses the first.
-    pub(super) other_login: Option<Server>,
     pub(super) public_key: ServerKey,
     /// Whether a user-level lock protects each lease.
     pub(super) locks_row: bool,
@@ -69,16 +67,24 @@ impl Database {
             Some(named) => vec![named.to_owned()],
             None => USUAL_SOCKETS.map(str::to_owned).into(),
         };
-        let server = Server::new(fields, &URL, tls_on_socket)?;
+        // A socket needs no TLS, and the settings for other servers must not make it need any.
+        let mut plain = fields.clone();
+        for extra in [Extra::SslCapath, Extra::SslFp, Extra::SslFplist] {
+            plain.unset_extra(extra);
+        }
+        let has_socket = matches!(Site::new(fields, false, &URL), Ok(Site::Socket(_)));
+        let asks_for_tls = [Field::SslMode, Field::SslCa].map(|it| fields.get(it)) != [None; 2];
+        let relevant = if has_socket && !asks_for_tls {
+            &plain
+        } else {
+            fields
+        };
+        let server = Server::new(relevant, &URL, tls_on_socket)?;
         let is_tls_on_socket = matches!(server.site, Site::Socket(_))
             && server.tls.is_required()
             && fields.get(Field::Protocol).is_none();
         let named = fields.get(Field::Port).and_then(parse_port);
-        let other_login = fields.other_login.as_deref();
-        let other_login = other_login.map(|other| server.with_login(other));
         Ok(Self {
-            other_login: other_login
-                .filter(|other| (&other.user, &other.password) != (&server.user, &server.password)),
             port: is_tls_on_socket.then_some(Port {
                 number: named.unwrap_or(URL.port),
                 is_named: named.is_some(),

@@ -14,6 +14,9 @@ use crate::store::net::{self, Failure, FailureKind, Server, Site, TlsFault, is_t
 
 const ACCESS_DENIED: u16 = 1045;
 
+/// The plugin that sends the password as it is, for tokens, PAM and LDAP.
+pub(super) const CLEAR_TEXT: &str = "mysql_clear_password";
+
 /// Returns the error if it is the server's own.
 pub(super) fn sent(error: &Error) -> Option<&MySqlError> {
     match error {
@@ -140,6 +143,12 @@ fn in_handshake(error: &Error, server: &Server) -> Option<StoreError> {
              protected: use TLS (ssl-mode=required), or give a copy of the server's public key \
              (server-public-key-path)"
         )),
+        Error::DriverError(DriverError::UnknownAuthPlugin(plugin)) if plugin == CLEAR_TEXT => {
+            Denied(format!(
+                "{server} asks for the password in clear text ({CLEAR_TEXT}), which dblock sends \
+                 only over a socket or to a verified server: set ssl-ca"
+            ))
+        }
         // To hide whether an account exists, MySQL names a plugin for a missing one, too.
         Error::DriverError(DriverError::UnknownAuthPlugin(plugin)) => {
             let account = server.user.as_ref().map(|name| format!(" '{name}'"));
@@ -147,7 +156,8 @@ fn in_handshake(error: &Error, server: &Server) -> Option<StoreError> {
             Denied(format!(
                 "cannot log in to {server}: the account{account} does not exist, or uses the \
                  authentication plugin '{plugin}', which dblock does not support; it supports \
-                 caching_sha2_password, mysql_native_password, client_ed25519 and parsec"
+                 caching_sha2_password, mysql_native_password, client_ed25519, parsec and \
+                 {CLEAR_TEXT}"
             ))
         }
         _ => match net::explain(stream_error(error)?)? {

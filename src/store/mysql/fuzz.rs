@@ -127,11 +127,17 @@ fn a_version_may_have_any_digits() {
 /// Returns a key in DER whose numbers have these lengths in bytes.
 fn key(modulus: usize, exponent: usize) -> Vec<u8> {
     let element = |tag, content: &[u8]| {
-        [&[tag, 0x82], &(content.len() as u16).to_be_bytes(), content].concat()
+        let length = match (content.len() as u16).to_be_bytes() {
+            [0, low @ ..0x80] => vec![low],
+            [0, low] => vec![0x81, low],
+            [high, low] => vec![0x82, high, low],
+        };
+        [&[tag], &length[..], content].concat()
     };
+    let rsa = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\0";
     let numbers = [modulus, exponent].map(|length| element(2, &vec![0x55; length]));
     let bits = [vec![0], element(0x30, &numbers.concat())].concat();
-    element(0x30, &[vec![0x30, 0], element(3, &bits)].concat())
+    element(0x30, &[element(0x30, rsa), element(3, &bits)].concat())
 }
 
 fn pem(der: &[u8]) -> Vec<u8> {

@@ -319,7 +319,7 @@ impl LinkCanceller {
     fn kill(&self) -> Option<()> {
         let ServerSession { peer, number, .. } = lock(&self.live).clone()?;
         let dial = Dial {
-            server: &self.database.server,
+            server: &self.database.server.as_last_accepted(),
             peer,
             host: 0,
             deadline: clock::now() + self.limit,

@@ -26,9 +26,10 @@ use nix::unistd::{User, geteuid};
 use rustls::{CertificateError, ClientConnection};
 
 use super::database::Database;
+use super::fault::CLEAR_TEXT;
 use super::public_key::{self, ServerKey};
 use super::server_proof;
-use crate::store::net::{Certificate, Dial, Peer, Stream};
+use crate::store::net::{Certificate, Dial, Peer, Server, Stream};
 use crate::store::sql::{StatementResult, TextRow};
 use crate::system::clock::{self, Tick};
 
@@ -145,8 +146,7 @@ impl Packets {
     }
 
     /// Answers the greeting.
-    fn introduce(&mut self, database: &Database, method: &AuthMethod) -> Result<()> {
-        let server = &database.server;
+    fn introduce(&mut self, server: &Server, database: &str, method: &AuthMethod) -> Result<()> {
         // The default of MySQL's own clients.
         let login_name = || Some(User::from_uid(geteuid()).ok()??.name);
         let user = server.user.clone().or_else(login_name).unwrap_or_default();
@@ -156,7 +156,7 @@ impl Packets {
             Some(method.proof(server.password())),
             (5, 5, 3),
             Some(user.as_bytes()),
-            Some(database.name.as_bytes()),
+            Some(database.as_bytes()),
             knows_plugins.then(|| method.plugin.clone()),
             self.capabilities,
             Some(HashMap::from([("program_name".into(), "dblock".into())])),
@@ -167,6 +167,12 @@ impl Packets {
     /// Returns whether nobody else can read what is sent.
     fn is_private(&self, peer: &Peer) -> bool {
         self.is_encrypted() || matches!(peer, Peer::Socket(_))
+    }
+
+    /// Returns whether the server is known to be the right one, too.
+    fn is_authentic(&self, dial: &Dial<'_>) -> bool {
+        let is_verified = dial.server.tls.verifies() && self.unverified().is_none();
+        self.is_encrypted() && is_verified || matches!(dial.peer, Peer::Socket(_))
     }
 
     /// Returns the answer to a server that wants the password itself.
@@ -235,6 +241,7 @@ impl AuthMethod {
         let length = match plugin {
             AuthPlugin::CachingSha2Password | AuthPlugin::MysqlNativePassword => 20,
             AuthPlugin::Ed25519 | AuthPlugin::MariadbParsec { .. } => 32,
+            AuthPlugin::MysqlClearPassword => 0,
             _ => {
                 let name = String::from_utf8_lossy(name).into_owned();
                 return Err(DriverError::UnknownAuthPlugin(name).into());
@@ -279,7 +286,7 @@ impl Connection {
         let mut relies_on_cache = false;
         let password = dial.server.password();
         let mut method = AuthMethod::of_greeting(greeting);
-        packets.introduce(database, &method)?;
+        packets.introduce(dial.server, &database.name, &method)?;
         loop {
             let packet = packets.read()?;
             if let Some(certificate) = packets.unverified() {
@@ -300,6 +307,12 @@ impl Connection {
                     match method.plugin {
                         // It first sends its parameters.
                         AuthPlugin::MariadbParsec { .. } => Vec::new(),
+                        AuthPlugin::MysqlClearPassword if packets.is_authentic(dial) => {
+                            [password.unwrap_or_default().as_bytes(), &[0]].concat()
+                        }
+                        AuthPlugin::MysqlClearPassword => {
+                            return Err(DriverError::UnknownAuthPlugin(CLEAR_TEXT.into()).into());
+                        }
                         _ => method.proof(password),
                     }
                 }

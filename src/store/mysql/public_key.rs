@@ -6,8 +6,10 @@ use mysql_common::crypto::rsa::{GetRandom, Pkcs1OaepPadding, PublicKey};
 use mysql_common::num_bigint::BigUint;
 use rustls::pki_types::SubjectPublicKeyInfoDer;
 use rustls::pki_types::pem::PemObject as _;
+use x509_parser::prelude::{FromDer as _, SubjectPublicKeyInfo};
+use x509_parser::public_key::{PublicKey as ParsedKey, RSAPublicKey};
 
-use crate::store::net::{KeyFile, Peer, element};
+use crate::store::net::{KeyFile, Peer};
 use crate::store::{Field, Fields, UrlError};
 
 /// The key that may encrypt the password.
@@ -42,12 +44,10 @@ impl ServerKey {
 
     /// Returns whether the key that this peer sends is trusted.
     pub(super) fn may_request(&self, peer: &Peer) -> bool {
-        match (self, peer) {
-            (Self::Requested, _) => true,
-            (Self::RequestedOnLoopback, Peer::Address(_, address)) => {
-                address.ip().to_canonical().is_loopback()
-            }
-            _ => false,
+        match self {
+            Self::Requested => true,
+            Self::RequestedOnLoopback => peer.is_local(),
+            Self::None | Self::Known(_) => false,
         }
     }
 }
@@ -55,12 +55,10 @@ impl ServerKey {
 /// Parses a key in PEM format. The driver's own function panics on invalid input.
 pub(super) fn parse(pem: &[u8]) -> Option<PublicKey> {
     let der = SubjectPublicKeyInfoDer::from_pem_slice(pem).ok()?;
-    let (info, _) = element(&der, 0x30)?;
-    let (_algorithm, rest) = element(info, 0x30)?;
-    let (bits, _) = element(rest, 0x03)?;
-    let (numbers, _) = element(bits.strip_prefix(&[0])?, 0x30)?;
-    let (modulus, rest) = element(numbers, 0x02)?;
-    let (exponent, _) = element(rest, 0x02)?;
+    let (_, info) = SubjectPublicKeyInfo::from_der(&der).ok()?;
+    let Ok(ParsedKey::RSA(RSAPublicKey { modulus, exponent })) = info.parsed() else {
+        return None;
+    };
     // Larger numbers would take minutes.
     if modulus.len() > 2049 || exponent.len() > 8 {
         return None;
@@ -123,7 +121,7 @@ YQIDAQAB
     }
 
     #[test]
-    fn what_is_no_rsa_key_is_refused() {
+    fn rejects_non_rsa_keys() {
         let other = rcgen::KeyPair::generate().expect("a key").public_key_pem();
         let short = KEY.replace("YQIDAQAB\n", "");
         for text in ["", "x", &other, &short, &KEY.replace("MIIB", "MIIA")] {

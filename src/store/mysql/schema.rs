@@ -28,17 +28,22 @@ pub(super) fn script(database: &str, user: Option<&str>, host: &str) -> String {
     let Some(user) = user else {
         return begin + &SCHEMA.replace("`DATABASE`", &database);
     };
-    // Valid in any `sql_mode`: a quote is doubled, and nothing else is special.
-    let account = format!(
-        "'{}'@'{host}'",
-        user.replace('\\', "\\\\").replace('\'', "''")
-    );
-    let granted = SCHEMA
-        .replace("`DATABASE`", &database)
-        .replace("'USER'@'HOST'", &account)
+    let name = user.replace('\\', "\\\\").replace('\'', "''");
+    let name = name.replace('\n', "\\n").replace('\r', "\\r");
+    let escapes = if name.contains('\\') {
+        "SET SESSION sql_mode=REPLACE(@@sql_mode,'NO_BACKSLASH_ESCAPES','');\n"
+    } else {
+        ""
+    };
+    let account = format!("'{name}'@'{host}'");
+    let template = SCHEMA
         .replace(". Replace the names.", ".")
-        .replace("-- CREATE USER", "CREATE USER")
+        .replace("-- CREATE USER", &format!("{escapes}CREATE USER"))
         .replace("-- GRANT", "GRANT");
+    // Neither name may be searched for the other's placeholder.
+    let parts = template.split("'USER'@'HOST'");
+    let granted =
+        Vec::from_iter(parts.map(|it| it.replace("`DATABASE`", &database))).join(&account);
     let login = format!(
         "\n-- If the account is new, set its password:\n\
          -- ALTER USER {account} IDENTIFIED BY 'PASSWORD' ACCOUNT UNLOCK;\n"

@@ -1,149 +1,201 @@
-//! The fields of an X.509 certificate (RFC 5280, 4.1) that rustls does not expose. Unlike
-//! rustls, this also reads version 1. Pure.
+//! One X.509 certificate: what it may be used for, and which hosts it names. Pure.
 
-use std::iter;
+use std::net::IpAddr;
 
-use jiff::Timestamp;
-use rustls::CertificateError;
-use rustls::pki_types::{SignatureVerificationAlgorithm, UnixTime};
+use ring::digest::{SHA256, SHA384, SHA512, digest};
+use rustls::pki_types::{ServerName, UnixTime};
+use x509_parser::error::X509Error;
+use x509_parser::oid_registry as oid;
+use x509_parser::prelude::{FromDer as _, GeneralName, ParsedExtension, X509Certificate};
+use x509_parser::signature_algorithm::SignatureAlgorithm;
+use x509_parser::x509::{X509Name, X509Version};
 
-/// The last numbers of extensions' identifiers, after 2.5.29.
-pub(super) const ALT_NAMES: u8 = 17;
-const BASIC_CONSTRAINTS: u8 = 19;
-pub(super) const NAME_CONSTRAINTS: u8 = 30;
-
-const SEQUENCE: u8 = 0x30;
-const BITS: u8 = 0x03;
-const IDENTIFIER: u8 = 0x06;
+use super::fault::quote;
 
 /// A certificate. Reading one verifies nothing.
 pub(crate) struct Certificate<'a> {
-    signed: &'a [u8],
-    /// The content of the signature's `AlgorithmIdentifier`.
-    pub(crate) algorithm: &'a [u8],
-    signature: &'a [u8],
-    pub(super) is_version_1: bool,
-    pub(super) issuer: &'a [u8],
-    validity: &'a [u8],
-    subject: &'a [u8],
-    /// The content of `SubjectPublicKeyInfo`.
-    pub(super) key: &'a [u8],
-    extensions: &'a [u8],
+    pub(super) der: &'a [u8],
+    pub(super) fields: X509Certificate<'a>,
+}
+
+/// A certificate's place in a chain.
+#[derive(Clone, Copy)]
+pub(super) enum Role {
+    Server,
+    /// With the number of authorities between it and the server.
+    Authority {
+        below: usize,
+        is_last: bool,
+    },
 }
 
 impl<'a> Certificate<'a> {
     pub(crate) fn new(der: &'a [u8]) -> Option<Self> {
-        let (whole, _) = element(der, SEQUENCE)?;
-        let (body, after) = element(whole, SEQUENCE)?;
-        let (algorithm, signature) = element(after, SEQUENCE)?;
-        let version = element(body, 0xa0);
-        let fields: Vec<_> = elements(version.map_or(body, |(_, rest)| rest)).collect();
-        let (&[_serial, _, issuer, validity, subject, key], more) = fields.split_first_chunk()?;
-        Some(Self {
-            signed: whole.strip_suffix(after)?,
-            algorithm,
-            signature: bits(signature)?,
-            is_version_1: version.is_none() && more.is_empty(),
-            issuer,
-            validity,
-            subject,
-            key,
-            extensions: more
-                .last()
-                .and_then(|last| elements(last).next())
-                .unwrap_or_default(),
-        })
-    }
-
-    pub(super) fn extension(&self, number: u8) -> Option<&'a [u8]> {
-        elements(self.extensions).find_map(|pair| value(pair, [0x55, 29, number]))
-    }
-
-    /// Returns the subject's most specific common name (CN).
-    pub(super) fn common_name(&self) -> Option<&'a str> {
-        let pairs = elements(self.subject).flat_map(elements);
-        str::from_utf8(pairs.filter_map(|pair| value(pair, [0x55, 4, 3])).last()?).ok()
+        let (_, fields) = X509Certificate::from_der(der).ok()?;
+        Some(Self { der, fields })
     }
 
     pub(crate) fn is_self_issued(&self) -> bool {
-        self.issuer == self.subject
+        self.fields.issuer().as_raw() == self.fields.subject().as_raw()
     }
 
-    /// Returns whether it may issue certificates. Old roots have no extension to say so.
-    pub(super) fn is_authority(&self) -> bool {
-        match self.extension(BASIC_CONSTRAINTS) {
-            Some(constraints) => matches!(constraints, [SEQUENCE, _, 1, 1, 1..=255, ..]),
-            None => self.is_self_issued(),
+    pub(super) fn is_version_1(&self) -> bool {
+        self.fields.version() == X509Version::V1 && self.fields.extensions().is_empty()
+    }
+
+    pub(super) fn has_name_constraints(&self) -> bool {
+        !matches!(self.fields.name_constraints(), Ok(None))
+    }
+
+    /// Returns its name for a message.
+    pub(super) fn name(&self) -> String {
+        describe(self.fields.subject())
+    }
+
+    /// Verifies that `issuer` has signed it. SHA-1 signatures can be forged.
+    pub(super) fn check_signature(&self, issuer: &Self) -> Result<(), X509Error> {
+        let weak = [oid::OID_PKCS1_SHA1WITHRSA, oid::OID_SHA1_WITH_RSA];
+        if weak.contains(&self.fields.signature_algorithm.algorithm) {
+            return Err(X509Error::SignatureUnsupportedAlgorithm);
         }
+        let key = issuer.fields.public_key();
+        self.fields.verify_signature(Some(key))
     }
 
-    pub(super) fn is_signed_by(&self, key: &[u8], with: Algorithm) -> bool {
-        *with.signature_alg_id() == *self.algorithm
-            && verifies(key, with, self.signed, self.signature)
-    }
-
-    pub(super) fn check_dates(&self, now: UnixTime) -> Result<(), CertificateError> {
+    /// Returns why it is not valid at this time.
+    pub(super) fn date_flaw(&self, now: UnixTime) -> Option<&'static str> {
         let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
-        match elements(self.validity).map(seconds).collect::<Vec<_>>()[..] {
-            [Some(first), _] if now < first => Err(CertificateError::NotValidYet),
-            [_, Some(last)] if now > last => Err(CertificateError::Expired),
-            [Some(_), Some(_)] => Ok(()),
-            _ => Err(CertificateError::BadEncoding),
+        let validity = self.fields.validity();
+        if now < validity.not_before.timestamp() {
+            return Some("is not valid yet (or this host's clock is wrong)");
         }
+        (now > validity.not_after.timestamp())
+            .then_some("has expired (or this host's clock is wrong)")
+    }
+
+    /// Returns why it cannot have this role, by the rules of OpenSSL's clients.
+    pub(super) fn flaw(&self, role: Role) -> Option<&'static str> {
+        let fields = &self.fields;
+        let (Ok(constraints), Ok(usage), Ok(purposes)) = (
+            fields.basic_constraints(),
+            fields.key_usage(),
+            fields.extended_key_usage(),
+        ) else {
+            return Some("has a malformed extension");
+        };
+        let (constraints, usage) = (constraints.map(|it| it.value), usage.map(|it| it.value));
+        let is_unknown = |it: &ParsedExtension<'_>| it.unsupported() || it.error().is_some();
+        let mut critical = fields.iter_extensions().filter(|it| it.critical);
+        if critical.any(|it| is_unknown(it.parsed_extension())) {
+            return Some("has an unknown critical extension");
+        }
+        if purposes.is_some_and(|it| !it.value.server_auth) {
+            return Some("is not for servers (extendedKeyUsage)");
+        }
+        let Role::Authority { below, is_last } = role else {
+            let allows_tls = usage.is_none_or(|it| {
+                it.digital_signature() || it.key_encipherment() || it.key_agreement()
+            });
+            let is_for_others = fields.iter_extensions().any(|it| {
+                matches!(it.parsed_extension(), ParsedExtension::NSCertType(kind) if !kind.ssl_server())
+            });
+            return (!allows_tls || is_for_others).then_some("is not for TLS servers (keyUsage)");
+        };
+        // Old roots have no extension to say that they are authorities.
+        let is_old_root =
+            is_last && self.is_self_issued() && (self.is_version_1() || usage.is_some());
+        let longest = constraints.and_then(|it| it.path_len_constraint);
+        if !constraints.map_or(is_old_root, |it| it.ca) {
+            Some("is no authority (basicConstraints)")
+        } else if usage.is_some_and(|it| !it.key_cert_sign()) {
+            Some("is no authority (keyUsage lacks keyCertSign)")
+        } else {
+            let is_exceeded = longest.is_some_and(|longest| below > longest as usize);
+            is_exceeded.then_some("allows fewer authorities below it (pathlen)")
+        }
+    }
+
+    /// Returns its alternative names that are host names, and those that are addresses.
+    pub(super) fn alternative_names(&self) -> (Vec<String>, Vec<String>) {
+        let (mut names, mut addresses) = (Vec::new(), Vec::new());
+        let all = self.fields.subject_alternative_name().ok().flatten();
+        for name in all.iter().flat_map(|it| &it.value.general_names) {
+            match *name {
+                GeneralName::DNSName(name) => names.push(name.to_owned()),
+                GeneralName::IPAddress(bytes) => {
+                    let short = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+                    let address = short.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from));
+                    addresses.extend(address.map(|it| it.to_string()));
+                }
+                _ => {}
+            }
+        }
+        (names, addresses)
+    }
+
+    /// Returns the subject's most specific common name (CN).
+    pub(super) fn common_name(&self) -> Option<&str> {
+        common_name(self.fields.subject())
+    }
+
+    /// Hashes it with the function of its signature, and at least SHA-256, for channel binding
+    /// (RFC 5929, 4.1). Some signatures, such as Ed25519, name none.
+    pub(crate) fn end_point_hash(&self) -> Option<Vec<u8>> {
+        let algorithm = &self.fields.signature_algorithm;
+        let named = match SignatureAlgorithm::try_from(algorithm) {
+            Ok(SignatureAlgorithm::RSASSA_PSS(pss)) => pss.hash_algorithm_oid().to_id_string(),
+            _ => algorithm.algorithm.to_id_string(),
+        };
+        let is =
+            |all: &[x509_parser::asn1_rs::Oid<'_>]| all.iter().any(|it| it.to_id_string() == named);
+        // The registry has no name for ECDSA with SHA-1.
+        let function = if named == "1.2.840.10045.4.1"
+            || is(&[
+                oid::OID_PKCS1_MD5WITHRSAENC,
+                oid::OID_PKCS1_SHA1WITHRSA,
+                oid::OID_PKCS1_SHA256WITHRSA,
+                oid::OID_SIG_ECDSA_WITH_SHA256,
+                oid::OID_NIST_HASH_SHA256,
+            ]) {
+            &SHA256
+        } else if is(&[
+            oid::OID_PKCS1_SHA384WITHRSA,
+            oid::OID_SIG_ECDSA_WITH_SHA384,
+            oid::OID_NIST_HASH_SHA384,
+        ]) {
+            &SHA384
+        } else if is(&[
+            oid::OID_PKCS1_SHA512WITHRSA,
+            oid::OID_SIG_ECDSA_WITH_SHA512,
+            oid::OID_NIST_HASH_SHA512,
+        ]) {
+            &SHA512
+        } else {
+            return None;
+        };
+        Some(digest(function, self.der).as_ref().to_vec())
     }
 }
 
-type Algorithm = &'static dyn SignatureVerificationAlgorithm;
-
-/// Returns whether the owner of a key, as in [`Certificate::key`], has signed a message.
-pub(super) fn verifies(key: &[u8], with: Algorithm, message: &[u8], signature: &[u8]) -> bool {
-    element(key, SEQUENCE)
-        .filter(|(kind, _)| **kind == *with.public_key_alg_id())
-        .and_then(|(_, key)| bits(key))
-        .is_some_and(|key| with.verify_signature(key, message, signature).is_ok())
+fn common_name<'a>(name: &'a X509Name<'_>) -> Option<&'a str> {
+    str::from_utf8(name.iter_common_name().last()?.as_slice()).ok()
 }
 
-/// Parses a time. Years of two digits are 1950 to 2049.
-fn seconds(time: &[u8]) -> Option<i64> {
-    let time = str::from_utf8(time).ok()?;
-    let century = match time.len() {
-        13 if time < "50" => "20",
-        13 => "19",
-        _ => "",
-    };
-    // The last days of 9999, which stand for no end, are beyond a timestamp's range.
-    let time = format!("{century}{}+0000", time.strip_suffix('Z')?);
-    let time = Timestamp::strptime("%Y%m%d%H%M%S%z", time.as_str().min("99990101000000+0000"));
-    Some(time.ok()?.as_second())
+/// Returns a subject or issuer for a message.
+pub(super) fn describe(name: &X509Name<'_>) -> String {
+    let text = common_name(name).map_or_else(|| name.to_string(), str::to_owned);
+    format!("'{}'", quote(&text))
 }
 
-/// Returns the value of an attribute or extension, if it has this identifier.
-fn value(pair: &[u8], identifier: [u8; 3]) -> Option<&[u8]> {
-    let (found, rest) = element(pair, IDENTIFIER)?;
-    elements(rest).last().filter(|_| found == identifier)
-}
-
-fn bits(der: &[u8]) -> Option<&[u8]> {
-    element(der, BITS)?.0.strip_prefix(&[0])
-}
-
-/// Returns the contents of consecutive DER elements.
-fn elements(mut der: &[u8]) -> impl Iterator<Item = &[u8]> {
-    iter::from_fn(move || {
-        let (content, rest) = element(der, *der.first()?)?;
-        der = rest;
-        Some(content)
-    })
-}
-
-/// Returns the content of the DER element with this tag, and what follows it.
-pub(crate) fn element(der: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
-    let (length, rest) = match der.strip_prefix(&[tag])? {
-        [length @ 0..=0x7f, rest @ ..] | [0x81, length, rest @ ..] => ([0, *length], rest),
-        [0x82, high, low, rest @ ..] => ([*high, *low], rest),
-        _ => return None,
-    };
-    rest.split_at_checked(u16::from_be_bytes(length).into())
+/// Returns whether a name in a certificate is for a host. A `*` stands for the first label.
+pub(super) fn is_for(name: &str, host: &ServerName<'_>) -> bool {
+    match (name.strip_prefix("*."), host) {
+        (Some(domain), ServerName::DnsName(host)) if domain.contains('.') => {
+            let parts = host.as_ref().split_once('.');
+            parts.is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain))
+        }
+        _ => name.eq_ignore_ascii_case(&host.to_str()),
+    }
 }
 
 #[cfg(test)]
@@ -151,35 +203,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_have_two_forms() {
-        assert_eq!(seconds(b"700101000001Z"), Some(1));
-        assert_eq!(seconds(b"491231235959Z"), Some(2_524_607_999));
-        assert_eq!(seconds(b"20500101000000Z"), Some(2_524_608_000));
-        assert!(seconds(b"99991231235959Z") > Some(1 << 37));
-        assert_eq!(seconds(b"701301000001Z"), None);
-    }
-
-    #[test]
-    fn no_damaged_certificate_keeps_its_signature() {
-        let made = rcgen::generate_simple_self_signed(["db".to_owned()]).expect("a certificate");
-        let der = made.cert.der().to_vec();
-        let key = Certificate::new(&der).expect("a certificate").key;
-        let all = rustls::crypto::ring::default_provider()
-            .signature_verification_algorithms
-            .all;
-        let is_good = |der: &[u8]| {
-            Certificate::new(der).is_some_and(|read| {
-                read.check_dates(UnixTime::now()).is_ok()
-                    && read.common_name().is_some()
-                    && read.extension(ALT_NAMES).is_some()
-                    && all.iter().any(|with| read.is_signed_by(key, *with))
-            })
-        };
-        assert!(is_good(&der));
-        for place in 0..der.len() {
-            let mut damaged = der.clone();
-            damaged[place] ^= 0x81;
-            assert!(!is_good(&damaged) && !is_good(&der[..place]), "{place}");
+    fn wildcard_matches_one_label() {
+        for (name, host, expected) in [
+            ("DB.a.test", "db.a.test", true),
+            ("*.a.test", "db.a.test", true),
+            ("*.a.test", "x.db.a.test", false),
+            ("*.a.test", "a.test", false),
+            ("*.test", "a.test", false),
+            ("*.0.0.1", "127.0.0.1", false),
+            ("db\0.a.test", "db", false),
+        ] {
+            let server = ServerName::try_from(host).expect("a name");
+            assert_eq!(is_for(name, &server), expected, "{name}, {host}");
         }
     }
 }

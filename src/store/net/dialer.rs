@@ -6,6 +6,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{io, thread};
 
+use super::credentials::Candidates;
 use super::fault::{self, Failure, FailureKind};
 use super::server::Server;
 use super::site::{Peer, Site};
@@ -197,24 +198,29 @@ impl Dialer {
         &mut self,
         log_in: impl Fn(&Dial<'_>) -> Result<T, Failure>,
     ) -> Result<T> {
+        *self.server.last_login() = None;
+        // Half of a holder's time is left for the login itself.
+        let limit = self.is_holding.then(|| (self.deadline - clock::now()) / 2);
+        let candidates = self.server.keyring.candidates(limit)?;
         let begun = clock::now();
         let end = match self.is_holding {
             true => self.deadline,
             false => begun + self.limits.connect,
         };
-        *self.server.last_login() = None;
-        let log_in = |peer, host, deadline, call| {
-            let (server, begun) = (&self.server, clock::now());
-            let dial = Dial {
-                server,
-                peer,
-                host,
-                deadline,
-                call,
-            };
-            let connection = log_in(&dial)?;
-            *server.last_login() = Some(begun..clock::now());
-            Ok((connection, dial.peer, host))
+        let log_in = |peer: Peer, host, deadline, call| {
+            let begun = clock::now();
+            let connection = self.try_candidates(&candidates, |server| {
+                let peer = peer.clone();
+                log_in(&Dial {
+                    server,
+                    peer,
+                    host,
+                    deadline,
+                    call,
+                })
+            })?;
+            *self.server.last_login() = Some(begun..clock::now());
+            Ok((connection, peer, host))
         };
         let (connection, peer, host) = loop {
             let Failure { error, cause } = match self.try_hosts(end - begun, end, log_in) {
@@ -243,7 +249,29 @@ impl Dialer {
         Ok(connection)
     }
 
-    /// Tries each address of each host once. `log_in` gets the fields of a [`Dial`].
+    /// Tries credentials until the server does not refuse them, and returns the first refusal
+    /// otherwise. A passing error must not turn into a refusal, which nobody retries.
+    fn try_candidates<T>(
+        &self,
+        candidates: &Candidates,
+        log_in: impl Fn(&Server) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let mut refusal = None;
+        for credentials in &candidates.all {
+            match log_in(&self.server.with(credentials)) {
+                Err(Failure {
+                    error: StoreError::Denied(text),
+                    cause: FailureKind::Other,
+                }) => refusal = refusal.or(Some(text)),
+                done => return done.inspect(|_| self.server.keyring.set_accepted(credentials)),
+            }
+        }
+        let parts = refusal.into_iter().chain(candidates.remark.clone());
+        Err(StoreError::Denied(Vec::from_iter(parts).join("; ")).into())
+    }
+
+    /// Tries each address of each host once. `log_in` gets the fields of a [`Dial`]. One host's
+    /// refusal is no verdict on the others: a standby may not know this client.
     fn try_hosts<T>(
         &self,
         limit: Duration,
@@ -260,7 +288,7 @@ impl Dialer {
         // A host that drops packets must leave time for the others.
         let share = |others: usize| (end - clock::now()) / u32::try_from(others + 1).unwrap_or(1);
         let mut last = Failure::from(fault::at_connect(site, &io::ErrorKind::TimedOut.into()));
-        let mut mismatches = Vec::new();
+        let mut refusals = Vec::new();
         for turn in 0..hosts.len() {
             let (index, later) = ((self.host + turn) % hosts.len(), hosts.len() - turn - 1);
             let host = &hosts[index];
@@ -268,7 +296,7 @@ impl Dialer {
                 last.error = fault::at_look_up(&host.name, &error);
                 Vec::new()
             });
-            let mut mismatch = None;
+            let mut refusal: Option<Failure> = None;
             for (tried, address) in addresses.iter().enumerate() {
                 let share = share(addresses.len() - tried - 1 + later);
                 if share.is_zero() {
@@ -278,21 +306,31 @@ impl Dialer {
                 let call = call.min(share.max(limit / 4));
                 let peer = Peer::Address(host.name.clone(), *address);
                 match log_in(peer, index, clock::now() + share, call) {
-                    Err(failure) if failure.cause == FailureKind::Mismatch => {
-                        mismatch = Some(failure)
-                    }
-                    Err(failure) if failure.error.may_pass() => match failure.cause {
+                    Err(failure) if failure.is_passing() => match failure.cause {
                         FailureKind::Other => last.error = failure.error,
                         _ => last = failure,
                     },
+                    Err(failure) => refusal = refusal.or(Some(failure)),
                     done => return done,
                 }
             }
-            mismatches.extend(mismatch);
+            refusals.extend(refusal);
         }
-        // A host that is only down may come back.
-        let is_hopeless = mismatches.len() == hosts.len();
-        Err(mismatches.pop().filter(|_| is_hopeless).unwrap_or(last))
+        let is_hopeless = refusals.len() == hosts.len();
+        // A refused login says more than a standby or a port without TLS.
+        let is_mismatch = |failure: &Failure| failure.cause == FailureKind::Mismatch;
+        let Some(refusal) = refusals.into_iter().min_by_key(is_mismatch) else {
+            return Err(last);
+        };
+        // A host that is only down may come back, but a login that has never worked is more
+        // likely to be wrong.
+        if is_hopeless || !is_mismatch(&refusal) && self.server.keyring.accepted().is_none() {
+            return Err(refusal);
+        }
+        if let (StoreError::Unreachable(text), false) = (&mut last.error, is_mismatch(&refusal)) {
+            *text += &format!("; {}", refusal.error);
+        }
+        Err(last)
     }
 }
 
@@ -357,5 +395,23 @@ mod tests {
         assert_eq!(may_pass(["plain", "good"]), Ok(()));
         assert_eq!(may_pass(["away", "plain"]), Err(true));
         assert_eq!(may_pass(["plain", "plain"]), Err(false));
+    }
+
+    #[test]
+    fn refusal_of_one_host_is_no_verdict_on_the_others() {
+        let mut dialer = two_hosts();
+        let mut may_pass = |hosts: [&str; 2]| {
+            let reached = dialer.connect(|dial| match hosts[dial.host] {
+                "refuses" => Err(StoreError::Denied(String::new()).into()),
+                "away" => Err(StoreError::Unreachable(String::new()).into()),
+                _ => Ok(()),
+            });
+            reached.map_err(|error| error.may_pass())
+        };
+        assert_eq!(may_pass(["refuses", "away"]), Err(false), "never worked");
+        assert_eq!(may_pass(["refuses", "good"]), Ok(()));
+        assert_eq!(may_pass(["refuses", "away"]), Err(true));
+        assert_eq!(may_pass(["good", "refuses"]), Ok(()));
+        assert_eq!(may_pass(["refuses", "refuses"]), Err(false));
     }
 }

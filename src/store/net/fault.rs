@@ -2,8 +2,9 @@
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind};
+use std::sync::Arc;
 
-use rustls::{AlertDescription as Alert, CertificateError, Error, InvalidMessage};
+use rustls::{AlertDescription as Alert, CertificateError, Error, InvalidMessage, OtherError};
 
 use super::site::Site;
 use crate::store::StoreError::{self, Denied, Unavailable, Unreachable};
@@ -25,7 +26,8 @@ pub(crate) enum FailureKind {
     Forgotten,
     /// The server accepts no clients at the moment, usually because of a connection limit.
     Full,
-    /// The server and dblock cannot agree on TLS, or it is a standby. Another host may do.
+    /// The server and dblock cannot agree on TLS, or it is a standby. That says nothing about a
+    /// host that is down.
     Mismatch,
     Other,
 }
@@ -37,6 +39,13 @@ impl FailureKind {
             _ if is_mismatch(error) => Self::Mismatch,
             _ => Self::Other,
         }
+    }
+}
+
+impl Failure {
+    /// Returns whether the same host may accept a later attempt.
+    pub(super) fn is_passing(&self) -> bool {
+        self.error.may_pass() && self.cause != FailureKind::Mismatch
     }
 }
 
@@ -207,6 +216,15 @@ pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
     })
 }
 
+/// What dblock itself has found wrong with a certificate. The text follows "its certificate".
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Rejection(String);
+
+pub(super) fn rejection(text: String) -> Error {
+    CertificateError::Other(OtherError(Arc::new(Rejection(text)))).into()
+}
+
 /// Returns what is wrong with the server's certificate, and what to do.
 fn certificate_problem(why: &CertificateError) -> String {
     use CertificateError as Wrong;
@@ -214,6 +232,7 @@ fn certificate_problem(why: &CertificateError) -> String {
     let is = |name| format!("{why:?}").contains(name);
     let replace = |what| format!("{what}; give the server a new certificate");
     match why {
+        Wrong::Other(OtherError(own)) if own.is::<Rejection>() => return own.to_string(),
         // The latter if another authority has the same name, such as that of another MySQL.
         Wrong::UnknownIssuer | Wrong::BadSignature => {
             "comes from an unknown authority; set ssl-ca to the certificate of that authority, or \
@@ -237,10 +256,6 @@ fn certificate_problem(why: &CertificateError) -> String {
         Wrong::InvalidPurpose | Wrong::InvalidPurposeContext { .. } => {
             "is not a server certificate"
         }
-        _ if is("UnsupportedCertVersion") => {
-            "is older than X.509 version 3, and no authority in ssl-ca has signed it with SHA-2; \
-             add its direct issuer, or get a new one"
-        }
         _ if is("CaUsedAsEndEntity") => return replace("belongs to an authority (CA:TRUE)"),
         _ if is("EndEntityUsedAsCa") => return replace("has an issuer that is no authority"),
         _ if is("SignatureAlgorithm") => return replace("has an unsupported kind of signature"),
@@ -252,13 +267,7 @@ fn certificate_problem(why: &CertificateError) -> String {
 }
 
 fn wrong_name(host: &str, presented: &[String]) -> String {
-    // The library shows each name with its type, as in `DnsName("db.example")`.
-    let bare = |name: &String| {
-        let inside = name.strip_suffix(')').and_then(|name| name.split_once('('));
-        let name = inside.map_or(name.as_str(), |(_, inside)| inside);
-        name.trim_matches('"').replace(char::is_control, "?")
-    };
-    let names = Vec::from_iter(presented.iter().map(bare)).join(", ");
+    let names = quote(&presented.join(", "));
     let problem = match presented {
         [] => format!(
             "has no subjectAltName to compare with {host}; give the server a new certificate"

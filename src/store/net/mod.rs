@@ -7,23 +7,27 @@
 //! | `server.rs` | hosts, TLS and login together, and their endpoint |
 //! | `dialer.rs` | choosing a host, connecting, failing over |
 //! | `stream.rs`, `sleeper.rs` | a socket with a deadline, and cancelling a wait on it |
-//! | `tls.rs`, `trust.rs`, `certificate.rs` | TLS settings, and verifying certificates |
+//! | `credentials.rs` | the user and the password, which may change between logins |
+//! | `tls.rs`, `tls_mode.rs`, `tls_files.rs` | TLS settings |
+//! | `trust.rs`, `chain.rs`, `certificate.rs` | verifying a server's certificate |
 //! | `fault.rs` | messages for network and TLS errors |
 
 mod certificate;
+mod chain;
+mod credentials;
 mod dialer;
 mod fault;
-#[cfg(test)]
-mod fuzz;
 mod server;
 mod site;
 mod sleeper;
 mod stream;
 mod tls;
+mod tls_files;
+mod tls_mode;
 mod trust;
 mod url;
 
-pub(super) use certificate::{Certificate, element};
+pub(super) use certificate::Certificate;
 pub(super) use dialer::{Dial, Dialer, has_room};
 pub(super) use fault::{
     Failure, FailureKind, TlsFault, at_login, explain, is_timeout, lost, quote,
@@ -31,5 +35,7 @@ pub(super) use fault::{
 pub(super) use server::{Server, ServerEndpoint, SqlAccess};
 pub(super) use site::{Peer, Site};
 pub(super) use stream::Stream;
-pub(super) use trust::KeyFile;
-pub(super) use url::{TLS_PARAMETERS, UrlSyntax, decode, parse_pair, parse_port, split};
+pub(super) use tls_files::KeyFile;
+pub(super) use url::{
+    TLS_PARAMETERS, UrlSyntax, decode, parse_pair, parse_port, split, unknown_parameter,
+};

@@ -5,11 +5,12 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use super::credentials::{Credentials, Keyring};
 use super::site::Site;
 use super::tls::Tls;
 use super::url::UrlSyntax;
 use crate::lock::Grant;
-use crate::store::{Endpoint, Field, Fields, Limits, Offers, Secret, Store, UrlError};
+use crate::store::{Endpoint, Field, Fields, Limits, Offers, Passwords, Secret, Store, UrlError};
 use crate::system::clock::Tick;
 
 /// How to reach a server and log in.
@@ -19,6 +20,9 @@ pub(crate) struct Server {
     pub(crate) tls: Tls,
     pub(crate) user: Option<String>,
     pub(crate) password: Option<Secret>,
+    /// The passwords to use without that one.
+    pub(crate) per_host: Passwords,
+    pub(super) keyring: Keyring,
     /// Whether `doctor` has picked this host. It also examines those that cannot keep locks.
     pub(crate) is_examined: bool,
     last_login: Arc<Mutex<Option<Range<Tick>>>>,
@@ -38,19 +42,28 @@ impl Server {
             tls,
             user: text(Field::User),
             password: text(Field::Password).map(Secret::new),
+            per_host: fields.passwords.clone(),
+            keyring: Keyring::new(fields),
             is_examined: false,
             last_login: Arc::default(),
         })
     }
 
-    /// Returns the same server with the user and the password of other settings.
-    pub(crate) fn with_login(&self, fields: &Fields) -> Self {
-        let text = |field| fields.get(field).map(str::to_owned);
+    pub(super) fn with(&self, credentials: &Credentials) -> Self {
+        let user = credentials.user.clone().filter(|user| !user.is_empty());
         Self {
-            user: text(Field::User),
-            password: text(Field::Password).map(Secret::new),
+            // The store may have filled in a default.
+            user: user.or_else(|| self.user.clone()),
+            password: credentials.password.clone(),
+            per_host: credentials.per_host.clone(),
             ..self.clone()
         }
+    }
+
+    /// Returns the same server with the credentials of its last successful login, if any.
+    pub(crate) fn as_last_accepted(&self) -> Self {
+        let accepted = self.keyring.accepted();
+        accepted.map_or_else(|| self.clone(), |it| self.with(&it))
     }
 
     pub(crate) fn password(&self) -> Option<&str> {

@@ -29,7 +29,7 @@ impl Site {
     /// Follows the rules of MySQL's clients: no host, or `localhost` without a port, means
     /// the Unix socket if its path is known, unless `protocol` says otherwise. `needs_tcp` is
     /// for TLS with a server that has none on its socket.
-    pub(super) fn new(fields: &Fields, needs_tcp: bool, url: &UrlSyntax) -> Result<Self, UrlError> {
+    pub(crate) fn new(fields: &Fields, needs_tcp: bool, url: &UrlSyntax) -> Result<Self, UrlError> {
         let (host, socket) = (fields.filled(Field::Host), fields.filled(Field::Socket));
         let protocol = fields.get(Field::Protocol).map(str::to_ascii_lowercase);
         let is_local = host.is_none_or(|host| host == "localhost");
@@ -90,6 +90,16 @@ pub(crate) enum Peer {
     Socket(String),
     /// The name of the host, for its certificate, and one of its addresses.
     Address(String, SocketAddr),
+}
+
+impl Peer {
+    /// Returns whether what is sent to it stays on this host.
+    pub(crate) fn is_local(&self) -> bool {
+        match self {
+            Self::Socket(_) => true,
+            Self::Address(_, address) => address.ip().to_canonical().is_loopback(),
+        }
+    }
 }
 
 impl fmt::Display for Peer {

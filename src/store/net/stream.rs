@@ -98,6 +98,16 @@ impl Stream {
         Some(self.tls.as_ref()?.peer_certificates()?.first()?)
     }
 
+    /// Returns the port of this end, unless it is a Unix socket.
+    pub(crate) fn local_port(&self) -> Option<u16> {
+        Some(self.socket.inner.local_addr().ok()?.port())
+    }
+
+    /// Returns the user of the process behind a Unix socket.
+    pub(crate) fn peer_user(&self) -> io::Result<u32> {
+        Ok(socket::getsockopt(&self.socket.inner, sockopt::PeerCredentials)?.uid())
+    }
+
     pub(crate) fn is_encrypted(&self) -> bool {
         self.tls.is_some()
     }

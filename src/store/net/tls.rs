@@ -2,83 +2,97 @@
 
 use std::io;
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use rustls::crypto::ring::{self, kx_group};
 use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, ClientConnection};
+use rustls::sign::SingleCertAndKey;
+use rustls::version::{TLS12, TLS13};
+use rustls::{ClientConfig, ClientConnection, SupportedProtocolVersion};
 
 use super::site::Peer;
-use super::trust::{self, KeyFile, TlsFiles, TlsMode};
-use crate::store::{Field, Fields, UrlError};
+use super::tls_files::TlsFiles;
+use super::tls_mode::TlsMode;
+use super::trust::Verifier;
+use crate::store::{Extra, Field, Fields, UrlError};
+use crate::system::errors::describe;
+use crate::system::files::{expand_home, read_string};
 
 /// All connections share one configuration, so that they resume TLS sessions.
 #[derive(Clone)]
 pub(crate) struct Tls {
     mode: TlsMode,
-    /// The mode of the handshake, which may check more.
-    checks: TlsMode,
     /// Whether the login may vouch for a self-signed certificate.
     pub(crate) allows_trial: bool,
-    has_identity: bool,
-    current: Arc<Mutex<(TlsFiles, Arc<ClientConfig>)>>,
+    follows_libpq: bool,
+    fingerprints: Vec<String>,
+    fields: Arc<Fields>,
+    current: Arc<Mutex<Current>>,
+}
+
+struct Current {
+    files: Arc<TlsFiles>,
+    config: Option<Arc<ClientConfig>>,
 }
 
 impl Tls {
     /// Reads the TLS fields. The default is TLS if the server offers it, or with an
     /// authority, a check of the server's identity.
     pub(crate) fn new(fields: &Fields) -> Result<Self, UrlError> {
-        let authority = KeyFile::new(fields, Field::SslCa)?;
+        let has_file = fields.filled(Field::SslCa).is_some();
+        let has_authority = has_file || fields.filled_extra(Extra::SslCapath).is_some();
+        let fingerprints = fingerprints(fields)?;
         let mode = match fields.get(Field::SslMode) {
             Some(name) => TlsMode::named(name).map_err(|why| fields.wrong(Field::SslMode, &why))?,
-            None if authority.is_some() => TlsMode::VerifyIdentity,
+            None if has_file => TlsMode::VerifyIdentity,
+            // As in MySQL's clients.
+            None if has_authority => TlsMode::VerifyCa,
             None => TlsMode::Preferred,
         };
-        if mode == TlsMode::VerifyCa && authority.is_none() {
+        if mode == TlsMode::VerifyCa && !has_authority {
             let why = "verify-ca needs the authority's certificate in ssl-ca";
             return Err(fields.wrong(Field::SslMode, &why));
         }
         let (mode, allows_trial) = match mode {
-            TlsMode::VerifyPassword => (TlsMode::VerifyIdentity, authority.is_none()),
+            TlsMode::Preferred if !fingerprints.is_empty() => (TlsMode::Required, false),
+            TlsMode::VerifyPassword => (TlsMode::VerifyIdentity, !has_authority),
             mode => (mode, false),
         };
-        let chain = KeyFile::new(fields, Field::SslCert)?;
-        let key = KeyFile::new(fields, Field::SslKey)?;
-        // As with MySQL's clients, one file may contain both.
-        let identity = chain.clone().or(key.clone()).zip(key.or(chain));
-        let files = TlsFiles {
-            authority,
-            identity,
-        };
-        let config = trust::config(mode, &files);
-        let config = config.map_err(|(field, why)| fields.wrong(field, &why))?;
-        Ok(Self {
+        let files = Arc::new(TlsFiles::read(fields, mode.verifies())?);
+        let tls = Self {
             mode,
-            checks: mode,
             allows_trial,
-            has_identity: files.identity.is_some(),
-            current: Arc::new(Mutex::new((files, Arc::new(config)))),
-        })
+            follows_libpq: false,
+            fingerprints,
+            fields: Arc::new(fields.clone()),
+            current: Arc::new(Mutex::new(Current {
+                files: Arc::clone(&files),
+                config: None,
+            })),
+        };
+        // Mistakes show before the first connection.
+        tls.build(mode, files).map(|_| tls)
     }
 
-    /// Makes the server prove that it has its certificate's key, even if any certificate passes.
-    /// A login that is bound to the certificate needs this, because anybody can show a copy.
-    pub(crate) fn check_key(&mut self) -> Result<(), UrlError> {
-        if matches!(self.mode, TlsMode::Preferred | TlsMode::Required) {
-            self.checks = TlsMode::VerifyKey;
-            let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-            let config = trust::config(self.checks, &current.0);
-            current.1 = Arc::new(config.map_err(|(_, why)| UrlError::new(why))?);
-        }
-        Ok(())
+    /// Adopts libpq's rule for common names, and makes the server prove that it has its
+    /// certificate's key even if any certificate passes. A login that is bound to the certificate
+    /// needs this, because anybody can show a copy.
+    pub(crate) fn follow_libpq(&mut self) {
+        self.follows_libpq = true;
     }
 
     /// Returns whether there is a client certificate.
     pub(crate) fn has_identity(&self) -> bool {
-        self.has_identity
+        self.current().files.has_identity()
     }
 
     pub(crate) fn is_required(&self) -> bool {
         !matches!(self.mode, TlsMode::Disabled | TlsMode::Preferred)
+    }
+
+    /// Returns whether a handshake shows who the server is, unless its certificate is on trial.
+    pub(crate) fn verifies(&self) -> bool {
+        self.mode.verifies() || !self.fingerprints.is_empty()
     }
 
     /// Returns whether to use TLS if this peer offers it. Nobody can eavesdrop on a Unix socket.
@@ -91,10 +105,9 @@ impl Tls {
     pub(crate) fn client(&self, peer: &Peer, on_trial: bool) -> io::Result<ClientConnection> {
         let mut config = self.config();
         if on_trial {
-            let current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-            let lenient = trust::config(TlsMode::VerifyPassword, &current.0);
-            config = Arc::new(lenient.map_err(|(_, why)| io::Error::other(why))?);
+            config = self.build(TlsMode::VerifyPassword, Arc::clone(&self.current().files));
         }
+        let config = config.map_err(io::Error::other)?;
         let host = match peer {
             Peer::Address(host, _) => host,
             Peer::Socket(_) => "localhost",
@@ -105,18 +118,94 @@ impl Tls {
         ClientConnection::new(config, name).map_err(io::Error::other)
     }
 
-    /// Returns the configuration. A certificate may be renewed while a job runs, so
-    /// changed files are read again, unless somebody is still writing them.
-    fn config(&self) -> Arc<ClientConfig> {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Ok(files) = current.0.read_again()
-            && files != current.0
-            && let Ok(config) = trust::config(self.checks, &files)
-        {
-            *current = (files, Arc::new(config));
-        }
-        Arc::clone(&current.1)
+    fn current(&self) -> MutexGuard<'_, Current> {
+        self.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
+
+    /// Returns the configuration. A certificate or a revocation list may be renewed while a job
+    /// runs, so changed files are read again, unless somebody is still writing them.
+    fn config(&self) -> Result<Arc<ClientConfig>, UrlError> {
+        let mode = match self.mode {
+            TlsMode::Preferred | TlsMode::Required if self.follows_libpq => TlsMode::VerifyKey,
+            mode => mode,
+        };
+        let mut current = self.current();
+        if current.config.is_some()
+            && TlsFiles::can_be_read_again(&self.fields)
+            && let Ok(files) = TlsFiles::read(&self.fields, mode.verifies()).map(Arc::new)
+            && files != current.files
+            && let Ok(config) = self.build(mode, Arc::clone(&files))
+        {
+            (current.files, current.config) = (files, Some(config));
+        }
+        let config = match current.config.take() {
+            Some(config) => config,
+            None => self.build(mode, Arc::clone(&current.files))?,
+        };
+        Ok(Arc::clone(current.config.insert(config)))
+    }
+
+    fn build(&self, mode: TlsMode, files: Arc<TlsFiles>) -> Result<Arc<ClientConfig>, UrlError> {
+        let mut provider = ring::default_provider();
+        // MySQL asks for this one, and MariaDB takes three times as long for P-384.
+        provider.kx_groups = vec![kx_group::SECP256R1, kx_group::X25519, kx_group::SECP384R1];
+        let identity = match mode {
+            TlsMode::Disabled => Ok(None),
+            _ => files.identity(&provider),
+        };
+        let identity = identity.map_err(|(field, why)| self.fields.wrong(field, &why))?;
+        let verifier = Verifier {
+            mode,
+            files,
+            fingerprints: self.fingerprints.clone(),
+            follows_libpq: self.follows_libpq,
+            algorithms: provider.signature_verification_algorithms,
+        };
+        let config = ClientConfig::builder_with_provider(Arc::new(provider))
+            .with_protocol_versions(&versions(&self.fields))
+            .map_err(|_| UrlError::new("this build supports no TLS version"))?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier));
+        Ok(Arc::new(match identity {
+            Some(it) => config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(it))),
+            None => config.with_no_client_auth(),
+        }))
+    }
+}
+
+/// Returns the TLS versions to offer. A list of only older ones restricts nothing.
+fn versions(fields: &Fields) -> Vec<&'static SupportedProtocolVersion> {
+    let names = |extra, version| {
+        fields
+            .filled_extra(extra)
+            .is_some_and(|it| it.contains(version))
+    };
+    let is_listed = |version| names(Extra::TlsVersion, version);
+    if names(Extra::SslMinProtocolVersion, "1.3") || is_listed("1.3") && !is_listed("1.2") {
+        vec![&TLS13]
+    } else {
+        vec![&TLS13, &TLS12]
+    }
+}
+
+/// Returns the hashes in `ssl-fp`, and in the file `ssl-fplist`.
+fn fingerprints(fields: &Fields) -> Result<Vec<String>, UrlError> {
+    let mut text = fields
+        .filled_extra(Extra::SslFp)
+        .unwrap_or_default()
+        .to_owned();
+    if let Some(path) = fields.filled_extra(Extra::SslFplist) {
+        let wrong = |why: &str| fields.wrong_extra(Extra::SslFplist, &format!("{path}: {why}"));
+        let list = read_string(&expand_home(path.as_ref())).map_err(|it| wrong(&describe(&it)))?;
+        if list.trim().is_empty() {
+            return Err(wrong("it is empty"));
+        }
+        text = format!("{text}\n{list}");
+    }
+    let hashes = text.split_whitespace();
+    Ok(Vec::from_iter(
+        hashes.map(|it| it.replace(':', "").to_ascii_lowercase()),
+    ))
 }
 
 #[cfg(test)]
@@ -167,14 +256,12 @@ mod tests {
         let mut fields = Fields::default();
         fields.set(Field::SslCert, file.to_str().expect("UTF-8"), "test");
         let tls = Tls::new(&fields).expect("a certificate and its key");
-        let first = tls.config();
-        assert!(
-            Arc::ptr_eq(&first, &tls.config()),
-            "or no session is resumed"
-        );
+        let config = || tls.config().expect("a configuration");
+        let first = config();
+        assert!(Arc::ptr_eq(&first, &config()), "or no session is resumed");
         fs::write(&file, "-----BEGIN").expect("a file");
-        assert!(Arc::ptr_eq(&first, &tls.config()));
+        assert!(Arc::ptr_eq(&first, &config()));
         renew();
-        assert!(!Arc::ptr_eq(&first, &tls.config()));
+        assert!(!Arc::ptr_eq(&first, &config()));
     }
 }

@@ -8,7 +8,7 @@ use std::net::Ipv6Addr;
 
 use percent_encoding::percent_decode_str;
 
-use super::trust::TlsMode;
+use super::tls_mode::TlsMode;
 use crate::store::fields::{Field, Secret, UrlError, UrlFields, normalise};
 
 pub(crate) const TLS_PARAMETERS: &[Field] =
@@ -56,9 +56,11 @@ impl UrlSyntax {
         if let Some(password) = password {
             found.push((Field::Password, decode(password)?));
         }
-        let pairs = query.split('&').filter(|pair| !pair.is_empty());
-        for (name, value) in pairs.map(parse_pair).collect::<Result<Vec<_>, _>>()? {
-            let Some(field) = self.parameter(&name)? else {
+        let pairs = query.split('&').enumerate();
+        let pairs = pairs.filter(|(_, pair)| !pair.is_empty());
+        let pairs = pairs.map(|(place, pair)| Ok((place, parse_pair(pair)?)));
+        for (place, (name, value)) in pairs.collect::<Result<Vec<_>, String>>()? {
+            let Some(field) = self.parameter(&name, || unknown_parameter(query, place))? else {
                 continue;
             };
             // Of two values for a parameter the last counts, as it always has.
@@ -80,15 +82,21 @@ impl UrlSyntax {
     }
 
     /// Returns the field of a parameter, also under other clients' names for it, or `None` if it
-    /// only concerns an application's data. An unknown name may be part of a password.
-    fn parameter(&self, name: &str) -> Result<Option<Field>, String> {
+    /// only concerns an application's data.
+    fn parameter(&self, name: &str, unknown: impl Fn() -> String) -> Result<Option<Field>, String> {
         let name = normalise(name);
         let name = match name.as_str() {
             "user" | "username" => return Ok(Some(Field::User)),
             "password" => return Ok(Some(Field::Password)),
             "db" | "database" => return Ok(Some(Field::Database)),
-            "charset" | "encoding" | "characterencoding" | "useunicode" | "collation"
-            | "parsetime" | "servertimezone" => return Ok(None),
+            "charset"
+            | "encoding"
+            | "characterencoding"
+            | "useunicode"
+            | "collation"
+            | "parsetime"
+            | "servertimezone"
+            | "allowcleartextpasswords" => return Ok(None),
             // Clients disagree on whether these check the server's identity.
             "ssl" | "usessl" | "tls" => {
                 let modes = "ssl-mode=verify-identity, ssl-mode=required or ssl-mode=disabled";
@@ -103,7 +111,7 @@ impl UrlSyntax {
         let known = names().find(|known| normalise(known) == name);
         known.map(Field::named).ok_or_else(|| {
             let names = Vec::from_iter(names()).join(", ");
-            format!("unknown parameter after '?'; supported are {names}")
+            format!("{}; supported are {names}", unknown())
         })
     }
 }
@@ -137,6 +145,19 @@ pub(crate) fn split(rest: &str) -> Result<[&str; 4], String> {
         return Ok([login, hosts, path, query]);
     };
     Err(why.to_owned())
+}
+
+/// Names the parameter at this place of a query, by its position if it may be part of a password.
+pub(crate) fn unknown_parameter(query: &str, place: usize) -> String {
+    let name = query.split('&').nth(place).unwrap_or_default();
+    let name = split_off(name, '=').0;
+    let is_word = name
+        .chars()
+        .all(|c| c.is_ascii_alphabetic() || "-_".contains(c));
+    if is_word && !query.contains('@') && Secret::in_parameter(query.as_bytes()).is_none() {
+        return format!("unknown parameter '{name}'");
+    }
+    format!("unknown parameter after '?' (parameter {})", place + 1)
 }
 
 pub(crate) fn parse_pair(pair: &str) -> Result<(String, String), String> {

@@ -6,7 +6,7 @@ use nix::unistd::{User, geteuid};
 
 use super::url::URL;
 use crate::store::Field::{self, Host, Port, SslCa, SslCert, SslKey, SslMode};
-use crate::store::net::{Peer, Server, parse_port};
+use crate::store::net::{Dial, Peer, Server, parse_port};
 use crate::store::{Extra, Fields, UrlError};
 
 /// Where the packages of Debian and Red Hat put the socket. Not /tmp, where anybody can listen.
@@ -59,7 +59,7 @@ impl Database {
         translate_tls(&mut fields)?;
         translate_place(&mut fields)?;
         let mut server = Server::new(&fields, &URL, false)?;
-        server.tls.check_key()?;
+        server.tls.follow_libpq();
         let own_name = || Some(User::from_uid(geteuid()).ok()??.name);
         let named = server.user.filter(|user| !user.is_empty());
         let user = named.or_else(own_name);
@@ -73,12 +73,27 @@ impl Database {
         })
     }
 
-    pub(super) fn user(&self) -> &str {
-        self.server.user.as_deref().unwrap_or_default()
+    /// Returns the user whose process must be behind a socket: `requirepeer`.
+    pub(super) fn server_user(&self) -> Option<&str> {
+        self.fields.filled_extra(Extra::Requirepeer)
     }
 
-    /// Returns the given password, or else the one that the password file has for this peer.
-    pub(super) fn password(&self, peer: &Peer) -> Option<String> {
+    /// Returns whether `require_auth` admits a login method. It lists either those that it
+    /// admits, or with `!` those that it forbids.
+    pub(super) fn allows(&self, method: &str) -> bool {
+        let list = self.fields.filled_extra(Extra::RequireAuth);
+        list.is_none_or(|list| {
+            let mut methods = list.split(',').map(|it| it.trim_start_matches('!'));
+            methods.any(|it| it == method) != list.starts_with('!')
+        })
+    }
+
+    /// Returns the given password, or else the one that the password file has for the peer.
+    pub(super) fn password(&self, Dial { server, peer, .. }: &Dial<'_>) -> Option<String> {
+        let given = server.password().filter(|text| !text.is_empty());
+        if let Some(given) = given {
+            return Some(given.to_owned());
+        }
         let (host, port) = match peer {
             Peer::Address(host, address) => (&**host, address.port().to_string()),
             Peer::Socket(path) => match path.rsplit_once(SOCKET_NAME)? {
@@ -86,25 +101,31 @@ impl Database {
                 (folder, port) => (folder, port.to_owned()),
             },
         };
-        let given = self.server.password().filter(|text| !text.is_empty());
-        let login = [host, &port, &self.name, self.user()];
-        let stored = || self.fields.passwords.find(login);
-        given.map(str::to_owned).or_else(stored)
+        server
+            .per_host
+            .find([host, &port, &self.name, user(server)])
     }
 
     /// Returns the parameters that open a session.
-    pub(super) fn startup(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub(super) fn startup<'a>(
+        &'a self,
+        server: &'a Server,
+    ) -> impl Iterator<Item = (&'a str, &'a str)> {
         let extra = |which| self.fields.extra(which).map(|(text, _)| text);
         let application = extra(Extra::ApplicationName).unwrap_or("dblock");
         let options = extra(Extra::Options).map(|text| ("options", text));
         let always = [
-            ("user", self.user()),
+            ("user", user(server)),
             ("database", &self.name),
             ("client_encoding", "UTF8"),
             ("application_name", application),
         ];
         always.into_iter().chain(options)
     }
+}
+
+pub(super) fn user(server: &Server) -> &str {
+    server.user.as_deref().unwrap_or_default()
 }
 
 /// Sets a field to a value that follows from `source`.
@@ -115,6 +136,7 @@ fn derive(fields: &mut Fields, field: Field, text: &str, source: Field) {
 
 fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
     let authority = fields.filled(SslCa);
+    let authority = authority.or(fields.filled_extra(Extra::SslCapath));
     let given = fields.get(SslMode);
     let given = given.map(|name| name.to_ascii_lowercase().replace('_', "-"));
     let mode = match (given.as_deref(), authority) {
@@ -136,7 +158,19 @@ fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
         derive(fields, SslCa, bundle.unwrap_or_default(), SslCa);
     }
     derive(fields, SslMode, mode, SslMode);
+    if mode == "disabled" {
+        forget_files(fields);
+    }
     Ok(())
+}
+
+fn forget_files(fields: &mut Fields) {
+    for field in [SslCa, SslCert, SslKey] {
+        fields.unset(field);
+    }
+    for extra in Extra::TLS {
+        fields.unset_extra(extra);
+    }
 }
 
 /// A host may be the directory of a socket, and there may be a port for each host.
@@ -151,9 +185,9 @@ fn translate_place(fields: &mut Fields) -> Result<(), UrlError> {
             let path = format!("{folder}{SOCKET_NAME}{port}");
             derive(fields, Field::Socket, &path, Host);
             // PostgreSQL has no TLS on a socket, and libpq ignores the settings there.
-            for field in [Host, SslMode, SslCa, SslCert, SslKey] {
-                fields.unset(field);
-            }
+            fields.unset(Host);
+            fields.unset(SslMode);
+            forget_files(fields);
         }
         _ if ports.len() > 1 && ports.len() != hosts.len() => {
             return Err(fields.wrong(Port, &"give one port, or one for each host"));
@@ -247,7 +281,11 @@ mod tests {
             let shown = database.server.to_string().replace("the socket ", "");
             let found = (&*shown, database.server.tls.is_required());
             assert_eq!(found, (place, needs_tls), "{url}");
-            assert_eq!((database.user(), &*database.name), ("u", "d"), "{url}");
+            assert_eq!(
+                (user(&database.server), &*database.name),
+                ("u", "d"),
+                "{url}"
+            );
         }
     }
 
@@ -262,7 +300,8 @@ mod tests {
             ("a/d?sslmode=require&sslrootcert=system", "verify-full"),
             ("a/d?sslmode=SECRET", "verify-full"),
             ("a/d?channel_binding=SECRET", "prefer or require"),
-            ("a/d?gssencmode=require", "unknown parameter"),
+            ("a/d?gssencmode=require", "unknown parameter 'gssencmode'"),
+            ("a/d?options=o&password=x&SECRET=y", "parameter 3"),
             ("a/d?host=b;password=SECRET", "'&'"),
             ("a/d?application_name=b;password=SECRET", "'&'"),
             ("a,b,c/d?port=1,2", "each host"),

@@ -11,6 +11,7 @@ pub(super) struct ServerFacts {
     pub(super) is_standby: bool,
     pub(super) is_read_only: bool,
     pub(super) is_pooled: bool,
+    pub(super) is_pgpool: bool,
     pub(super) has_fsync: bool,
     pub(super) encoding: String,
     /// The setting `synchronous_standby_names`.
@@ -68,7 +69,7 @@ pub(super) fn judge(facts: &ServerFacts) -> Vec<Finding> {
         (durability, true),
         (replication, !facts.is_standby),
         (encoding, true),
-        (pool, facts.is_pooled),
+        (pool, facts.is_pooled || facts.is_pgpool),
         (connections, true),
         (transactions, !facts.is_standby),
         (contention, !facts.is_standby),
@@ -184,8 +185,14 @@ fn encoding(facts: &ServerFacts) -> Finding {
     )
 }
 
-fn pool(_: &ServerFacts) -> Finding {
-    Finding::fine("pool", "a connection pooler is in between, so waiters poll")
+fn pool(facts: &ServerFacts) -> Finding {
+    let seen = if facts.is_pooled {
+        "a connection pooler is in between, so waiters poll"
+    } else {
+        "Pgpool-II is in between"
+    };
+    let advice = "a job that fills the pool is stopped, unless dblock has its own pool or account";
+    Finding::fine("pool", format!("{seen}; {advice}"))
 }
 
 fn connections(facts: &ServerFacts) -> Finding {

@@ -133,6 +133,7 @@ fn facts(link: &mut Link) -> Result<ServerFacts> {
         is_standby: is("standby"),
         is_read_only: is("read_only"),
         is_pooled: link.is_pooled()?,
+        is_pgpool: link.is_pgpool()?,
         has_fsync: is("fsync"),
         encoding: get("encoding").unwrap_or_default(),
         synchronous: get("synchronous").unwrap_or_default(),

@@ -102,11 +102,13 @@ const SEE_LOG: &str = "see the server's log";
 const LOGIN: &str = "check the user and the password";
 
 /// SQLSTATEs or their classes, words of the message, meaning and advice. The first match counts.
-/// pgbouncer has one code for all its errors, and does not translate them.
+/// pgbouncer and Pgpool-II each have one code for most errors, and do not translate them.
 #[rustfmt::skip]
 const STATES: &[(&str, &str, Meaning, &str)] = &[
     ("08P01", "no more connections", Meaning::Full, "raise the pool's max_client_conn"),
     ("08P01", "authentication failed", Meaning::Denied, LOGIN),
+    ("08P01", "login rejected", Meaning::Denied, "check the user, and the pool's auth_hba_file"),
+    ("XX000", "authenticat", Meaning::Denied, LOGIN),
     ("08P01", "no such", Meaning::Denied, "check the URL, and the pool's users and databases"),
     ("08P01", "does not exist", Meaning::Denied, "check its name in the URL, or create it"),
     ("08P01", "SSL required", Meaning::Denied, "set sslmode=require"),

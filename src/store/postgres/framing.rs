@@ -15,7 +15,8 @@ const FRAME: usize = 2;
 /// would cost a round trip, or the connection to a pool.
 pub(super) fn text(packet: &Packet, limit: Duration) -> String {
     let limit = limit.as_millis().clamp(2, i32::MAX as u128);
-    let durable = "CASE WHEN s IN ('off','local') THEN 'on' ELSE s END";
+    // A lease has to reach a synchronous standby, but need not wait for its replay.
+    let durable = "CASE WHEN s='remote_write' THEN s ELSE 'on' END";
     let settings = [
         ("search_path", "'pg_catalog'"),
         ("lock_timeout", &format!("'{}'", limit / 2)),

@@ -10,7 +10,7 @@ use super::framing::{self, Progress};
 use super::login;
 use super::protocol::{Connection, SessionKey};
 use crate::store::StoreError::{self, Denied, ReadOnly, Schema, Transient, Unavailable};
-use crate::store::net::{self, Dial, Dialer};
+use crate::store::net::{self, Dial, Dialer, Peer};
 use crate::store::sql::{Exchange, Packet, Result, SqlLink, StatementResult};
 use crate::store::{Canceller, Limits};
 use crate::system::clock;
@@ -44,6 +44,9 @@ pub(super) struct Link {
     pub(super) process: Option<i32>,
     /// Known from the first packet on a connection.
     is_pooled: Option<bool>,
+    /// Whether a pool was seen on any connection.
+    was_pooled: bool,
+    is_pgpool: Option<bool>,
     shared: Arc<SharedActivity>,
 }
 
@@ -62,6 +65,8 @@ impl Link {
             early_error: None,
             process: None,
             is_pooled: None,
+            was_pooled: false,
+            is_pgpool: None,
             shared: Arc::default(),
         }
     }
@@ -91,6 +96,26 @@ impl Link {
             self.ask("SELECT 1")?;
         }
         Ok(self.is_pooled != Some(false))
+    }
+
+    /// Returns whether Pgpool-II is in between. It gives each client a real session, but has few.
+    /// Only a statement that PostgreSQL would log as an error shows it, so call this sparingly.
+    pub(super) fn is_pgpool(&mut self) -> Result<bool> {
+        if self.is_pgpool.is_none() {
+            let seen = self.ask("SELECT inet_client_port(), current_setting('port')")?;
+            if let Some(mut open) = self.open.take() {
+                let is_direct = match &open.key.peer {
+                    Peer::Address(..) => open.stream.local_port() == seen.cell(0),
+                    Peer::Socket(path) => {
+                        seen.cell(1).is_some_and(|it: String| path.ends_with(&it))
+                    }
+                };
+                let mut probe = || open.query("SHOW pool_version", &mut Vec::new());
+                self.is_pgpool = Some(!is_direct && probe().is_ok());
+                self.open = open.is_ready.then_some(open);
+            }
+        }
+        Ok(self.is_pgpool == Some(true))
     }
 
     /// Returns whether the server has room for an idle connection. Behind a pool, the server's
@@ -172,7 +197,14 @@ impl Link {
     /// lead to the new primary next time.
     fn recover(&mut self, fault: &Fault, progress: Progress) -> StoreError {
         let host = self.database.server.only(self.dialer.host());
-        match fault.in_exchange(&host, progress == Progress::BeforeCommit) {
+        let mut error = fault.in_exchange(&host, progress == Progress::BeforeCommit);
+        if let (Unavailable(text), Fault::Io(cause), true) = (&mut error, fault, self.was_pooled)
+            && net::is_timeout(cause)
+        {
+            *text += "; it is a connection pool that the job may have filled: give dblock a pool \
+                      or an account of its own";
+        }
+        match error {
             error @ (ReadOnly(_) | Unavailable(_)) => {
                 self.disconnect();
                 self.dialer.fail_over(error)
@@ -197,6 +229,7 @@ impl SqlLink for Link {
         self.process = framing::process(&results);
         if let Some(process) = self.process {
             self.is_pooled = Some(process != open.key.process);
+            self.was_pooled |= process != open.key.process;
         }
         let (mut exchange, progress) = framing::sort(packet, results);
         self.open = open.is_ready.then_some(open);
@@ -275,7 +308,7 @@ impl LinkCanceller {
         let is_same = |running: &Arc<_>| Arc::ptr_eq(running, key);
         let running = || Some(self.shared.lock()).filter(|it| it.running.iter().any(is_same));
         let dial = Dial {
-            server: &self.database.server,
+            server: &self.database.server.as_last_accepted(),
             peer: key.peer.clone(),
             host: 0,
             deadline: clock::now() + self.limit,

@@ -1,19 +1,19 @@
 //! Opening a session: TLS, the proof of the password, and whether the server can keep locks.
 
 use fallible_iterator::FallibleIterator as _;
+use nix::unistd::User;
 use postgres_protocol::authentication::md5_hash;
-use postgres_protocol::authentication::sasl::{
-    ChannelBinding, SCRAM_SHA_256, SCRAM_SHA_256_PLUS, ScramSha256,
-};
+use postgres_protocol::authentication::sasl::{SCRAM_SHA_256, SCRAM_SHA_256_PLUS};
 use postgres_protocol::message::backend::Message;
 use postgres_protocol::message::frontend;
-use ring::digest::{SHA256, SHA384, SHA512, digest};
+use uuid::Uuid;
 
-use super::database::{Binding, Database};
+use super::database::{Binding, Database, user};
 use super::fault::{Fault, invalid};
 use super::protocol::Connection;
+use super::scram::{ChannelBinding, ITERATIONS_MAX, Scram};
 use crate::store::StoreError;
-use crate::store::net::{self, Certificate, Dial, Failure, FailureKind, Peer, element, quote};
+use crate::store::net::{self, Certificate, Dial, Failure, FailureKind, Peer, quote};
 
 /// The SQLSTATE of a connection that pg_hba.conf rejects.
 const REJECTED: Option<&str> = Some("28000");
@@ -44,6 +44,7 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
         open = Connection::new(dial.open_plain()?, dial);
         match log_in(&mut open, database, dial, false) {
             // The first error is more useful, for example if LDAP has refused the password.
+            Err(Fault::Unsuitable(_)) if result.as_ref().is_err_and(|it| it.code().is_some()) => {}
             Err(Fault::Unsuitable(why)) if why == UNPROTECTED => {}
             Err(fault) if fault.code() == REJECTED => {}
             second => result = second,
@@ -58,10 +59,11 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
     Ok(open)
 }
 
-/// The login reports this too, but a pool repeats the value from before a failover.
+/// The login reports this too, but a pool repeats the value from before a failover. Pgpool-II
+/// sends a single statement to a standby, and several to the primary.
 fn is_read_only(open: &mut Connection) -> Result<bool, Fault> {
     let mut results = Vec::new();
-    open.query("SHOW transaction_read_only", &mut results)?;
+    open.query("SELECT 1;SHOW transaction_read_only", &mut results)?;
     let mut rows = results.iter().flat_map(|result| &result.rows);
     Ok(rows.any(|row| row.get("transaction_read_only") == Some("on")))
 }
@@ -72,6 +74,12 @@ pub(super) fn log_in(
     dial: &Dial<'_>,
     wants_tls: bool,
 ) -> Result<(), Fault> {
+    if let (Some(wanted), Peer::Socket(_)) = (database.server_user(), &dial.peer) {
+        let user = User::from_uid(open.stream.peer_user()?.into());
+        if user.ok().flatten().is_none_or(|user| user.name != wanted) {
+            return Err(unsuitable("belongs to another user than requirepeer names"));
+        }
+    }
     if wants_tls {
         open.ask_for_tls(dial)?;
     }
@@ -80,8 +88,8 @@ pub(super) fn log_in(
             "offers no TLS, but sslmode requires it; no password was sent",
         ));
     }
-    open.send(|output| frontend::startup_message(database.startup(), output))?;
-    authenticate(open, database, &dial.peer)?;
+    open.send(|output| frontend::startup_message(database.startup(dial.server), output))?;
+    authenticate(open, database, dial)?;
     let mut flaw = None;
     while !open.is_ready {
         match open.receive()? {
@@ -127,32 +135,45 @@ fn step(open: &mut Connection) -> Result<Message, Fault> {
     }
 }
 
-fn authenticate(open: &mut Connection, database: &Database, peer: &Peer) -> Result<(), Fault> {
-    let password = database.password(peer);
-    let password = password.as_deref().map(str::as_bytes).ok_or_else(|| {
+fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> Result<(), Fault> {
+    let (user, password) = (user(dial.server), database.password(dial));
+    let password = password.as_deref().ok_or_else(|| {
         Fault::Unsuitable(format!(
             "asks for the password of '{}'; set DBLOCK_PASSWORD_FILE, or add a line for this host \
              to ~/.pgpass",
-            quote(database.user())
+            quote(user)
         ))
     });
-    match step(open)? {
+    let request = step(open)?;
+    let method = match request {
+        Message::AuthenticationSasl(_) => "scram-sha-256",
+        Message::AuthenticationMd5Password(_) => "md5",
+        Message::AuthenticationCleartextPassword => "password",
+        _ => "none",
+    };
+    if !database.allows(method) {
+        let why = format!("offers the login method '{method}', which require_auth forbids");
+        return Err(Fault::Unsuitable(why));
+    }
+    match request {
         Message::AuthenticationSasl(offer) => {
             let offered: Vec<_> = offer.mechanisms().collect().map_err(invalid)?;
-            let (name, binding) = mechanism(&offered, open.stream.certificate(), database.binding)?;
-            scram(open, name, ScramSha256::new(password?, binding))?;
+            let binding = binding(&offered, open.stream.certificate(), database.binding)?;
+            let nonce = [(); 2].map(|()| Uuid::new_v4().simple().to_string());
+            scram(open, &Scram::new(binding, nonce.concat()), password?)?;
         }
         _ if database.binding == Binding::Require => return Err(unsuitable(UNBOUND)),
         Message::AuthenticationOk => return Ok(()),
         Message::AuthenticationMd5Password(body) => {
-            let hash = md5_hash(database.user().as_bytes(), password?, body.salt());
+            let hash = md5_hash(user.as_bytes(), password?.as_bytes(), body.salt());
             open.send(|output| frontend::password_message(hash.as_bytes(), output))?;
         }
         Message::AuthenticationCleartextPassword => {
-            if !open.key.is_encrypted && matches!(peer, Peer::Address(..)) {
+            // The clouds' proxies listen on the loopback address, and add TLS themselves.
+            if !open.key.is_encrypted && !dial.peer.is_local() {
                 return Err(unsuitable(UNPROTECTED));
             }
-            let password = password?;
+            let password = password?.as_bytes();
             open.send(|output| frontend::password_message(password, output))?;
         }
         Message::AuthenticationGss | Message::AuthenticationSspi => Err(unsuitable(UNSUPPORTED))?,
@@ -164,87 +185,41 @@ fn authenticate(open: &mut Connection, database: &Database, peer: &Peer) -> Resu
     }
 }
 
-fn mechanism(
+fn binding(
     offered: &[&str],
     certificate: Option<&[u8]>,
     binding: Binding,
-) -> Result<(&'static str, ChannelBinding), Fault> {
+) -> Result<ChannelBinding, Fault> {
     let certificate = certificate.filter(|_| binding != Binding::Disable);
-    Ok(match certificate.and_then(fingerprint) {
-        Some(hash) if offered.contains(&SCRAM_SHA_256_PLUS) => (
-            SCRAM_SHA_256_PLUS,
-            ChannelBinding::tls_server_end_point(hash),
-        ),
+    let hash = certificate.and_then(|der| Certificate::new(der)?.end_point_hash());
+    Ok(match hash {
+        Some(hash) if offered.contains(&SCRAM_SHA_256_PLUS) => ChannelBinding::ServerEndPoint(hash),
         _ if binding == Binding::Require => return Err(unsuitable(UNBOUND)),
         _ if !offered.contains(&SCRAM_SHA_256) => return Err(unsuitable(UNSUPPORTED)),
         // Lets the server notice if its offer was removed on the way.
-        Some(_) => (SCRAM_SHA_256, ChannelBinding::unrequested()),
-        None => (SCRAM_SHA_256, ChannelBinding::unsupported()),
+        Some(_) => ChannelBinding::Unrequested,
+        None => ChannelBinding::Unsupported,
     })
 }
 
-/// Hashes a certificate with the function of its signature, and at least SHA-256 (RFC 5929, 4.1).
-/// Some signatures, such as Ed25519, name none.
-fn fingerprint(der: &[u8]) -> Option<Vec<u8>> {
-    const RSA: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x01";
-    const SHA2: &[u8] = b"\x60\x86\x48\x01\x65\x03\x04\x02";
-    const ECDSA: &[u8] = b"\x2a\x86\x48\xce\x3d\x04";
-    let (identifier, parameters) = element(Certificate::new(der)?.algorithm, 6)?;
-    let function = match [RSA, ECDSA].map(|family| identifier.strip_prefix(family)) {
-        [Some([4 | 5 | 11]), _] | [_, Some([1] | [3, 2])] => &SHA256,
-        [Some([12]), _] | [_, Some([3, 3])] => &SHA384,
-        [Some([13]), _] | [_, Some([3, 4])] => &SHA512,
-        // RSA-PSS names the function in its first parameter.
-        [Some([10]), _] => {
-            let inner = |der, tag| Some(element(der, tag)?.0);
-            let tags = [0x30, 0xa0, 0x30, 6];
-            let named = tags.into_iter().try_fold(parameters, inner)?;
-            match named.strip_prefix(SHA2)? {
-                [1] => &SHA256,
-                [2] => &SHA384,
-                [3] => &SHA512,
-                _ => return None,
-            }
-        }
-        _ => return None,
-    };
-    Some(digest(function, der).as_ref().to_vec())
-}
-
-fn scram(open: &mut Connection, mechanism: &str, mut scram: ScramSha256) -> Result<(), Fault> {
-    open.send(|output| frontend::sasl_initial_response(mechanism, scram.message(), output))?;
+fn scram(open: &mut Connection, scram: &Scram, password: &str) -> Result<(), Fault> {
+    let first = scram.first_message();
+    open.send(|out| frontend::sasl_initial_response(scram.mechanism(), first.as_bytes(), out))?;
     let unproven = "did not prove that it knows the password; check the address and any proxy";
     let Message::AuthenticationSaslContinue(challenge) = step(open)? else {
         return Err(unsuitable(unproven));
     };
-    let why = "sent an unusable SCRAM challenge; set the password with scram_iterations of at \
-               most 100000";
-    let updated = scram.update(challenge.data());
-    updated.map_err(|_| unsuitable(why))?;
-    open.send(|output| frontend::sasl_response(scram.message(), output))?;
+    let proof = scram.prove(password, challenge.data()).ok_or_else(|| {
+        Fault::Unsuitable(format!(
+            "sent an unusable SCRAM challenge; set the password with scram_iterations of at most \
+             {ITERATIONS_MAX}"
+        ))
+    })?;
+    open.send(|output| frontend::sasl_response(proof.message.as_bytes(), output))?;
     match step(open)? {
-        Message::AuthenticationSaslFinal(proof) if scram.finish(proof.data()).is_ok() => Ok(()),
-        _ => Err(unsuitable(unproven)),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_rsa_certificate_is_hashed_as_it_was_signed() {
-        let sequence = |content: &[u8]| [&[0x30, content.len() as u8], content].concat();
-        let pss = b"\x0a\x30\x0f\xa0\x0d\x30\x0b\x06\x09\x60\x86\x48\x01\x65\x03\x04\x02\x02";
-        for (end, length) in [(&b"\x05"[..], 32), (b"\x0b", 32), (b"\x0d", 64), (pss, 48)] {
-            let algorithm = [b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01", end].concat();
-            let parts = [
-                sequence(&[0x30, 0].repeat(6)),
-                sequence(&algorithm),
-                vec![3, 1, 0],
-            ];
-            let hash = fingerprint(&sequence(&parts.concat()));
-            assert_eq!(hash.expect("a hash").len(), length);
+        Message::AuthenticationSaslFinal(last) if last.data() == proof.expected.as_bytes() => {
+            Ok(())
         }
+        _ => Err(unsuitable(unproven)),
     }
 }

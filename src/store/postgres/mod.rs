@@ -14,7 +14,7 @@
 //! | `sql.rs`, `framing.rs` | the dialect, and transactions with their settings |
 //! | `url.rs`, `database.rs`, `endpoint.rs` | the server's address and account |
 //! | `link.rs`, `fault.rs` | connections, and the meaning of errors |
-//! | `login.rs`, `protocol.rs` | the login and the exchange of messages |
+//! | `login.rs`, `scram.rs`, `protocol.rs` | the login and the exchange of messages |
 
 mod database;
 mod doctor;
@@ -31,6 +31,7 @@ mod login;
 mod protocol;
 mod queue;
 mod schema;
+mod scram;
 mod session_lock;
 mod sql;
 mod store;

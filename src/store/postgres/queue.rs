@@ -173,7 +173,8 @@ impl Queue {
             let view = self.show(link, waiter, listens)?;
             let (place, ahead) = (Some(view.place), view.place.ahead);
             let answer = |turn| Ok(Waited { turn, place });
-            let is_far = !has_room || ahead >= front;
+            let is_far =
+                !has_room || ahead >= front || ahead >= CONNECTED_TO_POOL && link.is_pgpool()?;
             if !self.is_ordered {
                 if is_far {
                     link.disconnect();

@@ -5,6 +5,7 @@
 
 use std::sync::LazyLock;
 
+use super::database::user;
 use super::link::Link;
 use super::sql::{IMPATIENT, SQL, TRIMMED, identifier};
 use crate::store::sql::{Packet, Result, SqlLink, StatementResult, TextRow, join, statements};
@@ -318,10 +319,20 @@ pub(super) fn init(link: &mut Link) -> Result<Initialized> {
         packet.push("SELECT FROM pg_namespace LIMIT 0");
         // A session that waits for a table blocks all later ones, including renewals.
         packet.push(IMPATIENT);
+        // An event trigger may name its own tables without a schema.
+        packet.push("SET LOCAL search_path TO DEFAULT");
         packet.extend(steps.iter().map(|(_, statement)| statement.clone()));
         match link.exchange(&packet).answer(turn) {
             Err(StoreError::Denied(_) | StoreError::ReadOnly(_)) if suffices => {
                 state = Initialized::Unchanged;
+            }
+            Err(StoreError::Denied(why)) if steps[0].1.starts_with("CREATE SCHEMA") => {
+                let (why, _) = why.split_once("; ").unwrap_or((&why, ""));
+                let owner = identifier(user(&link.database.server));
+                return Err(StoreError::Denied(format!(
+                    "{why}; the tables must be in the schema dblock, so ask an administrator \
+                     for: CREATE SCHEMA dblock AUTHORIZATION {owner}"
+                )));
             }
             answer => answer.map(drop)?,
         }

@@ -2,7 +2,7 @@
 
 use crate::store::Field::{self, Database, Host, Lock, Port, SslCa, SslCert, SslKey, SslMode};
 use crate::store::fields::{Secret, UrlError, UrlFields, normalise};
-use crate::store::net::{UrlSyntax, decode, parse_pair, parse_port, split};
+use crate::store::net::{UrlSyntax, decode, parse_pair, parse_port, split, unknown_parameter};
 
 pub(super) const URL: UrlSyntax = UrlSyntax {
     form: "postgres://USER@HOST[:PORT]/DATABASE",
@@ -17,8 +17,8 @@ const COMMON: &str =
 /// Parameters that change neither the server nor the security of a connection.
 const IGNORED: &str = "clientencoding connectionlimit currentschema fallbackapplicationname \
     keepalives keepalivescount keepalivesidle keepalivesinterval loadbalancehosts pgbouncer pool \
-    poolmaxconns pooltimeout preparethreshold schema searchpath sslnegotiation supa tcpkeepalive \
-    tcpusertimeout timezone uselibpqcompat";
+    poolmaxconns pooltimeout preparethreshold schema searchpath sockettimeout sslcompression \
+    sslmaxprotocolversion sslnegotiation sslsni supa tcpkeepalive tcpusertimeout timezone uselibpqcompat";
 
 pub(super) fn read(rest: &str) -> Result<UrlFields, UrlError> {
     parse(rest).map_err(UrlError::new)
@@ -30,7 +30,8 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
     let [login, hosts, path, query] = split(rest)?;
     let (mut own, mut others) = (place(hosts)?, Vec::new());
     let mut named_hosts = Vec::new();
-    for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+    let pairs = query.split('&').enumerate();
+    for (number, pair) in pairs.filter(|(_, pair)| !pair.is_empty()) {
         let (name, value) = parse_pair(pair)?;
         match (&*normalise(&name), &*value) {
             ("host", _) => named_hosts.push(value),
@@ -41,17 +42,22 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
             ("ssl", "true") => own.insert(0, (SslMode, "verify-full".into())),
             ("ssl", "false") => own.insert(0, (SslMode, "disable".into())),
             ("ssl", _) => own.insert(0, (SslMode, value)),
-            ("targetsessionattrs" | "targetservertype", "read-write" | "primary" | "master") => {}
+            (
+                "targetsessionattrs" | "targetservertype",
+                "read-write" | "primary" | "master" | "any",
+            ) => {}
             ("targetsessionattrs" | "targetservertype", _) => {
                 return Err(format!(
                     "locks need the primary: set {name}=primary, or remove it"
                 ));
             }
-            ("gssencmode", "disable" | "prefer") => {}
+            ("gssencmode", "disable" | "prefer") | ("sslcertmode", "allow") => {}
             (name, _) if IGNORED.split(' ').any(|ignored| ignored == name) => {}
             (name, _) if COMMON.split(' ').any(|common| common == name) => others.push(pair),
-            // The name may be part of a password.
-            _ => Err("unknown parameter after '?'; see POSTGRESQL in 'man dblock'")?,
+            _ => {
+                let unknown = unknown_parameter(query, number);
+                return Err(format!("{unknown}; see POSTGRESQL in 'man dblock'"));
+            }
         }
     }
     own.push((Host, named_hosts.join(",")));

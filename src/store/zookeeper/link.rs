@@ -85,12 +85,16 @@ impl ZkSession {
         let failed = |was_sent| move |error| fault::at_login(dial.server, &error, was_sent);
         let timeout = i32::try_from(self.asked.as_millis()).unwrap_or(i32::MAX);
         let mut hello = wire::hello(timeout, known);
-        if let Some((user, password)) = dial.server.login() {
+        // ZooKeeper refuses no password, and the nodes may still belong to the previous one.
+        let previous = dial.server.as_last_accepted();
+        let mut logins = Vec::from_iter(dial.server.login().into_iter().chain(previous.login()));
+        logins.dedup();
+        for (user, password) in &logins {
             hello.extend(wire::login(user, password));
         }
         open.send(&hello).map_err(failed(false))?;
         let welcome = open.welcome().map_err(failed(true))?;
-        if dial.server.login().is_some() && welcome.timeout > 0 {
+        for _ in logins.iter().filter(|_| welcome.timeout > 0) {
             fault::check(dial.server, root, open.reply().map_err(failed(true))?.code)?;
         }
         open.stream.set_logged_in();

@@ -6,8 +6,11 @@
 //! `logins/` to what was seen; with `BLESS=1` it writes the table anew.
 
 mod certificates;
+mod clear_text;
 mod proofs;
+mod rotation;
 mod sockets;
+mod vendors;
 
 use std::collections::BTreeMap;
 use std::env;

@@ -98,7 +98,7 @@ const SUPERUSER: &str = "postgres";
 ///
 /// It keeps root's access to files, also in the eyes of access(2), because its program, its
 /// directory and a false clock may all be in folders that only root can enter.
-fn not_as_root() -> &'static str {
+pub(crate) fn not_as_root() -> &'static str {
     if nix::unistd::geteuid().is_root() {
         "setpriv --reuid 65534 --regid 65534 --clear-groups --securebits +no_setuid_fixup \
          --inh-caps -all,+dac_override --ambient-caps -all,+dac_override"

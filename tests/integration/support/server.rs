@@ -5,6 +5,7 @@ use std::env;
 use std::fs;
 use std::iter;
 use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -210,6 +211,22 @@ impl Server {
         mariadbd
             .and_then(|mariadbd| Self::try_start_program(&Program::mariadb(mariadbd)?, &[]))
             .unwrap_or_else(|problem| panic!("{problem}"))
+    }
+
+    /// Starts a MariaDB of the test's own that sees a folder in place of another.
+    #[track_caller]
+    pub(crate) fn start_with_mount((folder, target): (&Path, &str), flags: &[&str]) -> Self {
+        let start = |server: PathBuf| {
+            let (from, server) = (text(folder), text(&server));
+            let inside = format!("mount --bind {from} {target} && exec {server} \"$@\"");
+            let script = format!("#!/bin/sh\nexec unshare --mount sh -c '{inside}' sh \"$@\"\n");
+            let wrapper = folder.join("mariadbd");
+            fs::write(&wrapper, script).expect("the program can be written");
+            fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755)).expect("a mode");
+            Self::try_start_program(&Program::mariadb(wrapper)?, flags)
+        };
+        let started = mariadbd().and_then(start);
+        started.unwrap_or_else(|problem| panic!("{problem}"))
     }
 
     fn try_start(flags: &[&str]) -> Result<Self, String> {

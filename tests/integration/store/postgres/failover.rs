@@ -228,3 +228,17 @@ fn hosts_that_are_read_only_or_shutting_down_are_passed_over() {
     assert_next_token_exceeds(&url, token);
     assert!(primary.log().contains("system is shutting down"));
 }
+
+#[test]
+fn standby_that_pauses_its_replay_stops_no_job() {
+    let primary = Postgres::start();
+    let store = TestStore::on_postgres(&primary);
+    let standby = synchronous_standby(store.pg());
+    primary.set("synchronous_commit", "remote_apply");
+    standby.query("SELECT pg_wal_replay_pause()");
+    let gate = store.gate();
+    let (holder, _) = hold(&store.url(), "6s", &gate.wait());
+    store.wait_for_renewal("k");
+    gate.open();
+    holder.wait().code(0);
+}

@@ -150,3 +150,30 @@ fn a_table_that_might_not_exclude_is_refused() {
         store.pg().init();
     }
 }
+
+#[test]
+fn init_works_under_an_event_trigger() {
+    let database = Database::without_tables(Postgres::shared());
+    database.query(
+        "CREATE TABLE ddl_log (tag text); \
+         CREATE FUNCTION log_ddl() RETURNS event_trigger LANGUAGE plpgsql \
+         AS 'BEGIN INSERT INTO ddl_log VALUES (tg_tag); END'; \
+         CREATE EVENT TRIGGER log_ddl ON ddl_command_end EXECUTE FUNCTION log_ddl()",
+    );
+    database.init();
+    assert!(!database.query("SELECT 1 FROM ddl_log").is_empty());
+}
+
+#[test]
+fn account_that_may_not_create_schemas_is_told_what_to_ask_for() {
+    let database = Database::without_tables(Postgres::shared());
+    let statement = format!("CREATE SCHEMA dblock AUTHORIZATION \"{}\"", database.user());
+    database
+        .dblock()
+        .arg("init")
+        .run()
+        .code(78)
+        .one_line(&[&statement]);
+    database.query(&statement);
+    database.dblock().arg("init").run().code(0);
+}

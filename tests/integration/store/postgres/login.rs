@@ -380,3 +380,71 @@ fn a_signal_cancels_a_blocked_statement_unless_a_pool_is_in_between() {
         });
     }
 }
+
+#[test]
+fn what_libpq_accepts_is_accepted() {
+    let server = Postgres::start();
+    let database = Database::new(&server);
+    let (url, user, name, port) = (
+        database.url(),
+        database.user(),
+        database.name(),
+        server.port(),
+    );
+    as_psql(&format!("{url}?target_session_attrs=any&sslsni=1"), KNOWN).code(0);
+    let keywords = format!("host=127.0.0.1 port={port} dbname={name} user={user}");
+    as_psql(&format!("{keywords} password='{PASSWORD}'"), &[]).code(0);
+    for variable in ["PGSSLCERT", "PGSSLKEY", "PGSSLROOTCERT", "PGSSLCRL"] {
+        as_psql(&url, &[KNOWN[0], (variable, "/no/such/file")])
+            .code(0)
+            .quiet();
+    }
+    let unknown = run(&format!("{url}?connect_timeout=9&read_timeout=9"), KNOWN);
+    unknown.code(78).one_line(&["'read_timeout'"]);
+    let doctor = dblock(&format!("{url}?schema=app"), KNOWN)
+        .arg("doctor")
+        .run();
+    doctor.code(0).says(&["does not separate locks"]);
+
+    // Servers before version 16 cannot make such a verifier themselves.
+    server.query(&format!("ALTER ROLE {user} PASSWORD '{SLOW_VERIFIER}'"));
+    let patient = [KNOWN[0], ("PGCONNECT_TIMEOUT", "15")];
+    as_psql(&url, &patient).code(0);
+    server.set_hba("host all all 127.0.0.1/32 password");
+    as_psql(&format!("{url}?sslmode=disable"), &patient).code(0);
+}
+
+/// The password of the tests, hashed 600 000 times.
+const SLOW_VERIFIER: &str = "SCRAM-SHA-256$600000:c2FsdCBvZiB0aGUgdGVzdA==$\
+    QP2SB3Ptrg+L3E8WPAAqBk/GGqW1TrmU4NZDiEYUDTU=:\
+    9y4vgR5PN40FuvqAY80Lp5Ivhp52Yoe1WwSUX78e+G4=";
+
+#[test]
+fn no_stricter_setting_of_libpq_is_ignored() {
+    let server = Postgres::start_with(&["ssl_max_protocol_version=TLSv1.2"]);
+    let database = Database::new(&server);
+    let with = |name, value| run(&database.url(), &[KNOWN[0], (name, value)]);
+    with("PGREQUIRESSL", "1")
+        .code(78)
+        .one_line(&["offers no TLS"]);
+    with("PGGSSENCMODE", "require")
+        .code(78)
+        .one_line(&["PGGSSENCMODE"]);
+    for methods in ["scram-sha-256,md5", "!password"] {
+        with("PGREQUIREAUTH", methods).code(0);
+    }
+    for methods in ["md5", "!md5,!scram-sha-256"] {
+        with("PGREQUIREAUTH", methods)
+            .code(78)
+            .one_line(&["require_auth"]);
+    }
+    let socket = format!("{}?host={}", database.url(), text(server.place()));
+    as_psql(&format!("{socket}&requirepeer=daemon"), KNOWN)
+        .code(78)
+        .one_line(&["requirepeer"]);
+
+    server.set_certificate(&Authority::new("own").issue("db", &["localhost"]));
+    let url = format!("{}?sslmode=require", database.url());
+    as_psql(&format!("{url}&ssl_min_protocol_version=TLSv1.2"), KNOWN).code(0);
+    as_psql(&url, &[KNOWN[0], ("PGSSLMINPROTOCOLVERSION", "TLSv1.3")]).code(78);
+}

@@ -7,6 +7,8 @@ mod init;
 mod limits;
 mod login;
 mod maintenance;
+mod patroni;
+mod pools;
 mod promises;
 mod queue;
 mod session_lock;

@@ -1,0 +1,89 @@
+//! Runs a shell command for what it prints, which is a secret. It is no part of a job.
+
+use std::io::{self, ErrorKind, Read as _};
+use std::os::fd::AsFd as _;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Stdio};
+use std::time::Duration;
+
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::sys::signal::{SigSet, Signal, killpg};
+use nix::unistd::Pid;
+
+use super::launch::command;
+use crate::system::{clock, origin};
+
+/// The longest output, in bytes.
+const OUTPUT_MAX: u64 = 64 << 10;
+
+/// How often to check whether the command has ended.
+const POLL: Duration = Duration::from_millis(2);
+
+pub(crate) enum CaptureError {
+    TimedOut,
+    Failed(String),
+}
+
+impl From<io::Error> for CaptureError {
+    fn from(error: io::Error) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
+/// Returns the output of a script that succeeds within `limit`. It does not get the variables in
+/// `remove`. Its errors are discarded, because they may repeat the secret.
+#[expect(unsafe_code, reason = "the child sets itself up before exec")]
+pub(crate) fn capture(
+    script: &str,
+    remove: &[&str],
+    limit: Duration,
+) -> Result<String, CaptureError> {
+    let no_variables: [(&str, String); 0] = [];
+    let mut shell = command("/bin/sh".as_ref(), remove, &no_variables);
+    shell.args(["-c", script]).process_group(0);
+    shell
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null());
+    // SAFETY: sigprocmask, sigaction, prctl and setrlimit are async-signal-safe.
+    unsafe {
+        shell.pre_exec(|| {
+            // The store's thread blocks all signals.
+            SigSet::empty().thread_set_mask()?;
+            nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
+            origin::restore()
+        });
+    }
+    let mut child = shell.spawn()?;
+    let output = collect(&mut child, limit);
+    if let (Ok(None), Ok(group)) = (child.try_wait(), i32::try_from(child.id())) {
+        killpg(Pid::from_raw(group), Signal::SIGKILL).ok();
+        child.wait().ok();
+    }
+    String::from_utf8(output?).map_err(|_| CaptureError::Failed("its output is not UTF-8".into()))
+}
+
+/// Reads until the command has ended. The pipe may stay open longer, in an agent that it started.
+fn collect(child: &mut Child, limit: Duration) -> Result<Vec<u8>, CaptureError> {
+    let (end, mut output) = (clock::now() + limit, Vec::new());
+    let pipe = child.stdout.take().ok_or(io::Error::other("no pipe"))?;
+    fcntl(pipe.as_fd(), FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).map_err(io::Error::from)?;
+    let mut pipe = pipe.take(OUTPUT_MAX + 1);
+    loop {
+        let status = child.try_wait();
+        match pipe.read_to_end(&mut output) {
+            Err(error) if error.kind() != ErrorKind::WouldBlock => return Err(error.into()),
+            _ if pipe.limit() == 0 => Err(io::Error::other("it prints more than 64 KiB"))?,
+            _ => {}
+        }
+        match status {
+            Ok(None) if clock::now() >= end => return Err(CaptureError::TimedOut),
+            Ok(None) => clock::pause(POLL),
+            Ok(Some(status)) if !status.success() => {
+                return Err(CaptureError::Failed(status.to_string()));
+            }
+            // The status is lost if SIGCHLD is ignored, or if process 1 has reaped it.
+            Ok(Some(_)) | Err(_) => return Ok(output),
+        }
+    }
+}

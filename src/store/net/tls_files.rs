@@ -1,0 +1,231 @@
+//! The files of certificates, keys and revocation lists.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::pem::{self, PemObject};
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
+use rustls::sign::CertifiedKey;
+use x509_parser::prelude::{CertificateRevocationList, FromDer as _};
+
+use super::certificate::Certificate;
+use crate::store::{Extra, Field, Fields, UrlError};
+use crate::system::errors::describe;
+use crate::system::files::{self, as_text, expand_home};
+
+const INVALID: &str = "a certificate in the file is damaged or cut off; copy the whole file again";
+
+/// A file with certificates or a key, and what it contains.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct KeyFile {
+    pub(crate) path: PathBuf,
+    pub(crate) text: Vec<u8>,
+}
+
+impl KeyFile {
+    /// Reads the file in a field, if there is one.
+    pub(crate) fn new(fields: &Fields, field: Field) -> Result<Option<Self>, UrlError> {
+        let read = |path| Self::named(path).map_err(|why| fields.wrong(field, &why));
+        fields.filled(field).map(read).transpose()
+    }
+
+    fn named(path: &str) -> Result<Self, String> {
+        Self::read(expand_home(path.as_ref()))
+            .map_err(|error| format!("cannot read {path}: {}", describe(&error)))
+    }
+
+    fn read(path: PathBuf) -> io::Result<Self> {
+        let mut text = files::read(&path)?;
+        // `cat` joins files with their byte order marks, and adds no missing newline.
+        let pem = String::from_utf8_lossy(&as_text(&text))
+            .replace('\u{feff}', "")
+            .replace("----------BEGIN", "-----\n-----BEGIN");
+        if pem.contains("-----BEGIN") {
+            text = Vec::from_iter(pem.lines().map(str::trim)).join("\n").into();
+        }
+        Ok(Self { path, text })
+    }
+}
+
+/// The contents of all files that the TLS settings name.
+#[derive(PartialEq, Eq)]
+pub(super) struct TlsFiles {
+    /// From `ssl-ca` and `ssl-capath`. Empty if the authorities of browsers count.
+    pub(super) authorities: Vec<CertificateDer<'static>>,
+    /// From `ssl-crl` and `ssl-crlpath`, if revocation is checked.
+    pub(super) lists: Option<Vec<Vec<u8>>>,
+    identity: Option<(KeyFile, KeyFile)>,
+}
+
+impl TlsFiles {
+    /// Reads the files. Those about the server count only if it is `verified`.
+    pub(super) fn read(fields: &Fields, verified: bool) -> Result<Self, UrlError> {
+        let authority = KeyFile::new(fields, Field::SslCa)?;
+        let chain = KeyFile::new(fields, Field::SslCert)?;
+        let key = KeyFile::new(fields, Field::SslKey)?;
+        let mut files = Self {
+            authorities: Vec::new(),
+            lists: None,
+            // As with MySQL's clients, one file may contain both.
+            identity: chain.clone().or(key.clone()).zip(key.or(chain)),
+        };
+        if verified {
+            files.authorities = authorities(fields, authority)?;
+            files.lists = lists(fields)?;
+        }
+        if files.lists.is_some() && files.authorities.is_empty() {
+            let why = "a revocation list needs its authority's certificate in ssl-ca";
+            return Err(fields.wrong(Field::SslMode, &why));
+        }
+        Ok(files)
+    }
+
+    /// Returns whether a second read would find the same files.
+    pub(super) fn can_be_read_again(fields: &Fields) -> bool {
+        let named = [Field::SslCa, Field::SslCert, Field::SslKey].map(|it| fields.get(it));
+        let mut paths = named
+            .into_iter()
+            .chain([fields.filled_extra(Extra::SslCrl)])
+            .flatten();
+        !paths.any(|path| files::is_stream(&expand_home(path.as_ref())))
+    }
+
+    pub(super) fn has_identity(&self) -> bool {
+        self.identity.is_some()
+    }
+
+    /// Pairs the client certificate with its key. rustls would refuse one of version 1.
+    pub(super) fn identity(
+        &self,
+        provider: &CryptoProvider,
+    ) -> Result<Option<CertifiedKey>, (Field, &'static str)> {
+        let Some((chain, key)) = &self.identity else {
+            return Ok(None);
+        };
+        let chain = certificates(&chain.text).map_err(|why| (Field::SslCert, why))?;
+        let own = Certificate::new(&chain[0]).ok_or((Field::SslCert, INVALID))?;
+        let key = private_key(&key.text).map_err(|why| (Field::SslKey, why))?;
+        let Ok(key) = provider.key_provider.load_private_key(key) else {
+            let why = "unsupported key; use RSA (2048 to 4096 bits), P-256, P-384 or Ed25519";
+            return Err((Field::SslKey, why));
+        };
+        let public = own.fields.public_key().raw;
+        if key.public_key().is_some_and(|key| *key != *public) {
+            let why = "it is not the key of ssl-cert; name the matching one";
+            return Err((Field::SslKey, why));
+        }
+        Ok(Some(CertifiedKey::new(chain, key)))
+    }
+}
+
+fn authorities(
+    fields: &Fields,
+    file: Option<KeyFile>,
+) -> Result<Vec<CertificateDer<'static>>, UrlError> {
+    let named = file.map(|file| certificates(&file.text)).transpose();
+    let named = named.map_err(|why| fields.wrong(Field::SslCa, &why))?;
+    let mut all = named.unwrap_or_default();
+    if let Some(directory) = fields.filled_extra(Extra::SslCapath) {
+        let files = hashed_files(directory, "");
+        all.extend(files.flat_map(|file| certificates(&file.text)).flatten());
+        if all.is_empty() {
+            let why =
+                format!("{directory} has no certificates under the names of 'openssl rehash'");
+            return Err(fields.wrong_extra(Extra::SslCapath, &why));
+        }
+    }
+    Ok(all)
+}
+
+fn lists(fields: &Fields) -> Result<Option<Vec<Vec<u8>>>, UrlError> {
+    let read = |file: KeyFile| {
+        let all = objects::<CertificateRevocationListDer<'_>>(&file.text)?;
+        let is_intact = |der: &[u8]| CertificateRevocationList::from_der(der).is_ok();
+        let intact = all.iter().map(|der| is_intact(der).then(|| der.to_vec()));
+        let intact: Option<Vec<_>> = intact.collect();
+        intact.ok_or("a revocation list in the file is damaged; copy the whole file again")
+    };
+    let named = fields.filled_extra(Extra::SslCrl).map(|path| {
+        let all = KeyFile::named(path).and_then(|file| Ok(read(file)?));
+        all.map_err(|why| fields.wrong_extra(Extra::SslCrl, &why))
+    });
+    let mut all = named.transpose()?;
+    if let Some(directory) = fields.filled_extra(Extra::SslCrlpath) {
+        let found = hashed_files(directory, "r").flat_map(read).flatten();
+        all.get_or_insert_default().extend(found);
+    }
+    Ok(all)
+}
+
+/// Reads the files that OpenSSL would find in a directory: eight hex digits, a dot, the letter
+/// of their `kind` and a number. Like OpenSSL, it ignores those that it cannot read.
+fn hashed_files(directory: &str, kind: &str) -> impl Iterator<Item = KeyFile> {
+    let is_hashed = |path: &PathBuf| {
+        let name = path
+            .file_name()
+            .and_then(|name| name.to_str()?.split_once('.'));
+        name.is_some_and(|(hash, end)| {
+            let has_number = end
+                .strip_prefix(kind)
+                .is_some_and(|it| it.parse::<u16>().is_ok());
+            hash.len() == 8 && u32::from_str_radix(hash, 16).is_ok() && has_number
+        })
+    };
+    let entries = fs::read_dir(expand_home(Path::new(directory)));
+    let paths = entries.into_iter().flatten().flatten().map(|it| it.path());
+    let mut paths = Vec::from_iter(paths.filter(|path| is_hashed(path) && path.is_file()));
+    paths.sort();
+    paths.into_iter().flat_map(KeyFile::read)
+}
+
+fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str> {
+    let all: Vec<CertificateDer<'_>> = objects(file)?;
+    let are_intact = all.iter().all(|der| Certificate::new(der).is_some());
+    are_intact.then_some(all).ok_or(INVALID)
+}
+
+/// Reads objects in PEM format, or a single one in DER.
+fn objects<T: PemObject + From<Vec<u8>>>(file: &[u8]) -> Result<Vec<T>, &'static str> {
+    let all: Result<Vec<_>, _> = T::pem_slice_iter(file).collect();
+    match (all.map_err(|error| reason(&error))?, file) {
+        (all, _) if !all.is_empty() => Ok(all),
+        // A SEQUENCE of more than 127 bytes, which no text begins with.
+        (_, [0x30, 0x81..=0x83, ..]) => Ok(vec![file.to_vec().into()]),
+        _ => Err(reason(&pem::Error::NoItemsFound)),
+    }
+}
+
+/// Reads a key in PEM or DER format.
+fn private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str> {
+    PrivateKeyDer::from_pem_slice(file)
+        .or_else(|error| PrivateKeyDer::try_from(file.to_vec()).map_err(|_| reason(&error)))
+}
+
+fn reason(error: &pem::Error) -> &'static str {
+    match error {
+        pem::Error::NoItemsFound => {
+            "the file does not contain it in DER or PEM format, unencrypted"
+        }
+        pem::Error::MissingSectionEnd { .. } => {
+            "the PEM file lacks an END line; copy the whole file again"
+        }
+        _ => "the PEM file is damaged or encrypted; use an intact, unencrypted copy",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn der_gives_the_same_as_pem() {
+        let made = rcgen::generate_simple_self_signed(["db".to_owned()]).expect("a certificate");
+        let from_pem = certificates(made.cert.pem().as_bytes()).expect("PEM");
+        assert_eq!(certificates(made.cert.der()), Ok(from_pem));
+        let key = made.signing_key;
+        let from_pem = private_key(key.serialize_pem().as_bytes()).expect("PEM");
+        assert_eq!(private_key(&key.serialize_der()), Ok(from_pem));
+        assert!(certificates(b"0 is no certificate").is_err());
+    }
+}

@@ -1,0 +1,115 @@
+//! Inputs that are too large or never end, and secrets in a job's command.
+
+use std::fs;
+
+use crate::support::PASSWORD;
+use crate::support::database::Database;
+use crate::support::dblock::Dblock;
+use crate::support::server::{Server, query_on};
+use crate::support::store::TestStore;
+
+const SHOW: &str = "dblock config show --url mysql://u@127.0.0.1:1/d";
+
+fn each_file(path: &str) -> [String; 5] {
+    [
+        format!("DBLOCK_PASSWORD_FILE={path} {SHOW}"),
+        format!("{SHOW} --config {path}"),
+        format!("{SHOW} --defaults-file {path}"),
+        format!("{SHOW} --ssl-ca {path}"),
+        format!("{SHOW}?ssl-fplist={path}"),
+    ]
+}
+
+#[test]
+fn endless_file_is_refused_under_a_cap_on_memory() {
+    for line in each_file("/dev/zero") {
+        let output = Dblock::shell(&format!("ulimit -v 300000; {line}")).run();
+        output
+            .code(78)
+            .one_line(&["/dev/zero", "larger than 8 MiB"]);
+    }
+}
+
+#[test]
+fn pipe_needs_a_writer_which_may_be_slow() {
+    let store = TestStore::embedded();
+    let pipe = store.file("pipe");
+    nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).expect("a pipe");
+    let calls = each_file(pipe.to_str().expect("UTF-8")).map(|line| Dblock::shell(&line).start());
+    // The writer is slower than the limit for its arrival.
+    let slow = format!("(sleep 4; echo 'user = \"late\"') | {SHOW} --config /dev/stdin");
+    Dblock::shell(&slow).run().code(0);
+    for call in calls {
+        call.wait().code(78).one_line(&["nothing writes to"]);
+    }
+}
+
+/// With a cost that grows faster than the file, this would take minutes.
+#[test]
+fn large_configuration_is_read() {
+    let store = TestStore::embedded();
+    let section = |number| format!("[[key]]\nmatch = 'job-{number}-*'\nttl = '1m'\n");
+    fs::write(store.file("c"), String::from_iter((0..30_000).map(section))).expect("a file");
+    let run = store
+        .run("job-29999-a")
+        .env("DBLOCK_CONFIG", store.file("c"));
+    run.job("echo $DBLOCK_TTL_MS")
+        .run()
+        .code(0)
+        .stdout("60000\n");
+}
+
+#[test]
+fn include_that_is_nested_too_deeply_is_reported() {
+    let store = TestStore::embedded();
+    let file = |number: u8| store.file(&number.to_string());
+    for number in 0..=10 {
+        let text = format!("[client]\n!include {}\n", file(number + 1).display());
+        fs::write(file(number), text).expect("a file");
+    }
+    let status = |first| {
+        let call = Dblock::unconfigured().args(["status", "--url", "mysql://u@127.0.0.1:1/d"]);
+        call.arg("--defaults-file").arg(file(first)).run().code(69)
+    };
+    status(1).one_line(&["cannot reach"]);
+    status(0).says(&["/10 is ignored", "ten deep"]);
+}
+
+#[test]
+fn password_in_a_command_is_neither_stored_nor_offered_for_pasting() {
+    let store = TestStore::embedded();
+    let run = store.run("k").args(["--every", "1d", "--", "env"]);
+    let run = run.arg(format!("PGPASSWORD={PASSWORD}"));
+    run.args(["false", "mysqldump", &format!("-p{PASSWORD}")])
+        .run()
+        .code(1);
+    let stored = store.query("SELECT command FROM dblock_history");
+    assert_eq!(stored, [["env 'PGPASSWORD=***' false mysqldump '-p***'"]]);
+    let everything = format!("{:?}", store.query("SELECT * FROM dblock_lock"));
+    assert!(!everything.contains(PASSWORD), "{everything}");
+    let status = store.dblock().args(["status", "k"]).run();
+    assert!(!status.text().contains("dblock run"), "{status:?}");
+}
+
+#[test]
+fn printed_script_creates_a_mariadb_account_with_any_name() {
+    let server = Server::start_with(&["--sql-mode=NO_BACKSLASH_ESCAPES"]);
+    let database = Database::without_tables(&server);
+    for (encoded, name) in [("a%5Cb", "a\\b"), ("a%0ADO%201;%23'", "a\nDO 1;#'")] {
+        let (port, database, socket) = (server.port(), database.name(), server.socket());
+        let line = format!(
+            "dblock init --print-sql --url \"mysql://{encoded}@127.0.0.1:{port}/{database}\" | \
+             mariadb --no-defaults -uroot -S {}",
+            socket.display()
+        );
+        Dblock::shell(&line).run().code(0);
+        let users = query_on(
+            &mut server.connect().expect("a session"),
+            "SELECT user FROM mysql.user",
+        );
+        assert!(
+            users.expect("users").contains(&vec![name.to_owned()]),
+            "{name}"
+        );
+    }
+}
