@@ -59,6 +59,8 @@ pub struct Row {
     pub meaning: &'static str,
 }
 
+const OVERTAKEN: u8 = 79;
+
 /// The statuses and what they mean, by number.
 pub const TABLE: &[Row] = &[
     row(
@@ -83,7 +85,7 @@ pub const TABLE: &[Row] = &[
     row(
         Status::Busy,
         75,
-        "busy: the key is held, blocked or kept closed, or --once-per skipped the run (--busy-exit changes this status)",
+        "busy: the key is held, blocked or kept closed, or --once-per skipped the run (--busy-exit changes this status); --once: not done yet",
     ),
     row(
         Status::Lost,
@@ -99,6 +101,12 @@ pub const TABLE: &[Row] = &[
         Status::Config,
         78,
         "configuration error: no store is configured, a variable or file is invalid, tables are missing or wrong, access is denied, the server is read-only, or others use the key with a different number of slots",
+    ),
+    // `Status` is public and cannot grow, so this one counts as a kind of busy.
+    row(
+        Status::Busy,
+        OVERTAKEN,
+        "--order: a run with a higher number has already started, so this one did not",
     ),
     row(Status::Timeout, 124, "--timeout stopped the job"),
     row(Status::NotExecutable, 126, "the command cannot be executed"),
@@ -128,6 +136,8 @@ impl Status {
 impl Exit {
     /// Success.
     pub const SUCCESS: Self = Self::Own(Status::Success);
+
+    pub(crate) const OVERTAKEN: Self = Self::Code(OVERTAKEN);
 
     /// Returns the exit status, or dies of the signal. The first process of a container
     /// cannot do that, and exits with 128 + n as a shell would.

@@ -80,7 +80,7 @@ pub struct RunArgs {
     /// Exit statuses that count as a success besides 0, such as 1,24
     #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = exit_status, help_heading = "Job")]
     pub success_exit: Vec<u8>,
-    /// Time the job gets to exit before it is killed; default: a quarter of the TTL, at most 10s
+    /// Time the job gets to exit before it is killed, unless the lease is lost sooner; default: a quarter of the TTL, at most 10s
     #[arg(long, value_name = "D", value_parser = duration, help_heading = "Job")]
     pub kill_after: Option<Duration>,
     /// Stop the job if it takes longer than D, and exit with status 124

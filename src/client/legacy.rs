@@ -101,6 +101,8 @@ pub fn obtain(
         ttl: wanted.ttl,
         terms: wanted.terms,
         due: None,
+        condition: None,
+        outers: Vec::new(),
         slot: wanted.slot,
         kind: wanted.kind,
         claimant: wanted.claimant,

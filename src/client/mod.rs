@@ -234,6 +234,7 @@ impl Client {
             stop_within: None,
             patience: Patience::None,
             terms: Terms::default(),
+            is_shared: false,
             slot_by: None,
             note: None,
             cancel: None,
@@ -320,6 +321,7 @@ pub struct Lock {
     stop_within: Option<Duration>,
     patience: Patience,
     terms: Terms,
+    is_shared: bool,
     slot_by: Option<String>,
     note: Option<String>,
     cancel: Option<CancelHandle>,
@@ -357,6 +359,14 @@ impl Lock {
     /// agree.
     pub fn slots(mut self, number: u16) -> Self {
         self.terms.slots = number;
+        self
+    }
+
+    /// Asks for a shared lock: up to 1000 of them can hold the key at once, but none beside a lock
+    /// without this option. Such a lock that waits keeps new shared ones out. It cannot be combined
+    /// with [`Lock::slots`].
+    pub fn shared(mut self) -> Self {
+        self.is_shared = true;
         self
     }
 
@@ -455,7 +465,8 @@ impl Lock {
 
     fn wanted(&self, kind: Kind) -> Result<Wanted, Error> {
         let slots = self.terms.slots;
-        if !(1..=SLOTS_MAX).contains(&slots) {
+        let has_slots = slots > 1 || self.slot_by.is_some();
+        if !(1..=SLOTS_MAX).contains(&slots) || self.is_shared && has_slots {
             return Err(Error::Slots);
         }
         let ttl = Ttl::new(self.ttl)?;
@@ -469,8 +480,14 @@ impl Lock {
         Ok(Wanted {
             key: self.key.clone(),
             ttl,
-            terms: self.terms,
+            terms: if self.is_shared {
+                self.terms.shared()
+            } else {
+                self.terms
+            },
             due: None,
+            condition: None,
+            outers: Vec::new(),
             slot: self.slot_by.as_ref().map(|value| slot_of(value, slots)),
             kind,
             claimant: config::claimant(&[program], self.note.clone()),

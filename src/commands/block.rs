@@ -42,12 +42,14 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     let (key, console) = (key(&args.key)?, session.console);
     // An earlier attempt whose outcome is unknown may have removed the schedule.
     if !session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))? {
-        console.warn(&format_args!("\"{key}\" has no schedule"));
+        console.warn(&format_args!(
+            "\"{key}\" has no schedule, and no run with --once or --order"
+        ));
         return Ok(Status::NotHeld.into());
     }
     let text = format_args!(
-        "\"{key}\" is retired and will no longer be reported as overdue; this does not stop or \
-         repair its job"
+        "\"{key}\" is retired and will no longer be reported as overdue, and --once and --order \
+         start afresh; this does not stop or repair its job"
     );
     if output::is_attended() {
         console.notice(&text);

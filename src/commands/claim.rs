@@ -7,11 +7,13 @@ use anyhow::{Context, Error};
 
 use super::probe::BlockerProbe;
 use crate::cli::{LockArgs, WakeArg};
-use crate::config::Settings;
+use crate::config::{self, Settings};
 use crate::lease::acquire::{Acquisition, Patience, Refusal, Wanted};
 use crate::lease::events::{Events, Incoming};
 use crate::lease::obtain::{Obtained, Surroundings, obtain_through_outages};
-use crate::lock::{Cause, Claimant, Due, Excuse, Key, Kind, Skip, Terms, Ttl, slot_of};
+use crate::lock::{
+    Cause, Claimant, Condition, Due, Excuse, Key, Kind, Mark, Skip, Terms, Ttl, slot_of,
+};
 use crate::output::{self, Console};
 use crate::store::{Call, Limits, StoreError};
 use crate::system::clock::{self, Tick};
@@ -28,6 +30,7 @@ pub(super) struct Claim {
     /// The slot that `--slot-by` selects.
     pub slot: Option<u16>,
     pub kind: Kind,
+    pub condition: Option<Condition>,
     pub patience: Patience,
     pub note: Option<String>,
     pub busy_exit: u8,
@@ -48,6 +51,7 @@ impl Claim {
             },
             slot: args.slot_by.as_ref().map(|by| slot_of(by, args.slots)),
             kind,
+            condition: None,
             patience: match args.wait {
                 None => Patience::None,
                 Some(None) => Patience::Forever,
@@ -58,6 +62,22 @@ impl Claim {
             queues: args.wake == WakeArg::Auto,
             has_wait_option: args.no_wait || args.wait.is_some(),
         }
+    }
+
+    /// Adds the condition of `--once` or `--order`. The former waits, unless told otherwise.
+    pub(super) fn with_condition(mut self, condition: Option<Condition>) -> Self {
+        self.condition = condition;
+        if condition == Some(Condition::Once) && !self.has_wait_option {
+            self.patience = Patience::Forever;
+        }
+        self
+    }
+
+    pub(super) fn shared_if(mut self, is_shared: bool) -> Self {
+        if is_shared {
+            self.terms = self.terms.shared();
+        }
+        self
     }
 
     /// Starts the store's thread, with `call` as the limit for each call.
@@ -87,11 +107,14 @@ impl Claim {
         console: Console,
         on_outage: impl FnMut(&StoreError, Duration, &mut Events) -> Option<Sig>,
     ) -> io::Result<Obtained> {
+        let outers = config::outer_leases().unwrap_or_default();
         let mut wanted = Wanted {
             key: self.key.clone(),
             ttl: self.ttl,
             terms: self.terms,
             due: None,
+            condition: self.condition,
+            outers: outers.into_iter().map(|outer| outer.owner).collect(),
             slot: self.slot,
             kind: self.kind,
             claimant,
@@ -114,7 +137,9 @@ impl Claim {
         };
         let obtained = obtain_through_outages(wanted, events, &mut command, on_outage)?;
         if let Err(refusal) = &obtained.answer {
-            if let Refusal::Busy(rows) | Refusal::Excused(_, rows) = refusal {
+            if let Refusal::Busy(rows) | Refusal::Excused(_, rows) = refusal
+                && rows.first().and_then(Mark::of).is_none()
+            {
                 let mut skip = Skip::of(&self.key, rows);
                 if let Refusal::Excused(Excuse::Done { .. } | Excuse::OutOfTries(_), _) = refusal {
                     skip.cause = Cause::Done;

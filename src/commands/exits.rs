@@ -5,7 +5,6 @@ use anyhow::Error;
 use crate::config::ConfigError;
 use crate::exit::{Exit, Status};
 use crate::job::outcome::{Outcome, Unstarted};
-use crate::lease::GraceError;
 use crate::output::alarm::Level;
 use crate::store::StoreError;
 use crate::system::processes::Ended;
@@ -52,7 +51,6 @@ impl Exit {
         match error.downcast_ref::<ConfigError>() {
             Some(ConfigError::Usage(_)) => Status::Usage.into(),
             Some(ConfigError::Config(_)) => Status::Config.into(),
-            None if error.is::<GraceError>() => Status::Usage.into(),
             None => Status::Internal.into(),
         }
     }

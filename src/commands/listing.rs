@@ -10,7 +10,7 @@ use super::destination::screen;
 use super::session::{Session, last_grant};
 use crate::cli::StatusArgs;
 use crate::lock::{self, Cause, Holder, Key, Logbook, Query, Skips, State, Waiter};
-use crate::output::diagnosis::{Past, RUNS};
+use crate::output::diagnosis::{Deadlock, Past, RUNS};
 use crate::output::{self, Overview, status};
 use crate::store::Recent;
 
@@ -135,7 +135,8 @@ pub(super) fn each_page(
     let (mut has_more, mut after) = (filter.keys.is_empty(), None);
     while has_more {
         let mut page = session.ask(|store| store.page(after.as_ref(), PAGE))?;
-        page.rows.retain(|row| filter.shows(row));
+        page.rows
+            .retain(|row| filter.shows(row) && !row.is_intent());
         each(page.rows)?;
         after = page.next;
         has_more = after.is_some();
@@ -220,6 +221,9 @@ fn read_background(
     seen: &mut Overview,
 ) -> Result<(), Error> {
     seen.waiters = waiters(session, filter)?;
+    if !seen.waiters.is_empty() {
+        seen.deadlocks = deadlocks(session, filter, seen)?;
+    }
     if !filter.keys.is_empty() {
         return read_runs(session, &filter.keys, seen);
     }
@@ -248,6 +252,23 @@ fn read_background(
         }
     }
     read_runs(session, &failed, seen)
+}
+
+/// Finds the runs that wait for each other, among all keys.
+fn deadlocks(
+    session: &mut Session,
+    filter: &RowFilter,
+    seen: &Overview,
+) -> Result<HashMap<Key, Deadlock>, Error> {
+    if filter.keys.is_empty() && filter.pattern.is_none() {
+        return Ok(Deadlock::find(&seen.rows, &seen.waiters));
+    }
+    let waiters = waiters(session, &RowFilter::default())?;
+    let mut rows = Vec::new();
+    for key in waiters.keys() {
+        rows.extend(session.rows(key)?);
+    }
+    Ok(Deadlock::find(&rows, &waiters))
 }
 
 /// Adds the last runs and the skips of each key.

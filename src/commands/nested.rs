@@ -5,7 +5,7 @@ use super::refusal::Refused;
 use crate::config::Settings;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::nesting::{self, Outer};
-use crate::lock::Kind;
+use crate::lock::{Kind, SHARED};
 use crate::store::Limits;
 use crate::store::retry::retry_until;
 
@@ -37,11 +37,25 @@ pub(super) fn enclosing_lease(
     let Some((candidate, slots, row)) = found else {
         return Ok(None);
     };
-    if slots != claim.terms.slots {
+    let endless = "so waiting for it would never end";
+    if slots == SHARED && !claim.terms.is_shared() {
+        let why = format!(
+            "\"{}\" is shared by the enclosing job, {endless}",
+            claim.key
+        );
+        return Err(Refused::busy(claim, why, row.as_ref()));
+    }
+    // A writer's lease also covers a command that only needs a shared one.
+    if slots != claim.terms.slots && !claim.terms.is_shared() {
         let usage = format!("held with --slots {slots} by the enclosing job");
         return Err(Refused::slots_differ(claim, &usage));
     }
-    let endless = "so waiting for it would never end";
+    // Behind a waiting writer, a second shared lease would wait for the first.
+    let endless = if slots == SHARED {
+        "so waiting for it might never end"
+    } else {
+        endless
+    };
     let why = match (&candidate.proof, candidate.outer.place) {
         (Ok(record), Some(place)) if reentrant => return Ok(Some((record.clone(), place))),
         (Err(why), _) if reentrant => format!("but dblock cannot verify this: {why}"),

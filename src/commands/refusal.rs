@@ -8,7 +8,7 @@ use super::session::Session;
 use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lease::acquire::{Patience, Refusal};
-use crate::lock::{Due, Excuse, Holder, Key, Mismatch, State, Who, foremost};
+use crate::lock::{Due, Excuse, Holder, Key, Mark, Mismatch, State, Who, foremost};
 use crate::output::diagnosis::{on_key, run_line};
 use crate::output::{self, Console, Diagnosis};
 use crate::store::StoreError;
@@ -33,6 +33,8 @@ pub(super) enum RefusalKind {
     /// Busy, but not worth an email from cron.
     Overrun,
     OutOfTries,
+    /// A run with a higher `--order` has started.
+    Overtaken,
     Interrupted,
     Error,
     /// An error for which the hook has already run.
@@ -74,8 +76,26 @@ impl Refused {
         Self::error(Status::Config, why)
     }
 
+    fn by_mark(mark: Mark, row: &Holder) -> Self {
+        let (kind, exit) = match mark {
+            Mark::Done => (RefusalKind::Served, Exit::SUCCESS),
+            Mark::Started(_) => (RefusalKind::Overtaken, Exit::OVERTAKEN),
+        };
+        Self {
+            kind,
+            advice: format!("; '{}' forgets that", on_key("retire", &row.grant.key)),
+            ..Self::error(exit, output::sentences::marked(mark, row))
+        }
+    }
+
     pub(super) fn of(refusal: Refusal, claim: &Claim) -> Self {
         let key = &claim.key;
+        if let Refusal::Busy(rows) = &refusal
+            && let Some(row) = rows.first()
+            && let Some(mark) = Mark::of(row)
+        {
+            return Self::by_mark(mark, row);
+        }
         match refusal {
             Refusal::Busy(rows) | Refusal::Excused(_, rows) => {
                 // Waiting does not help against `--once-per`.
@@ -165,7 +185,7 @@ impl Refused {
         if let Some(reason) = &self.reason {
             let line = format!("{reason}{}", self.advice);
             match self.kind {
-                RefusalKind::Busy => console.notice(&line),
+                RefusalKind::Busy | RefusalKind::Overtaken => console.notice(&line),
                 RefusalKind::Dropped
                 | RefusalKind::Interrupted
                 | RefusalKind::Error

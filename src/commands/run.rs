@@ -26,18 +26,15 @@ use crate::exit::Exit;
 use crate::job::child;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::outcome::Outcome;
-use crate::lease::Timeline;
 use crate::output::Console;
 use crate::system::clock;
 use crate::system::signals::Inherited;
 
 pub(super) fn run(mut session: Session, args: &RunArgs, extras: &RunExtras) -> Result<Exit, Error> {
-    // Usage errors come before those of the configuration.
-    let line = Timeline::new(args.lock.ttl, args.kill_after)?;
     let console = session.console;
     let outers = config::outer_leases()?;
     let settings = session.settings_if_any()?;
-    let spec = RunSpec::new(args, extras, line, settings);
+    let spec = RunSpec::new(args, extras, settings);
     let (claim, epilogue) = (&spec.claim, &spec.epilogue);
 
     // Prepare. Fork first: the check for an enclosing lease may leave a thread behind.

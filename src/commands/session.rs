@@ -134,9 +134,11 @@ impl Session {
         Ok(answer?)
     }
 
-    /// Returns the rows of a key.
+    /// Returns the rows of a key. A writer's intent is left out: it is shown as a waiter.
     pub(super) fn rows(&mut self, key: &Key) -> Result<Vec<Holder>, Error> {
-        self.ask(|store| store.holders(Some(key)))
+        let mut rows = self.ask(|store| store.holders(Some(key)))?;
+        rows.retain(|row| !row.is_intent());
+        Ok(rows)
     }
 
     /// Returns the logbook of a key, or of all keys. An overdue one includes any run in progress.

@@ -29,6 +29,14 @@ pub(crate) fn settings(args: &StoreArgs) -> Result<Settings, ConfigError> {
 
 /// Returns the error for a command that needs a store.
 pub(crate) fn nothing_configured() -> ConfigError {
+    if super::outer_leases().is_ok_and(|outers| !outers.is_empty()) {
+        return ConfigError::Config(
+            "no store is configured inside this job: a job does not inherit DBLOCK_URL, --url or \
+             --local; set DBLOCK_URL and give the outer 'dblock run' --pass-credentials, or put \
+             the URL in /etc/dblock/config.toml"
+                .to_owned(),
+        );
+    }
     let stores = store::offers();
     let names: Vec<_> = stores.iter().map(|store| store.names.join(", ")).collect();
     ConfigError::Config(format!(

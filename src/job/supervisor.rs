@@ -243,7 +243,7 @@ impl Supervisor {
             }
             RunPhase::Running if sig.asks_to_stop() => {
                 actions.push(Action::Forward(sig));
-                self.begin_stop(StopReason::Signal, now + self.plan.lease.line.grace());
+                self.begin_stop(StopReason::Signal, now + self.plan.kill_after);
             }
             RunPhase::Stopping(Stopping { kill_at, .. }) if sig.asks_to_stop() => {
                 actions.push(Action::Forward(sig));
@@ -309,7 +309,7 @@ impl Supervisor {
         let kill_at = if self.suspended || own <= now {
             now
         } else {
-            own.min(now + self.plan.lease.line.grace())
+            own.min(now + self.plan.kill_after)
         };
         self.stop_for(loss, kill_at, now, actions);
     }
@@ -345,7 +345,7 @@ impl Supervisor {
             Leftovers::Wait => self.report_at = Some(now + REPORT_LEFTOVERS_AFTER),
             Leftovers::Kill => {
                 actions.push(Action::Terminate(Scope::Group));
-                self.begin_stop(StopReason::Leftovers, now + self.plan.lease.line.grace());
+                self.begin_stop(StopReason::Leftovers, now + self.plan.kill_after);
             }
             Leftovers::Leave => {
                 // The guard must not kill them, however long the release takes.
@@ -418,7 +418,7 @@ impl Supervisor {
                     self.lost(loss, now, actions);
                 } else if timed_out && matches!(self.phase, RunPhase::Running) {
                     actions.push(Action::Terminate(Scope::Tree));
-                    self.begin_stop(StopReason::Timeout, now + self.plan.lease.line.grace());
+                    self.begin_stop(StopReason::Timeout, now + self.plan.kill_after);
                 }
                 self.kill(now, actions);
                 if self.report_at.take_if(|moment| now >= *moment).is_some() {

@@ -6,13 +6,17 @@
 mod backoff;
 mod chance;
 mod ending;
+mod marks;
 mod queue;
 mod scheduled;
+mod shared;
 mod wanted;
 
 use std::time::Duration;
 
-use crate::lock::{CheckIn, Grant, Holder, Mismatch, Owner, Request, Stage, State, Waiter};
+use crate::lock::{
+    CheckIn, Grant, Holder, MarkCheck, Mismatch, Owner, Request, Stage, State, Waiter,
+};
 use crate::store::{Acquired, Call, End, Place, Reply, StoreError};
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
@@ -39,6 +43,8 @@ pub(crate) enum Step {
     Ask(Call),
     /// Check in with the logbook of a scheduled job, and report the answer.
     CheckIn(Box<CheckIn>),
+    /// Ask the key whether `--once` or `--order` still needs this run, and report the answer.
+    CheckMark(Box<MarkCheck>),
     /// Abort the current call; its answer still arrives.
     Cancel,
     /// Wait for an event, or until [`Acquisition::wake_at`].
@@ -85,10 +91,14 @@ pub struct Acquisition {
     /// The latest attempts, and those that may have left a row.
     tried: Vec<Owner>,
     former: Vec<Owner>,
-    /// Successes for earlier due times, whose rows the next attempt removes.
+    /// Successes for earlier due times and expired intents, whose rows the next attempt removes.
     outdated: Vec<Owner>,
+    /// The expired lease that was last to be taken over.
+    cleared: Option<Owner>,
+    /// Whether this writer keeps new shared holders out, or is about to.
+    has_intent: bool,
     pending: Option<Pending>,
-    /// The next check-in of a scheduled job, until it has found that it has to ask for the key.
+    /// The next check-in, until it has shown that the run has to ask for the key.
     stage: Option<Stage>,
     mismatch: Option<Mismatch>,
     /// Whether earlier waiters go first.
@@ -100,7 +110,7 @@ pub struct Acquisition {
     aborted: Option<AbortReason>,
 }
 
-/// An intermediate result that a scheduled job must check against its logbook.
+/// An intermediate result that must be checked against the key's logbook or mark.
 #[derive(Clone, Debug, Hash)]
 enum Pending {
     /// A grant, and when its request was sent.
@@ -123,7 +133,7 @@ enum Activity {
     /// A call is in flight, and times out at `give_up`.
     Asking {
         give_up: Option<Tick>,
-        owner: Option<Owner>,
+        purpose: Purpose,
     },
     /// Sleeping before the next call.
     Pausing { until: Tick, then: NextCall },
@@ -136,6 +146,17 @@ enum Activity {
         retries: u32,
         refusal: Refusal,
     },
+}
+
+/// What a call is for, where its answer does not show that.
+#[derive(Clone, Debug, Default, Hash)]
+enum Purpose {
+    /// An attempt at the lock, with this owner id.
+    Attempt(Owner),
+    Mark,
+    Intent,
+    #[default]
+    Other,
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
@@ -152,7 +173,7 @@ impl Acquisition {
     pub(crate) fn begin(wanted: Wanted, chance: Chance, now: Tick) -> (Self, Step) {
         let mut machine = Self {
             yields: wanted.patience != Patience::None,
-            stage: wanted.due.as_ref().map(|_| Stage::Arriving),
+            stage: wanted.may_be_served().then_some(Stage::Arriving),
             wanted,
             started: now,
             asked: now,
@@ -174,6 +195,8 @@ impl Acquisition {
             tried: Vec::new(),
             former: Vec::new(),
             outdated: Vec::new(),
+            cleared: None,
+            has_intent: false,
             pending: None,
             mismatch: None,
             waiter: None,
@@ -210,7 +233,13 @@ impl Acquisition {
     /// Returns when the unanswered attempt was sent, if there is one.
     #[must_use]
     pub fn asking_since(&self) -> Option<Tick> {
-        matches!(self.activity, Activity::Asking { owner: Some(_), .. }).then_some(self.asked)
+        match self.activity {
+            Activity::Asking {
+                purpose: Purpose::Attempt(_),
+                ..
+            } => Some(self.asked),
+            _ => None,
+        }
     }
 
     /// Returns the next timer deadline.
@@ -248,9 +277,9 @@ impl Acquisition {
 
     /// Handles an answer to a call that was sent at `sent`.
     fn answer(&mut self, sent: Tick, reply: Reply, now: Tick) -> Step {
-        let asked = match &mut self.activity {
-            Activity::Asking { owner, .. } => owner.take(),
-            Activity::Pausing { .. } => None,
+        let purpose = match &mut self.activity {
+            Activity::Asking { purpose, .. } => std::mem::take(purpose),
+            Activity::Pausing { .. } => Purpose::Other,
             Activity::Releasing { .. } if matches!(reply, Reply::Gone) => {
                 return Step::End(Refusal::ThreadDied);
             }
@@ -260,7 +289,7 @@ impl Acquisition {
                     self.former.push(owner.clone());
                 }
                 let rows = std::mem::take(rows);
-                return self.handle_rows(rows, false, now);
+                return self.withdrawn(rows, now);
             }
             Activity::CleaningUp {
                 call,
@@ -285,13 +314,23 @@ impl Acquisition {
                 };
             }
         };
+        let (asked, reply) = match (purpose, reply) {
+            (Purpose::Mark, Reply::Looked(Ok(marks))) => return self.marks_checked(marks, now),
+            (Purpose::Intent, Reply::Acquired(Ok(_)) | Reply::Renewed(Ok(_))) => {
+                return self.intent_declared(now);
+            }
+            (Purpose::Attempt(owner), reply) => (Some(owner), reply),
+            (_, reply) => (None, reply),
+        };
         if let Reply::Acquired(_) | Reply::Looked(_) = reply {
             self.rows_at = sent;
         }
         match reply {
             Reply::Acquired(Ok(Acquired::Granted(grant))) => match self.aborted {
-                None if self.wanted.due.is_some() => {
-                    // Until the logbook has been read, every exit path must remove the grant.
+                // It has only cleared an expired lease.
+                None if !self.wanted.covers(grant.slot) => self.withdraw(grant, Vec::new()),
+                None if self.wanted.may_be_served() => {
+                    // Until the key has been asked, every exit path must remove the grant.
                     self.former.push(grant.owner.clone());
                     self.confirm(Pending::Grant(grant, sent), now)
                 }
@@ -302,15 +341,7 @@ impl Acquisition {
                 }
             },
             Reply::Logbook(Ok(book)) => self.checked_in(book, now),
-            Reply::Acquired(Ok(Acquired::Contested(grant, rows))) => {
-                let owner = grant.owner.clone();
-                let rows = rows.into_iter().filter(|row| row.grant.owner != owner);
-                self.activity = Activity::Releasing {
-                    rows: rows.collect(),
-                    owner,
-                };
-                Step::Ask(Call::Release(grant, End::Dropped, None))
-            }
+            Reply::Acquired(Ok(Acquired::Contested(grant, rows))) => self.withdraw(grant, rows),
             Reply::Acquired(Ok(Acquired::Queued(holders))) => {
                 self.yields = false;
                 self.handle_rows(holders, true, now)
@@ -325,16 +356,25 @@ impl Acquisition {
                 self.failed(error, now)
             }
             Reply::Waited(Ok(waited)) => self.waited(waited, now),
-            Reply::Looked(Err(error)) | Reply::Logbook(Err(error)) | Reply::Waited(Err(error)) => {
-                self.failed(error, now)
-            }
+            Reply::Looked(Err(error))
+            | Reply::Logbook(Err(error))
+            | Reply::Waited(Err(error))
+            | Reply::Renewed(Err(error)) => self.failed(error, now),
             Reply::Gone => Step::End(Refusal::ThreadDied),
-            Reply::Renewed(_)
+            Reply::Renewed(Ok(_))
             | Reply::Released(_)
             | Reply::Recorded(_)
             | Reply::Skipped(_)
             | Reply::Forgot(_) => Step::Wait,
         }
+    }
+
+    /// Releases a grant that must not be used. `rows` are the key's rows right after it.
+    fn withdraw(&mut self, grant: Grant, mut rows: Vec<Holder>) -> Step {
+        let owner = grant.owner.clone();
+        rows.retain(|row| row.grant.owner != owner);
+        self.activity = Activity::Releasing { owner, rows };
+        Step::Ask(Call::Release(grant, End::Dropped, None))
     }
 
     fn granted(&mut self, grant: Grant, sent: Tick, now: Tick) -> Step {
@@ -353,11 +393,12 @@ impl Acquisition {
         })
     }
 
-    /// Gives up because the key is busy. A scheduled job checks its logbook first.
+    /// Gives up because the key is busy, unless it turns out to have served this start.
     fn refused_by(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
-        match self.wanted.due {
-            Some(_) => self.confirm(Pending::Rows(rows), now),
-            None => self.end(Refusal::Busy(rows), now),
+        if self.wanted.may_be_served() {
+            self.confirm(Pending::Rows(rows), now)
+        } else {
+            self.end(Refusal::Busy(rows), now)
         }
     }
 
@@ -425,17 +466,18 @@ impl Acquisition {
             kind: self.wanted.kind,
             claimant: self.wanted.claimant.clone(),
         };
-        self.ask(Call::Acquire(request), now)
+        self.await_answer(Purpose::Attempt(request.owner.clone()), now);
+        Step::Ask(Call::Acquire(request))
     }
 
     fn ask(&mut self, call: Call, now: Tick) -> Step {
-        let owner = match &call {
-            Call::Acquire(request) => Some(request.owner.clone()),
-            _ => None,
-        };
-        let give_up = self.call_deadline(now);
-        self.activity = Activity::Asking { give_up, owner };
+        self.await_answer(Purpose::Other, now);
         Step::Ask(call)
+    }
+
+    fn await_answer(&mut self, purpose: Purpose, now: Tick) {
+        let give_up = self.call_deadline(now);
+        self.activity = Activity::Asking { give_up, purpose };
     }
 
     fn look(&mut self, now: Tick) -> Step {
@@ -444,7 +486,7 @@ impl Acquisition {
 
     /// Chooses the next step from a key's rows. With `others_first`, any free slot is left to
     /// earlier waiters.
-    fn handle_rows(&mut self, holders: Vec<Holder>, others_first: bool, now: Tick) -> Step {
+    fn handle_rows(&mut self, mut holders: Vec<Holder>, others_first: bool, now: Tick) -> Step {
         self.answered = true;
         self.seen = true;
         self.failures = 0;
@@ -459,11 +501,15 @@ impl Acquisition {
             return self.give_up(now);
         }
         let terms = self.wanted.terms;
-        let mut taken: Vec<Holder> = holders
-            .into_iter()
-            .filter(|row| row.excludes(&terms) && !self.outdated.contains(&row.grant.owner))
-            .collect();
-        let differ = |row: &Holder| row.state.takes_slot() && row.slots != terms.slots;
+        let intent = self.take_own_intent(&mut holders);
+        holders.retain(|row| !self.outdated.contains(&row.grant.owner));
+        let expired = holders.iter().find(|row| row.must_be_cleared(&terms));
+        let expired = expired.map(|row| row.grant.clone());
+        let mut taken = holders;
+        taken.retain(|row| row.excludes(&terms));
+        let conflicts = |row: &Holder| row.conflicts_with(&terms);
+        let differ =
+            |row: &Holder| row.state.takes_slot() && row.slots != terms.slots && !conflicts(row);
         if taken.iter().any(differ) {
             return self.end(Refusal::SlotsDiffer(taken), now);
         }
@@ -471,7 +517,9 @@ impl Acquisition {
         if taken.iter().any(|row| row.state == State::Done) {
             return self.refused_by(taken, now);
         }
-        let blocked = taken.iter().any(|row| row.state == State::Blocked);
+        let is_closed =
+            |row: &Holder| row.state == State::Blocked || row.is_intent() || conflicts(row);
+        let blocked = taken.iter().any(is_closed);
         let own_leftover = taken
             .iter()
             .any(|row| self.former.contains(&row.grant.owner));
@@ -480,21 +528,26 @@ impl Acquisition {
             .chance
             .free_slot(&self.wanted, &taken)
             .filter(|_| !blocked);
-        let others_first = others_first && !self.is_over(now);
+        let others_first = others_first && !self.is_over(now) && intent.is_none();
         if (free.is_some() || own_leftover) && !others_first {
+            if let Some(grant) = expired.filter(|it| self.cleared.as_ref() != Some(&it.owner)) {
+                self.cleared = Some(grant.owner);
+                return self.acquire(Some(grant.slot), now);
+            }
             self.vanished += 1;
-            if self.vanished <= u32::from(terms.slots) {
+            if self.vanished <= self.retries_at_once() {
                 return self.acquire(free, now);
             }
             if self.deadline().is_some_and(|moment| now >= moment) {
                 return self.end(Refusal::Busy(taken), now);
             }
+            self.cleared = None;
             return self.pause(self.vanished, now);
         }
-        self.vanished = 0;
+        (self.vanished, self.cleared) = (0, None);
         // With a fixed slot, the holders of other slots are irrelevant.
         if let Some(slot) = self.wanted.slot {
-            taken.retain(|row| row.state == State::Blocked || row.grant.slot == slot);
+            taken.retain(|row| is_closed(row) || row.grant.slot == slot);
         }
         if let Some(due) = &self.wanted.due
             && let Some(run) = taken
@@ -512,7 +565,11 @@ impl Acquisition {
             return self.refused_by(holders, now);
         }
         self.polls = self.polls.saturating_add(1);
-        self.queue(now)
+        match intent {
+            Some(intent) => self.keep_intent(intent, now),
+            None if !others_first && self.needs_intent() => self.declare_intent(now),
+            None => self.queue(now),
+        }
     }
 }
 

@@ -141,6 +141,7 @@ pub(crate) fn obtain_through_outages(
             match step {
                 Step::Ask(call) => events.ask(call),
                 Step::CheckIn(start) => events.ask(Task::CheckIn(start)),
+                Step::CheckMark(check) => events.ask(Task::CheckMark(check)),
                 Step::Cancel => events.cancel_call(),
                 Step::Wait => {}
                 Step::Granted(mut granted) => {

@@ -30,7 +30,7 @@ pub(crate) struct Timeline {
 /// The error for a grace period that is too long for the TTL.
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error(
-    "--kill-after {} does not fit --ttl {}: with the safety margin of {} it may be at most {}",
+    "a grace period of {} does not fit a TTL of {}: with the safety margin of {} it may be at most {}",
     show(.grace), show(.ttl), show(.margin), show(.most)
 )]
 pub struct GraceError {
@@ -67,9 +67,8 @@ impl Timeline {
     /// Returns an error if grace and margin together take more than half of the TTL: there would
     /// be no time to renew.
     pub(crate) fn new(ttl: Ttl, kill_after: Option<Duration>) -> Result<Self, GraceError> {
-        let ttl = ttl.get();
-        let margin = (ttl / 20).max(Self::MARGIN_MIN);
-        let grace = kill_after.unwrap_or((ttl / 4).min(Self::GRACE_MAX));
+        let Self { ttl, grace, margin } = Self::usual(ttl);
+        let grace = kill_after.unwrap_or(grace);
         let most = ttl / 2 - margin;
         if grace > most {
             return Err(GraceError {
@@ -82,7 +81,22 @@ impl Timeline {
         Ok(Self { ttl, grace, margin })
     }
 
-    /// Returns the time between TERM and KILL.
+    /// Like [`Timeline::new`], but a `kill_after` that does not fit gives way to the default. The
+    /// longest one that fits would leave hardly any time to outlast an outage.
+    pub(crate) fn fitting(ttl: Ttl, kill_after: Option<Duration>) -> Self {
+        Self::new(ttl, kill_after).unwrap_or_else(|_| Self::usual(ttl))
+    }
+
+    fn usual(ttl: Ttl) -> Self {
+        let ttl = ttl.get();
+        Self {
+            ttl,
+            grace: (ttl / 4).min(Self::GRACE_MAX),
+            margin: (ttl / 20).max(Self::MARGIN_MIN),
+        }
+    }
+
+    /// Returns the time between TERM and KILL when the lease cannot be renewed.
     pub(crate) fn grace(&self) -> Duration {
         self.grace
     }
@@ -158,7 +172,7 @@ mod tests {
         assert_eq!(
             refused.map_err(|e| e.to_string()),
             Err(
-                "--kill-after 5s does not fit --ttl 10s: with the safety margin of 500ms \
+                "a grace period of 5s does not fit a TTL of 10s: with the safety margin of 500ms \
                  it may be at most 4s 500ms"
                     .into()
             )

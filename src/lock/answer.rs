@@ -8,7 +8,8 @@ pub enum Acquired {
     /// The lease is granted. Its TTL starts no earlier than when the request was sent.
     Granted(Grant),
     /// The lease is granted, but must be released unused, because another row of the key forbids
-    /// it: a block, a different number of slots, or a successful run. Contains the key's rows.
+    /// it: a block, a different number of slots, a shared lease beside another kind, or a
+    /// successful run. Contains the key's rows.
     Contested(Grant, Vec<Holder>),
     /// The slot is taken. Contains the rows read right after the attempt, which may be empty or
     /// expired if the holder has left in the meantime.
@@ -21,12 +22,9 @@ pub enum Acquired {
 impl Acquired {
     /// Classifies a grant as usable or contested, given the key's rows right after it.
     pub(crate) fn granted(grant: Grant, request: &Request, rows: Vec<Holder>) -> Self {
-        let contested = rows.iter().any(|row| {
-            row.grant.owner != grant.owner
-                && row.excludes(&request.terms)
-                && (!row.state.takes_slot() || row.slots != request.terms.slots)
-        });
-        if contested {
+        let is_uncleared =
+            |row: &Holder| row.grant.owner != grant.owner && row.must_be_cleared(&request.terms);
+        if request.is_forbidden_by(&rows) || rows.iter().any(is_uncleared) {
             Self::Contested(grant, rows)
         } else {
             Self::Granted(grant)

@@ -7,13 +7,16 @@ use std::time::Duration;
 use serde::Serialize;
 use thiserror::Error;
 
-use crate::lock::Key;
+use crate::lock::{Key, SHARED_SLOTS};
 
 /// A UUID that identifies one grant. Each acquire attempt uses a new one, so a statement that the
 /// server executes after the client has given up cannot affect a later grant.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(transparent)]
 pub struct Owner(String);
+
+/// How many bytes of an owner id identify it in the id of a nested waiter.
+const LINK: usize = 3;
 
 /// The error for an invalid owner id.
 #[derive(Debug, Error, PartialEq, Eq)]
@@ -39,6 +42,27 @@ impl Owner {
         bytes[13..].copy_from_slice(&version.map(|number| number.parse().unwrap_or(u8::MAX)));
         let id = uuid::Builder::from_custom_bytes(bytes).into_uuid();
         Self(id.to_string())
+    }
+
+    /// Returns this id with the first digits of the two innermost of some enclosing leases in
+    /// front. A waiter's id thus shows which leases wait with it, without an extra column.
+    pub(crate) fn inside(&self, outers: &[Self]) -> Self {
+        let mut bytes = self.bytes().unwrap_or_default();
+        let outers = outers.iter().rev().filter_map(Self::bytes);
+        for (place, outer) in bytes[..2 * LINK].chunks_mut(LINK).zip(outers) {
+            place.copy_from_slice(&outer[..LINK]);
+        }
+        Self(uuid::Uuid::from_bytes(bytes).to_string())
+    }
+
+    /// Returns whether this is the id of a waiter in the job of `outer`.
+    pub(crate) fn is_inside(&self, outer: &Self) -> bool {
+        let both = self.bytes().zip(outer.bytes());
+        both.is_some_and(|(own, outer)| own[..2 * LINK].chunks(LINK).any(|it| *it == outer[..LINK]))
+    }
+
+    fn bytes(&self) -> Option<[u8; 16]> {
+        Some(uuid::Uuid::try_parse(&self.0).ok()?.into_bytes())
     }
 
     /// Returns the version of the dblock that made the id: major, minor and patch.
@@ -149,12 +173,18 @@ pub fn to_millis(length: Duration) -> u64 {
 pub struct Grant {
     /// The key.
     pub key: Key,
-    /// The slot; 0 if the key has only one.
+    /// The slot; 0 if the key has only one, and from 60000 on for a shared lock.
     pub slot: u16,
     /// The owner id.
     pub owner: Owner,
     /// The fencing token.
     pub token: Token,
+}
+
+impl Grant {
+    pub(crate) fn is_shared(&self) -> bool {
+        SHARED_SLOTS.contains(&self.slot)
+    }
 }
 
 #[cfg(test)]

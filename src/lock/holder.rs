@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 
-use crate::lock::{Claimant, Grant, Key, Kind, Owner, Terms, fit};
+use crate::lock::{Claimant, Grant, INTENT_SLOT, Key, Kind, Owner, SHARED, Terms, fit};
 
 /// A snapshot of a row in the lock table.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -39,6 +39,29 @@ impl Holder {
     #[must_use]
     pub fn excludes(&self, terms: &Terms) -> bool {
         self.state.excludes(terms)
+    }
+
+    /// Returns whether the lease is a shared one.
+    #[must_use]
+    pub fn is_shared(&self) -> bool {
+        self.slots == SHARED
+    }
+
+    /// Returns whether this is a writer that waits for shared holders.
+    pub(crate) fn is_intent(&self) -> bool {
+        self.grant.slot == INTENT_SLOT
+    }
+
+    /// Returns whether a run on these terms has to wait for this row, whatever their slots are:
+    /// one of them is shared, and the other is not.
+    pub(crate) fn conflicts_with(&self, terms: &Terms) -> bool {
+        self.state.takes_slot() && self.is_shared() != terms.is_shared()
+    }
+
+    /// Returns whether this lease has expired, and must be taken over before a run on these terms.
+    /// Its holder could otherwise revive it, because the run would use another slot.
+    pub(crate) fn must_be_cleared(&self, terms: &Terms) -> bool {
+        self.state == State::Expired && (self.is_shared() || terms.is_shared())
     }
 
     /// Returns whether this run makes another one redundant, given that run's interval (`every`)

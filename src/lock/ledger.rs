@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::rules::Rows;
 use super::text_row::ROOM;
-use super::{JOURNAL_SLOT, Key, Now, Row, SLOTS_MAX};
+use super::{Key, Now, Row, SHARED_SLOTS, SLOTS_MAX};
 
 /// The most characters that an entry needs beside its key, and a page beside its entries.
 const OVERHEAD: usize = 110;
@@ -50,7 +50,7 @@ pub(crate) struct Ledger {
 impl Ledger {
     /// Adds the pages among a key's rows, unless it has newer copies of them.
     pub(crate) fn merge(&mut self, rows: &Rows) {
-        for (slot, row) in rows.range(SLOTS_MAX..JOURNAL_SLOT) {
+        for (slot, row) in rows.range(SLOTS_MAX..SHARED_SLOTS.start) {
             let page: Page = serde_json::from_str(&row.text()).unwrap_or_default();
             let known = self.pages.entry(*slot).or_default();
             if page.revision > known.revision {
@@ -82,7 +82,7 @@ impl Ledger {
                 changed.insert(*slot);
             }
         }
-        let mut slots = (SLOTS_MAX..JOURNAL_SLOT).peekable();
+        let mut slots = (SLOTS_MAX..SHARED_SLOTS.start).peekable();
         for (key, told) in entries {
             let is_full = |slot: &u16| {
                 let page = self.pages.get(slot);

@@ -15,6 +15,7 @@ mod journal;
 mod key;
 mod ledger;
 pub(crate) mod logbook;
+mod mark;
 mod mismatch;
 mod notes;
 mod request;
@@ -46,5 +47,9 @@ pub(crate) use job::Job;
 pub(crate) use journal::Missed;
 pub(crate) use ledger::{Ledger, Told};
 pub(crate) use logbook::{CheckIn, Stage};
+pub(crate) use mark::{Condition, Mark, MarkCheck};
 pub(crate) use mismatch::Mismatch;
-pub(crate) use request::{JOURNAL_SLOT, fit, is_state_slot};
+pub(crate) use request::{
+    INTENT_SLOT, JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, RETIRED_SLOTS, SHARED, SHARED_SLOTS, fit,
+    is_state_slot,
+};

@@ -164,7 +164,11 @@ impl Row {
     #[must_use]
     pub fn holder(self, now: Now) -> Option<Holder> {
         let (state, remaining) = self.state(now)?;
-        Some(Holder {
+        (!is_state_slot(self.grant.slot)).then(|| self.view(state, remaining, now))
+    }
+
+    pub(super) fn view(self, state: State, remaining: Duration, now: Now) -> Holder {
+        Holder {
             grant: self.grant,
             state,
             kind: self.kind,
@@ -176,7 +180,7 @@ impl Row {
             ttl: self.ttl,
             renewals: self.renewals,
             revocation: self.revocation,
-        })
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::notes::Notes;
 pub use super::request::SCHEDULE_SLOT;
 use super::rules::Rows;
-use super::{Claimant, Due, Entry, Grant, JOURNAL_SLOT, Key, Now, Owner, Row, Token, millis};
+use super::{Claimant, Due, Entry, Grant, Key, Now, Owner, RETIRED_SLOTS, Row, Token, millis};
 
 /// A job that is due at regular intervals.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -113,10 +113,10 @@ pub(super) fn note<'a>(
     row
 }
 
-/// Removes the schedule. Returns whether there was one.
+/// Removes the schedule, and what `--once` and `--order` remember. Returns whether there was any.
 pub fn retire(rows: &mut Rows) -> bool {
-    rows.remove(&JOURNAL_SLOT);
-    rows.remove(&SCHEDULE_SLOT).is_some()
+    let removed = RETIRED_SLOTS.map(|slot| rows.remove(&slot));
+    removed.iter().any(Option::is_some)
 }
 
 #[cfg(test)]

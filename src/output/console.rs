@@ -172,7 +172,10 @@ impl Console {
             Note::Recovered => format!("renewing \"{key}\" works again"),
             Note::Stopping(loss) => format!("\"{key}\" is lost ({loss}), stopping the job"),
             Note::Killing => {
-                format!("the job under \"{key}\" did not end in time after SIGTERM, killing it")
+                format!(
+                    "the job under \"{key}\" did not end in time after SIGTERM, killing it; \
+                     --kill-after gives it longer"
+                )
             }
             Note::LostBefore => format!(
                 "warning: \"{key}\" was already lost when the job ended; another job may have run \

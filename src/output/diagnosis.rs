@@ -1,12 +1,14 @@
 //! The diagnosis of a key, with its remedy. Pure: every command that reports trouble
 //! takes its wording from [`diagnose`].
 
+mod deadlock;
 mod past;
 mod typed;
 
 use std::fmt;
 use std::time::Duration;
 
+pub(crate) use self::deadlock::Deadlock;
 pub(crate) use self::past::{Past, RUNS, Success};
 pub(crate) use self::typed::{is_command, on_key, run_line, store_options, suggest_with};
 use super::mismatch;
@@ -25,7 +27,7 @@ const REMEMBERED: Duration = Duration::from_secs(7 * 86_400);
 /// The kinds of trouble, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Trouble {
-    /// A job runs for much longer than usual.
+    /// A job runs for much longer than usual, or is in a deadlock.
     Stuck,
     /// A lease has ended without a release.
     HostDied,
@@ -148,6 +150,7 @@ pub(crate) struct Facts<'a> {
     /// Empty without a history.
     pub past: &'a Past,
     pub waiters: &'a [Waiter],
+    pub deadlock: Option<&'a Deadlock>,
     /// Milliseconds since 1970 UTC.
     pub now: i64,
 }
@@ -157,6 +160,7 @@ pub(crate) fn diagnose(facts: Facts<'_>) -> Option<Diagnosis> {
     // Current obstacles take priority over past failures.
     facts
         .silent()
+        .or_else(|| facts.deadlocked())
         .or_else(|| facts.stuck())
         .or_else(|| facts.blocked())
         .or_else(|| facts.expired())
@@ -278,6 +282,17 @@ impl Facts<'_> {
         let headline = format!("no renewal from {who} for {silent}");
         let step = format!("wait: the lease expires in {left} unless it is renewed");
         Some(Diagnosis::new(Trouble::Late, &headline, &step))
+    }
+
+    fn deadlocked(&self) -> Option<Diagnosis> {
+        let Deadlock { holder, awaits } = self.deadlock?;
+        let headline = format!(
+            "deadlock: the job of {} waits for \"{awaits}\", whose holder waits for this key",
+            at_host(&holder.claimant)
+        );
+        let (command, effect) = self.force_release(holder);
+        let effect = format!("{effect}; then make all jobs take their locks in one order");
+        Some(Diagnosis::new(Trouble::Stuck, &headline, &command).with_effect(&effect))
     }
 
     fn stuck(&self) -> Option<Diagnosis> {

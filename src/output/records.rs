@@ -6,8 +6,8 @@ use serde::Serialize;
 
 use super::text::rfc3339;
 use crate::lock::{
-    Cause, Claimant, Due, Ending, Entry, Grant, Holder, Key, Kind, Owner, Skips, State, Token,
-    Waiter, to_millis,
+    Cause, Claimant, Due, Ending, Entry, Grant, Holder, Key, Kind, Owner, SLOTS_MAX, Skips, State,
+    Token, Waiter, to_millis,
 };
 use crate::store::RunContext;
 
@@ -45,6 +45,7 @@ pub(crate) struct StatusRow<'a> {
     key: &'a Key,
     slot: Option<u16>,
     slots: Option<u16>,
+    shared: bool,
     state: State,
     #[serde(flatten)]
     lease: LeaseFields<'a>,
@@ -78,7 +79,8 @@ impl<'a> StatusRow<'a> {
         Self {
             key: &row.grant.key,
             slot: has_slot.then_some(row.grant.slot),
-            slots: has_slot.then_some(row.slots),
+            slots: has_slot.then_some(row.slots.min(SLOTS_MAX)),
+            shared: row.is_shared(),
             state: row.state,
             lease: LeaseFields::new(&row.grant, row.kind, &row.claimant),
             acquired_at: row.acquired_at.and_then(rfc3339),
@@ -104,6 +106,7 @@ pub(crate) struct Details {
 pub(crate) struct HistoryRow<'a> {
     key: &'a Key,
     slot: u16,
+    shared: bool,
     #[serde(flatten)]
     lease: LeaseFields<'a>,
     outcome: Ending,
@@ -124,6 +127,7 @@ impl<'a> HistoryRow<'a> {
         Self {
             key: &entry.grant.key,
             slot: entry.grant.slot,
+            shared: entry.grant.is_shared(),
             lease: LeaseFields::new(&entry.grant, entry.kind, &entry.claimant),
             outcome: entry.ending,
             status: entry.status,

@@ -6,8 +6,8 @@ use super::text::{after, moment_in_zone, now, plain, rough};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
 use crate::lock::{
-    Claimant, Due, Every, Excuse, Holder, Key, Kind, Logbook, Missed, State, Waiter, Who, foremost,
-    to_millis,
+    Claimant, Due, Every, Excuse, Holder, Key, Kind, Logbook, Mark, Missed, State, Waiter, Who,
+    foremost, to_millis,
 };
 use crate::store::{Place, StoreError};
 use crate::system::processes::Ended;
@@ -78,6 +78,19 @@ pub(crate) fn not_run_yet(key: &Key, due: &Due, error: &StoreError) -> String {
     format!("\"{key}\" was due at {at} and is still waiting for the store: {error}")
 }
 
+/// Explains why `--once` or `--order` does not run a job.
+pub(crate) fn marked(mark: Mark, row: &Holder) -> String {
+    let (key, who, ago) = (&row.grant.key, Who(row), rough(row.held));
+    let note = note(&row.claimant);
+    match mark {
+        Mark::Done => format!("\"{key}\" was done {ago} ago by {who}{note}"),
+        Mark::Started(number) => format!(
+            "this run was overtaken: --order {number} was started under \"{key}\" {ago} ago by \
+             {who}{note}"
+        ),
+    }
+}
+
 /// Explains why a key is busy. `holders` are the rows that prevent a grant.
 pub(crate) fn held_by(key: &Key, holders: &[Holder]) -> String {
     let Some(row) = foremost(holders) else {
@@ -95,7 +108,16 @@ pub(crate) fn held_by(key: &Key, holders: &[Holder]) -> String {
     let closed = format!("is closed for another {left}");
     let state = match row.state {
         _ if row.is_settling() => format!("cannot be granted for another {left}"),
-        State::Held | State::Expired if holders.len() > 1 => {
+        State::Held if row.is_intent() => {
+            format!("goes to {who} once its shared holders have left")
+        }
+        State::Held if row.is_shared() => {
+            match holders.iter().filter(|it| it.is_shared()).count() {
+                1 => format!("has been shared {by}, {health}"),
+                count => format!("has {count} shared holders, one {by}, {health}"),
+            }
+        }
+        State::Held | State::Expired if slots > 1 && holders.len() > 1 => {
             return format!("all {slots} slots of \"{key}\" are held, one {by}, {health}{note}");
         }
         State::Held | State::Expired => format!("has been held {by}, {health}"),

@@ -12,7 +12,7 @@ pub(crate) use self::card::{INDENT, card, headline, paragraph};
 pub(crate) use self::json::{Diagnosed, ScheduleRow};
 pub(crate) use self::list::{KeyedLine, lines, overview};
 pub(super) use self::locks::last_success;
-use super::diagnosis::{Diagnosis, Facts, Past, Trouble, diagnose};
+use super::diagnosis::{Deadlock, Diagnosis, Facts, Past, Trouble, diagnose};
 use crate::lock::{Holder, Key, Logbook, State, Waiter};
 
 /// The state of some locks at one moment.
@@ -30,6 +30,7 @@ pub(crate) struct Overview {
     pub held_elsewhere: HashSet<Key>,
     /// The waiters, in order of arrival.
     pub waiters: HashMap<Key, Vec<Waiter>>,
+    pub deadlocks: HashMap<Key, Deadlock>,
     /// How many attempts gave up since the key was last granted.
     pub skips: HashMap<Key, u64>,
     pub pasts: BTreeMap<Key, Past>,
@@ -74,6 +75,7 @@ impl Overview {
             book: self.book_of(key),
             past: self.pasts.get(key).unwrap_or(&NO_PAST),
             waiters: self.waiters.get(key).map_or(&[], Vec::as_slice),
+            deadlock: self.deadlocks.get(key),
             now: self.now,
         }
     }

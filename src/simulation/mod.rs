@@ -39,6 +39,21 @@ fn runs_exclude_each_other_whatever_fails() {
 }
 
 #[test]
+fn readers_and_writers_exclude_each_other_whatever_fails() {
+    try_seeds(scenario::readers_and_writers, 4000);
+}
+
+#[test]
+fn later_readers_do_not_starve_a_writer() {
+    try_seeds(scenario::relay_of_readers, 30);
+}
+
+#[test]
+fn an_old_build_never_follows_a_newer_one() {
+    try_seeds(scenario::builds, 1000);
+}
+
+#[test]
 fn a_recorded_success_is_not_repeated_whatever_fails() {
     try_seeds(scenario::stormy_schedule, 2000);
 }

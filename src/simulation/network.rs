@@ -83,7 +83,7 @@ impl World {
         let reply = call.clone().make(&mut MemoryStore(&mut self.memory));
         match &call {
             Task::Call(call) => self.check_reply(id, call, &reply),
-            Task::KeepContext(..) => {}
+            Task::CheckMark(_) | Task::FinishOnce(_) | Task::KeepContext(..) => {}
             Task::CheckIn(start) => {
                 self.runs[id].truth.announced |= matches!(start.stage, Stage::Granted(_));
             }
@@ -95,8 +95,12 @@ impl World {
 }
 
 pub(super) fn failure(task: &Task, error: StoreError) -> Reply {
-    let Task::Call(call) = task else {
-        return Reply::Logbook(Err(error));
+    let call = match task {
+        Task::Call(call) => call,
+        Task::CheckIn(_) => return Reply::Logbook(Err(error)),
+        Task::CheckMark(_) => return Reply::Looked(Err(error)),
+        Task::FinishOnce(_) => return Reply::Released(Err(error)),
+        Task::KeepContext(..) => return Reply::Recorded(Ok(())),
     };
     match call {
         Call::Acquire(_) => Reply::Acquired(Err(error)),

@@ -198,6 +198,7 @@ impl World {
         match step {
             Step::Ask(call) => run.calls.push_back(call.into()),
             Step::CheckIn(start) => run.calls.push_back(Task::CheckIn(start)),
+            Step::CheckMark(check) => run.calls.push_back(Task::CheckMark(check)),
             Step::Cancel | Step::Wait => {}
             Step::Granted(mut granted) => {
                 if let Some(waiter) = granted.waiter.take() {

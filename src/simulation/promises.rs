@@ -4,7 +4,7 @@ use super::run::{Run, Truth};
 use super::world::World;
 use crate::job::outcome::Outcome;
 use crate::lease::acquire::Refusal;
-use crate::lock::{Ending, Every, Excuse, Grant, State};
+use crate::lock::{Condition, Ending, Every, Excuse, Grant, State};
 use crate::store::{Call, Released, Renewed, Reply};
 use crate::system::processes::Ended;
 
@@ -57,7 +57,10 @@ impl World {
             .all(|other| other.wanted.terms.slots == run.wanted.terms.slots);
         let rises = earlier()
             .map(Run::grant)
-            .all(|other| other.slot != run.grant().slot || other.token < run.grant().token);
+            .filter(|other| {
+                other.slot == run.grant().slot || other.is_shared() != run.grant().is_shared()
+            })
+            .all(|other| other.token < run.grant().token);
 
         // The store remembers only the latest due time.
         let is_latest = earlier().all(|other| other.round <= run.round);
@@ -73,6 +76,13 @@ impl World {
         let tries = run.wanted.due.as_ref().and_then(|due| due.tries);
         let may_try = tries.is_none_or(|tries| recorded(false) < tries.into());
 
+        let number = |run: &Run| match run.wanted.condition {
+            Some(Condition::Order(number)) => number,
+            _ => 0,
+        };
+        let is_in_order = earlier().all(|other| number(other) <= number(run));
+
+        self.require("a lower number does not follow a higher one", is_in_order);
         self.require("running jobs agree on the number of slots", agree);
         self.require("a later job has a larger token", rises);
         self.require("a recorded success is not repeated", is_first);

@@ -10,7 +10,7 @@ use crate::job::supervisor::{Leftovers, RunPlan};
 use crate::lease::Timeline;
 use crate::lease::acquire::{Patience, Wanted};
 use crate::lease::hold::LeasePlan;
-use crate::lock::{Claimant, Due, Every, Kind, Terms, Ttl};
+use crate::lock::{Claimant, Condition, Due, Every, Kind, Terms, Ttl};
 
 /// Host clock drifts in parts per thousand, which the safety margin must cover.
 const DRIFTS: [i32; 3] = [0, 5, -5];
@@ -27,6 +27,7 @@ impl Options {
                     line: Timeline::new(ttl, None).expect("it fits"),
                     delays_after_loss: !terms.lock_delay.is_zero(),
                 },
+                kill_after: Timeline::fitting(ttl, None).grace(),
                 timeout: None,
                 leftovers: Leftovers::Wait,
                 accepted: Accepted::default(),
@@ -46,6 +47,8 @@ impl World {
             ttl: self.options.ttl,
             terms: self.options.terms,
             due: None,
+            condition: None,
+            outers: Vec::new(),
             slot: None,
             kind: Kind::Run,
             claimant: Claimant {
@@ -101,6 +104,48 @@ pub(super) fn contention(mut dice: Dice) -> World {
             let moment = start + world.dice.span(ttl);
             world.after(moment, id, Happening::Operator(order));
         }
+    }
+    world
+}
+
+/// Shared holders and writers.
+pub(super) fn readers_and_writers(dice: Dice) -> World {
+    let mut world = contention(dice);
+    for id in 0..world.runs.len() {
+        let terms = &mut world.runs[id].wanted.terms;
+        terms.once_per = None;
+        if world.dice.pick(&[true, true, false]) {
+            *terms = terms.shared();
+        }
+    }
+    world.options.plan.runs_once = false;
+    world
+}
+
+/// A writer among shared holders that never leave the key free. Nothing fails.
+pub(super) fn relay_of_readers(dice: Dice) -> World {
+    let mut options = Options::new(12 * SECOND, Terms::default().shared());
+    (options.longest_job, options.patience) = (8 * SECOND, Patience::Forever);
+    options.is_ordinary = true;
+    let mut world = World::new(options, dice);
+    world.dice.faults_left = 0;
+    for second in 0..40 {
+        world.add_run(second * SECOND, 0);
+    }
+    let start = world.dice.span(10 * SECOND);
+    let writer = &mut world.add_run(start, 0).wanted;
+    (writer.terms, writer.patience) = (Terms::default(), Patience::For(10 * SECOND));
+    world
+}
+
+/// Builds with `--order` in any order.
+pub(super) fn builds(dice: Dice) -> World {
+    let mut options = Options::new(12 * SECOND, Terms::default());
+    options.patience = Patience::Forever;
+    let mut world = World::new(options, dice);
+    for _ in 0..4 {
+        let (start, number) = (world.dice.span(24 * SECOND), world.dice.pick(&[1, 2, 3]));
+        world.add_run(start, 0).wanted.condition = Some(Condition::Order(number));
     }
     world
 }

@@ -1,5 +1,6 @@
 //! Calls to a store and their answers, as values that threads exchange.
 
+use std::sync::mpsc;
 use std::time::Duration;
 
 use super::{
@@ -7,7 +8,8 @@ use super::{
     Waited,
 };
 use crate::lock::{
-    CheckIn, Due, Entry, Grant, Holder, Key, Logbook, Owner, Request, Skip, Ttl, Waiter,
+    CheckIn, Condition, Due, Entry, Grant, Holder, Key, Logbook, Mark, MarkCheck, Owner, Request,
+    Skip, Ttl, Waiter,
 };
 use crate::system::clock::Tick;
 
@@ -77,6 +79,11 @@ pub(crate) enum Task {
     Call(Call),
     /// Its answer is a [`Reply::Logbook`].
     CheckIn(Box<CheckIn>),
+    /// Its answer is a [`Reply::Looked`], with the mark that turns the run away.
+    CheckMark(Box<MarkCheck>),
+    /// Remembers the success of `--once`, then releases the lease. Its answer is a
+    /// [`Reply::Released`].
+    FinishOnce(Box<Entry>),
     /// Adds to the history entry of a run that has ended. A failure is not reported.
     KeepContext(Grant, RunContext),
 }
@@ -94,12 +101,36 @@ impl Task {
             Self::CheckIn(start) => {
                 Reply::Logbook(store.check_in(&start).map(|book| Some(Box::new(book))))
             }
+            Self::CheckMark(check) => Reply::Looked(check_mark(store, &check)),
+            Self::FinishOnce(entry) => {
+                let check = MarkCheck {
+                    key: entry.grant.key.clone(),
+                    condition: Condition::Once,
+                    setter: Some(entry.claimant.clone()),
+                };
+                let end = End::Finished { succeeded: true };
+                let marked = check_mark(store, &check);
+                Reply::Released(
+                    marked.and_then(|_| release(store, &entry.grant, end, Some(&entry))),
+                )
+            }
             Self::KeepContext(grant, context) => {
                 store.keep_context(&grant, &context).ok();
                 Reply::Recorded(Ok(()))
             }
         }
     }
+}
+
+/// Returns the mark that turns a run away. A server of a quorum may have missed the latest one.
+fn check_mark(store: &mut dyn Store, check: &MarkCheck) -> Result<Vec<Holder>> {
+    let (sender, found) = mpsc::channel();
+    store.amend(&check.key, &|rows, now| {
+        sender.send(check.apply(rows, now)).ok();
+    })?;
+    Ok(Vec::from_iter(
+        found.try_iter().flatten().max_by_key(Mark::of),
+    ))
 }
 
 /// Releases a lease. If a proxy sends the release twice, the answer belongs to the duplicate. A

@@ -135,7 +135,8 @@ pub trait Store: Debug + Send {
         Ok(books.map(|book| book.schedule).collect())
     }
 
-    /// Removes the schedule of a key. Returns whether there was one.
+    /// Removes the schedule of a key, and what `--once` and `--order` remember. Returns whether
+    /// there was any.
     fn retire(&mut self, _key: &Key) -> Result<bool> {
         Ok(false)
     }

@@ -24,6 +24,7 @@ on_every_store!(
     a_wait_is_cancelled,
     a_wait_is_won,
     slots_are_shared,
+    shared_locks_keep_a_writer_out,
     threads_take_turns,
     a_lease_by_hand_is_one_for_scripts_too,
     a_lease_by_hand_is_not_revived,
@@ -577,4 +578,19 @@ fn a_renewal_that_dies_is_told() {
     assert_eq!(told(&lease), Loss::Died);
     let ended = lease.release().expect("it is known");
     assert_eq!(ended, Ended::Lost(Loss::Died));
+}
+
+fn shared_locks_keep_a_writer_out(store: &TestStore) {
+    let lock = client_at(&store.url()).lock("k").expect("a key");
+    let shared = lock.clone().shared();
+    let read = || shared.acquire().expect("an answer").held();
+    let readers = [read(), read()].map(|lease| lease.expect("it is shared"));
+    assert_promise!(
+        lock.acquire().expect("an answer").held().is_none(),
+        "a writer got in"
+    );
+    drop(readers);
+    let writer = lock.acquire().expect("an answer").held();
+    assert_promise!(writer.is_some() && read().is_none(), "a reader got in");
+    assert!(matches!(shared.slots(2).acquire(), Err(Error::Slots)));
 }

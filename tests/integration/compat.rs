@@ -8,7 +8,7 @@ mod cross;
 mod decade;
 mod fleet;
 mod fresh;
-mod hosts;
+pub(crate) mod hosts;
 mod options;
 mod stored;
 mod upgrade;
@@ -30,6 +30,8 @@ macro_rules! beside {
                 cross::the_job_of_a_killed_holder_is_dead_before_the_next,
                 cross::slots_are_shared,
                 fleet::one_job_runs_at_a_time,
+                fleet::nobody_runs_beside_a_shared_holder,
+                fleet::once_outlasts_an_old_host,
                 stored::locks_and_history_stay,
                 stored::schedules_survive_an_old_host,
                 upgrade::a_running_job_goes_on,

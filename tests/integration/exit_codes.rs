@@ -352,25 +352,6 @@ fn odd_ttls() {
     }
 }
 
-#[test]
-fn times_that_do_not_fit_together() {
-    for (ttl, kill_after) in [
-        ("10s", "5s"),
-        ("10s", "10s"),
-        ("1s", "500ms"),
-        ("30s", "1h"),
-    ] {
-        let call = configured().args(["run", "--key", "k", "--ttl", ttl]);
-        let call = call.args(["--kill-after", kill_after, "--", "true"]);
-        refused(64, call, &["--kill-after", kill_after, "--ttl", ttl]);
-    }
-    let store = TestStore::embedded();
-    let fits = store
-        .run("k")
-        .args(["--ttl", "10s", "--kill-after", "4s", "--", "true"]);
-    fits.run().code(0).quiet();
-}
-
 /// URLs that make no sense, some with a secret in them.
 fn nonsense() -> Vec<String> {
     vec![

@@ -21,7 +21,7 @@ use crate::job::outcome::{Outcome, StartFault};
 use crate::job::supervisor::{Action, Event, Naming, Note, Supervisor};
 use crate::lease::acquire::Granted;
 use crate::lease::events::Incoming;
-use crate::lock::{End, Entry, Grant, Kind, Owner, fit, to_millis};
+use crate::lock::{Condition, End, Entry, Grant, Kind, Owner, fit, to_millis};
 use crate::output::{self, DueTimes, RunReport};
 use crate::store::{Call, Endpoint, Released, Reply, RunContext, Task};
 use crate::system::clock::{self, Tick};
@@ -326,9 +326,11 @@ impl<'a> Runner<'a> {
         }
         let (grant, events) = (&self.record.grant, &self.setup.events);
         events.forget(&grant.key, std::mem::take(&mut self.former));
+        let is_once = self.spec.claim.condition == Some(Condition::Once);
         events.ask(match (&self.setup.due, entry) {
-            (Some(due), Some(entry)) => Call::Conclude(Box::new(due.clone()), end, entry),
-            (_, entry) => Call::Release(grant.clone(), end, entry),
+            (Some(due), Some(entry)) => Call::Conclude(Box::new(due.clone()), end, entry).into(),
+            (_, Some(entry)) if is_once && entry.succeeded() => Task::FinishOnce(entry),
+            (_, entry) => Call::Release(grant.clone(), end, entry).into(),
         });
     }
 

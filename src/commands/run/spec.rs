@@ -13,7 +13,7 @@ use crate::job::outcome::Accepted;
 use crate::job::supervisor::{Leftovers, RunPlan};
 use crate::lease::Timeline;
 use crate::lease::hold::LeasePlan;
-use crate::lock::{Claimant, Due, Every, Job, Kind};
+use crate::lock::{Claimant, Condition, Due, Every, Job, Kind};
 use crate::system::signals::Inherited;
 use crate::system::{processes, terminal};
 use crate::{config, output};
@@ -38,7 +38,6 @@ impl RunSpec {
     pub(super) fn new(
         args: &RunArgs,
         extras: &RunExtras,
-        line: Timeline,
         settings: Option<&config::Settings>,
     ) -> Self {
         let need_own_lease = [
@@ -48,15 +47,21 @@ impl RunSpec {
             args.on_lost.as_ref().map(|_| "--on-lost"),
             args.on_failure.as_ref().map(|_| "--on-failure"),
         ];
+        let once = extras.once.then_some(Condition::Once);
+        let claim = Claim::new(&args.lock, Kind::Run)
+            .with_condition(once.or(extras.order.map(Condition::Order)))
+            .shared_if(extras.shared);
+        let line = Timeline::fitting(args.lock.ttl, args.kill_after);
         Self {
-            claim: Claim::new(&args.lock, Kind::Run),
+            claim,
             plan: RunPlan {
                 lease: LeasePlan {
                     line,
                     delays_after_loss: !args.lock.lock_delay.is_zero(),
                 },
                 timeout: args.timeout,
-                runs_once: args.every.is_some() || args.lock.once_per.is_some(),
+                kill_after: args.kill_after.unwrap_or(line.grace()),
+                runs_once: extras.once || args.every.is_some() || args.lock.once_per.is_some(),
                 accepted: Accepted::new(&args.success_exit),
                 leftovers: match args.leftovers {
                     LeftoversArg::Wait => Leftovers::Wait,

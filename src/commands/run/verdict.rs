@@ -3,7 +3,7 @@
 use super::spec::RunSpec;
 use crate::exit::{Exit, Status};
 use crate::job::outcome::Outcome;
-use crate::lock::Ending;
+use crate::lock::{Condition, Ending};
 use crate::output;
 
 #[derive(Clone)]
@@ -17,6 +17,19 @@ pub(super) struct Verdict {
 
 impl Verdict {
     pub(super) fn of(spec: &RunSpec, outcome: &Outcome, was_cut_short: bool) -> Self {
+        let mut verdict = Self::of_job(spec, outcome, was_cut_short);
+        // Every caller of `--once` must get the same answer to whether the job is done.
+        if spec.claim.condition == Some(Condition::Once) {
+            if verdict.succeeded {
+                verdict.exit = Exit::SUCCESS;
+            } else if verdict.exit.status() == Some(0) {
+                verdict.exit = Status::Busy.into();
+            }
+        }
+        verdict
+    }
+
+    fn of_job(spec: &RunSpec, outcome: &Outcome, was_cut_short: bool) -> Self {
         let (key, timeout) = (&spec.claim.key, spec.plan.timeout.unwrap_or_default());
         let plain = Self {
             ending: outcome.ending(),

@@ -43,6 +43,7 @@ fn plan(timeout: Option<Duration>, leftovers: Leftovers) -> RunPlan {
             line: line(),
             delays_after_loss: false,
         },
+        kill_after: line().grace(),
         timeout,
         leftovers,
     }

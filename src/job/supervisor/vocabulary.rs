@@ -104,6 +104,8 @@ pub(crate) enum Leftovers {
 /// The fixed parameters of a run.
 #[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct RunPlan {
+    /// The time between TERM and KILL, as long as the lease lasts.
+    pub(crate) kill_after: Duration,
     /// The lease's timeline, and what to do with its row after a loss.
     pub(crate) lease: LeasePlan,
     /// Time limit of the job.

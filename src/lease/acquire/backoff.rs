@@ -53,6 +53,11 @@ pub(super) fn while_busy(waited: Waited, slots: u16, polls: u32) -> Duration {
     }
 }
 
+/// Returns the pause of a writer that has found shared holders `polls` times.
+pub(super) fn for_shared_holders(polls: u32) -> Duration {
+    doubled(PAUSE_FIRST, polls.saturating_sub(1))
+}
+
 /// Returns the pause of a scheduled job that stands by outside the queue, after it has `waited`.
 /// The run has this `age`, and the last one `took` that long.
 pub(super) fn standing_by(waited: Duration, age: Duration, took: Option<Duration>) -> Duration {

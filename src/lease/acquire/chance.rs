@@ -6,6 +6,9 @@ use std::time::Duration;
 use super::Wanted;
 use crate::lock::{Holder, Owner};
 
+/// The least number of free slots among which a shared holder chooses.
+const SHARED_CHOICES: usize = 16;
+
 /// The random source of one acquisition.
 #[derive(Clone, Debug)]
 pub(crate) struct Chance {
@@ -44,12 +47,16 @@ impl Chance {
     pub(super) fn free_slot(&mut self, wanted: &Wanted, taken: &[Holder]) -> Option<u16> {
         let all = match wanted.slot {
             Some(slot) => slot..slot + 1,
-            None => 0..wanted.terms.slots,
+            None => wanted.terms.range(),
         };
-        let free: Vec<u16> = all
-            .filter(|slot| !taken.iter().any(|row| row.grant.slot == *slot))
-            .collect();
-        self.random.choice(free)
+        let free = all.filter(|slot| !taken.iter().any(|row| row.grant.slot == *slot));
+        // PostgreSQL keeps a row for each slot that was ever used, so shared holders use few.
+        let choices = if wanted.terms.is_shared() {
+            taken.len().max(SHARED_CHOICES)
+        } else {
+            usize::MAX
+        };
+        self.random.choice(Vec::from_iter(free.take(choices)))
     }
 }
 

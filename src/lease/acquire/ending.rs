@@ -120,7 +120,8 @@ impl Acquisition {
         }
         Refusal::Failed(self.last_error.take().unwrap_or_else(|| {
             StoreError::Unreachable(format!(
-                "no answer from the database within {}",
+                "no answer from the database within {}; if it is slow to wake up, raise \
+                 --connect-timeout",
                 humantime::format_duration(self.wanted.contact)
             ))
         }))

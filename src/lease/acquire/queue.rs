@@ -11,21 +11,26 @@ impl Acquisition {
     /// Waits in the store's queue until the next deadline.
     pub(super) fn queue(&mut self, now: Tick) -> Step {
         self.yields = false;
+        let waiter = self.waiter(now);
+        let mut limit = backoff::in_queue(self.place, self.next_expiry());
+        if let Some(end) = self.wait_ends_at() {
+            limit = limit.min(end - now);
+        }
+        self.ask(Call::Wait(waiter, limit), now)
+    }
+
+    /// Returns the entry in the queue, which is removed when the acquisition ends.
+    pub(super) fn waiter(&mut self, now: Tick) -> Waiter {
         let claimant = &self.wanted.claimant;
-        let waiter = self.waiter.take().unwrap_or_else(|| Waiter {
-            id: self.chance.owner(),
+        let waiter = self.waiter.get_or_insert_with(|| Waiter {
+            id: self.chance.owner().inside(&self.wanted.outers),
             key: self.wanted.key.clone(),
             host: claimant.host.clone(),
             pid: claimant.pid,
             user: claimant.user.clone(),
             waiting: now - self.started,
         });
-        let mut limit = backoff::in_queue(self.place, self.next_expiry());
-        if let Some(end) = self.wait_ends_at() {
-            limit = limit.min(end - now);
-        }
-        self.waiter = Some(waiter.clone());
-        self.ask(Call::Wait(waiter, limit), now)
+        waiter.clone()
     }
 
     pub(super) fn waited(&mut self, waited: Waited, now: Tick) -> Step {
@@ -34,6 +39,9 @@ impl Acquisition {
         self.is_far = waited.turn == Turn::Far;
         if self.aborted.is_some() {
             return self.give_up(now);
+        }
+        if self.has_intent {
+            return self.poll_shared_holders(now);
         }
         let then = match waited.turn {
             Turn::Look => return self.look(now),

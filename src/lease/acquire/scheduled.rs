@@ -1,7 +1,7 @@
 //! The check-ins of a scheduled job: before it asks for the key, after a grant, and before it
 //! gives up.
 
-use super::{Acquisition, Activity, NextCall, Patience, Pending, Refusal, Step, backoff};
+use super::{Acquisition, Activity, NextCall, Patience, Pending, Purpose, Refusal, Step, backoff};
 use crate::lock::{CheckIn, Decision, Due, Excuse, Holder, Logbook, Mismatch, Stage, State};
 use crate::store::{Call, End};
 use crate::system::clock::Tick;
@@ -25,7 +25,7 @@ impl Acquisition {
         }
     }
 
-    /// Checks an intermediate result against the logbook.
+    /// Checks an intermediate result against the logbook or the mark.
     pub(super) fn confirm(&mut self, pending: Pending, now: Tick) -> Step {
         let stage = match &pending {
             Pending::Grant(grant, _) => Stage::Granted(grant.token),
@@ -36,13 +36,13 @@ impl Acquisition {
     }
 
     fn check_in(&mut self, stage: Stage, now: Tick) -> Step {
+        if let Some(condition) = self.wanted.condition {
+            return self.check_mark(condition, stage, now);
+        }
         let Some(due) = self.wanted.due.clone() else {
             return self.acquire(None, now);
         };
-        self.activity = Activity::Asking {
-            give_up: self.call_deadline(now),
-            owner: None,
-        };
+        self.await_answer(Purpose::Other, now);
         Step::CheckIn(Box::new(CheckIn {
             key: self.wanted.key.clone(),
             due,

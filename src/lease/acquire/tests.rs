@@ -16,6 +16,8 @@ fn wanted(patience: Patience) -> Wanted {
         ttl: Ttl::new(30 * SECOND).expect("a TTL"),
         terms: Terms::default(),
         due: None,
+        condition: None,
+        outers: Vec::new(),
         slot: None,
         kind: Kind::Run,
         claimant: Claimant::default(),

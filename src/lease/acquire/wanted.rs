@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::lock::{Claimant, Due, Excuse, Grant, Holder, Key, Kind, Owner, Terms, Ttl};
+use crate::lock::{Claimant, Condition, Due, Excuse, Grant, Holder, Key, Kind, Owner, Terms, Ttl};
 use crate::store::StoreError;
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
@@ -26,6 +26,10 @@ pub(crate) struct Wanted {
     pub terms: Terms,
     /// The due time that the lease is for, if the job is a scheduled one.
     pub due: Option<Due>,
+    /// The condition of `--once` or `--order`.
+    pub condition: Option<Condition>,
+    /// The leases of the enclosing jobs, the innermost last.
+    pub outers: Vec<Owner>,
     /// A specific slot, or `None` for any free one.
     pub slot: Option<u16>,
     pub kind: Kind,
@@ -40,6 +44,17 @@ pub(crate) struct Wanted {
 }
 
 impl Wanted {
+    /// Returns whether the job may run in a slot.
+    pub(super) fn covers(&self, slot: u16) -> bool {
+        let any = || self.terms.range().contains(&slot);
+        self.slot.map_or_else(any, |wanted| wanted == slot)
+    }
+
+    /// Returns whether another run can make this one needless.
+    pub(super) fn may_be_served(&self) -> bool {
+        self.due.is_some() || self.condition.is_some()
+    }
+
     /// Adapts the request to a scheduled job, whose due time determines how long to wait.
     pub(crate) fn scheduled(mut self, due: Due) -> Self {
         self.terms.once_per = Some(due.remaining());

@@ -44,7 +44,10 @@ impl HistoryTable {
 
     fn cells(&self, entry: &Entry) -> [String; 9] {
         let has_slots = entry.grant.slot > 0 || !self.widest[Self::SLOT].is_empty();
-        let slot = has_slots.then(|| entry.grant.slot.to_string());
+        let slot = has_slots.then(|| match entry.grant.slot {
+            _ if entry.grant.is_shared() => "shared".to_owned(),
+            slot => slot.to_string(),
+        });
         let ended = entry.ended_at.map(|at| moment(at, self.now));
         [
             ended.unwrap_or_else(|| "?".to_owned()),

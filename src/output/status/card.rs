@@ -1,7 +1,7 @@
 //! The card, or detail view, of a key: its holders, waiters, runs and diagnosis.
 
 use super::Overview;
-use crate::lock::{Holder, Key, Kind, State};
+use crate::lock::{Holder, Key, Kind, SHARED, State};
 use crate::output::diagnosis::{Diagnosis, Facts, Trouble, is_command, on_key};
 use crate::output::screen::{Screen, Tone, max_width, shortened, wrapped};
 use crate::output::sentences::{at_host, end_of, frequency, missed_times, successor};
@@ -132,6 +132,7 @@ impl Card {
         let (key, headline) = (&row.grant.key, headline(row, seen));
         let slot = match row.slots {
             0 | 1 => String::new(),
+            SHARED => " (shared)".to_owned(),
             slots => format!(" (slot {} of {slots})", row.grant.slot + 1),
         };
         if !seen.diagnoses.contains_key(key) {

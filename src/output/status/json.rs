@@ -50,6 +50,7 @@ pub(crate) struct ScheduleRow<'a> {
 struct NoLease {
     slot: (),
     slots: (),
+    shared: bool,
     owner: (),
     token: (),
     pid: (),

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::{Overview, state};
-use crate::lock::{Holder, Key, Kind, Logbook, State};
+use crate::lock::{Holder, Key, Kind, Logbook, SHARED, State};
 use crate::output::screen::{Screen, Tone};
 use crate::output::sentences::{at_host, end_of, frequency};
 use crate::output::table::{self, WHOLE, column};
@@ -89,6 +89,7 @@ pub(super) fn table(lines: &[LockLine<'_>], seen: &Overview, screen: Option<Scre
         let tone = if line.trouble { Tone::Bad } else { Tone::Good };
         let name = match line.rows.first().map_or(0, |row| row.slots) {
             0 | 1 => line.key.to_string(),
+            SHARED => format!("{} ({} shared)", line.key, line.rows.len()),
             slots => format!("{} {}/{slots}", line.key, line.rows.len()),
         };
         let cells = [mark.to_owned(), name, line.state.to_owned()];

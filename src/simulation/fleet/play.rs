@@ -127,6 +127,7 @@ impl Player<'_> {
             let reply = match step {
                 Step::Ask(call) => self.serve(call.into()),
                 Step::CheckIn(start) => self.serve(Task::CheckIn(start)),
+                Step::CheckMark(check) => self.serve(Task::CheckMark(check)),
                 Step::Cancel | Step::Wait => continue,
                 Step::Granted(granted) => {
                     self.serve(Call::Forget(key(), Vec::from_iter(granted.waiter)).into());
@@ -208,6 +209,8 @@ fn wanted(start: &Start) -> Wanted {
         ttl: Ttl::new(Duration::from_secs(60)).expect("a TTL"),
         terms: Terms::default(),
         due: None,
+        condition: None,
+        outers: Vec::new(),
         slot: None,
         kind: Kind::Run,
         claimant: claimant(start),

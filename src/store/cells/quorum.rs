@@ -157,7 +157,12 @@ impl<C: Cells> Quorum<C> {
                 }
                 // Read again, for the final token.
                 let rows = self.holders(Some(&request.key)).map_err(unknown)?;
-                return Ok(Acquired::Contested(grant, rows));
+                let forbids = |answer: &_| matches!(answer, Ok(Acquired::Contested(_, rows)) if request.is_forbidden_by(rows));
+                if answers.iter().any(forbids) {
+                    return Ok(Acquired::Contested(grant, rows));
+                }
+                // An expired lease that only a minority has cannot be revived.
+                return Ok(Acquired::granted(grant, request, rows));
             }
         }
         let forgotten = self.forget(&request.key, slice::from_ref(&request.owner));

@@ -13,7 +13,7 @@ use std::time::Duration;
 use super::link::{CONNECTIONS, Link};
 use super::session::{Lacks, unless_galera};
 use super::sql::{NOW, SQL, assertion, lock_name};
-use crate::lock::{Key, Kind, Owner, Request, SLOTS_MAX, Waiter};
+use crate::lock::{BLOCK_SLOT, Key, Kind, Owner, Request, SLOTS_MAX, Waiter};
 use crate::store::sql::{Packet, Result, SqlLink, StatementResult, Tables};
 use crate::store::{Place, StoreError, Turn, WAITER_FORGOTTEN, Waited, net};
 use crate::system::clock::{self, Tick};
@@ -320,7 +320,8 @@ fn position(waiter: &Waiter) -> String {
         "SELECT COUNT(*) AS waiting, COUNT(IF(place<\
          (SELECT place FROM dblock_waiter WHERE waiter_id={id}),1,NULL)) AS ahead, \
          (SELECT COUNT(*)+COUNT(IF(state='blocked',1,NULL))*{SLOTS_MAX} FROM dblock_lock \
-         WHERE lock_key={key} AND (expire_at>{NOW}-delay_ms OR keep_until>{NOW})) AS taken, \
+         WHERE lock_key={key} AND (slot<{SLOTS_MAX} OR slot={BLOCK_SLOT}) \
+         AND (expire_at>{NOW}-delay_ms OR keep_until>{NOW})) AS taken, \
          @@max_connections AS connections FROM dblock_waiter WHERE {}",
         SQL.is_waiting(Some(&waiter.key))
     )

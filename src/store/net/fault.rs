@@ -67,6 +67,9 @@ pub(crate) fn quote(text: &str) -> String {
     line
 }
 
+/// The advice after a connection has timed out. A database that sleeps when idle needs it.
+const SLOW: &str = "; if it is slow to wake up, raise --connect-timeout";
+
 /// A read from a socket that times out returns EAGAIN (socket(7), SO_RCVTIMEO).
 pub(crate) fn is_timeout(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut)
@@ -89,7 +92,8 @@ pub(crate) fn at_login(server: &impl Display, error: &io::Error) -> StoreError {
         Some(_) => Denied(tls),
         None if is_timeout(error) || is_hang_up(error) => Unreachable(format!(
             "cannot reach {server}: {why}; if it is running, check the port, and whether that port \
-             uses TLS"
+             uses TLS{}",
+            if is_timeout(error) { SLOW } else { "" }
         )),
         None => Unreachable(format!("cannot reach {server}: {why}")),
     }
@@ -109,6 +113,7 @@ pub(super) fn at_connect(site: &Site, error: &io::Error) -> StoreError {
         (_, PermissionDenied) => {
             "this host forbids the connection; check its firewall and security policy"
         }
+        _ if is_timeout(error) => &(describe(error) + SLOW),
         _ => &describe(error),
     };
     Unreachable(format!("cannot reach {site}: {why}"))

@@ -70,13 +70,17 @@ struct QueueView {
 }
 
 impl QueueView {
-    fn opening(&self, slots: u16) -> Option<Opening> {
+    fn opening(&self, terms: &Terms) -> Option<Opening> {
         let has = |state| self.taken.iter().any(|row| row.state == state);
+        // A writer has to wake up for shared holders, to declare its intent.
+        let is_alike = |row: &&Holder| row.is_shared() == terms.is_shared();
+        let alike = self.taken.iter().filter(is_alike).count();
         let free = match (has(State::Done), has(State::Blocked)) {
             // A success concerns every waiter.
             (true, _) => u64::MAX,
             (_, true) => 0,
-            _ => u64::from(slots).saturating_sub(self.taken.len() as u64),
+            _ if terms.is_shared() && alike < self.taken.len() => 0,
+            _ => terms.range().len().saturating_sub(alike) as u64,
         };
         let (token, ahead) = (self.token, self.place.ahead);
         (free > 0).then_some(Opening { token, free, ahead })
@@ -185,7 +189,7 @@ impl Queue {
                 // The row has to say whether a session listens.
                 continue;
             }
-            match self.decide(view.opening(self.terms.slots), clock::now()) {
+            match self.decide(view.opening(&self.terms), clock::now()) {
                 WaitStep::Pass(idle) if pass(link, waiter, idle)? => continue,
                 WaitStep::Pass(_) | WaitStep::Try => return answer(Turn::Look),
                 WaitStep::Sleep => {}

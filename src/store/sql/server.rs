@@ -9,8 +9,7 @@ use super::packet::{SqlLink, StatementResult};
 use super::tables::Tables;
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Grant, Holder, JOURNAL_SLOT, Key, Logbook, Now, Renewed, Revive, Row, SCHEDULE_SLOT, State,
-    is_state_slot,
+    Grant, Holder, Key, Logbook, Now, RETIRED_SLOTS, Renewed, Revive, Row, State, is_state_slot,
 };
 use crate::store::{Finding, Result, Retention, StoreError};
 
@@ -69,10 +68,11 @@ pub(crate) trait LockTable: Tables + SqlLink {
         Ok(Logbook::all(answer.read(read_row)?))
     }
 
-    /// Removes the logbook of a key. Returns whether it had a schedule.
+    /// See [`Store::retire`](crate::store::Store::retire).
     fn retire(&mut self, key: &Key) -> Result<bool> {
         let delete = |slot| Self::SQL.delete_locks(&Self::SQL.of_slot(key, slot));
-        Ok(self.exchange_all(&[SCHEDULE_SLOT, JOURNAL_SLOT].map(delete))?[0].affected > 0)
+        let results = self.exchange_all(&RETIRED_SLOTS.map(delete))?;
+        Ok(results.iter().any(|result| result.affected > 0))
     }
 }
 

@@ -1,5 +1,7 @@
 //! `dblock run`: what the job sees, and what everybody else sees meanwhile.
 
+mod pipelines;
+
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::time::Duration;

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::hosts::{Host, Pairing};
 use crate::support::turns::assert_in_pairs;
-use crate::support::{cleanup, soak};
+use crate::support::{cleanup, readers, soak};
 
 /// Competitors of each version.
 const HOSTS: usize = 3;
@@ -93,5 +93,21 @@ pub(super) fn a_cron_line_runs_once_whoever_fails_first(pairing: Pairing) {
             host.ok("status --check");
             start(host, "2", "0").wait().code(0).stdout("");
         }
+    });
+}
+
+pub(super) fn nobody_runs_beside_a_shared_holder(pairing: Pairing) {
+    pairing.old_then_new(|old, new| {
+        let toll = readers::storm(new, Some(old));
+        soak::tell(&format!("\n{pairing:?}: {toll:?}"));
+    });
+}
+
+pub(super) fn once_outlasts_an_old_host(pairing: Pairing) {
+    pairing.old_then_new(|old, new| {
+        new.ok("run -k k --once true");
+        old.assert_runs("-k k");
+        old.ok("gc");
+        new.ok("run -k k --once false");
     });
 }

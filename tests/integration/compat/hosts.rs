@@ -25,7 +25,7 @@ pub(super) fn released(commit: &str) -> PathBuf {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Store {
+pub(crate) enum Store {
     Sqlite,
     MariaDb,
     RowLock,
@@ -38,6 +38,13 @@ pub(super) enum Store {
 }
 
 impl Store {
+    /// Runs a case with this version alone.
+    pub(crate) fn with_host(self, case: impl Fn(&Host)) {
+        let (release, store) = ("", self);
+        let programs = [PROGRAM.into(), PROGRAM.into()];
+        Pairing { release, store }.on_fresh_store(programs, |host, _| case(host));
+    }
+
     pub(super) fn is_sql_server(self) -> bool {
         matches!(
             self,
@@ -45,7 +52,7 @@ impl Store {
         )
     }
 
-    pub(super) fn has_history(self) -> bool {
+    pub(crate) fn has_history(self) -> bool {
         self.is_sql_server() || self == Self::Sqlite
     }
 }
@@ -145,7 +152,7 @@ fn grant_by_table(database: &Database<'_>) {
 
 /// One version of dblock, configured for a store.
 #[derive(Clone, Debug)]
-pub(super) struct Host {
+pub(crate) struct Host {
     pub(super) program: PathBuf,
     pub(super) store: Store,
     url: String,
@@ -154,7 +161,7 @@ pub(super) struct Host {
 
 impl Host {
     /// Returns a call with the words of `line` as its arguments.
-    pub(super) fn call(&self, line: &str) -> Dblock {
+    pub(crate) fn call(&self, line: &str) -> Dblock {
         let mut dblock = Dblock::program(&self.program).env("DBLOCK_URL", &self.url);
         if !matches!(self.store, Store::Sqlite | Store::Etcd | Store::ZooKeeper) {
             dblock = dblock.env(PASSWORD_VARIABLE, PASSWORD);
@@ -164,13 +171,13 @@ impl Host {
 
     /// Makes a call that has to succeed.
     #[track_caller]
-    pub(super) fn ok(&self, line: &str) -> Output {
+    pub(crate) fn ok(&self, line: &str) -> Output {
         self.call(line).run().code(0)
     }
 
     /// Checks that a run with these options finds its key busy.
     #[track_caller]
-    pub(super) fn assert_busy(&self, options: &str) {
+    pub(crate) fn assert_busy(&self, options: &str) {
         self.call(&format!("run {options} echo ran"))
             .run()
             .code(75)
@@ -179,7 +186,7 @@ impl Host {
 
     /// Checks that a run with these options starts its job, and gives cron nothing to mail.
     #[track_caller]
-    pub(super) fn assert_runs(&self, options: &str) {
+    pub(crate) fn assert_runs(&self, options: &str) {
         self.ok(&format!("run {options} echo ran"))
             .stdout("ran\n")
             .quiet();
@@ -202,7 +209,7 @@ impl Host {
 
     /// Waits until this host sees somebody wait for a key.
     #[track_caller]
-    pub(super) fn await_waiter(&self, key: &str) {
+    pub(crate) fn await_waiter(&self, key: &str) {
         wait::until("a waiter", || {
             let row = self.row(key);
             wait::check(row["waiters"][0].is_object(), row.to_string())

@@ -1615,6 +1615,7 @@ macro_rules! contract {
                 slots_are_rows_of_their_own,
                 another_number_of_slots_is_contested,
                 an_expired_row_has_no_say_about_slots,
+                shared_leases_exclude_only_other_kinds,
                 a_block_refuses_new_grants_and_leaves_holders,
                 a_block_can_be_changed_and_taken_away,
                 a_block_ends_by_itself,

@@ -11,6 +11,7 @@ use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use proptest::test_runner::{Config, TestRunner};
 
+use super::rules::{SHARED, SHARED_SLOT};
 use super::{Bench, key, request};
 
 /// All lengths are multiples of this one, so that the time which a test takes
@@ -39,12 +40,14 @@ enum Deed {
 fn terms() -> impl Strategy<Value = Terms> {
     let few = || select(vec![0, 0, 1, 3]);
     let once_per = proptest::option::of(0..4u32);
-    (1..3u16, few(), once_per, few()).prop_map(|(slots, at_least, once_per, lock_delay)| Terms {
-        slots,
-        at_least: at_least * UNIT,
-        once_per: once_per.map(|length| length * UNIT),
-        lock_delay: lock_delay * UNIT,
-    })
+    (select(vec![1, 1, 2, 2, SHARED]), few(), once_per, few()).prop_map(
+        |(slots, at_least, once_per, lock_delay)| Terms {
+            slots,
+            at_least: at_least * UNIT,
+            once_per: once_per.map(|length| length * UNIT),
+            lock_delay: lock_delay * UNIT,
+        },
+    )
 }
 
 fn deed() -> impl Strategy<Value = Deed> {
@@ -140,7 +143,10 @@ impl Twins<'_> {
             } => {
                 let earlier = earlier_attempt.as_ref().and_then(chosen);
                 let request = Request {
-                    slot: (*slot).min(terms.slots - 1),
+                    slot: match terms.slots {
+                        SHARED => SHARED_SLOT + slot,
+                        slots => (*slot).min(slots - 1),
+                    },
                     terms: *terms,
                     former: earlier.map(|grant| grant.owner).into_iter().collect(),
                     ..request(&self.key, ttl(*units))

@@ -171,6 +171,29 @@ pub(super) fn an_expired_row_has_no_say_about_slots(bench: &dyn Bench) {
     acquire(store.as_mut(), &request("k", long()));
 }
 
+/// How a shared lease is stored: its number of slots, and the first of them.
+pub(super) const SHARED: u16 = 1001;
+pub(super) const SHARED_SLOT: u16 = 60_000;
+
+pub(super) fn shared_leases_exclude_only_other_kinds(bench: &dyn Bench) {
+    let mut store = bench.open();
+    let read = |slot, ttl| in_slot(SHARED_SLOT + slot, SHARED, request("k", ttl));
+    let first = acquire(store.as_mut(), &read(0, long()));
+    let last = acquire(store.as_mut(), &read(999, long()));
+    assert_promise!(last.token > first.token, "a token does not rise");
+    let (_, beside) = contested(bench.open().as_mut(), &request("k", long()));
+    assert!(beside.len() == 2 && beside.iter().all(Holder::is_shared));
+    release(store.as_mut(), &first);
+    release(store.as_mut(), &last);
+
+    let writer = acquire(store.as_mut(), &request("k", seconds(1)));
+    assert_promise!(writer.token > last.token, "a token does not rise");
+    // Even an expired lease stands in the way, because its holder could revive it.
+    await_expiry(store.as_mut(), "k");
+    let (_, beside) = contested(bench.open().as_mut(), &read(0, long()));
+    assert_eq!(only(beside).grant, writer);
+}
+
 // Blocks.
 
 /// Somebody who blocks a key, and why.

@@ -1,0 +1,116 @@
+//! Shared holders and writers.
+//!
+//! Each takes a slot of its own kind, then reads the key's rows, and withdraws if it sees the other
+//! kind. Of two that overlap, at least one sees the other. A writer that has to wait declares its
+//! intent: a short lease that new shared holders see like a writer.
+
+use std::time::Duration;
+
+use super::{Acquisition, Activity, NextCall, Purpose, Step, backoff};
+use crate::lock::{Holder, INTENT_SLOT, Kind, Request, State, Terms, Ttl};
+use crate::store::Call;
+use crate::system::clock::Tick;
+
+/// The longest time for which a writer that has died keeps shared holders out.
+const INTENT_TTL: Duration = Duration::from_secs(10);
+
+/// How often a shared holder retries without a pause after its slot was taken.
+const SHARED_RETRIES: u32 = 8;
+
+impl Acquisition {
+    /// Goes on after a grant was withdrawn because of `rows`.
+    pub(super) fn withdrawn(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
+        // The other side may be withdrawing too, and then neither would run.
+        let terms = self.wanted.terms;
+        if self.aborted.is_none() && rows.iter().any(|row| row.conflicts_with(&terms)) {
+            self.answered = true;
+            return self.look(now);
+        }
+        self.handle_rows(rows, false, now)
+    }
+
+    /// Returns how many attempts at a key that seems free are made without a pause.
+    pub(super) fn retries_at_once(&self) -> u32 {
+        if self.wanted.terms.is_shared() {
+            SHARED_RETRIES
+        } else {
+            self.wanted.terms.slots.into()
+        }
+    }
+
+    /// Removes this writer's intent from a key's rows, and returns it.
+    pub(super) fn take_own_intent(&mut self, rows: &mut Vec<Holder>) -> Option<Holder> {
+        self.has_intent = false;
+        let place = rows.iter().position(Holder::is_intent)?;
+        let owner = &rows[place].grant.owner;
+        if self.waiter.as_ref().is_some_and(|own| own.id == *owner) {
+            return Some(rows.remove(place));
+        }
+        // No job runs under it, so it need not be taken over.
+        if rows[place].state == State::Expired && !self.outdated.contains(owner) {
+            self.outdated.push(owner.clone());
+        }
+        None
+    }
+
+    /// Returns whether this is a writer that waits for shared holders, and the first one.
+    pub(super) fn needs_intent(&self) -> bool {
+        !self.wanted.terms.is_shared()
+            && self.holders.iter().any(Holder::is_shared)
+            && !self.holders.iter().any(Holder::is_intent)
+    }
+
+    /// The intent has the id of the waiter, so whatever removes that also removes the intent.
+    pub(super) fn declare_intent(&mut self, now: Tick) -> Step {
+        self.yields = false;
+        let request = Request {
+            key: self.wanted.key.clone(),
+            slot: INTENT_SLOT,
+            ttl: self.intent_ttl(),
+            terms: Terms {
+                slots: self.wanted.terms.slots,
+                ..Terms::default()
+            },
+            owner: self.waiter(now).id,
+            former: self.outdated.clone(),
+            yields: false,
+            kind: Kind::Acquire,
+            claimant: self.wanted.claimant.clone(),
+        };
+        self.await_answer(Purpose::Intent, now);
+        Step::Ask(Call::Acquire(request))
+    }
+
+    pub(super) fn keep_intent(&mut self, intent: Holder, now: Tick) -> Step {
+        if intent.remaining > intent.ttl * 2 / 3 {
+            return self.poll_shared_holders(now);
+        }
+        self.await_answer(Purpose::Intent, now);
+        Step::Ask(Call::Renew(intent.grant, self.intent_ttl()))
+    }
+
+    /// Shows the writer as a waiter, whatever the answer was: the next rows will tell.
+    pub(super) fn intent_declared(&mut self, now: Tick) -> Step {
+        if self.aborted.is_some() {
+            return self.give_up(now);
+        }
+        self.has_intent = true;
+        let waiter = self.waiter(now);
+        self.ask(Call::Wait(waiter, Duration::ZERO), now)
+    }
+
+    /// The writer must not sleep in the store's queue: those ahead of it may be waiting for it.
+    pub(super) fn poll_shared_holders(&mut self, now: Tick) -> Step {
+        let pause = backoff::for_shared_holders(self.polls).min(self.intent_ttl().get() / 6);
+        let until = now + self.chance.jitter(pause);
+        self.activity = Activity::Pausing {
+            until: self.wait_ends_at().map_or(until, |end| end.min(until)),
+            then: NextCall::Look,
+        };
+        Step::Wait
+    }
+
+    fn intent_ttl(&self) -> Ttl {
+        Ttl::new(self.wanted.ttl.get().min(INTENT_TTL)).unwrap_or(self.wanted.ttl)
+    }
+}
