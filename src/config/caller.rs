@@ -11,7 +11,7 @@ use crate::lock::{Claimant, Key, Owner};
 use crate::system::shell;
 
 /// Describes this process for people who read the lock table. `command` is the job's,
-/// or empty without a job.
+/// or empty without a job. In CI, the note defaults to the build's URL.
 pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
     let uid = nix::unistd::geteuid();
     let user = nix::unistd::User::from_uid(uid).ok().flatten();
@@ -21,9 +21,41 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
         pid: std::process::id(),
         user: user.map_or_else(|| uid.to_string(), |user| user.name),
         command: quote(command),
-        note,
+        note: note.or_else(|| build_url(|name| variable(name)?.into_string().ok())),
     }
     .fitted()
+}
+
+/// Returns the page of the CI build that these variables describe.
+fn build_url(get: impl Fn(&str) -> Option<String>) -> Option<String> {
+    let github = || {
+        let (server, repository) = (get("GITHUB_SERVER_URL")?, get("GITHUB_REPOSITORY")?);
+        let run = get("GITHUB_RUN_ID")?;
+        Some(format!("{server}/{repository}/actions/runs/{run}"))
+    };
+    // Other programs use the name BUILD_URL too.
+    let jenkins = || get("JENKINS_URL").and_then(|_| get("BUILD_URL"));
+    let url = github()
+        .or_else(|| get("CI_JOB_URL"))
+        .or_else(|| get("BUILDKITE_BUILD_URL"))
+        .or_else(|| get("CIRCLE_BUILD_URL"))
+        .or_else(jenkins)?;
+    without_credentials(&url)
+}
+
+/// Returns a web address without its login, query and fragment, any of which may hold a secret.
+fn without_credentials(url: &str) -> Option<String> {
+    let (scheme, rest) = url.split_once("://")?;
+    let (authority, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    // An `@` further on may end a password that contains one of those characters.
+    if !["http", "https"].contains(&scheme) || path.contains('@') {
+        return None;
+    }
+    let (host, path) = (
+        authority.rsplit('@').next()?,
+        path.split(['?', '#']).next()?,
+    );
+    Some(format!("{scheme}://{host}{path}"))
 }
 
 /// Returns the working directory, if it still exists and its name is text.
@@ -89,6 +121,46 @@ const HELD_MAX: usize = 8 << 10;
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn url_in(variables: &str) -> Option<String> {
+        build_url(|wanted| {
+            let mut pairs = variables.split(' ').filter_map(|it| it.split_once('='));
+            Some(pairs.find(|(name, _)| *name == wanted)?.1.to_owned())
+        })
+    }
+
+    #[test]
+    fn each_ci_system_has_a_build_url() {
+        let github = "GITHUB_SERVER_URL=https://ci.test GITHUB_REPOSITORY=a/b GITHUB_RUN_ID=7";
+        let url = url_in(github);
+        assert_eq!(url.as_deref(), Some("https://ci.test/a/b/actions/runs/7"));
+        for name in [
+            "CI_JOB_URL",
+            "BUILDKITE_BUILD_URL",
+            "CIRCLE_BUILD_URL",
+            "JENKINS_URL=x BUILD_URL",
+        ] {
+            let url = url_in(&format!("{name}=http://ci.test:8080/7/"));
+            assert_eq!(url.as_deref(), Some("http://ci.test:8080/7/"), "{name}");
+        }
+        for other in ["", "BUILD_URL=https://ci.test/7", "GITHUB_RUN_ID=7"] {
+            assert_eq!(url_in(other), None, "{other}");
+        }
+    }
+
+    #[test]
+    fn a_build_url_has_no_credentials() {
+        for (given, stored) in [
+            ("https://me:p@ss@ci.test/7", Some("https://ci.test/7")),
+            ("https://token@ci.test", Some("https://ci.test")),
+            ("https://ci.test/7?token=x#y", Some("https://ci.test/7")),
+            ("https://me:pa/ss@ci.test/7", None),
+            ("https://me:pa?ss@ci.test/7", None),
+            ("me:pass@ci.test/7", None),
+        ] {
+            assert_eq!(without_credentials(given).as_deref(), stored, "{given}");
+        }
+    }
 
     #[test]
     fn commands_are_quoted_as_one_would_type_them() {
