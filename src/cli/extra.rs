@@ -13,6 +13,22 @@ use super::StoreArgs;
 pub(crate) use run::{RunExtras, Trigger};
 
 #[derive(Debug, Args)]
+pub(crate) struct AcquireExtras {
+    /// Renew the lease in the background until this process ends, and send it SIGTERM if the lease is lost; in a script, $$
+    #[arg(long, value_name = "PID", value_parser = process_id, help_heading = "Lock")]
+    pub while_pid: Option<i32>,
+    /// With --while-pid, run CMD with /bin/sh in place of the SIGTERM, for at most 10s
+    #[arg(long, value_name = "CMD", help_heading = "Lock")]
+    pub on_lost: Option<OsString>,
+}
+
+/// To kill(2), zero and negative numbers mean groups of processes.
+fn process_id(text: &str) -> Result<i32, &'static str> {
+    let pid = text.parse().ok().filter(|pid| *pid > 0);
+    pid.ok_or("must be the id of a process, such as $$ in a script")
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct InitExtras {
     /// Let runs delete history older than history-keep, as they do in a new store
     #[arg(long, conflicts_with = "print_sql", display_order = 1)]
@@ -108,6 +124,7 @@ pub(super) fn augment(command: Command) -> Command {
     let command = command.next_help_heading(None);
     match command.get_name() {
         "run" => RunExtras::augment_args(command),
+        "acquire" => AcquireExtras::augment_args(command),
         "init" => InitExtras::augment_args(command),
         _ => command,
     }

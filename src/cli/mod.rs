@@ -33,7 +33,7 @@ pub use command::{Cli, Command, command};
 pub use completions::completions;
 pub(crate) use every::{earliest_times, every};
 pub(crate) use extra::{
-    AlertArgs, CrontabArgs, CrontabFormat, InitExtras, RunExtras, Trigger, extras,
+    AcquireExtras, AlertArgs, CrontabArgs, CrontabFormat, InitExtras, RunExtras, Trigger, extras,
 };
 pub(crate) use help::is_connection;
 pub use help::{connection, first_steps, with_help};

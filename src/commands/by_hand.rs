@@ -1,14 +1,18 @@
 //! `dblock acquire`, `renew` and `release`: leases that a script holds.
 
+mod keeper;
+mod keeping;
+
 use std::time::Duration;
 
 use anyhow::{Context, Error};
 
+use self::keeper::Keeper;
 use super::claim::Claim;
 use super::nested::enclosing_lease;
 use super::refusal::Refused;
 use super::session::Session;
-use crate::cli::{AcquireArgs, ReleaseArgs, RenewArgs};
+use crate::cli::{AcquireArgs, AcquireExtras, ReleaseArgs, RenewArgs};
 use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lease::obtain::give_back_unused;
@@ -22,14 +26,29 @@ const FINISHED: End = End::Finished { succeeded: true };
 
 /// Takes a lock and prints its owner id. If the id cannot be written, nobody
 /// could ever release the lock, so it is released at once.
-pub(super) fn acquire(mut session: Session, args: &AcquireArgs) -> Result<Exit, Error> {
-    let (console, claim) = (session.console, Claim::new(&args.lock, Kind::Acquire));
-    let (key, settings) = (&claim.key, session.settings()?);
+pub(super) fn acquire(
+    mut session: Session,
+    args: &AcquireArgs,
+    extras: &AcquireExtras,
+) -> Result<Exit, Error> {
+    let (console, mut claim) = (session.console, Claim::new(&args.lock, Kind::Acquire));
+    let process = extras.while_pid.map(keeper::watch).transpose()?;
+    let settings = session.settings()?;
+    let mut claimant = config::claimant(&[], claim.note.clone());
+    // Fork first: the check for an enclosing lease may leave a thread behind.
+    let keeper = process
+        .map(|process| Keeper::fork(process, &claim, &mut claimant, extras, settings, console))
+        .transpose()?;
     if let Err(refused) = enclosing_lease(&claim, false, Some(settings), &config::outer_leases()?) {
         return Ok(refused.print(console));
     }
     let mut events = claim.open_store(settings, settings.connect_timeout)?;
-    let claimant = config::claimant(&[], claim.note.clone());
+    if let Some(keeper) = &keeper {
+        // Somebody obeys a revocation, so `force-release` has to wait, as it does for a job.
+        claim.kind = Kind::Run;
+        keeper.interrupt_when_process_ends()?;
+    }
+    let (key, started) = (&claim.key, clock::now());
     let obtained = claim.acquire_with_progress(
         claimant,
         None,
@@ -38,17 +57,28 @@ pub(super) fn acquire(mut session: Session, args: &AcquireArgs) -> Result<Exit, 
         console,
         |_, _, _| None,
     )?;
-    let granted = match obtained.answer {
-        Ok(granted) => granted,
-        Err(refusal) => return Ok(Refused::of(refusal, &claim).print(console)),
+    let ended = keeper.as_ref().and_then(Keeper::process_ended);
+    let granted = match (obtained.answer, &ended) {
+        (Ok(granted), _) => granted,
+        (Err(_), Some(why)) => {
+            console.warn(&format_args!("{why}; no longer waiting for \"{key}\""));
+            return Ok(Status::Usage.into());
+        }
+        (Err(refusal), None) => return Ok(Refused::of(refusal, &claim).print(console)),
     };
-    events.forget(key, granted.former);
+    events.forget(key, granted.former.clone());
     let (grant, ttl) = (&granted.grant, claim.ttl.get());
     let left = || ttl.saturating_sub(clock::now() - granted.sent);
-    // The script must have time to use the id.
-    let (status, why) = if left() <= ttl / 2 {
+    let hand_over = |keeper: &Keeper| keeper.hand_over(&granted, started, left() / 4);
+    let (status, why) = if let Some(why) = ended {
+        (Status::Usage, why)
+    } else if left() <= ttl / 2 {
+        // The script must have time to use the id.
         let why = "the database took too long to answer for this TTL";
         (Status::Unavailable, why.to_owned())
+    } else if let Some(Err(why)) = keeper.as_ref().map(hand_over) {
+        let why = format!("cannot renew the lease in the background: {why}");
+        (Status::Internal, why)
     } else if let Err(why) = print_owner(args, grant, left()) {
         (
             Status::Internal,
@@ -59,6 +89,9 @@ pub(super) fn acquire(mut session: Session, args: &AcquireArgs) -> Result<Exit, 
         console.info(&format!("\"{key}\" granted with token {}", grant.token));
         return Ok(Exit::SUCCESS);
     };
+    if let Some(keeper) = keeper {
+        keeper.kill();
+    }
     if give_back_unused(grant, &mut events, settings.connect_timeout) {
         console.warn(&format_args!("{why}; \"{key}\" was released"));
     } else {
@@ -114,6 +147,8 @@ pub(super) fn renew(mut session: Session, args: &RenewArgs) -> Result<Exit, Erro
 pub(super) fn release(mut session: Session, args: &ReleaseArgs) -> Result<Exit, Error> {
     let key = args.lease.key.get().context("a key is required")?;
     let owner = &args.lease.owner;
+    // First, or the keeper could find the row gone and take that for a loss.
+    keeper::dismiss(key, owner);
     let mut rows = session.rows(key)?;
     if let Some(row) = rows.iter().find(|row| row.grant.owner == *owner) {
         match session.give_back(&row.grant, FINISHED, Entry::given_back(row).as_ref())? {

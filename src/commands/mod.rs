@@ -56,7 +56,7 @@ pub(crate) fn dispatch(
     }
     let done = match &cli.command {
         Command::Run(args) => run::run(session, args, &cli::extras(matches)?),
-        Command::Acquire(args) => by_hand::acquire(session, args),
+        Command::Acquire(args) => by_hand::acquire(session, args, &cli::extras(matches)?),
         Command::Renew(args) => by_hand::renew(session, args),
         Command::Release(args) => by_hand::release(session, args),
         Command::Check(args) => check::check(session, args),

@@ -1,8 +1,8 @@
 //! The processes that dblock forks to run its own code, and the channel to each.
 
 use std::ffi::CStr;
-use std::fs::File;
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, IsTerminal as _};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
@@ -72,6 +72,34 @@ pub(crate) fn release_streams() {
         unistd::dup2_stdout(&null).ok();
         unistd::dup2_stderr(&null).ok();
     }
+}
+
+/// Moves this process into a session of its own, and closes every inherited descriptor at which
+/// somebody may wait for an end of file. Standard error stays if it is a file or a terminal.
+#[expect(unsafe_code, reason = "nothing in this process owns those descriptors")]
+pub(crate) fn leave_caller() -> io::Result<()> {
+    unistd::setsid()?;
+    let log = io::stderr().as_fd().try_clone_to_owned().map(File::from);
+    release_streams();
+    if let Ok(log) = log
+        && (log.is_terminal() || log.metadata().is_ok_and(|it| it.is_file()))
+    {
+        unistd::dup2_stderr(&log)?;
+    }
+    let listed = fs::read_dir("/proc/self/fd")
+        .into_iter()
+        .flatten()
+        .flatten();
+    let numbers = listed.filter_map(|file| file.file_name().to_str()?.parse().ok());
+    for number in numbers.filter(|number| *number > 2).collect::<Vec<i32>>() {
+        // SAFETY: dblock opens everything with FD_CLOEXEC, so the others are inherited.
+        unsafe {
+            if nix::libc::fcntl(number, nix::libc::F_GETFD) == 0 {
+                nix::libc::close(number);
+            }
+        }
+    }
+    Ok(())
 }
 
 /// One end of a socket that carries whole messages and never blocks.

@@ -119,7 +119,7 @@ impl Entry {
     }
 
     /// Reads the entry again. `None` if the process has ended.
-    fn again(&self) -> Option<Self> {
+    pub(super) fn again(&self) -> Option<Self> {
         Self::of(self.pid).filter(|now| now.started == self.started && !now.is_dead())
     }
 
@@ -462,7 +462,7 @@ fn is_same(entry: &Entry) -> bool {
 }
 
 #[expect(unsafe_code, reason = "nix has no pidfds")]
-fn pin(pid: Pid) -> Result<OwnedFd, Errno> {
+pub(super) fn pin(pid: Pid) -> Result<OwnedFd, Errno> {
     // SAFETY: pidfd_open takes two numbers and returns a new descriptor, which
     // nobody else owns.
     unsafe {
@@ -473,7 +473,7 @@ fn pin(pid: Pid) -> Result<OwnedFd, Errno> {
 }
 
 #[expect(unsafe_code, reason = "nix has no pidfds")]
-fn send_pinned(pinned: &OwnedFd, number: i32) -> io::Result<()> {
+pub(super) fn send_pinned(pinned: &OwnedFd, number: i32) -> io::Result<()> {
     let (pidfd, info) = (pinned.as_raw_fd(), std::ptr::null::<libc::siginfo_t>());
     // SAFETY: the descriptor is open, and a null pointer for the information
     // makes the kernel fill it in.

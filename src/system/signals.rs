@@ -225,6 +225,12 @@ pub fn heed_children() -> io::Result<()> {
     set_ignored(libc::SIGCHLD, false).map(drop)
 }
 
+/// Lets a [`Relay`] that is installed later receive SIGALRM, even if it was ignored or blocked.
+pub(crate) fn heed_alarm() -> io::Result<()> {
+    set_ignored(libc::SIGALRM, false)?;
+    Ok(SigSet::from(Signal::SIGALRM).thread_unblock()?)
+}
+
 /// Terminates this process with the given signal, without a core file, so that its parent sees
 /// how the job died. Returns only if that is impossible, as for the first process of a container.
 pub fn die_of(number: i32) {

@@ -110,4 +110,5 @@ mod commands {
     mod run;
     mod suggestions;
     mod watch;
+    mod while_pid;
 }

@@ -1,0 +1,220 @@
+//! The keeper: the background process of `acquire --while-pid`, as other processes deal with it.
+//!
+//! `acquire` forks it before it asks for the lock, so that a failed fork leaves no lock held,
+//! and hands it the grant. The keeper has its own connection to the store. It exits if `acquire`
+//! ends without a grant.
+//!
+//! A missing row does not show whether it was released or taken away, and not every store has a
+//! history. So `release` tells the keeper directly, before it touches the row.
+
+use std::io::{self, ErrorKind};
+use std::os::fd::AsFd as _;
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Context, Error, anyhow};
+use nix::errno::Errno;
+use nix::libc::{SIGALRM, SIGKILL};
+use nix::sys::signal::SigSet;
+use nix::unistd::{Pid, getpid};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::keeping::{Keeping, Orders};
+use crate::cli::AcquireExtras;
+use crate::commands::claim::Claim;
+use crate::config::{self, ConfigError, Settings};
+use crate::lease::Timeline;
+use crate::lease::acquire::Granted;
+use crate::lease::hold::LeasePlan;
+use crate::lock::{Claimant, Grant, Key, Owner, Token};
+use crate::output::Console;
+use crate::system::clock::{self, Tick};
+use crate::system::fork::{self, Channel};
+use crate::system::knock::{Door, knock};
+use crate::system::watched::Watched;
+use crate::system::{shell, signals};
+
+/// The handle that `acquire` has on its keeper.
+pub(super) struct Keeper {
+    pid: Pid,
+    channel: Channel,
+    process: Arc<Watched>,
+}
+
+/// The one message to the keeper. It answers with `Result<(), String>`.
+#[derive(Serialize, Deserialize)]
+struct Handover {
+    slot: u16,
+    owner: String,
+    token: u64,
+    /// When the granted request was sent, since the boot.
+    sent: Duration,
+    waited: Duration,
+}
+
+/// Finds the process of `--while-pid`.
+pub(super) fn watch(pid: i32) -> Result<Watched, ConfigError> {
+    let why = match Watched::find(Pid::from_raw(pid)) {
+        Ok(own) if own.pid() == getpid() => {
+            "that is dblock itself, which ends at once; give the id of the script that needs the lock"
+        }
+        Ok(process) => return Ok(process),
+        Err(Errno::EPERM) => {
+            "this user may not signal that process, so a lost lease could not stop it; run \
+             dblock as its user"
+        }
+        Err(_) => "there is no such process; in a script, use $$",
+    };
+    Err(ConfigError::Usage(format!("--while-pid {pid}: {why}")))
+}
+
+/// Makes the keeper of this lease exit and leave its process alone, if it is on this host.
+pub(super) fn dismiss(key: &Key, owner: &Owner) {
+    knock(&door_name(key, owner));
+}
+
+/// A key can be too long for the name of a socket.
+fn door_name(key: &Key, owner: &Owner) -> String {
+    format!("{owner}/{:08x}", crc32fast::hash(key.as_str().as_bytes()))
+}
+
+impl Keeper {
+    /// Starts the keeper, and makes `claimant` describe the process. Call it while there is one
+    /// thread.
+    pub(super) fn fork(
+        process: Watched,
+        claim: &Claim,
+        claimant: &mut Claimant,
+        extras: &AcquireExtras,
+        settings: &Settings,
+        console: Console,
+    ) -> Result<Self, Error> {
+        *claimant = Claimant {
+            pid: process.pid().as_raw().unsigned_abs(),
+            command: shell::quote(&process.name().unwrap_or_default()),
+            ..claimant.clone()
+        }
+        .fitted();
+        let orders = Orders {
+            process: &process,
+            plan: LeasePlan {
+                line: Timeline::new(claim.ttl, None)?,
+                delays_after_loss: !claim.terms.lock_delay.is_zero(),
+            },
+            ttl: claim.ttl,
+            claimant,
+            on_lost: extras.on_lost.as_deref(),
+            hidden: config::credential_variables(Some(settings)),
+            console,
+        };
+        let start = || {
+            // If SIGCHLD were ignored, the pid of a dead keeper could be reused.
+            signals::heed_children()?;
+            let (near, far) = Channel::pair()?;
+            let body = |mask| serve(far, mask, orders, claim, settings);
+            let started = fork::spawn(c"lock-keeper", near, body)?;
+            signals::heed_alarm().map(|()| started)
+        };
+        let (pid, channel) = start().context("cannot start the process that renews the lease")?;
+        Ok(Self {
+            pid,
+            channel,
+            process: Arc::new(process),
+        })
+    }
+
+    /// Makes the end of the process interrupt the wait for the lock, as any signal does. Call it
+    /// once the signal handlers are installed.
+    pub(super) fn interrupt_when_process_ends(&self) -> Result<(), Error> {
+        let process = Arc::clone(&self.process);
+        let watcher = thread::Builder::new()
+            .name("watcher".into())
+            .spawn(move || {
+                signals::leave_to_other_threads();
+                process.await_end();
+                signals::send(getpid(), SIGALRM).ok();
+            });
+        watcher.map(drop).context("cannot watch the process")
+    }
+
+    /// Returns a message if the process has ended.
+    pub(super) fn process_ended(&self) -> Option<String> {
+        let pid = self.process.pid();
+        (self.process.has_ended()).then(|| format!("process {pid} has ended"))
+    }
+
+    /// Gives the keeper a lease that was first asked for at `started`, and waits up to `limit`
+    /// until it has taken charge.
+    pub(super) fn hand_over(
+        &self,
+        granted: &Granted,
+        started: Tick,
+        limit: Duration,
+    ) -> Result<(), Error> {
+        self.channel.send(&Handover {
+            slot: granted.grant.slot,
+            owner: granted.grant.owner.to_string(),
+            token: granted.grant.token.0,
+            sent: granted.sent.since_boot(),
+            waited: granted.sent - started,
+        });
+        match receive::<Result<(), String>>(&self.channel, limit) {
+            Ok(Some(answer)) => answer.map_err(Error::msg),
+            Ok(None) => Err(anyhow!("its process has died")),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                Err(anyhow!("this host is too slow for this TTL"))
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Ends the keeper, so that it cannot take the release of an unused lease for a loss.
+    pub(super) fn kill(self) {
+        signals::send(self.pid, SIGKILL).ok();
+        fork::join(self.pid);
+    }
+}
+
+/// Waits for a message. Fails with `WouldBlock` after `limit`.
+fn receive<T: DeserializeOwned>(channel: &Channel, limit: Duration) -> io::Result<Option<T>> {
+    clock::await_readable(&[channel.as_fd()], limit)?;
+    channel.receive()
+}
+
+/// The life of the keeper. `mask` is the signal mask of `acquire`.
+fn serve(
+    channel: Channel,
+    mask: SigSet,
+    orders: Orders<'_>,
+    claim: &Claim,
+    settings: &Settings,
+) -> io::Result<()> {
+    fork::leave_caller()?;
+    let lease: Handover = loop {
+        match receive(&channel, Duration::from_secs(3600)) {
+            Ok(Some(lease)) => break lease,
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+            Ok(None) | Err(_) => return Ok(()),
+        }
+    };
+    let prepare = || -> Result<_, Error> {
+        let grant = Grant {
+            key: claim.key.clone(),
+            slot: lease.slot,
+            owner: lease.owner.parse()?,
+            token: Token(lease.token),
+        };
+        let door = Door::new(&door_name(&grant.key, &grant.owner))?;
+        let events = claim.open_store(settings, orders.plan.line.call_limit())?;
+        // The handlers now absorb the signals, and a hook must not inherit them blocked.
+        mask.thread_set_mask()?;
+        let (sent, waited) = (Tick::default() + lease.sent, lease.waited);
+        Ok(Keeping::new(orders, grant, sent, waited, door, events)?)
+    };
+    let keeping = prepare().map_err(|error| format!("{error:#}"));
+    channel.send(&keeping.as_ref().map(drop));
+    drop(channel);
+    keeping.map_err(io::Error::other)?.run()
+}

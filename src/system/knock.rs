@@ -1,0 +1,53 @@
+//! Tells a process on this host, known only by a name, that something is about to happen.
+//!
+//! A door is an abstract socket (unix(7)), as a doorbell is. But a knock is a connection, so the
+//! kernel says who has knocked, and the knock is there to be seen as soon as [`knock`] returns.
+
+use std::io;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::os::unix::net::UnixListener;
+
+use nix::sys::socket::{self, AddressFamily, Backlog, SockFlag, SockType, UnixAddr, sockopt};
+use nix::unistd::geteuid;
+
+/// A descriptor that is readable after a knock.
+#[derive(Debug)]
+pub(crate) struct Door(UnixListener);
+
+impl Door {
+    pub(crate) fn new(name: &str) -> io::Result<Self> {
+        let (own, address) = endpoint(name)?;
+        socket::bind(own.as_raw_fd(), &address)?;
+        socket::listen(&own, Backlog::MAXCONN)?;
+        Ok(Self(own.into()))
+    }
+
+    /// Returns whether this user or root has knocked since the last call.
+    pub(crate) fn has_visitor(&self) -> bool {
+        // Bounded, so that strangers cannot keep the caller from its work.
+        let visitors = self.0.incoming().map_while(Result::ok).take(64);
+        let mut visitors =
+            visitors.flat_map(|it| socket::getsockopt(&it, sockopt::PeerCredentials));
+        visitors.any(|visitor| [0, geteuid().as_raw()].contains(&visitor.uid()))
+    }
+}
+
+impl AsFd for Door {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.0.as_fd()
+    }
+}
+
+/// Knocks at the named door, if there is one. Never blocks.
+pub(crate) fn knock(name: &str) {
+    if let Ok((own, address)) = endpoint(name) {
+        socket::connect(own.as_raw_fd(), &address).ok();
+    }
+}
+
+fn endpoint(name: &str) -> nix::Result<(OwnedFd, UnixAddr)> {
+    let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
+    let own = socket::socket(AddressFamily::Unix, SockType::Stream, flags, None)?;
+    let address = UnixAddr::new_abstract(format!("dblock/door/{name}").as_bytes())?;
+    Ok((own, address))
+}
