@@ -38,6 +38,6 @@ jobs:
           # The workspace belongs to the runner's user, not to root.
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
-          apt-get install -y --no-install-recommends iproute2 procps python3
+          apt-get install -y --no-install-recommends iproute2 nodejs procps python3
           rustup component add clippy rustfmt
       - run: ${{ matrix.command }}

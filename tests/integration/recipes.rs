@@ -2,6 +2,7 @@
 //! dblock are scripts of the tests that note who has called them.
 
 mod alerts;
+mod ci;
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -271,21 +272,9 @@ fn a_script_with_a_lock_around_several_steps() {
     host.program("migrate.sh", recipe("A script with a lock")[0]);
     host.call("migrate.sh").run().code(0);
     assert_eq!(host.calls(), "step-one.sh \nstep-two.sh \nstep-three.sh \n");
-    host.call("dblock status --keys").run().code(0).stdout("");
-}
-
-#[test]
-fn a_deploy_lock_in_ci() {
-    let host = Host::new(&["deploy.sh"]);
-    let blocks = recipe("A deploy lock");
-    for block in &blocks {
-        let line = block.lines().find(|line| line.contains("dblock run"));
-        let line = line.expect("a step with dblock").trim();
-        let step = line.trim_start_matches("- ").trim_start_matches("run: ");
-        let step = step.trim_start_matches("sh '").trim_end_matches('\'');
-        host.call(step).run().code(0);
-    }
-    assert_eq!(host.calls(), "deploy.sh \n".repeat(blocks.len()));
+    host.call("dblock run --key migrate --wait 10s -- true")
+        .run()
+        .code(0);
 }
 
 #[test]
