@@ -2,7 +2,8 @@
 #
 #   COPY --from=dblock /usr/bin/dblock /usr/bin/
 #
-# Run packaging/build first. For other machines, replace x86_64 with the output of uname -m:
+# The release workflow publishes it. To build it yourself, run packaging/build first. For other
+# machines, replace x86_64 with the output of uname -m:
 #
 #   docker build -t dblock -f packaging/Dockerfile target/static/x86_64-unknown-linux-musl/dist
 #

@@ -1,4 +1,4 @@
-# Tests a tag such as v1.2.3, builds its packages, and attaches them to its release.
+# Tests a tag such as v1.2.3, builds its packages, attaches them to its release, and pushes an image.
 name: release
 on:
   push:
@@ -63,3 +63,45 @@ jobs:
         env:
           GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}
+
+  # One image for both architectures, as REGISTRY/OWNER/REPOSITORY:1.2.3. The repository's variable
+  # REGISTRY names the registry. Any but GitHub's own needs the secret REGISTRY_PASSWORD, and the
+  # variable REGISTRY_USER.
+  image:
+    needs: publish
+    if: vars.REGISTRY != ''
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: read
+      packages: write
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          pattern: packages-*
+          path: built
+      - name: Build the image from the released programs
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          for pair in x86_64:amd64 aarch64:arm64; do
+            machine=${pair%:*}
+            mkdir "$machine"
+            tar -xf built/*/"dblock-$version-linux-$machine.tar.gz" -C "$machine" --strip-components=1
+            buildah build --manifest dblock --platform "linux/${pair#*:}" \
+              --timestamp "$(git log -1 --format=%ct)" \
+              --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
+              --label "org.opencontainers.image.version=$version" \
+              --file packaging/Dockerfile "$machine/bin"
+          done
+      - name: Push it
+        run: |
+          buildah login --username "$LOGIN" --password-stdin "$REGISTRY" <<<"$PASSWORD"
+          buildah manifest push --all dblock "docker://$REGISTRY/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
+        env:
+          REGISTRY: ${{ vars.REGISTRY }}
+          LOGIN: ${{ vars.REGISTRY_USER || github.actor }}
+          # The workflow's own token must not go to somebody else's registry.
+          PASSWORD: ${{ secrets.REGISTRY_PASSWORD || (vars.REGISTRY_USER == '' && github.token) || '' }}
