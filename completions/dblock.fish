@@ -61,7 +61,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l note -d 'Text to s
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l every -d 'Run the job once per due time, on whichever host is first; WHEN is five crontab fields in quotes, or an interval' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l tries -d 'With --every, give up after N failed runs per due time; default: every host tries' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l success-exit -d 'Exit statuses that count as a success besides 0, such as 1,24' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l kill-after -d 'Time the job gets to exit before it is killed; default: a quarter of the TTL, at most 10s' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l kill-after -d 'Time the job gets to exit before it is killed, unless the lease is lost sooner; default: a quarter of the TTL, at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l timeout -d 'Stop the job if it takes longer than D, and exit with status 124' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l leftovers -d 'What to do with processes left in the job\'s process group when its first process ends' -r -f -a "wait\t'Keep the lock until they end'
 kill\t'Terminate them'
@@ -88,6 +88,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l server-public-key-
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l order -d 'Do not run if a higher N has already started under this key, and exit with status 79' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l grace -d 'With --every, how late a start may be; default: a quarter of the period, for crontab fields from 1m to 1h' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l trigger -d 'With --every, what has started this run; default: manual in a terminal, else scheduled' -r -f -a "manual\t'A person, who is told at once why the job does not run'
 scheduled\t'A scheduler, which hears only of problems'"
@@ -100,6 +101,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l local -d 'Use a pe
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s v -l verbose -d 'Print progress messages'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l once -d 'Run the job until it has succeeded once under this key; others wait, and then exit with 0'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l shared -d 'Hold the key together with other shared holders, but with nobody else'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r
@@ -131,12 +134,15 @@ complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l server-public-
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l while-pid -d 'Renew the lease in the background until this process ends, and send it SIGTERM if the lease is lost; in a script, $$' -r
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l on-lost -d 'With --while-pid, run CMD with /bin/sh in place of the SIGTERM, for at most 10s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s n -l no-wait -d 'Give up at once if the key is busy (the default)'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l json -d 'Print a JSON object instead of the owner id'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s v -l verbose -d 'Print progress messages'
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l shared -d 'Hold the key together with other shared holders, but with nobody else'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s k -l key -d 'Same as the KEY argument' -r
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s o -l owner -d 'Owner id, as printed by \'dblock acquire\'' -r

@@ -37,7 +37,7 @@ pub enum Command {
     Run(RunArgs),
     /// Acquire a lock and print its owner id
     ///
-    /// The lease is not renewed automatically: it expires after its TTL, unless you extend it
+    /// Without --while-pid, the lease is not renewed: it expires after its TTL, unless you extend it
     /// with 'dblock renew' or end it with 'dblock release'.
     Acquire(AcquireArgs),
     /// Extend a lease
@@ -84,7 +84,7 @@ pub enum Command {
     ///
     /// After a run with --every, 'dblock status' and 'dblock metrics' report the key as overdue
     /// whenever its job misses a due time. Retire the key when you remove the job. The next run with
-    /// --every starts over.
+    /// --every starts over. It also forgets the success of --once and the number of --order.
     Retire(RetireArgs),
     /// Delete expired leases and old history
     ///

@@ -14,11 +14,19 @@ pub(crate) use run::{RunExtras, Trigger};
 
 #[derive(Debug, Args)]
 pub(crate) struct AcquireExtras {
+    /// Hold the key together with other shared holders, but with nobody else
+    #[arg(long, help_heading = "Lock", conflicts_with_all = ["once_per", "slots", "slot_by"])]
+    pub shared: bool,
     /// Renew the lease in the background until this process ends, and send it SIGTERM if the lease is lost; in a script, $$
     #[arg(long, value_name = "PID", value_parser = process_id, help_heading = "Lock")]
     pub while_pid: Option<i32>,
     /// With --while-pid, run CMD with /bin/sh in place of the SIGTERM, for at most 10s
-    #[arg(long, value_name = "CMD", help_heading = "Lock")]
+    #[arg(
+        long,
+        value_name = "CMD",
+        requires = "while_pid",
+        help_heading = "Lock"
+    )]
     pub on_lost: Option<OsString>,
 }
 

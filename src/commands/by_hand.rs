@@ -31,7 +31,8 @@ pub(super) fn acquire(
     args: &AcquireArgs,
     extras: &AcquireExtras,
 ) -> Result<Exit, Error> {
-    let (console, mut claim) = (session.console, Claim::new(&args.lock, Kind::Acquire));
+    let console = session.console;
+    let mut claim = Claim::new(&args.lock, Kind::Acquire).shared_if(extras.shared);
     let process = extras.while_pid.map(keeper::watch).transpose()?;
     let settings = session.settings()?;
     let mut claimant = config::claimant(&[], claim.note.clone());

@@ -52,6 +52,10 @@ pub(crate) fn with_defaults(
         _ => return Ok(None),
     };
     let mut defaults = defaults(file, command, key)?;
+    if command.get_name() == "acquire" {
+        // There it replaces a signal, which a hook that was written for `run` must not do.
+        defaults.retain(|default| default.entry.name != "on-lost");
+    }
     for option in command.get_arguments() {
         if given.value_source(option.get_id().as_str()) == Some(ValueSource::CommandLine) {
             defaults.retain(|it| it.option != option && !conflict(command, it.option, option));
@@ -212,6 +216,13 @@ mod tests {
             let error = line(&file, &args, "k").expect_err(text).to_string();
             assert!(error.contains(said), "{text}: {error}");
         }
+    }
+
+    #[test]
+    fn acquire_takes_no_hook_from_the_file() {
+        let args = ["dblock", "acquire", "-k", "k"];
+        let line = line("[run]\nttl = 5\non-lost = 'x'\n", &args, "k");
+        assert_eq!(line.expect("a line"), "--ttl=5 -k k");
     }
 
     #[test]

@@ -3,6 +3,7 @@
 
 mod alerts;
 mod ci;
+mod pipelines;
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;

@@ -263,6 +263,15 @@ fn job_cannot_turn_its_shared_lock_into_an_exclusive_one() {
 }
 
 #[test]
+fn scripts_share_a_lock_too() {
+    let store = TestStore::embedded();
+    let acquire = |options: &str| store.shell(&format!("dblock acquire -k k {options}")).run();
+    acquire("--shared").code(0);
+    acquire("--shared").code(0);
+    acquire("").code(75).one_line(&["2 shared holders"]);
+}
+
+#[test]
 fn nested_run_without_a_store_names_the_option() {
     let store = TestStore::embedded();
     let nested = store.run("a").job("dblock run -k b true").run().code(78);
