@@ -13,9 +13,12 @@ pub fn completions(shell: Shell) -> String {
         Shell::Fish => text + include_str!("completions/keys.fish"),
         Shell::Zsh => {
             let is_key = |line: &str| line.contains(":KEY:") || line.contains("::key");
-            let line = |line: &str| match is_key(line) {
-                true => line.replace(":_default'", ":_dblock_keys'"),
-                false => line.to_owned(),
+            let line = |line: &str| {
+                if is_key(line) {
+                    line.replace(":_default'", ":_dblock_keys'")
+                } else {
+                    line.to_owned()
+                }
             };
             let text: Vec<String> = text.split('\n').map(line).collect();
             let keys = include_str!("completions/keys.zsh");

@@ -4,13 +4,13 @@
 use std::io;
 
 use crate::lease::acquire::{self, Granted, Refusal};
-use crate::lease::obtain::Surroundings;
+use crate::lease::obtain::AcquireObserver;
 
 /// The request and result types of `obtain`.
 pub mod acquisition {
     use std::time::Duration;
 
-    pub use crate::lease::acquire::{Acquisition, Granted as Won, Patience, Refusal};
+    pub use crate::lease::acquire::{Acquisition, Granted as Won, Refusal, WaitLimit as Patience};
     use crate::lock::{Claimant, Key, Kind, Terms, Ttl};
 
     /// The lock to acquire.
@@ -94,7 +94,7 @@ pub fn obtain(
     wanted: acquisition::Wanted,
     _: &mut inbox::Inbox,
     keeper: &mut keeper::Keeper,
-    around: &mut impl Surroundings,
+    around: &mut impl AcquireObserver,
 ) -> io::Result<Result<Granted, Refusal>> {
     let wanted = acquire::Wanted {
         key: wanted.key,
@@ -107,7 +107,7 @@ pub fn obtain(
         kind: wanted.kind,
         claimant: wanted.claimant,
         patience: wanted.patience,
-        outwaits_settling: wanted.patience == acquire::Patience::None,
+        outwaits_settling: wanted.patience == acquire::WaitLimit::None,
         contact: wanted.contact,
     };
     crate::lease::obtain::obtain_from_store(wanted, &mut keeper.0, around)

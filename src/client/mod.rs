@@ -143,11 +143,13 @@ use crate::cli::StoreArgs;
 pub use crate::config::ConfigError;
 use crate::config::{self, Settings};
 use crate::lease::Timeline;
-use crate::lease::acquire::{Patience, Wanted};
+use crate::lease::acquire::{WaitLimit, Wanted};
 use crate::lease::events::Events;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Grant, Key, Kind, SLOTS_MAX, Terms, Ttl, slot_of};
-use crate::store::{self, Endpoint, Limits, Need, Released, Renewed, Revive, Secret, Store, retry};
+use crate::store::{
+    self, Endpoint, Limits, Released, Renewed, Requirement, Revive, Secret, Store, retry,
+};
 use crate::system::clock::{self, Tick};
 
 pub use crate::lease::hold::Loss;
@@ -157,7 +159,7 @@ pub use attempt::{Attempt, Error};
 pub use lease::{Ended, Lease, Standing, Watch};
 #[doc(hidden)]
 #[expect(deprecated, reason = "programs of the first release use it")]
-pub use {crate::lease::obtain::Surroundings, legacy::obtain};
+pub use {crate::lease::obtain::AcquireObserver as Surroundings, legacy::obtain};
 
 const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const DEFAULT_TTL: Duration = Duration::from_secs(30);
@@ -232,7 +234,7 @@ impl Client {
             key: Key::new(key)?,
             ttl: DEFAULT_TTL,
             stop_within: None,
-            patience: Patience::None,
+            patience: WaitLimit::None,
             terms: Terms::default(),
             is_shared: false,
             slot_by: None,
@@ -319,7 +321,7 @@ pub struct Lock {
     key: Key,
     ttl: Duration,
     stop_within: Option<Duration>,
-    patience: Patience,
+    patience: WaitLimit,
     terms: Terms,
     is_shared: bool,
     slot_by: Option<String>,
@@ -345,13 +347,13 @@ impl Lock {
     /// Waits up to this long for a busy key; the default is not to wait. Once the store has
     /// responded, outages are retried for just as long.
     pub fn wait_for(mut self, length: Duration) -> Self {
-        self.patience = Patience::For(length);
+        self.patience = WaitLimit::For(length);
         self
     }
 
     /// Waits until the key is free.
     pub fn wait_forever(mut self) -> Self {
-        self.patience = Patience::Forever;
+        self.patience = WaitLimit::Forever;
         self
     }
 
@@ -470,7 +472,7 @@ impl Lock {
             return Err(Error::Slots);
         }
         let ttl = Ttl::new(self.ttl)?;
-        let needs = Need::of_lock(ttl, &self.terms);
+        let needs = Requirement::of_lock(ttl, &self.terms);
         if let Some(why) = store::refusal(&*self.client.endpoint, &needs) {
             return Err(Error::NotOffered(why));
         }
@@ -492,7 +494,7 @@ impl Lock {
             kind,
             claimant: config::claimant(&[program], self.note.clone()),
             patience: self.patience,
-            outwaits_settling: self.patience == Patience::None,
+            outwaits_settling: self.patience == WaitLimit::None,
             contact: self.client.connect_timeout,
         })
     }

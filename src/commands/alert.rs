@@ -20,7 +20,7 @@ use super::listing::{RowFilter, survey_with_output};
 use super::session::{Session, TOLERATED_OUTAGE};
 use crate::cli::AlertArgs;
 use crate::exit::{Exit, Status};
-use crate::lock::{Key, Ledger, logbook};
+use crate::lock::{Key, Ledger, schedule_state};
 use crate::output::alert::{Message, News};
 use crate::output::{self, Overview};
 use crate::store::{Store, StoreError};
@@ -160,7 +160,7 @@ impl Alert {
     /// Takes misses that have been told off the list of `status`.
     fn mark_misses(&mut self, misses: &[(Key, i64)]) -> Result<(), Error> {
         misses.iter().try_for_each(|(key, last)| {
-            let mark = |rows: &mut _, now| logbook::note_told(rows, *last, now);
+            let mark = |rows: &mut _, now| schedule_state::note_told(rows, *last, now);
             self.session.ask(|store| store.amend(key, &mark))
         })
     }

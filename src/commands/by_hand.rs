@@ -182,9 +182,10 @@ fn why_not(key: &Key, owner: &Owner, mut rows: Vec<Holder>) -> String {
         };
     }
     rows.retain(|row| row.state.is_live());
-    match rows.is_empty() {
-        true => format!("\"{key}\" is free"),
-        false => format!("not held by that owner: {}", output::held_by(key, &rows)),
+    if rows.is_empty() {
+        format!("\"{key}\" is free")
+    } else {
+        format!("not held by that owner: {}", output::held_by(key, &rows))
     }
 }
 

@@ -8,11 +8,11 @@ use anyhow::{Context, Error};
 use super::probe::BlockerProbe;
 use crate::cli::{LockArgs, WakeArg};
 use crate::config::{self, Settings};
-use crate::lease::acquire::{Acquisition, Patience, Refusal, Wanted};
+use crate::lease::acquire::{Acquisition, Refusal, WaitLimit, Wanted};
 use crate::lease::events::{Events, Incoming};
-use crate::lease::obtain::{Obtained, Surroundings, obtain_through_outages};
+use crate::lease::obtain::{AcquireObserver, Obtained, obtain_through_outages};
 use crate::lock::{
-    Cause, Claimant, Condition, Due, Excuse, Key, Kind, Mark, Skip, Terms, Ttl, slot_of,
+    Cause, Claimant, Condition, Due, Key, Kind, Mark, Skip, SkipReason, Terms, Ttl, slot_of,
 };
 use crate::output::{self, Console};
 use crate::store::{Call, Limits, StoreError};
@@ -31,7 +31,7 @@ pub(super) struct Claim {
     pub slot: Option<u16>,
     pub kind: Kind,
     pub condition: Option<Condition>,
-    pub patience: Patience,
+    pub patience: WaitLimit,
     pub note: Option<String>,
     pub busy_exit: u8,
     queues: bool,
@@ -53,9 +53,9 @@ impl Claim {
             kind,
             condition: None,
             patience: match args.wait {
-                None => Patience::None,
-                Some(None) => Patience::Forever,
-                Some(Some(length)) => Patience::For(length),
+                None => WaitLimit::None,
+                Some(None) => WaitLimit::Forever,
+                Some(Some(length)) => WaitLimit::For(length),
             },
             note: args.note.clone(),
             busy_exit: args.busy_exit,
@@ -68,7 +68,7 @@ impl Claim {
     pub(super) fn with_condition(mut self, condition: Option<Condition>) -> Self {
         self.condition = condition;
         if condition == Some(Condition::Once) && !self.has_wait_option {
-            self.patience = Patience::Forever;
+            self.patience = WaitLimit::Forever;
         }
         self
     }
@@ -141,7 +141,9 @@ impl Claim {
                 && rows.first().and_then(Mark::of).is_none()
             {
                 let mut skip = Skip::of(&self.key, rows);
-                if let Refusal::Excused(Excuse::Done { .. } | Excuse::OutOfTries(_), _) = refusal {
+                if let Refusal::Excused(SkipReason::Done { .. } | SkipReason::OutOfTries(_), _) =
+                    refusal
+                {
                     skip.cause = Cause::Done;
                 }
                 events.ask(Call::Skip(skip));
@@ -167,7 +169,7 @@ struct WaitingCommand<'a> {
     probe: BlockerProbe<'a>,
 }
 
-impl Surroundings for WaitingCommand<'_> {
+impl AcquireObserver for WaitingCommand<'_> {
     fn ends(&mut self, incoming: &Incoming) -> Option<Sig> {
         match incoming {
             Incoming::Signal(Sig::Tstp) => signals::stop_self(Sig::Tstp.number()),

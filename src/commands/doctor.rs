@@ -106,13 +106,15 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
             )
         });
     }
-    output::print(&match args.json {
-        true => output::json(&findings)?,
-        false => output::findings(&findings, screen()),
+    output::print(&if args.json {
+        output::json(&findings)?
+    } else {
+        output::findings(&findings, screen())
     })?;
-    Ok(match works {
-        true => Exit::SUCCESS,
-        false => Status::Config.into(),
+    Ok(if works {
+        Exit::SUCCESS
+    } else {
+        Status::Config.into()
     })
 }
 

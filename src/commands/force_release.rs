@@ -249,9 +249,10 @@ fn nothing_to_release(args: &ForceReleaseArgs, blocks: &[Holder]) -> String {
         return format!("no lock is held by {host}: nothing to release");
     };
     if let [block] = blocks {
-        let until = match block.has_no_end() {
-            true => String::new(),
-            false => format!(" until {}", output::after(block.remaining)),
+        let until = if block.has_no_end() {
+            String::new()
+        } else {
+            format!(" until {}", output::after(block.remaining))
         };
         let (note, command) = (note(&block.claimant), on_key("unblock", key));
         return format!(

@@ -85,9 +85,10 @@ fn table(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> 
         Ok(output::deliver(&page)?)
     })?;
     output::deliver(table.end())?;
-    let (mut footer, keys) = match args.failed {
-        true => troubled_keys(&mut session, query)?,
-        false => busy_keys(&mut session, query)?,
+    let (mut footer, keys) = if args.failed {
+        troubled_keys(&mut session, query)?
+    } else {
+        busy_keys(&mut session, query)?
     };
     if keys > FOOTER_KEYS_MAX {
         footer += &format!("and {} more: see 'dblock status'\n", keys - FOOTER_KEYS_MAX);
@@ -133,9 +134,10 @@ fn details(session: &mut Session, entries: &[Entry]) -> Result<Details, Error> {
 
 fn skips(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Result<(), Error> {
     let skips = read_skips(&mut session, query, from)?;
-    let text = match args.json {
-        true => output::json(&skips.iter().map(SkipsRow::new).collect::<Vec<_>>())?,
-        false => view::skips_table(&skips, screen()),
+    let text = if args.json {
+        output::json(&skips.iter().map(SkipsRow::new).collect::<Vec<_>>())?
+    } else {
+        view::skips_table(&skips, screen())
     };
     Ok(output::deliver(&text)?)
 }
@@ -263,9 +265,10 @@ fn follow(session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Res
         // A database that has just gone away must not end the watch.
         let details = details(session, quoted).unwrap_or_default();
         for entry in entries {
-            output::deliver(&match args.json {
-                true => output::json_line(&HistoryRow::new(entry, &details))?,
-                false => view::history_line(entry),
+            output::deliver(&if args.json {
+                output::json_line(&HistoryRow::new(entry, &details))?
+            } else {
+                view::history_line(entry)
             })?;
         }
         Ok(())

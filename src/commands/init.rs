@@ -7,7 +7,7 @@ use crate::cli::{InitArgs, InitExtras};
 use crate::config::ConfigError;
 use crate::exit::Exit;
 use crate::output;
-use crate::store::{self, Feature, Initialized, Need};
+use crate::store::{self, Feature, Initialized, Requirement};
 
 pub(super) fn init(
     mut session: Session,
@@ -27,7 +27,7 @@ pub(super) fn init(
         return Ok(Exit::SUCCESS);
     }
     if extras.trim_history {
-        let needs = [("--trim-history", Need::Feature(Feature::History))];
+        let needs = [("--trim-history", Requirement::Feature(Feature::History))];
         if let Some(why) = store::refusal(&*session.settings()?.endpoint, &needs) {
             return Err(ConfigError::Usage(why).into());
         }

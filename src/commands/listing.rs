@@ -9,7 +9,7 @@ use wildmatch::WildMatch;
 use super::destination::screen;
 use super::session::{Session, last_grant};
 use crate::cli::StatusArgs;
-use crate::lock::{self, Cause, Holder, Key, Logbook, Query, Skips, State, Waiter};
+use crate::lock::{self, Cause, Holder, Key, Query, ScheduleState, Skips, State, Waiter};
 use crate::output::diagnosis::{Deadlock, Past, RUNS};
 use crate::output::{self, Overview, status};
 use crate::store::Recent;
@@ -81,7 +81,7 @@ impl RowFilter {
             && (!self.expired || row.state == State::Expired)
     }
 
-    fn shows_schedule(&self, book: &Logbook) -> bool {
+    fn shows_schedule(&self, book: &ScheduleState) -> bool {
         self.shows_key(&book.schedule.key)
             && self.shows_host(book.schedule.host.as_ref())
             && !self.expired
@@ -174,7 +174,10 @@ pub(super) fn waiters(
 }
 
 /// Returns the schedules of the selected keys.
-pub(super) fn schedules(session: &mut Session, filter: &RowFilter) -> Result<Vec<Logbook>, Error> {
+pub(super) fn schedules(
+    session: &mut Session,
+    filter: &RowFilter,
+) -> Result<Vec<ScheduleState>, Error> {
     let mut schedules = session.logbooks(filter.only_key())?;
     schedules.retain(|book| filter.shows_schedule(book));
     Ok(schedules)
@@ -229,7 +232,7 @@ fn read_background(
     }
     let (urgent, mut quiet): (Vec<_>, Vec<_>) = seen.keys().into_iter().cloned().partition(|key| {
         seen.rows_of(key).iter().any(|row| row.state.takes_slot())
-            || seen.book_of(key).is_some_and(Logbook::is_overdue)
+            || seen.book_of(key).is_some_and(ScheduleState::is_overdue)
     });
     read_runs(session, &urgent, seen)?;
     let (mut has_more, mut after) = (!filter.skips_former_keys, None);

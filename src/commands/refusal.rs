@@ -7,8 +7,8 @@ use super::listing::{RowFilter, survey};
 use super::session::Session;
 use crate::config;
 use crate::exit::{Exit, Status};
-use crate::lease::acquire::{Patience, Refusal};
-use crate::lock::{Due, Excuse, Holder, Key, Mark, Mismatch, State, Who, foremost};
+use crate::lease::acquire::{Refusal, WaitLimit};
+use crate::lock::{Due, Holder, Key, Mark, Mismatch, SkipReason, State, Who, foremost};
 use crate::output::diagnosis::{on_key, run_line};
 use crate::output::{self, Console, Diagnosis};
 use crate::store::StoreError;
@@ -101,7 +101,7 @@ impl Refused {
                 // Waiting does not help against `--once-per`.
                 let is_done = foremost(&rows).is_some_and(|row| row.state == State::Done);
                 let wait = match claim.patience {
-                    Patience::None if !is_done => "use --wait to wait for it, or ",
+                    WaitLimit::None if !is_done => "use --wait to wait for it, or ",
                     _ => "",
                 };
                 Self {
@@ -159,9 +159,11 @@ impl Refused {
         if let Refusal::Excused(excuse, rows) = &refusal {
             let busy = Self::busy(claim, output::excused(key, due, excuse, rows), rows.first());
             let (kind, exit) = match excuse {
-                Excuse::Done { .. } | Excuse::Running => (RefusalKind::Served, Exit::SUCCESS),
-                Excuse::Overrun => (RefusalKind::Overrun, busy.exit),
-                Excuse::OutOfTries(_) => (RefusalKind::OutOfTries, busy.exit),
+                SkipReason::Done { .. } | SkipReason::Running => {
+                    (RefusalKind::Served, Exit::SUCCESS)
+                }
+                SkipReason::Overrun => (RefusalKind::Overrun, busy.exit),
+                SkipReason::OutOfTries(_) => (RefusalKind::OutOfTries, busy.exit),
             };
             return Self { kind, exit, ..busy };
         }

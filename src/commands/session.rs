@@ -6,16 +6,16 @@ use anyhow::Error;
 
 use crate::cli::{Command, StoreArgs};
 use crate::config::{self, ConfigError, Settings, Sources};
-use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Logbook, Query, Token};
+use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Query, ScheduleState, Token};
 use crate::output::Console;
-use crate::store::{self, End, Feature, Limits, Need, Released, Store, StoreError, retry};
+use crate::store::{self, End, Feature, Limits, Released, Requirement, Store, StoreError, retry};
 
 /// State shared by all commands. Settings are read, and the store is opened, when a
 /// command first asks for them.
 pub(super) struct Session {
     pub(super) console: Console,
     pub(super) sources: Sources,
-    need: Option<(&'static str, Need)>,
+    need: Option<(&'static str, Requirement)>,
     settings: Option<Settings>,
     /// The store, and how long to retry a call to it.
     store: Option<(Box<dyn Store>, Duration)>,
@@ -141,8 +141,8 @@ impl Session {
         Ok(rows)
     }
 
-    /// Returns the logbook of a key, or of all keys. An overdue one includes any run in progress.
-    pub(super) fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>, Error> {
+    /// Returns the schedule state of a key, or of all keys. An overdue one includes any run in progress.
+    pub(super) fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>, Error> {
         let mut books = self.ask(|store| store.logbooks(key))?;
         for book in books.iter_mut().filter(|book| book.is_overdue()) {
             let rows = self.rows(&book.schedule.key)?;
@@ -192,13 +192,15 @@ fn reviews_input(command: &Command) -> bool {
 }
 
 /// Returns the store capability that the command requires, and the option that requires it.
-fn need(command: &Command) -> Option<(&'static str, Need)> {
-    let history = Need::Feature(Feature::History);
+fn need(command: &Command) -> Option<(&'static str, Requirement)> {
+    let history = Requirement::Feature(Feature::History);
     Some(match command {
-        Command::Run(args) => ("--ttl", Need::Ttl(args.lock.ttl)),
-        Command::Acquire(args) => ("--ttl", Need::Ttl(args.lock.ttl)),
-        Command::Renew(args) => ("--ttl", Need::Ttl(args.ttl?)),
-        Command::Check(args) if args.print_sql => ("--print-sql", Need::Feature(Feature::Sql)),
+        Command::Run(args) => ("--ttl", Requirement::Ttl(args.lock.ttl)),
+        Command::Acquire(args) => ("--ttl", Requirement::Ttl(args.lock.ttl)),
+        Command::Renew(args) => ("--ttl", Requirement::Ttl(args.ttl?)),
+        Command::Check(args) if args.print_sql => {
+            ("--print-sql", Requirement::Feature(Feature::Sql))
+        }
         Command::History(_) => ("'dblock history'", history),
         Command::Status(args) if args.max_age.is_some() => ("--max-age", history),
         Command::Status(args) if args.max_skips.is_some() => ("--max-skips", history),
@@ -215,8 +217,8 @@ mod tests {
 
     #[test]
     fn each_option_that_a_store_may_lack_is_named() {
-        let ttl = Need::Ttl(lock::Ttl::new(Duration::from_secs(5)).expect("a TTL"));
-        let history = Need::Feature(Feature::History);
+        let ttl = Requirement::Ttl(lock::Ttl::new(Duration::from_secs(5)).expect("a TTL"));
+        let history = Requirement::Feature(Feature::History);
         for (line, option, needed) in [
             ("run -k k --ttl 5s true", "--ttl", ttl),
             ("acquire -k k --ttl 5s", "--ttl", ttl),

@@ -36,9 +36,10 @@ pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Er
     if session.console.verbose {
         log_versions(&mut session, &filter)?;
     }
-    match all_held {
-        true => Ok(Exit::SUCCESS),
-        false => Ok(Status::NotHeld.into()),
+    if all_held {
+        Ok(Exit::SUCCESS)
+    } else {
+        Ok(Status::NotHeld.into())
     }
 }
 

@@ -19,9 +19,10 @@ fn readers(path: &Path) -> Option<String> {
     let (obstacle, metadata) = path
         .ancestors()
         .find_map(|path| Some((path, fs::metadata(path).ok()?)))?;
-    let (act, bit) = match obstacle == path {
-        true => ("read it".to_owned(), 0o4),
-        false => (format!("enter {}", obstacle.display()), 0o1),
+    let (act, bit) = if obstacle == path {
+        ("read it".to_owned(), 0o4)
+    } else {
+        (format!("enter {}", obstacle.display()), 0o1)
     };
     // Something else forbids it, such as a security module.
     if metadata.mode() & bit != 0 || metadata.uid() == geteuid().as_raw() {

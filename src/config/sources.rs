@@ -135,9 +135,12 @@ impl Sources {
             history: file.get("history").is_none_or(|entry| entry.is_true()),
             history_keep: HistoryKeep::of(file)?,
             schema: merged.schema.clone(),
-            endpoint: address.endpoint().map_err(|why| match why.is_located() {
-                true => ConfigError::Config(why.to_string()),
-                false => invalid(&origin, why),
+            endpoint: address.endpoint().map_err(|why| {
+                if why.is_located() {
+                    ConfigError::Config(why.to_string())
+                } else {
+                    invalid(&origin, why)
+                }
             })?,
             address,
             merged,

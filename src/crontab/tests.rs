@@ -43,12 +43,13 @@ fn round_trip(text: &str, format: Option<Format>) -> String {
         after.iter().all(|it| before.contains(it)),
         "{once}{after:?}"
     );
-    let words = once
-        .split(' ')
-        .map(|word| match naming::looks_generated(word) {
-            true => format!("{}X", &word[..word.len() - 4]),
-            false => word.to_owned(),
-        });
+    let words = once.split(' ').map(|word| {
+        if naming::looks_generated(word) {
+            format!("{}X", &word[..word.len() - 4])
+        } else {
+            word.to_owned()
+        }
+    });
     Vec::from_iter(words).join(" ")
 }
 

@@ -157,9 +157,10 @@ impl Supervisor {
     /// expire.
     #[must_use]
     pub(crate) fn guard_patience(&self) -> Duration {
-        match self.is_stopping_for_loss() {
-            true => Duration::from_millis(100),
-            false => Duration::from_secs(3),
+        if self.is_stopping_for_loss() {
+            Duration::from_millis(100)
+        } else {
+            Duration::from_secs(3)
         }
     }
 

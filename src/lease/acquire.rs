@@ -4,10 +4,10 @@
 //! reads no clock, so that every order of events can be tested.
 
 mod backoff;
-mod chance;
 mod ending;
 mod marks;
 mod queue;
+mod rng;
 mod scheduled;
 mod shared;
 mod wanted;
@@ -21,9 +21,9 @@ use crate::store::{Acquired, Call, End, Place, Reply, StoreError};
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
 
-pub(crate) use chance::Chance;
+pub(crate) use rng::AcquireRng;
 pub(crate) use wanted::Wanted;
-pub use wanted::{Granted, Patience, Refusal};
+pub use wanted::{Granted, Refusal, WaitLimit};
 
 /// An input to the state machine.
 #[derive(Debug)]
@@ -41,7 +41,7 @@ pub(crate) enum AcquireEvent {
 pub(crate) enum Step {
     /// Make this call, and report the answer.
     Ask(Call),
-    /// Check in with the logbook of a scheduled job, and report the answer.
+    /// Check in with the schedule state of a scheduled job, and report the answer.
     CheckIn(Box<CheckIn>),
     /// Ask the key whether `--once` or `--order` still needs this run, and report the answer.
     CheckMark(Box<MarkCheck>),
@@ -71,7 +71,7 @@ pub struct Acquisition {
     asked: Tick,
     /// When the key's rows were last requested.
     rows_at: Tick,
-    chance: Chance,
+    rng: AcquireRng,
     activity: Activity,
     /// Backoff counters: polls of a busy key, and errors since the last response.
     polls: u32,
@@ -110,7 +110,7 @@ pub struct Acquisition {
     aborted: Option<AbortReason>,
 }
 
-/// An intermediate result that must be checked against the key's logbook or mark.
+/// An intermediate result that must be checked against the key's schedule state or mark.
 #[derive(Clone, Debug, Hash)]
 enum Pending {
     /// A grant, and when its request was sent.
@@ -170,15 +170,15 @@ enum NextCall {
 
 impl Acquisition {
     /// Returns the machine and its first step.
-    pub(crate) fn begin(wanted: Wanted, chance: Chance, now: Tick) -> (Self, Step) {
+    pub(crate) fn begin(wanted: Wanted, rng: AcquireRng, now: Tick) -> (Self, Step) {
         let mut machine = Self {
-            yields: wanted.patience != Patience::None,
+            yields: wanted.patience != WaitLimit::None,
             stage: wanted.may_be_served().then_some(Stage::Arriving),
             wanted,
             started: now,
             asked: now,
             rows_at: now,
-            chance,
+            rng,
             activity: Activity::Pausing {
                 until: now,
                 then: NextCall::Acquire,
@@ -446,8 +446,8 @@ impl Acquisition {
 
     /// Tries this slot, or a random one.
     fn acquire(&mut self, slot: Option<u16>, now: Tick) -> Step {
-        let slot = slot.unwrap_or_else(|| self.chance.any_slot(&self.wanted));
-        let owner = self.chance.owner();
+        let slot = slot.unwrap_or_else(|| self.rng.any_slot(&self.wanted));
+        let owner = self.rng.owner();
         self.tried.insert(0, owner.clone());
         self.tried.truncate(FORMER_MAX);
         self.asked = now;
@@ -525,7 +525,7 @@ impl Acquisition {
             .any(|row| self.former.contains(&row.grant.owner));
         // Retry if a slot is free, or if one of our own earlier attempts occupies one.
         let free = self
-            .chance
+            .rng
             .free_slot(&self.wanted, &taken)
             .filter(|_| !blocked);
         let others_first = others_first && !self.is_over(now) && intent.is_none();
@@ -554,7 +554,7 @@ impl Acquisition {
                 .iter()
                 .find(|row| due.is_run_by(row, self.rows_at - self.started))
         {
-            self.wanted.patience = Patience::For(due.standby(run.ttl));
+            self.wanted.patience = WaitLimit::For(due.standby(run.ttl));
         }
         self.holders = taken;
         if let Some(rest) = self.settling().filter(|_| self.wanted.outwaits_settling) {

@@ -14,8 +14,8 @@ use super::store_thread::StoreThread;
 use crate::lock::{Key, Owner};
 use crate::store::{Answer, Call, Reply, Store, Task};
 use crate::system::clock::{self, Tick, Timer};
-use crate::system::doorbell::Doorbell;
 use crate::system::signals::{Relay, Sig};
+use crate::system::wake_socket::WakeSocket;
 
 /// An event delivered to the main loop.
 #[derive(Debug)]
@@ -148,17 +148,17 @@ impl Events {
         self.wait_or_ring(moment, watched, None)
     }
 
-    /// Like [`Events::wait`], but also returns when `doorbell` rings, possibly with no events.
+    /// Like [`Events::wait`], but also returns when `wake_socket` rings, possibly with no events.
     pub(super) fn wait_or_ring(
         &mut self,
         moment: Option<Tick>,
         watched: Option<BorrowedFd<'_>>,
-        doorbell: Option<&Doorbell>,
+        wake_socket: Option<&WakeSocket>,
     ) -> io::Result<Vec<Incoming>> {
         self.timer.set(moment)?;
         loop {
             let mut fds = vec![self.bell.as_fd(), self.timer.as_fd()];
-            fds.extend(doorbell.map(AsFd::as_fd));
+            fds.extend(wake_socket.map(AsFd::as_fd));
             fds.extend(self.relay.as_ref().map(AsFd::as_fd));
             fds.extend(watched);
             let mut fds = Vec::from_iter(fds.iter().map(|fd| PollFd::new(*fd, PollFlags::POLLIN)));
@@ -167,7 +167,7 @@ impl Events {
                 Err(error) => return Err(error.into()),
             }
             let expired = fds[1].any() == Some(true);
-            let called = doorbell.is_some() && fds[2].any() == Some(true);
+            let called = wake_socket.is_some() && fds[2].any() == Some(true);
             let readable = watched.is_some() && fds.last().and_then(PollFd::any) == Some(true);
             let signals = self.relay.as_mut().map(Relay::pending);
             let mut happened = Vec::from_iter(signals.into_iter().flatten().map(Incoming::Signal));

@@ -344,9 +344,10 @@ impl HeldLease {
     pub(crate) fn retry_until_expiry(&mut self, enabled: bool) {
         let expiry = self.expires_at();
         if let LeasePhase::Releasing(releasing) = &mut self.phase {
-            releasing.give_up = match enabled {
-                true => releasing.usual_limit.max(expiry),
-                false => releasing.usual_limit,
+            releasing.give_up = if enabled {
+                releasing.usual_limit.max(expiry)
+            } else {
+                releasing.usual_limit
             };
         }
     }

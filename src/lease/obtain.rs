@@ -9,13 +9,15 @@ use std::time::Duration;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::eventfd::EventFd;
 
-use crate::lease::acquire::{AcquireEvent, Acquisition, Chance, Granted, Refusal, Step, Wanted};
+use crate::lease::acquire::{
+    AcquireEvent, AcquireRng, Acquisition, Granted, Refusal, Step, Wanted,
+};
 use crate::lease::events::{Events, Incoming, bell};
 use crate::lock::{Due, Grant, Mismatch};
 use crate::store::{Call, End, Reply, StoreError, Task};
 use crate::system::clock::{self, Tick};
-use crate::system::doorbell::Doorbell;
 use crate::system::signals::Sig;
+use crate::system::wake_socket::WakeSocket;
 
 /// A handle for cancelling lock waits from another thread. Clones share their state.
 ///
@@ -73,7 +75,7 @@ impl AsFd for CancelHandle {
 }
 
 /// The caller's side of an attempt to acquire a lock: cancellation and progress.
-pub trait Surroundings {
+pub trait AcquireObserver {
     /// Returns another descriptor to watch. Input on it arrives as [`Incoming::Guard`].
     fn bell(&self) -> Option<BorrowedFd<'_>> {
         None
@@ -86,7 +88,7 @@ pub trait Surroundings {
     fn show(&mut self, machine: &Acquisition) -> Option<Tick>;
 }
 
-impl Surroundings for Option<&CancelHandle> {
+impl AcquireObserver for Option<&CancelHandle> {
     fn bell(&self) -> Option<BorrowedFd<'_>> {
         self.map(AsFd::as_fd)
     }
@@ -108,7 +110,7 @@ impl Surroundings for Option<&CancelHandle> {
 pub(crate) fn obtain_from_store(
     wanted: Wanted,
     events: &mut Events,
-    around: &mut impl Surroundings,
+    around: &mut impl AcquireObserver,
 ) -> io::Result<Result<Granted, Refusal>> {
     Ok(obtain_through_outages(wanted, events, around, |_, _, _| None)?.answer)
 }
@@ -128,13 +130,13 @@ pub(crate) struct Obtained {
 pub(crate) fn obtain_through_outages(
     wanted: Wanted,
     events: &mut Events,
-    around: &mut impl Surroundings,
+    around: &mut impl AcquireObserver,
     mut on_outage: impl FnMut(&StoreError, Duration, &mut Events) -> Option<Sig>,
 ) -> io::Result<Obtained> {
     let key = wanted.key.clone();
-    let (mut machine, first) = Acquisition::begin(wanted, Chance::from_system(), clock::now());
+    let (mut machine, first) = Acquisition::begin(wanted, AcquireRng::from_system(), clock::now());
     let mut steps = vec![first];
-    let mut doorbell: Option<Doorbell> = None;
+    let mut wake_socket: Option<WakeSocket> = None;
     let mut failing_since = None;
     let answer = 'attempt: loop {
         for step in steps {
@@ -164,12 +166,12 @@ pub(crate) fn obtain_through_outages(
             continue;
         }
         let until = machine.wake_at().into_iter().chain(show_at).min();
-        // If the doorbell cannot be created, the pause simply runs to its end.
-        doorbell = machine
+        // If the wake socket cannot be created, the pause simply runs to its end.
+        wake_socket = machine
             .far_waiter()
-            .and_then(|id| doorbell.or_else(|| Doorbell::new(&id.to_string()).ok()));
-        let incoming = events.wait_or_ring(until, around.bell(), doorbell.as_ref())?;
-        if doorbell.as_ref().is_some_and(Doorbell::has_rung) {
+            .and_then(|id| wake_socket.or_else(|| WakeSocket::new(&id.to_string()).ok()));
+        let incoming = events.wait_or_ring(until, around.bell(), wake_socket.as_ref())?;
+        if wake_socket.as_ref().is_some_and(WakeSocket::has_rung) {
             machine.move_up(clock::now());
         }
         let event = |incoming| match (around.ends(&incoming), incoming) {

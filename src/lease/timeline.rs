@@ -106,9 +106,9 @@ impl Timeline {
     /// forever. The jitter comes from the last digits of `sent`.
     pub(crate) fn renew_at(&self, sent: Tick) -> Tick {
         const MILLI: u32 = 1_000_000;
-        let chance = sent.since_boot().subsec_nanos() % MILLI;
+        let rng = sent.since_boot().subsec_nanos() % MILLI;
         let third = self.ttl / 3;
-        sent + (third - (third / 10).mul_f64(f64::from(chance) / f64::from(MILLI)))
+        sent + (third - (third / 10).mul_f64(f64::from(rng) / f64::from(MILLI)))
     }
 
     /// Returns the pause between attempts to renew after one has failed:

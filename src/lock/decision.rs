@@ -1,4 +1,4 @@
-//! What a start of a scheduled job learns from the logbook.
+//! What a start of a scheduled job learns from the schedule state.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::mismatch::Mismatch;
 /// The reason for skipping a job that is due.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
-pub enum Excuse {
+pub enum SkipReason {
     /// A run for this due time has succeeded.
     Done {
         /// The host that ran it.
@@ -27,7 +27,7 @@ pub enum Excuse {
     OutOfTries(u16),
 }
 
-impl Excuse {
+impl SkipReason {
     /// Returns whether it holds for the rest of the due time.
     pub(crate) fn is_final(&self) -> bool {
         matches!(self, Self::Done { .. } | Self::OutOfTries(_))
@@ -46,7 +46,7 @@ pub(crate) struct Decision {
     pub due: Due,
     pub holders: Vec<Holder>,
     /// Why the start need not run the job, if it need not.
-    pub excuse: Option<Excuse>,
+    pub excuse: Option<SkipReason>,
     /// What it has to report if it runs nothing.
     pub mismatch: Option<Mismatch>,
     /// Whether it should leave the key to others for now, and check in again later.

@@ -13,21 +13,24 @@ mod holder;
 mod job;
 mod journal;
 mod key;
+mod last_run;
 mod ledger;
-pub(crate) mod logbook;
 mod mark;
 mod mismatch;
-mod notes;
 mod request;
 mod row;
 pub mod rules;
 pub mod schedule;
+pub(crate) mod schedule_state;
 mod text_row;
 
 pub use answer::{Acquired, End, Released, Renewed, Revive};
 pub use calendar::Calendar;
 pub(crate) use calendar::named_zone;
-pub use decision::Excuse;
+pub use decision::SkipReason;
+#[deprecated = "use `SkipReason`"]
+#[doc(hidden)]
+pub use decision::SkipReason as Excuse;
 pub(crate) use due::default_grace;
 pub use due::{Due, Every};
 pub use grant::{Grant, Owner, OwnerError, Token, Ttl, TtlError, to_millis};
@@ -35,21 +38,24 @@ pub use history::{Cause, Ending, Ends, Entry, HOUR, Query, Skip, Skips, skipped_
 pub(crate) use holder::Who;
 pub use holder::{Holder, Phase, Revocation, State, Waiter, foremost};
 pub use key::{KEY_MAX_BYTES, Key, KeyError};
-pub use logbook::Logbook;
 pub use request::{
     BLOCK_SLOT, Claimant, Kind, Request, SCHEDULE_SLOT, SLOTS_MAX, TEXT_MAX_CHARS, Terms, slot_of,
 };
 pub use row::{Moments, Now, Row, millis};
 pub use schedule::Schedule;
+pub use schedule_state::ScheduleState;
+#[deprecated = "use `ScheduleState`"]
+#[doc(hidden)]
+pub use schedule_state::ScheduleState as Logbook;
 
 pub(crate) use decision::Decision;
 pub(crate) use job::Job;
 pub(crate) use journal::Missed;
 pub(crate) use ledger::{Ledger, Told};
-pub(crate) use logbook::{CheckIn, Stage};
 pub(crate) use mark::{Condition, Mark, MarkCheck};
 pub(crate) use mismatch::Mismatch;
 pub(crate) use request::{
     INTENT_SLOT, JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, RETIRED_SLOTS, SHARED, SHARED_SLOTS, fit,
     is_state_slot,
 };
+pub(crate) use schedule_state::{CheckIn, Stage};

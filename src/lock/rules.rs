@@ -39,9 +39,10 @@ pub fn acquire(
     {
         let all = holders(rows, now);
         // A proxy may have delivered the request twice.
-        let answer = match row.grant.owner == request.owner && row.state == State::Held {
-            true => Acquired::granted(row.grant.clone(), request, all),
-            false => Acquired::Busy(all),
+        let answer = if row.grant.owner == request.owner && row.state == State::Held {
+            Acquired::granted(row.grant.clone(), request, all)
+        } else {
+            Acquired::Busy(all)
         };
         return (answer, None);
     }

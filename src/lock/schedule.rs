@@ -1,9 +1,9 @@
 //! The schedule of a key: the interval of its job, and the last success. This is the
-//! part of a [`Logbook`](crate::lock::Logbook) that every version of dblock understands.
+//! part of a [`ScheduleState`](crate::lock::ScheduleState) that every version of dblock understands.
 
 use std::time::Duration;
 
-use super::notes::Notes;
+use super::last_run::LastRun;
 pub use super::request::SCHEDULE_SLOT;
 use super::rules::Rows;
 use super::{Claimant, Due, Entry, Grant, Key, Now, Owner, RETIRED_SLOTS, Row, Token, millis};
@@ -60,7 +60,7 @@ pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
     let known = rows.get(&SCHEDULE_SLOT).map(|row| row.ttl);
     if let Some(every) = entry.every.or(known) {
         let row = note(rows, entry, every, now);
-        let mut notes = Notes::of(row);
+        let mut notes = LastRun::of(row);
         // This success also satisfies the last attempted due time.
         if entry.succeeded() && notes.due.is_some() && entry.grant.token.0 > notes.token {
             notes.done = true;
@@ -79,7 +79,7 @@ pub(super) fn first_row(key: &Key, due: &Due, now: Now) -> Row {
     };
     let claimant = Claimant {
         command: due.calendar().map(ToString::to_string).unwrap_or_default(),
-        note: Notes::default().text(),
+        note: LastRun::default().text(),
         ..Claimant::default()
     };
     Row {

@@ -14,9 +14,9 @@ pub(crate) use self::typed::{is_command, on_key, run_line, store_options, sugges
 use super::mismatch;
 use super::sentences::{at_host, missed_times, note, obstacle, successor};
 use super::text::{moment_in_zone, plain, rough};
-use crate::lock::logbook::is_usual;
+use crate::lock::schedule_state::is_usual;
 use crate::lock::{
-    Claimant, Ending, Holder, Key, Kind, Logbook, Mismatch, Missed, State, Waiter, millis,
+    Claimant, Ending, Holder, Key, Kind, Mismatch, Missed, ScheduleState, State, Waiter, millis,
 };
 use crate::system::signals;
 
@@ -146,7 +146,7 @@ impl fmt::Display for Diagnosis {
 pub(crate) struct Facts<'a> {
     pub key: &'a Key,
     pub rows: &'a [Holder],
-    pub book: Option<&'a Logbook>,
+    pub book: Option<&'a ScheduleState>,
     /// Empty without a history.
     pub past: &'a Past,
     pub waiters: &'a [Waiter],
@@ -178,7 +178,7 @@ impl Facts<'_> {
         self.past.usual.or_else(|| self.book?.took())
     }
 
-    /// Returns the last success. A logbook also covers hosts that write no history.
+    /// Returns the last success. A schedule state also covers hosts that write no history.
     pub(super) fn success(&self) -> Option<Success> {
         let recorded = self.past.success.as_ref();
         let noted = self.book.and_then(|book| {
@@ -220,12 +220,13 @@ impl Facts<'_> {
         moment_in_zone(moment, self.now)
     }
 
-    /// Returns the end of the last run in the history, if it failed and the logbook knows
+    /// Returns the end of the last run in the history, if it failed and the schedule state knows
     /// of no later success.
     fn recorded_failure(&self) -> Option<i64> {
         let last = self.past.last.as_ref().filter(|_| self.past.failures > 0)?;
         let at = last.ended_at?;
-        let has_recovered = |book: &Logbook| book.schedule.host.is_some() && book.since() >= at;
+        let has_recovered =
+            |book: &ScheduleState| book.schedule.host.is_some() && book.since() >= at;
         (!self.book.is_some_and(has_recovered)).then_some(at)
     }
 
@@ -264,9 +265,10 @@ impl Facts<'_> {
         });
         let time = (kind == Trouble::Failing).then(|| "once the cause is fixed".to_owned());
         let effect: Vec<_> = place.into_iter().chain(time).collect();
-        match effect.is_empty() {
-            true => new(step),
-            false => new(step).with_effect(&effect.join(", ")),
+        if effect.is_empty() {
+            new(step)
+        } else {
+            new(step).with_effect(&effect.join(", "))
         }
     }
 
@@ -298,7 +300,7 @@ impl Facts<'_> {
     fn stuck(&self) -> Option<Diagnosis> {
         let (row, usual) = (self.oldest(Holder::is_running)?, self.usual());
         // Without a schedule or earlier runs, it may be a service that never ends.
-        let has_to_end = usual.is_some() || self.book.is_some_and(Logbook::is_overdue);
+        let has_to_end = usual.is_some() || self.book.is_some_and(ScheduleState::is_overdue);
         if !has_to_end || is_usual(row.held, usual) {
             return None;
         }
@@ -379,7 +381,7 @@ impl Facts<'_> {
 
     fn failing(&self) -> Option<Diagnosis> {
         let (Some(at), Some(last)) = (self.recorded_failure(), &self.past.last) else {
-            return self.failing_by_logbook();
+            return self.failing_by_schedule();
         };
         let is_repeated = self.past.failures > 1;
         let counts = match self.oldest(Holder::is_running) {
@@ -411,7 +413,7 @@ impl Facts<'_> {
         Some(self.needs_a_run(Trouble::Failing, &headline, Some(who)))
     }
 
-    fn failing_by_logbook(&self) -> Option<Diagnosis> {
+    fn failing_by_schedule(&self) -> Option<Diagnosis> {
         let is_running = self.rows.iter().any(Holder::is_running);
         let book = self.book.filter(|_| !is_running)?;
         let mut headline = format!("the last run failed at {}", self.at(book.failed_at()?));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::text::{moment_in_zone, now, rough};
-use crate::lock::{Due, Excuse, Holder, Job, Key, Mismatch, millis, to_millis};
+use crate::lock::{Due, Holder, Job, Key, Mismatch, SkipReason, millis, to_millis};
 
 /// Returns what is wrong, and the next step.
 pub(super) fn describe(mismatch: &Mismatch, now: i64) -> (String, String) {
@@ -78,13 +78,13 @@ fn step_for_starts(delay: Duration, are_late: bool, offset: Option<i32>) -> Stri
 pub(crate) fn dropped(
     key: &Key,
     due: &Due,
-    excuse: &Excuse,
+    excuse: &SkipReason,
     rows: &[Holder],
     mismatch: &Mismatch,
 ) -> String {
     let now = now();
     let served = match (excuse, rows.first()) {
-        (Excuse::Done { host, ago, .. }, _) => {
+        (SkipReason::Done { host, ago, .. }, _) => {
             let ended = moment_in_zone(now.saturating_sub_unsigned(to_millis(*ago)), now);
             format!("{host} finished it at {ended}")
         }

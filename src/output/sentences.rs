@@ -6,8 +6,8 @@ use super::text::{after, moment_in_zone, now, plain, rough};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
 use crate::lock::{
-    Claimant, Due, Every, Excuse, Holder, Key, Kind, Logbook, Mark, Missed, State, Waiter, Who,
-    foremost, to_millis,
+    Claimant, Due, Every, Holder, Key, Kind, Mark, Missed, ScheduleState, SkipReason, State,
+    Waiter, Who, foremost, to_millis,
 };
 use crate::store::{Place, StoreError};
 use crate::system::processes::Ended;
@@ -39,9 +39,9 @@ pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Opti
 }
 
 /// Explains why this host does not run a scheduled job.
-pub(crate) fn excused(key: &Key, due: &Due, excuse: &Excuse, holders: &[Holder]) -> String {
+pub(crate) fn excused(key: &Key, due: &Due, excuse: &SkipReason, holders: &[Holder]) -> String {
     match excuse {
-        Excuse::Done { host, ago, next_in } => {
+        SkipReason::Done { host, ago, next_in } => {
             let ended = moment_in_zone(now().saturating_sub_unsigned(to_millis(*ago)), now());
             let next = match due.every {
                 Every::Calendar(_) => moment_in_zone(due.next, now()),
@@ -56,9 +56,9 @@ pub(crate) fn excused(key: &Key, due: &Due, excuse: &Excuse, holders: &[Holder])
                  --every to run it now"
             )
         }
-        Excuse::Running => held_by(key, holders),
-        Excuse::Overrun => not_run(key, due, &held_by(key, holders)),
-        Excuse::OutOfTries(count) => {
+        SkipReason::Running => held_by(key, holders),
+        SkipReason::Overrun => not_run(key, due, &held_by(key, holders)),
+        SkipReason::OutOfTries(count) => {
             let why =
                 format!("it has used up its tries ({count}); leave out --tries to run it now");
             not_run(key, due, &why)
@@ -198,7 +198,7 @@ pub(super) fn missed_times(missed: Missed, now: i64) -> String {
 }
 
 /// Returns how often a job is due: `every 1d`, or `every '0 2 * * *'`.
-pub(super) fn frequency(book: &Logbook) -> String {
+pub(super) fn frequency(book: &ScheduleState) -> String {
     match &book.calendar {
         Some(calendar) => format!("every '{}'", calendar.fields()),
         None => format!("every {}", rough(book.schedule.every)),

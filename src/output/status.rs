@@ -13,7 +13,7 @@ pub(crate) use self::json::{Diagnosed, ScheduleRow};
 pub(crate) use self::list::{KeyedLine, lines, overview};
 pub(super) use self::locks::last_success;
 use super::diagnosis::{Deadlock, Diagnosis, Facts, Past, Trouble, diagnose};
-use crate::lock::{Holder, Key, Logbook, State, Waiter};
+use crate::lock::{Holder, Key, ScheduleState, State, Waiter};
 
 /// The state of some locks at one moment.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ pub(crate) struct Overview {
     /// The rows, sorted by key and slot.
     pub rows: Vec<Holder>,
     /// The schedules, sorted by key.
-    pub schedules: Vec<Logbook>,
+    pub schedules: Vec<ScheduleState>,
     /// Keys that the user named, but that have neither.
     pub free: Vec<Key>,
     /// Whether the user has asked for some of the locks only.
@@ -56,7 +56,7 @@ impl Overview {
         &rest[..rest.iter().take_while(|row| row.grant.key == *key).count()]
     }
 
-    pub(crate) fn book_of(&self, key: &Key) -> Option<&Logbook> {
+    pub(crate) fn book_of(&self, key: &Key) -> Option<&ScheduleState> {
         let books = &self.schedules;
         let place = books.binary_search_by_key(&key, |book| &book.schedule.key);
         books.get(place.ok()?)
@@ -107,7 +107,7 @@ impl Overview {
 }
 
 /// Returns the state of a scheduled key that nobody holds.
-fn state(book: &Logbook) -> &'static str {
+fn state(book: &ScheduleState) -> &'static str {
     if book.is_overdue() { "overdue" } else { "idle" }
 }
 

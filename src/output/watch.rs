@@ -289,9 +289,12 @@ impl List {
             let header = (1..=places[1]).rfind(|place| self.shown[*place].0.is_none());
             (places[0], places[1]) = (0, header.unwrap_or(places[1]));
         }
-        let text = |place: usize| match Some(place) == selected {
-            true => highlighted(&self.shown[place].1, columns),
-            false => self.shown[place].1.clone(),
+        let text = |place: usize| {
+            if Some(place) == selected {
+                highlighted(&self.shown[place].1, columns)
+            } else {
+                self.shown[place].1.clone()
+            }
         };
         let mut lines: Vec<String> = places.into_iter().map(text).collect();
         if selected.is_none() && !self.filter.is_empty() {

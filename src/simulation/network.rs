@@ -45,9 +45,10 @@ impl World {
         let Some(call) = run.calls.pop_front() else {
             return;
         };
-        let fault = match self.now < self.down_until {
-            true => Some(NetworkFault::Unreachable),
-            false => self.dice.fault(1.0, &FAULTS),
+        let fault = if self.now < self.down_until {
+            Some(NetworkFault::Unreachable)
+        } else {
+            self.dice.fault(1.0, &FAULTS)
         };
         run.is_calling = true;
         run.truth.troubled |= fault.is_some();

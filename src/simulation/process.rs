@@ -9,7 +9,7 @@ use super::run::{FakeJob, Machine, Run, Truth};
 use super::world::{Happening, MILLI, World, key};
 use crate::exit::Exit;
 use crate::job::supervisor::{Action, Event, Leftovers, Note, Supervisor};
-use crate::lease::acquire::{AcquireEvent, Acquisition, Chance, Step, Wanted};
+use crate::lease::acquire::{AcquireEvent, AcquireRng, Acquisition, Step, Wanted};
 use crate::lock::{End, Ending, Entry, Grant, Kind};
 use crate::store::{Call, Task};
 use crate::system::clock::Tick;
@@ -92,9 +92,10 @@ impl Run {
         };
         let outcome = machine.outcome().expect("the job is over");
         let claimant = self.wanted.claimant.clone();
-        let ending = match machine.was_cut_short() {
-            true => Ending::Interrupted,
-            false => outcome.ending(),
+        let ending = if machine.was_cut_short() {
+            Ending::Interrupted
+        } else {
+            outcome.ending()
         };
         let entry = Entry {
             status: Exit::after(outcome).status(),
@@ -109,7 +110,7 @@ impl Run {
 impl World {
     pub(super) fn launch(&mut self, id: usize) {
         let run = &mut self.runs[id];
-        let chance = Chance::with_seed(run.start.as_nanos() << 8 | id as u128);
+        let chance = AcquireRng::with_seed(run.start.as_nanos() << 8 | id as u128);
         let (machine, step) = Acquisition::begin(run.wanted.clone(), chance, run.clock(self.now));
         run.machine = Some(Machine::Acquiring(Box::new(machine)));
         self.follow(id, step);

@@ -4,7 +4,7 @@ use super::run::{Run, Truth};
 use super::world::World;
 use crate::job::outcome::Outcome;
 use crate::lease::acquire::Refusal;
-use crate::lock::{Condition, Ending, Every, Excuse, Grant, State};
+use crate::lock::{Condition, Ending, Every, Grant, SkipReason, State};
 use crate::store::{Call, Released, Renewed, Reply};
 use crate::system::processes::Ended;
 
@@ -122,18 +122,18 @@ impl World {
         let run = &self.runs[id];
         let serving = || self.runs.iter().filter(|other| run.is_served_by(other));
         let (promise, holds) = match refusal {
-            Refusal::Excused(Excuse::Done { .. }, _) => (
+            Refusal::Excused(SkipReason::Done { .. }, _) => (
                 "a job that is said to be done has succeeded",
                 serving().any(|other| other.job.is_some_and(|job| job.ended == Some(SUCCESS))),
             ),
-            Refusal::Excused(Excuse::OutOfTries(count), _) => {
+            Refusal::Excused(SkipReason::OutOfTries(count), _) => {
                 // The store cannot tell whether a host died before or after its job started.
                 let is_unproven = |other: &&Run| other.truth.announced && other.job.is_none();
                 let unproven = self.runs.iter().filter(is_unproven);
                 let failures = serving().chain(unproven).count();
                 ("each failure counts once", failures >= usize::from(*count))
             }
-            Refusal::Excused(Excuse::Running, _) if self.options.is_ordinary => (
+            Refusal::Excused(SkipReason::Running, _) if self.options.is_ordinary => (
                 "nobody leaves the job to a dead host",
                 serving().any(|other| other.machine.is_some() || other.truth.released),
             ),

@@ -8,7 +8,7 @@ use super::world::{Happening, Intervention, MILLI, Options, SECOND, World, key, 
 use crate::job::outcome::Accepted;
 use crate::job::supervisor::{Leftovers, RunPlan};
 use crate::lease::Timeline;
-use crate::lease::acquire::{Patience, Wanted};
+use crate::lease::acquire::{WaitLimit, Wanted};
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Condition, Due, Every, Kind, Terms, Ttl};
 
@@ -21,7 +21,7 @@ impl Options {
         Self {
             ttl,
             terms,
-            patience: Patience::For(30 * SECOND),
+            patience: WaitLimit::For(30 * SECOND),
             plan: RunPlan {
                 lease: LeasePlan {
                     line: Timeline::new(ttl, None).expect("it fits"),
@@ -85,7 +85,7 @@ pub(super) fn contention(mut dice: Dice) -> World {
         lock_delay: dice.pick(&[0, 1]) * ttl / 2,
     };
     let mut options = Options::new(ttl, terms);
-    options.patience = dice.pick(&[Patience::None, Patience::For(2 * ttl), Patience::Forever]);
+    options.patience = dice.pick(&[WaitLimit::None, WaitLimit::For(2 * ttl), WaitLimit::Forever]);
     options.plan.leftovers = dice.pick(&[Leftovers::Wait, Leftovers::Kill, Leftovers::Leave]);
     options.plan.timeout = dice.pick(&[None, Some(ttl)]);
     let mut world = World::new(options, dice);
@@ -125,7 +125,7 @@ pub(super) fn readers_and_writers(dice: Dice) -> World {
 /// A writer among shared holders that never leave the key free. Nothing fails.
 pub(super) fn relay_of_readers(dice: Dice) -> World {
     let mut options = Options::new(12 * SECOND, Terms::default().shared());
-    (options.longest_job, options.patience) = (8 * SECOND, Patience::Forever);
+    (options.longest_job, options.patience) = (8 * SECOND, WaitLimit::Forever);
     options.is_ordinary = true;
     let mut world = World::new(options, dice);
     world.dice.faults_left = 0;
@@ -134,14 +134,14 @@ pub(super) fn relay_of_readers(dice: Dice) -> World {
     }
     let start = world.dice.span(10 * SECOND);
     let writer = &mut world.add_run(start, 0).wanted;
-    (writer.terms, writer.patience) = (Terms::default(), Patience::For(10 * SECOND));
+    (writer.terms, writer.patience) = (Terms::default(), WaitLimit::For(10 * SECOND));
     world
 }
 
 /// Builds with `--order` in any order.
 pub(super) fn builds(dice: Dice) -> World {
     let mut options = Options::new(12 * SECOND, Terms::default());
-    options.patience = Patience::Forever;
+    options.patience = WaitLimit::Forever;
     let mut world = World::new(options, dice);
     for _ in 0..4 {
         let (start, number) = (world.dice.span(24 * SECOND), world.dice.pick(&[1, 2, 3]));
@@ -156,9 +156,10 @@ pub(super) fn stormy_schedule(mut dice: Dice) -> World {
     let minutes = dice.pick(&[1, 2]);
     let period = minutes * 60 * SECOND;
     let fields = format!("CRON_TZ=UTC */{minutes} * * * *");
-    let every = match dice.pick(&[true, false]) {
-        true => Every::Calendar(fields.parse().expect("a crontab line")),
-        false => Every::Interval(period),
+    let every = if dice.pick(&[true, false]) {
+        Every::Calendar(fields.parse().expect("a crontab line"))
+    } else {
+        Every::Interval(period)
     };
     let tries = dice.pick(&[None, Some(1), Some(2)]);
     let mut options = Options::new(dice.pick(&[12, 30]) * SECOND, Terms::default());
@@ -179,9 +180,10 @@ pub(super) fn stormy_schedule(mut dice: Dice) -> World {
     let id = world.dice.pick(&[0, 1, 2]);
     let start = world.runs[id].start;
     let (delay, length) = (world.dice.span(12 * SECOND), world.dice.span(period / 4));
-    match world.dice.pick(&[true, false]) {
-        true => world.after(start + delay, id, Happening::Crash),
-        false => world.after(start - delay / 2, id, Happening::Outage(length)),
+    if world.dice.pick(&[true, false]) {
+        world.after(start + delay, id, Happening::Crash)
+    } else {
+        world.after(start - delay / 2, id, Happening::Outage(length))
     }
     world
 }

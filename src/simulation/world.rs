@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::dice::Dice;
 use super::run::Run;
 use crate::job::supervisor::{Event, RunPlan};
-use crate::lease::acquire::Patience;
+use crate::lease::acquire::WaitLimit;
 use crate::lock::{Claimant, End, Key, Now, Revocation, Terms, Ttl, to_millis};
 use crate::store::memory::{Memory, MemoryStore};
 use crate::store::{Store, Task};
@@ -30,7 +30,7 @@ pub(super) fn key() -> Key {
 pub(super) struct Options {
     pub(super) ttl: Ttl,
     pub(super) terms: Terms,
-    pub(super) patience: Patience,
+    pub(super) patience: WaitLimit,
     pub(super) plan: RunPlan,
     pub(super) longest_job: Duration,
     /// Whether the faults are mild enough that no run may end in an error.

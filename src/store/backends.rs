@@ -1,8 +1,8 @@
 //! The table of stores. Its rows are all that the rest of dblock knows of a store.
 
+use super::capabilities::{Capabilities, Requirement};
 use super::endpoint::{Driver, Endpoint};
 use super::fields::{Extra, UrlError};
-use super::offers::{Need, Offers};
 use crate::lock::Grant;
 
 /// How to log in to a store, and so which sources besides its URL may contain the
@@ -124,16 +124,16 @@ impl Backend {
 
 /// Returns the offers of all stores in this build.
 #[must_use]
-pub fn offers() -> Vec<Offers> {
+pub fn offers() -> Vec<Capabilities> {
     let drivers = BACKENDS.iter().flat_map(|backend| &backend.driver);
     drivers.map(|driver| driver.offers).collect()
 }
 
 /// Returns why the store of an endpoint cannot do what is needed, if so.
 #[must_use]
-pub fn refusal(endpoint: &dyn Endpoint, needs: &[(&'static str, Need)]) -> Option<String> {
+pub fn refusal(endpoint: &dyn Endpoint, needs: &[(&'static str, Requirement)]) -> Option<String> {
     let (own, all) = (endpoint.offers(), offers());
-    let refusal = |(option, need): &(&str, Need)| own.refusal(option, *need, &all);
+    let refusal = |(option, need): &(&str, Requirement)| own.refusal(option, *need, &all);
     needs.iter().find_map(refusal)
 }
 

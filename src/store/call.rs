@@ -8,8 +8,8 @@ use super::{
     Waited,
 };
 use crate::lock::{
-    CheckIn, Condition, Due, Entry, Grant, Holder, Key, Logbook, Mark, MarkCheck, Owner, Request,
-    Skip, Ttl, Waiter,
+    CheckIn, Condition, Due, Entry, Grant, Holder, Key, Mark, MarkCheck, Owner, Request,
+    ScheduleState, Skip, Ttl, Waiter,
 };
 use crate::system::clock::Tick;
 
@@ -24,9 +24,9 @@ pub enum Call {
     Renew(Grant, Ttl),
     /// Release the lease, and record its end.
     Release(Grant, End, Option<Box<Entry>>),
-    /// Write the end of a scheduled run to the logbook, then release the lease.
+    /// Write the end of a scheduled run to the schedule state, then release the lease.
     Conclude(Box<Due>, End, Box<Entry>),
-    /// Read the key's logbook.
+    /// Read the key's schedule state.
     Logbook(Key),
     /// Record the end of a lease that is already over.
     Record(Box<Entry>),
@@ -164,7 +164,7 @@ pub enum Reply {
     /// To [`Call::Release`] and [`Call::Conclude`].
     Released(Result<Released>),
     /// To [`Call::Logbook`].
-    Logbook(Result<Option<Box<Logbook>>>),
+    Logbook(Result<Option<Box<ScheduleState>>>),
     /// To [`Call::Record`] and [`Call::KeepOutput`].
     Recorded(Result<()>),
     /// To [`Call::Skip`].

@@ -10,8 +10,8 @@ use super::finding::Finding;
 use super::history::{HistoryPage, Recent, RunContext, Span};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Acquired, CheckIn, Claimant, Due, End, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query,
-    Released, Renewed, Request, Revive, Revocation, Schedule, Skip, Skips, Ttl, Waiter,
+    Acquired, CheckIn, Claimant, Due, End, Entry, Grant, Holder, Key, Now, Owner, Query, Released,
+    Renewed, Request, Revive, Revocation, Schedule, ScheduleState, Skip, Skips, Ttl, Waiter,
 };
 
 /// A database that holds locks.
@@ -106,14 +106,14 @@ pub trait Store: Debug + Send {
         Ok(false)
     }
 
-    /// Returns the logbook of a key, or of all keys, by key.
-    fn logbooks(&mut self, _key: Option<&Key>) -> Result<Vec<Logbook>> {
+    /// Returns the schedule state of a key, or of all keys, by key.
+    fn logbooks(&mut self, _key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         Ok(Vec::new())
     }
 
-    /// Records the start of a scheduled job in the logbook of its key, and returns that.
+    /// Records the start of a scheduled job in the schedule state of its key, and returns that.
     #[doc(hidden)]
-    fn check_in(&mut self, _start: &CheckIn) -> Result<Logbook> {
+    fn check_in(&mut self, _start: &CheckIn) -> Result<ScheduleState> {
         Err(StoreError::not_offered("schedules"))
     }
 
@@ -124,7 +124,7 @@ pub trait Store: Debug + Send {
         Err(StoreError::not_offered("alerts"))
     }
 
-    /// Notes the end of a scheduled run in the logbook of its key, before the release.
+    /// Notes the end of a scheduled run in the schedule state of its key, before the release.
     fn note_run(&mut self, _entry: &Entry, _due: &Due) -> Result<()> {
         Ok(())
     }

@@ -3,16 +3,16 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
+use super::capabilities::Capabilities;
 use super::contract::Store;
 use super::fields::{Fields, UrlError, UrlFields};
-use super::offers::Offers;
 use crate::lock::Grant;
 use crate::system::clock::Tick;
 
 /// The entry points of a store's module.
 #[derive(Debug)]
 pub(super) struct Driver {
-    pub(super) offers: Offers,
+    pub(super) offers: Capabilities,
     /// Parses the part of a URL after the scheme's colon.
     pub(super) read_url: fn(rest: &str) -> Result<UrlFields, UrlError>,
     /// Builds the endpoint from the fields of all sources.
@@ -68,11 +68,11 @@ pub trait Endpoint: Debug + Send + Sync {
     }
 
     /// Returns what the store offers, without a connection.
-    fn offers(&self) -> Offers {
-        Offers::everything(&["this store"])
+    fn offers(&self) -> Capabilities {
+        Capabilities::everything(&["this store"])
     }
 
-    /// Returns [`Offers::schema`] with the names of this database and its account.
+    /// Returns [`Capabilities::schema`] with the names of this database and its account.
     fn schema(&self) -> Option<String> {
         self.offers().schema.map(str::to_owned)
     }

@@ -11,8 +11,8 @@ use super::{
 };
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
-    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Logbook, Now, Owner, Request, Revocation,
-    Row, Token, Ttl, Waiter, logbook, millis, schedule,
+    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row,
+    ScheduleState, Token, Ttl, Waiter, millis, schedule, schedule_state,
 };
 
 /// The whole state of the store.
@@ -84,7 +84,7 @@ impl<A: Access> Store for MemoryStore<A> {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let release = |rows: &mut Rows, now| logbook::release(rows, grant, end, entry, now);
+        let release = |rows: &mut Rows, now| schedule_state::release(rows, grant, end, entry, now);
         self.0.lock().apply(&grant.key, release)
     }
 
@@ -134,13 +134,13 @@ impl<A: Access> Store for MemoryStore<A> {
         self.0.lock().apply(key, rules::unblock)
     }
 
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
-        Ok(Logbook::all(
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+        Ok(ScheduleState::all(
             self.0.lock().read(key, |row, now| Some((row, now))),
         ))
     }
 
-    fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
+    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
         self.0
             .lock()
             .apply(&start.key, |rows, now| start.apply(rows, now))
@@ -151,7 +151,7 @@ impl<A: Access> Store for MemoryStore<A> {
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let note = |rows: &mut Rows, now| logbook::note_run(rows, entry, due, now);
+        let note = |rows: &mut Rows, now| schedule_state::note_run(rows, entry, due, now);
         self.0.lock().apply(&entry.grant.key, note)
     }
 

@@ -12,7 +12,7 @@
 //! | `backends.rs` | the table of stores |
 //! | `address.rs`, `keywords.rs`, `fields.rs`, `passwords.rs` | from a URL and other sources to an endpoint |
 //! | `sql/` | what the stores with tables share |
-//! | `cells/` | locks on servers that have no tables |
+//! | `kv/` | locks on servers that have no tables |
 //! | `net/` | connections to servers |
 //! | `call.rs`, `retry.rs` | calls as values, and calls with retries |
 //! | `history.rs` | pages of the history, and a key's recent entries |
@@ -32,8 +32,7 @@ mod address;
 mod answers;
 mod backends;
 mod call;
-#[cfg(feature = "net")]
-mod cells;
+mod capabilities;
 mod contract;
 mod endpoint;
 mod error;
@@ -43,13 +42,14 @@ mod fields;
 mod finding;
 mod history;
 mod keywords;
+#[cfg(feature = "net")]
+mod kv;
 #[doc(hidden)] // For the simulation, and for the contract suite that checks it.
 pub mod memory;
 #[cfg(feature = "mysql")]
 mod mysql;
 #[cfg(feature = "net")]
 mod net;
-mod offers;
 mod passwords;
 #[cfg(feature = "postgres")]
 mod postgres;
@@ -68,13 +68,19 @@ pub use address::{Address, endpoint};
 pub use answers::{Connected, Initialized, Page, Place, Swept, Turn, Waited};
 pub use backends::{Login, fence, offers, refusal};
 pub use call::{Answer, Call, Reply};
+#[deprecated = "use `Capabilities`"]
+#[doc(hidden)]
+pub use capabilities::Capabilities as Offers;
+#[deprecated = "use `Requirement`"]
+#[doc(hidden)]
+pub use capabilities::Requirement as Need;
+pub use capabilities::{Capabilities, Feature, Requirement};
 pub use contract::{Canceller, Store, WAITER_FORGOTTEN};
 pub use endpoint::{Endpoint, Limits};
 pub use error::StoreError;
 pub use fields::{Field, Fields, Secret, UrlError};
 pub use finding::{CLUSTER, Finding, Severity, WRITABLE};
 pub use history::{HistoryPage, Recent, Span};
-pub use offers::{Feature, Need, Offers};
 
 use {answers::SWEEP, error::Result, fields::UrlFields, history::Retention};
 pub(crate) use {

@@ -1,6 +1,6 @@
 //! Tells a process on this host, known only by a name, that something is about to happen.
 //!
-//! A door is an abstract socket (unix(7)), as a doorbell is. But a knock is a connection, so the
+//! A door is an abstract socket (unix(7)), as a wake socket is. But a knock is a connection, so the
 //! kernel says who has knocked, and the knock is there to be seen as soon as [`knock`] returns.
 
 use std::io;

@@ -5,7 +5,6 @@
 
 pub mod clock;
 mod disposition;
-pub(crate) mod doorbell;
 pub mod errors;
 pub(crate) mod files;
 pub(crate) mod fork;
@@ -17,4 +16,5 @@ pub mod processes;
 pub mod shell;
 pub mod signals;
 pub mod terminal;
+pub(crate) mod wake_socket;
 pub(crate) mod watched;

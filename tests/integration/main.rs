@@ -31,10 +31,10 @@ mod client;
 mod compat;
 mod exit_codes;
 mod generated;
+mod layers;
 mod library;
 mod packaging;
 mod recipes;
-mod rooms;
 mod surface;
 
 mod system {
@@ -45,9 +45,10 @@ mod system {
     mod terminal;
 }
 mod lock {
+    pub(crate) mod contention;
     mod fencing;
+    pub(crate) mod readers;
     mod rules;
-    pub(crate) mod storm;
 }
 mod store {
     mod clusters;
@@ -104,10 +105,10 @@ mod commands {
     mod hooks;
     mod lease;
     mod mismatches;
-    mod nights;
     mod retention;
     mod retire;
     mod run;
+    mod schedules;
     mod suggestions;
     mod watch;
     mod while_pid;

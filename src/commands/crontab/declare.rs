@@ -7,7 +7,7 @@ use anyhow::Error;
 use crate::commands::session::Session;
 use crate::config;
 use crate::crontab::Expected;
-use crate::lock::{Every, logbook};
+use crate::lock::{Every, schedule_state};
 use crate::output::diagnosis::on_key;
 
 /// Declares the jobs, and returns what to say about that. `file` is a crontab of the system.
@@ -30,8 +30,9 @@ pub(super) fn declare(
             (Every::Calendar(calendar), Some(zone)) => Every::Calendar(calendar.or_in(zone)),
             (every, _) => every.clone(),
         };
-        let rule =
-            |rows: &mut _, now| logbook::declare(rows, &job.key, &every, job.grace, crontab, now);
+        let rule = |rows: &mut _, now| {
+            schedule_state::declare(rows, &job.key, &every, job.grace, crontab, now)
+        };
         session.ask(|store| store.amend(&job.key, &rule))?;
     }
     let mut lines = vec![format!("jobs declared: {}", jobs.len())];

@@ -380,9 +380,10 @@ impl<'a> Runner<'a> {
         Box::new(Entry {
             status: verdict.exit.status(),
             signal: verdict.exit.signal(),
-            reason: match verdict.succeeded && self.spec.plan.accepted.contains(outcome) {
-                true => Some(Entry::ACCEPTED.to_owned()),
-                false => verdict.reason.map(|reason| fit(&reason)),
+            reason: if verdict.succeeded && self.spec.plan.accepted.contains(outcome) {
+                Some(Entry::ACCEPTED.to_owned())
+            } else {
+                verdict.reason.map(|reason| fit(&reason))
             },
             waited: Some(self.waited),
             held: self.held(),

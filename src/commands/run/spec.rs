@@ -75,9 +75,10 @@ impl RunSpec {
                 on_busy: args.on_busy.clone(),
                 on_lost: args.on_lost.clone(),
                 on_failure: args.on_failure.clone(),
-                hidden: match args.pass_credentials {
-                    true => &[],
-                    false => config::credential_variables(settings),
+                hidden: if args.pass_credentials {
+                    &[]
+                } else {
+                    config::credential_variables(settings)
                 },
             },
             command: args.command.clone(),

@@ -59,9 +59,10 @@ impl Verdict {
         }
         Self {
             ending: self.ending,
-            exit: match is_zero {
-                true => Status::Internal.into(),
-                false => self.exit,
+            exit: if is_zero {
+                Status::Internal.into()
+            } else {
+                self.exit
             },
             succeeded: false,
             reason: loss,

@@ -51,9 +51,10 @@ impl Capture {
     pub(crate) fn fork(holds_back: bool) -> io::Result<(Self, Pipes)> {
         let (first, stdout) = pipe()?;
         // Only a single pipe keeps the order of both streams.
-        let (second, stderr) = match have_one_destination() {
-            true => (None, stdout.try_clone()?),
-            false => pipe().map(|(reader, writer)| (Some(reader), writer))?,
+        let (second, stderr) = if have_one_destination() {
+            (None, stdout.try_clone()?)
+        } else {
+            pipe().map(|(reader, writer)| (Some(reader), writer))?
         };
         let pipes = Pipes { stdout, stderr };
         let (channel, theirs) = Channel::pair()?;

@@ -78,9 +78,10 @@ impl GuardState {
             Some(_) => Some(now + CHECK_AGAIN),
             None => self.ended.then_some(now + CHECK_AGAIN),
         };
-        let deadline = match self.counted {
-            true => self.deadline,
-            false => self.deadline.map(|moment| moment - COUNT_BEFORE),
+        let deadline = if self.counted {
+            self.deadline
+        } else {
+            self.deadline.map(|moment| moment - COUNT_BEFORE)
         };
         check.into_iter().chain(deadline).min()
     }

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use super::Patience;
+use super::WaitLimit;
 use crate::store::{Place, Turn, Waited};
 
 /// The initial and maximum polling interval for a busy key.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(200), Duration::from_millis(3200));
 /// The initial and maximum polling interval at the head of the queue.
 const PAUSE_FIRST: (Duration, Duration) = (Duration::from_millis(80), Duration::from_millis(500));
-/// The same for a key with several slots. No holder can keep the baton, so none wakes the waiter.
+/// The same for a key with several slots. No holder can keep the queue lock, so none wakes the waiter.
 const PAUSE_FIRST_FOR_SLOTS: (Duration, Duration) =
     (Duration::from_millis(40), Duration::from_millis(70));
 /// The polling interval per queue position, for waiters that the store does not wake.
@@ -67,11 +67,11 @@ pub(super) fn standing_by(waited: Duration, age: Duration, took: Option<Duration
 }
 
 /// Returns the pause after `times` consecutive failures.
-pub(super) fn after_failures(times: u32, patience: Patience) -> Duration {
+pub(super) fn after_failures(times: u32, patience: WaitLimit) -> Duration {
     // A caller with time to wait need not add to the load of a struggling server.
     let longest = match patience {
-        Patience::None => RETRY.1,
-        Patience::For(_) | Patience::Forever => RETRY_WAITING,
+        WaitLimit::None => RETRY.1,
+        WaitLimit::For(_) | WaitLimit::Forever => RETRY_WAITING,
     };
     doubled((RETRY.0, longest), times)
 }

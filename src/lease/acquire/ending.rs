@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{
-    AbortReason, Acquisition, Activity, FINAL_WAIT, FORMER_MAX, NextCall, Patience, Refusal, Step,
+    AbortReason, Acquisition, Activity, FINAL_WAIT, FORMER_MAX, NextCall, Refusal, Step, WaitLimit,
     backoff,
 };
 use crate::lock::State;
@@ -27,11 +27,11 @@ impl Acquisition {
     /// nothing would restart it.
     pub(super) fn deadline(&self) -> Option<Tick> {
         let end = match self.wanted.patience {
-            Patience::For(length) if self.wanted.due.is_some() => {
+            WaitLimit::For(length) if self.wanted.due.is_some() => {
                 Some(self.started + length.max(self.wanted.contact))
             }
-            Patience::For(length) if self.answered => Some(self.started + length),
-            Patience::Forever if self.answered => None,
+            WaitLimit::For(length) if self.answered => Some(self.started + length),
+            WaitLimit::Forever if self.answered => None,
             _ => Some(self.started + self.wanted.contact),
         }?;
         let settled = self.settled.map(|moment| moment + self.wanted.contact);
@@ -41,9 +41,9 @@ impl Acquisition {
     /// Returns when the wait ends. A settling server extends it at most once.
     pub(super) fn wait_ends_at(&self) -> Option<Tick> {
         let end = match self.wanted.patience {
-            Patience::None => self.started,
-            Patience::For(length) => self.started + length,
-            Patience::Forever => return None,
+            WaitLimit::None => self.started,
+            WaitLimit::For(length) => self.started + length,
+            WaitLimit::Forever => return None,
         };
         self.settling().and(self.settled).max(Some(end))
     }
@@ -74,10 +74,10 @@ impl Acquisition {
             // But not after a first connection: the server may be restarting, and the
             // request may have taken effect.
             StoreError::Unreachable(_) => {
-                self.wanted.patience == Patience::None && !self.answered && self.failures == 0
+                self.wanted.patience == WaitLimit::None && !self.answered && self.failures == 0
             }
             // A failover may be under way. A caller that does not wait fails at once.
-            StoreError::ReadOnly(_) => !self.seen && self.wanted.patience == Patience::None,
+            StoreError::ReadOnly(_) => !self.seen && self.wanted.patience == WaitLimit::None,
             other => !other.may_pass(),
         };
         // Do not wait forever for a server that was never seen writable.
@@ -101,7 +101,7 @@ impl Acquisition {
     /// Backs off before the next attempt.
     pub(super) fn pause(&mut self, times: u32, now: Tick) -> Step {
         let pause = backoff::after_failures(times, self.wanted.patience);
-        let pause = self.chance.jitter(pause);
+        let pause = self.rng.jitter(pause);
         self.activity = Activity::Pausing {
             until: now + pause,
             then: NextCall::Acquire,

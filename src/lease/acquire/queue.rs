@@ -23,7 +23,7 @@ impl Acquisition {
     pub(super) fn waiter(&mut self, now: Tick) -> Waiter {
         let claimant = &self.wanted.claimant;
         let waiter = self.waiter.get_or_insert_with(|| Waiter {
-            id: self.chance.owner().inside(&self.wanted.outers),
+            id: self.rng.owner().inside(&self.wanted.outers),
             key: self.wanted.key.clone(),
             host: claimant.host.clone(),
             pid: claimant.pid,
@@ -49,7 +49,7 @@ impl Acquisition {
             Turn::Far => NextCall::Queue,
         };
         let pause = backoff::while_busy(waited, self.wanted.terms.slots, self.polls);
-        let mut pause = self.chance.jitter(pause);
+        let mut pause = self.rng.jitter(pause);
         // A waiter far back leaves it to those ahead to notice an expiry.
         if let (NextCall::Look, Some(next_expiry)) = (then, self.next_expiry()) {
             pause = pause.min(next_expiry + Duration::from_millis(1));

@@ -1,8 +1,10 @@
 //! The check-ins of a scheduled job: before it asks for the key, after a grant, and before it
 //! gives up.
 
-use super::{Acquisition, Activity, NextCall, Patience, Pending, Purpose, Refusal, Step, backoff};
-use crate::lock::{CheckIn, Decision, Due, Excuse, Holder, Logbook, Mismatch, Stage, State};
+use super::{Acquisition, Activity, NextCall, Pending, Purpose, Refusal, Step, WaitLimit, backoff};
+use crate::lock::{
+    CheckIn, Decision, Due, Holder, Mismatch, ScheduleState, SkipReason, Stage, State,
+};
 use crate::store::{Call, End};
 use crate::system::clock::Tick;
 
@@ -25,7 +27,7 @@ impl Acquisition {
         }
     }
 
-    /// Checks an intermediate result against the logbook or the mark.
+    /// Checks an intermediate result against the schedule state or the mark.
     pub(super) fn confirm(&mut self, pending: Pending, now: Tick) -> Step {
         let stage = match &pending {
             Pending::Grant(grant, _) => Stage::Granted(grant.token),
@@ -51,15 +53,15 @@ impl Acquisition {
         }))
     }
 
-    pub(super) fn checked_in(&mut self, book: Option<Box<Logbook>>, now: Tick) -> Step {
+    pub(super) fn checked_in(&mut self, book: Option<Box<ScheduleState>>, now: Tick) -> Step {
         let answer = book.and_then(|mut book| Some((*book.decision.take()?, book)));
         let (Some((decision, book)), None) = (answer, self.aborted) else {
             return self.give_up(now);
         };
         let Decision { due, excuse, .. } = decision;
         if self.stage == Some(Stage::Arriving) {
-            // The logbook may have changed the due time.
-            self.wanted.patience = Patience::For(due.patience());
+            // The schedule state may have changed the due time.
+            self.wanted.patience = WaitLimit::For(due.patience());
         }
         (self.answered, self.last_error, self.failures) = (true, None, 0);
         self.wanted.due = Some(due.clone());
@@ -94,7 +96,12 @@ impl Acquisition {
         }
     }
 
-    fn refuse_or_go_on(&mut self, excuse: Option<Excuse>, rows: Vec<Holder>, now: Tick) -> Step {
+    fn refuse_or_go_on(
+        &mut self,
+        excuse: Option<SkipReason>,
+        rows: Vec<Holder>,
+        now: Tick,
+    ) -> Step {
         if let Some(excuse) = excuse {
             return self.end(Refusal::Excused(excuse, rows), now);
         }
@@ -106,11 +113,11 @@ impl Acquisition {
     }
 
     /// Pauses outside the queue, which has enough hosts to take over.
-    fn stand_by(&mut self, book: &Logbook, holders: Vec<Holder>, now: Tick) -> Step {
+    fn stand_by(&mut self, book: &ScheduleState, holders: Vec<Holder>, now: Tick) -> Step {
         let run = holders.iter().find(|row| row.state == State::Held);
         let age = run.map(|run| run.held).unwrap_or_default();
         let pause = backoff::standing_by(now - self.started, age, book.took());
-        let until = now + self.chance.jitter(pause);
+        let until = now + self.rng.jitter(pause);
         (self.stage, self.holders) = (Some(Stage::Polling), holders);
         self.activity = Activity::Pausing {
             until: self.wait_ends_at().map_or(until, |end| end.min(until)),

@@ -102,7 +102,7 @@ impl Acquisition {
     /// The writer must not sleep in the store's queue: those ahead of it may be waiting for it.
     pub(super) fn poll_shared_holders(&mut self, now: Tick) -> Step {
         let pause = backoff::for_shared_holders(self.polls).min(self.intent_ttl().get() / 6);
-        let until = now + self.chance.jitter(pause);
+        let until = now + self.rng.jitter(pause);
         self.activity = Activity::Pausing {
             until: self.wait_ends_at().map_or(until, |end| end.min(until)),
             then: NextCall::Look,

@@ -10,7 +10,7 @@ use crate::store::{Turn, Waited};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-fn wanted(patience: Patience) -> Wanted {
+fn wanted(patience: WaitLimit) -> Wanted {
     Wanted {
         key: Key::new("k").expect("a key"),
         ttl: Ttl::new(30 * SECOND).expect("a TTL"),
@@ -22,7 +22,7 @@ fn wanted(patience: Patience) -> Wanted {
         kind: Kind::Run,
         claimant: Claimant::default(),
         patience,
-        outwaits_settling: patience == Patience::None,
+        outwaits_settling: patience == WaitLimit::None,
         contact: 5 * SECOND,
     }
 }
@@ -31,8 +31,8 @@ fn at(millis: u64) -> Tick {
     Tick::from_boot(Duration::from_millis(millis))
 }
 
-fn begin(patience: Patience) -> (Acquisition, Request) {
-    let (machine, step) = Acquisition::begin(wanted(patience), Chance::with_seed(7), at(0));
+fn begin(patience: WaitLimit) -> (Acquisition, Request) {
+    let (machine, step) = Acquisition::begin(wanted(patience), AcquireRng::with_seed(7), at(0));
     (machine, request(step))
 }
 
@@ -111,10 +111,10 @@ fn beside(state: State, slot: u16, slots: u16) -> Holder {
     row
 }
 
-fn with_terms(patience: Patience, terms: Terms) -> (Acquisition, Request) {
+fn with_terms(patience: WaitLimit, terms: Terms) -> (Acquisition, Request) {
     let mut wanted = wanted(patience);
     wanted.terms = terms;
-    let random = Chance::with_seed(7);
+    let random = AcquireRng::with_seed(7);
     let (machine, step) = Acquisition::begin(wanted, random, at(0));
     (machine, request(step))
 }

@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use crate::lock::{Claimant, Condition, Due, Excuse, Grant, Holder, Key, Kind, Owner, Terms, Ttl};
+use crate::lock::{
+    Claimant, Condition, Due, Grant, Holder, Key, Kind, Owner, SkipReason, Terms, Ttl,
+};
 use crate::store::StoreError;
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
 
 /// How long to wait for a key that is busy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Patience {
+pub enum WaitLimit {
     /// Do not wait.
     None,
     /// Wait up to this long, counted from the first attempt.
@@ -34,7 +36,7 @@ pub(crate) struct Wanted {
     pub slot: Option<u16>,
     pub kind: Kind,
     pub claimant: Claimant,
-    pub patience: Patience,
+    pub patience: WaitLimit,
     /// Whether to wait for a settling server beyond `patience`. Settling may start with this
     /// very request, so a lone nightly job would otherwise be skipped. A caller that has set a
     /// limit gets that limit.
@@ -58,7 +60,7 @@ impl Wanted {
     /// Adapts the request to a scheduled job, whose due time determines how long to wait.
     pub(crate) fn scheduled(mut self, due: Due) -> Self {
         self.terms.once_per = Some(due.remaining());
-        self.patience = Patience::For(due.patience());
+        self.patience = WaitLimit::For(due.patience());
         self.outwaits_settling = true;
         self.due = Some(due);
         self
@@ -84,7 +86,7 @@ pub enum Refusal {
     /// Others hold the key, or it is kept closed.
     Busy(Vec<Holder>),
     /// A scheduled job is skipped. Contains any rows that prevent a grant.
-    Excused(Excuse, Vec<Holder>),
+    Excused(SkipReason, Vec<Holder>),
     /// Others use the key with a different number of slots.
     SlotsDiffer(Vec<Holder>),
     /// The store has failed.

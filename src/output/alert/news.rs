@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::lock::{Holder, Key, Logbook, Told, millis};
+use crate::lock::{Holder, Key, ScheduleState, Told, millis};
 use crate::output::diagnosis::{Diagnosis, Facts, Trouble};
 use crate::output::status::{Overview, paragraph};
 use crate::output::text::{moment_in_zone, plain};
@@ -154,7 +154,7 @@ impl News {
     }
 
     fn add_misses(&mut self, facts: Facts<'_>, told: &mut Told) {
-        let missed = facts.book.and_then(Logbook::missed);
+        let missed = facts.book.and_then(ScheduleState::missed);
         let known = std::mem::replace(&mut told.missed, missed.map(|it| (it.last, it.total)));
         let (last, total) = known.unwrap_or_default();
         let Some(missed) = missed.filter(|missed| missed.last != last) else {
@@ -179,7 +179,7 @@ fn is_alarming(found: &Diagnosis, facts: Facts<'_>) -> bool {
     match found.kind {
         Trouble::Missed => false,
         // One late renewal, or one start out of turn, is not.
-        Trouble::Late => facts.book.is_some_and(Logbook::is_overdue),
+        Trouble::Late => facts.book.is_some_and(ScheduleState::is_overdue),
         Trouble::Mismatch => facts.book.is_some_and(|book| book.mismatch().is_some()),
         _ => true,
     }

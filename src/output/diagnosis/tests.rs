@@ -1,6 +1,6 @@
 use super::*;
 use crate::lock::rules::Rows;
-use crate::lock::{Due, Entry, Every, Grant, Now, Owner, Token, logbook};
+use crate::lock::{Due, Entry, Every, Grant, Now, Owner, Token, schedule_state};
 use crate::output::Overview;
 
 /// 08:00 UTC.
@@ -58,7 +58,7 @@ fn waiter(key: &str) -> Waiter {
 
 /// Returns the judged overview of keys, each with its story: events such as `ok 5h`, the oldest
 /// first. Runs take 50 minutes. `daily` and `cron` give the later ones a schedule, `unnoted`
-/// keeps them out of the logbook as earlier versions do, and `no-history` forgets the earlier ones.
+/// keeps them out of the schedule state as earlier versions do, and `no-history` forgets the earlier ones.
 pub(crate) fn overview_of(stories: &[(&str, &str)]) -> Overview {
     let mut seen = Overview {
         now: NOW,
@@ -115,7 +115,7 @@ fn tell(seen: &mut Overview, name: &str, story: &str) {
                 (entry.status, entry.held) = (status, seconds(3000));
                 (entry.grant.token, entry.ended_at) = (Token(token), Some(ago(age)));
                 if let Some(every) = every.clone() {
-                    logbook::note_run(
+                    schedule_state::note_run(
                         &mut noted,
                         &entry,
                         &Due::new(every, ago(age)),
@@ -126,7 +126,7 @@ fn tell(seen: &mut Overview, name: &str, story: &str) {
             }
         }
     }
-    if let Some(mut book) = Logbook::of(&noted, now(NOW)) {
+    if let Some(mut book) = ScheduleState::of(&noted, now(NOW)) {
         book.running = seen
             .rows_of(&key)
             .iter()

@@ -112,9 +112,10 @@ impl Card {
     }
 
     fn add(&mut self, label: &str, value: &str) {
-        match is_command(value) {
-            true => self.verbatim(label, value),
-            false => self.line(&format!("  {label:<9} {value}")),
+        if is_command(value) {
+            self.verbatim(label, value)
+        } else {
+            self.line(&format!("  {label:<9} {value}"))
         }
     }
 
@@ -238,7 +239,7 @@ pub(crate) fn headline(row: &Holder, seen: &Overview) -> String {
         },
         State::Expired => format!("expired; acquired {held} ago by {who}, and no longer renewed"),
         State::Closing => format!("closed until {end} after a run by {who}"),
-        // A scheduled job's due time comes from its logbook.
+        // A scheduled job's due time comes from its schedule state.
         State::Done if facts.book.is_some() => format!("done by {who}"),
         State::Done => format!("done by {who}; not due before {end}"),
         State::Blocked if row.has_no_end() => format!("blocked by {who}"),

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::state;
-use crate::lock::{Key, Logbook, to_millis};
+use crate::lock::{Key, ScheduleState, to_millis};
 use crate::output::diagnosis::Diagnosis;
 use crate::output::text::rfc3339;
 
@@ -68,7 +68,7 @@ struct NoLease {
 
 impl<'a> ScheduleRow<'a> {
     /// Returns the JSON form of a schedule. `now` is in milliseconds since 1970 UTC.
-    pub(crate) fn new(book: &'a Logbook, now: i64) -> Self {
+    pub(crate) fn new(book: &'a ScheduleState, now: i64) -> Self {
         let host = book.schedule.host.as_deref();
         let ended_at = now.saturating_sub_unsigned(to_millis(book.schedule.ago));
         Self {

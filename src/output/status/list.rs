@@ -84,9 +84,10 @@ fn former_keys(seen: &Overview) -> impl Iterator<Item = &Key> {
 }
 
 fn nothing(seen: &Overview) -> &'static str {
-    match seen.is_filtered {
-        true => "no lock matches the filter",
-        false => "no locks are held",
+    if seen.is_filtered {
+        "no lock matches the filter"
+    } else {
+        "no locks are held"
     }
 }
 

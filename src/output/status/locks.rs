@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::{Overview, state};
-use crate::lock::{Holder, Key, Kind, Logbook, SHARED, State};
+use crate::lock::{Holder, Key, Kind, SHARED, ScheduleState, State};
 use crate::output::screen::{Screen, Tone};
 use crate::output::sentences::{at_host, end_of, frequency};
 use crate::output::table::{self, WHOLE, column};
@@ -15,7 +15,7 @@ pub(super) struct LockLine<'a> {
     pub key: &'a Key,
     state: &'static str,
     rows: Vec<&'a Holder>,
-    pub book: Option<&'a Logbook>,
+    pub book: Option<&'a ScheduleState>,
     pub trouble: bool,
 }
 
@@ -99,7 +99,7 @@ pub(super) fn table(lines: &[LockLine<'_>], seen: &Overview, screen: Option<Scre
 }
 
 /// Returns when and where a job last succeeded, and how often it is due.
-pub(crate) fn last_success(book: &Logbook, now: i64) -> String {
+pub(crate) fn last_success(book: &ScheduleState, now: i64) -> String {
     let at = moment_in_zone(book.since(), now);
     let every = frequency(book);
     match &book.schedule.host {

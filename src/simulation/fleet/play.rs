@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use super::scheduler::MINUTE;
 use super::story::{BEGIN, END, Intent, Start, Story};
-use crate::lease::acquire::{AcquireEvent, Acquisition, Chance, Patience, Refusal, Step, Wanted};
+use crate::lease::acquire::{
+    AcquireEvent, AcquireRng, Acquisition, Refusal, Step, WaitLimit, Wanted,
+};
 use crate::lock::{
     Claimant, Due, End, Ending, Entry, Every, Grant, Job, Kind, Now, Terms, Ttl, millis,
 };
@@ -98,7 +100,7 @@ impl Player<'_> {
                     self.record.arrivals.push(self.now());
                 }
                 let wanted = wanted(&self.story.starts[id]);
-                let chance = Chance::with_seed(id as u128);
+                let chance = AcquireRng::with_seed(id as u128);
                 let (machine, step) = Acquisition::begin(wanted, chance, self.tick());
                 self.follow(id, Box::new(machine), vec![step]);
             }
@@ -214,7 +216,7 @@ fn wanted(start: &Start) -> Wanted {
         slot: None,
         kind: Kind::Run,
         claimant: claimant(start),
-        patience: Patience::None,
+        patience: WaitLimit::None,
         outwaits_settling: false,
         contact: Duration::from_secs(5),
     };

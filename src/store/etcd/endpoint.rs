@@ -1,15 +1,15 @@
 //! The settings of etcd.
 
 use super::server::EtcdCells;
-use crate::store::cells::CellStore;
 use crate::store::endpoint::Driver;
+use crate::store::kv::KvStore;
 use crate::store::net::{Server, ServerEndpoint, TLS_PARAMETERS, UrlSyntax};
-use crate::store::{Endpoint, Feature, Field, Fields, Offers, UrlError, UrlFields};
+use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, UrlError, UrlFields};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
-    offers: Offers {
+    offers: Capabilities {
         lacks: &[Feature::History, Feature::Sql],
-        ..Offers::everything(&["etcd"])
+        ..Capabilities::everything(&["etcd"])
     },
     read_url,
     endpoint,
@@ -23,16 +23,17 @@ const URL: UrlSyntax = UrlSyntax {
 
 fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
     let found = URL.read(rest)?;
-    match found.iter().any(|(field, _)| *field == Field::Database) {
-        true => Err(UrlError::new("etcd has no databases: remove the path")),
-        false => Ok(found),
+    if found.iter().any(|(field, _)| *field == Field::Database) {
+        Err(UrlError::new("etcd has no databases: remove the path"))
+    } else {
+        Ok(found)
     }
 }
 
 fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let server = Server::new(fields, &URL, false)?;
     let endpoint = ServerEndpoint::new("etcd", server, DRIVER.offers, |server, limits| {
-        Box::new(CellStore::new(EtcdCells::new(server, limits)))
+        Box::new(KvStore::new(EtcdCells::new(server, limits)))
     });
     Ok(endpoint)
 }

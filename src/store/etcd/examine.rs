@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
+use super::client::Gateway;
 use super::json::Body;
-use super::link::Gateway;
 use crate::store::{Finding, StoreError};
 
 /// Skips the checks that the account has no rights for.
@@ -16,14 +16,15 @@ pub(super) fn examine(gateway: &mut Gateway) -> Result<Vec<Finding>, StoreError>
 
 fn judge(status: &Body) -> Vec<Finding> {
     let has = |alarm| status.errors.iter().any(|error| error.contains(alarm));
-    let space = match has("NOSPACE") {
-        false => Finding::fine("space", "no alarm"),
-        true => Finding::failure(
+    let space = if !has("NOSPACE") {
+        Finding::fine("space", "no alarm")
+    } else {
+        Finding::failure(
             "space",
             "the alarm NOSPACE is raised",
             "the server is full: it grants and renews no lease",
             "compact and defragment it, then run 'etcdctl alarm disarm'",
-        ),
+        )
     };
     vec![Finding::fine("version", status.version.as_str()), space]
 }

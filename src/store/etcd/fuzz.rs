@@ -9,7 +9,7 @@ use super::json::{KeyValue, encoded};
 use super::keys;
 use super::moment::ServerClock;
 use crate::fuzz;
-use crate::store::cells::Seen;
+use crate::store::kv::Snapshot;
 use crate::system::clock;
 
 #[test]
@@ -30,7 +30,7 @@ fn answers() {
     fuzz::bytes(2000, &samples, words, |input| read(input).is_some());
 }
 
-fn read(input: &[u8]) -> Option<Seen> {
+fn read(input: &[u8]) -> Option<Snapshot> {
     let (mut client, mut server) = UnixStream::pair().expect("sockets");
     server.write_all(input).expect("room for the answer");
     server.shutdown(Shutdown::Write).expect("a socket");

@@ -98,9 +98,10 @@ impl HttpResponse {
                 return Ok(length > 0);
             }
             if used == 0 && !receive(stream, &mut self.input)? {
-                return match ends_with_connection {
-                    true => Ok(false),
-                    false => Err(io::ErrorKind::UnexpectedEof.into()),
+                return if ends_with_connection {
+                    Ok(false)
+                } else {
+                    Err(io::ErrorKind::UnexpectedEof.into())
                 };
             }
         }

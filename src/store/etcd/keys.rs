@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::json::{KeyValue, encoded};
 use crate::lock::Key;
 use crate::store::WAITER_FORGOTTEN;
-use crate::store::cells::{Cell, Countdown, Name, Seen};
+use crate::store::kv::{Cell, Countdown, Name, Snapshot};
 
 pub(super) const PREFIX: &str = "dblock/";
 
@@ -55,9 +55,9 @@ fn range(begin: &str, end: &str) -> Value {
     json!({"key": encoded(begin), "range_end": encoded(end)})
 }
 
-/// Returns the keys that these sorted pairs belong to. None is ever [closed](Seen::closed):
+/// Returns the keys that these sorted pairs belong to. None is ever [closed](Snapshot::closed):
 /// only a restored snapshot loses what was confirmed, and nothing shows that.
-pub(super) fn read(pairs: &[KeyValue], now: i64) -> Vec<Seen> {
+pub(super) fn read(pairs: &[KeyValue], now: i64) -> Vec<Snapshot> {
     let mut keys: BTreeMap<&str, Vec<Cell>> = BTreeMap::new();
     let mut timers = BTreeMap::new();
     for pair in pairs {
@@ -82,7 +82,7 @@ pub(super) fn read(pairs: &[KeyValue], now: i64) -> Vec<Seen> {
             timers.insert((key, slot), timer(seconds.unwrap_or(0)));
         }
     }
-    let seen = |(key, cells): (&str, _)| Seen::new(Key::from_store(key.to_owned()), now, cells);
+    let seen = |(key, cells): (&str, _)| Snapshot::new(Key::from_store(key.to_owned()), now, cells);
     keys.into_iter().map(seen).collect()
 }
 

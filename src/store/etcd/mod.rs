@@ -12,24 +12,24 @@
 //! |---|---|
 //! | `endpoint.rs` | the server's address and settings |
 //! | `http.rs`, `json.rs` | requests and responses |
-//! | `link.rs` | the connection and the login |
+//! | `client.rs` | the connection and the login |
 //! | `moment.rs` | the server's clock |
 //! | `keys.rs` | cells as etcd's keys and values |
 //! | `txn.rs` | changes as etcd's transactions |
 //! | `server.rs` | the operations on cells |
 //! | `watch.rs` | the events that wake a waiter |
 //! | `examine.rs` | the checks of `dblock doctor` |
-//! | `fault.rs` | the meaning of errors |
+//! | `error.rs` | the meaning of errors |
 
+mod client;
 mod endpoint;
+mod error;
 mod examine;
-mod fault;
 #[cfg(test)]
 mod fuzz;
 mod http;
 mod json;
 mod keys;
-mod link;
 mod moment;
 mod server;
 mod txn;

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use super::client::Gateway;
 use super::examine::examine;
 use super::json::{Body, KeyValue, encoded};
-use super::link::Gateway;
 use super::txn::{LeaseAction, action, txn};
-use super::{fault, keys, watch};
+use super::{error, keys, watch};
 use crate::lock::{Key, Owner};
-use crate::store::cells::{Basis, Cells, Change, Changed, Countdown, Seen};
+use crate::store::kv::{Basis, Change, Changed, Countdown, KvBackend, Snapshot};
 use crate::store::net::{Dialer, Server};
 use crate::store::{Finding, Limits, Result, StoreError, WAITER_FORGOTTEN};
 
@@ -30,12 +30,12 @@ impl EtcdCells {
     }
 
     /// Returns the key in the answer to a range, or to a transaction that ends with one.
-    fn seen(&self, key: &Key, mut body: Body) -> Seen {
+    fn seen(&self, key: &Key, mut body: Body) -> Snapshot {
         let (now, revision) = (self.0.now(), body.header.map(|header| header.revision));
         let range = body.responses.pop().and_then(|last| last.response_range);
         let seen = keys::read(&range.map_or(body.kvs, |range| range.kvs), now).pop();
-        let seen = seen.unwrap_or_else(|| Seen::new(key.clone(), now, Vec::new()));
-        Seen { revision, ..seen }
+        let seen = seen.unwrap_or_else(|| Snapshot::new(key.clone(), now, Vec::new()));
+        Snapshot { revision, ..seen }
     }
 
     /// Gets the lease for an action. An existing one is replaced unless `reuse` is set.
@@ -58,7 +58,7 @@ impl EtcdCells {
         Ok(kept.is_some_and(|kept| kept.ttl > 0))
     }
 
-    fn commit(&mut self, seen: &Seen, changes: &[Change], reuse: bool) -> Result<Body> {
+    fn commit(&mut self, seen: &Snapshot, changes: &[Change], reuse: bool) -> Result<Body> {
         let mut leased = Vec::new();
         for change in changes {
             leased.push((change, self.lease(action(change, seen), reuse)?));
@@ -67,12 +67,12 @@ impl EtcdCells {
         match self.0.try_ask("kv/txn", &request)? {
             // The server may not know a lease that it has just extended.
             Err(refusal) if reuse && refusal.is_lost_lease() => self.commit(seen, changes, false),
-            answer => answer.map_err(|refusal| fault::refused(&self.0.dialer.server, &refusal)),
+            answer => answer.map_err(|refusal| error::refused(&self.0.dialer.server, &refusal)),
         }
     }
 }
 
-impl Cells for EtcdCells {
+impl KvBackend for EtcdCells {
     fn dialer(&self) -> Option<&Dialer> {
         Some(&self.0.dialer)
     }
@@ -81,11 +81,12 @@ impl Cells for EtcdCells {
         Some(&mut self.0.dialer)
     }
 
-    fn change(&mut self, seen: &Seen, changes: &[Change]) -> Result<Changed> {
+    fn change(&mut self, seen: &Snapshot, changes: &[Change]) -> Result<Changed> {
         // A new lease costs the server more than a read, so none is requested in vain.
-        let needed = match changes.iter().any(Change::grants) {
-            true => Basis::Current,
-            false => Basis::Remembered,
+        let needed = if changes.iter().any(Change::grants) {
+            Basis::Current
+        } else {
+            Basis::Remembered
         };
         if changes.is_empty() || seen.basis < needed {
             let range = self.0.ask("kv/range", &keys::all_of(&seen.key))?;
@@ -104,13 +105,14 @@ impl Cells for EtcdCells {
                 self.0.try_ask("lease/revoke", &id).ok();
             }
         }
-        match done && !rest.is_empty() {
-            true => self.change(&after, rest),
-            false => Ok((done, after)),
+        if done && !rest.is_empty() {
+            self.change(&after, rest)
+        } else {
+            Ok((done, after))
         }
     }
 
-    fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Seen>> {
+    fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>> {
         let mut request = keys::all_after(after);
         request["limit"] = json!(PAIRS);
         let mut pairs: Vec<KeyValue> = Vec::new();
@@ -131,7 +133,7 @@ impl Cells for EtcdCells {
         }
     }
 
-    fn sleep(&mut self, seen: &Seen, waiter: &Owner, limit: Duration) -> Result<()> {
+    fn sleep(&mut self, seen: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()> {
         self.0.watch(&watch::request(seen, waiter), limit)
     }
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::json::encoded;
 use super::keys;
 use crate::lock::to_millis;
-use crate::store::cells::{Change, Countdown, Name, Seen, To};
+use crate::store::kv::{Change, Countdown, Mutation, Name, Snapshot};
 
 /// What a change does to the etcd lease of its cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub(super) enum LeaseAction {
 }
 
 /// Returns the action for a change. A new holder never shares the lease of an old one.
-pub(super) fn action(change: &Change, seen: &Seen) -> LeaseAction {
+pub(super) fn action(change: &Change, seen: &Snapshot) -> LeaseAction {
     let lasts = match change.name {
         Name::Waiter(_) => change.keep,
         Name::Slot(_) => change.lease,
@@ -27,16 +27,18 @@ pub(super) fn action(change: &Change, seen: &Seen) -> LeaseAction {
     let seconds = lasts.map(|lasts| to_millis(lasts).div_ceil(1000).max(1));
     let old = seen.cell(&change.name).and_then(|cell| cell.timer);
     match (&change.to, seconds, old) {
-        (To::Removed, ..) | (_, None, _) => LeaseAction::End(old),
-        (To::Rewritten(_), ..) => LeaseAction::Keep,
-        (To::Renewed(_), _, Some(old)) if seconds == Some(old.seconds) => LeaseAction::Renew(old),
+        (Mutation::Removed, ..) | (_, None, _) => LeaseAction::End(old),
+        (Mutation::Rewritten(_), ..) => LeaseAction::Keep,
+        (Mutation::Renewed(_), _, Some(old)) if seconds == Some(old.seconds) => {
+            LeaseAction::Renew(old)
+        }
         (_, Some(seconds), _) => LeaseAction::New(seconds),
     }
 }
 
 /// Returns the transaction that makes all changes, each with its new or renewed lease, if the
 /// cells are still as expected. It always answers with all cells of the key.
-pub(super) fn txn(seen: &Seen, now: i64, changes: &[(&Change, Option<Countdown>)]) -> Value {
+pub(super) fn txn(seen: &Snapshot, now: i64, changes: &[(&Change, Option<Countdown>)]) -> Value {
     let (mut compare, mut success) = (Vec::new(), Vec::new());
     for &(change, lease) in changes {
         let key = encoded(keys::of_cell(&seen.key, &change.name));
@@ -83,7 +85,7 @@ mod tests {
 
     const LEASE: Countdown = Countdown { id: 7, seconds: 30 };
 
-    fn seen() -> Seen {
+    fn seen() -> Snapshot {
         let pairs = json!([
             {"key": encoded("dblock/k\0live:0"), "value": encoded("30"), "lease": "7"},
             {"key": encoded("dblock/k\0slot:0"), "value": encoded("5 100 200 old"),
@@ -93,7 +95,7 @@ mod tests {
         keys::read(&pairs, 300).remove(0)
     }
 
-    fn change(to: To, lease: Option<u64>) -> Change {
+    fn change(to: Mutation, lease: Option<u64>) -> Change {
         Change {
             name: Name::Slot(0),
             expected: Some(6),
@@ -107,14 +109,30 @@ mod tests {
     fn a_lease_is_kept_by_its_holder_alone() {
         let text = String::new;
         for (to, lease, expected) in [
-            (To::Granted(text()), Some(30_000), LeaseAction::New(30)),
-            (To::Renewed(text()), Some(29_001), LeaseAction::Renew(LEASE)),
-            (To::Renewed(text()), Some(30_001), LeaseAction::New(31)),
-            (To::Renewed(text()), Some(0), LeaseAction::New(1)),
-            (To::Rewritten(text()), Some(30_000), LeaseAction::Keep),
-            (To::Rewritten(text()), None, LeaseAction::End(Some(LEASE))),
-            (To::New(text()), None, LeaseAction::End(Some(LEASE))),
-            (To::Removed, None, LeaseAction::End(Some(LEASE))),
+            (
+                Mutation::Granted(text()),
+                Some(30_000),
+                LeaseAction::New(30),
+            ),
+            (
+                Mutation::Renewed(text()),
+                Some(29_001),
+                LeaseAction::Renew(LEASE),
+            ),
+            (
+                Mutation::Renewed(text()),
+                Some(30_001),
+                LeaseAction::New(31),
+            ),
+            (Mutation::Renewed(text()), Some(0), LeaseAction::New(1)),
+            (Mutation::Rewritten(text()), Some(30_000), LeaseAction::Keep),
+            (
+                Mutation::Rewritten(text()),
+                None,
+                LeaseAction::End(Some(LEASE)),
+            ),
+            (Mutation::New(text()), None, LeaseAction::End(Some(LEASE))),
+            (Mutation::Removed, None, LeaseAction::End(Some(LEASE))),
         ] {
             let change = change(to, lease);
             assert_eq!(action(&change, &seen()), expected, "{change:?}");
@@ -124,7 +142,7 @@ mod tests {
     #[test]
     fn a_change_is_one_transaction() {
         let seen = seen();
-        let renewed = change(To::Renewed("new".into()), Some(30_000));
+        let renewed = change(Mutation::Renewed("new".into()), Some(30_000));
         assert!(seen.fits(std::slice::from_ref(&renewed)));
         let renewed = txn(&seen, 400, &[(&renewed, Some(LEASE))]);
         assert_eq!(renewed["compare"][0]["mod_revision"], "6");
@@ -132,7 +150,7 @@ mod tests {
         assert_eq!(*value, encoded("5 100 400 new"));
         assert_eq!(renewed["success"][1]["request_put"]["lease"], "7");
         assert_eq!(renewed["success"][2], renewed["failure"][0]);
-        let removed = change(To::Removed, None);
+        let removed = change(Mutation::Removed, None);
         let removed = txn(&seen, 400, &[(&removed, None)]);
         let gone = &removed["success"][1]["request_delete_range"]["key"];
         assert_eq!(*gone, encoded("dblock/k\0live:0"));
@@ -140,10 +158,10 @@ mod tests {
 
     #[test]
     fn a_cell_that_was_not_seen_does_not_fit() {
-        let mut new = change(To::Granted(String::new()), Some(1));
+        let mut new = change(Mutation::Granted(String::new()), Some(1));
         new.expected = None;
         let key = Key::new("k").expect("a key");
         assert!(!seen().fits(std::slice::from_ref(&new)));
-        assert!(Seen::new(key, 0, Vec::new()).fits(&[new]));
+        assert!(Snapshot::new(key, 0, Vec::new()).fits(&[new]));
     }
 }

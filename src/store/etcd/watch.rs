@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use super::json::{Body, KeyEvent, encoded};
 use super::keys;
 use crate::lock::Owner;
-use crate::store::cells::Seen;
+use crate::store::kv::Snapshot;
 
 /// Returns the request for all events that concern a waiter, after the revision of `seen`.
-pub(super) fn request(seen: &Seen, waiter: &Owner) -> Value {
+pub(super) fn request(seen: &Snapshot, waiter: &Owner) -> Value {
     let mut create = match seen.ahead_of(waiter) {
         Some(ahead) => json!({"key": encoded(keys::of_cell(&seen.key, &ahead.name))}),
         None => keys::slots_of(&seen.key),

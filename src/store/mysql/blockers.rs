@@ -1,7 +1,7 @@
 //! The sessions that block dblock's tables.
 
+use super::client::ReconnectingClient;
 use super::examine::{SESSIONS, SESSIONS_OF_MYSQL};
-use super::link::Link;
 use crate::store::StoreError;
 use crate::store::net::quote;
 use crate::store::sql::{SqlLink, TextRow};
@@ -40,7 +40,7 @@ const MARIADB: LockViews = LockViews {
 };
 
 /// See [`Store::blockers`](crate::store::Store::blockers).
-pub(super) fn find(link: &mut Link) -> Result<Vec<String>, StoreError> {
+pub(super) fn find(link: &mut ReconnectingClient) -> Result<Vec<String>, StoreError> {
     let views = match link.ask("SELECT VERSION()")?.cell::<String>(0) {
         Some(version) if !version.contains("MariaDB") => MYSQL,
         _ => MARIADB,

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::os::unix::fs::MetadataExt as _;
 
 use super::database::Database;
-use super::fault::at_login;
+use super::error::at_login;
 use super::protocol::{Connection, Packets};
 use crate::store::net::{Dial, Dialer, Failure, Peer};
 use crate::store::{Limits, StoreError};

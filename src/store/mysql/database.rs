@@ -1,7 +1,7 @@
 //! The settings of a database in MySQL.
 
 use super::public_key::ServerKey;
-use crate::store::net::{Server, Site, UrlSyntax, parse_port};
+use crate::store::net::{Server, ServerAddress, UrlSyntax, parse_port};
 use crate::store::{Extra, Field, Fields, UrlError};
 
 pub(super) const URL: UrlSyntax = UrlSyntax {
@@ -72,7 +72,10 @@ impl Database {
         for extra in [Extra::SslCapath, Extra::SslFp, Extra::SslFplist] {
             plain.unset_extra(extra);
         }
-        let has_socket = matches!(Site::new(fields, false, &URL), Ok(Site::Socket(_)));
+        let has_socket = matches!(
+            ServerAddress::new(fields, false, &URL),
+            Ok(ServerAddress::Socket(_))
+        );
         let asks_for_tls = [Field::SslMode, Field::SslCa].map(|it| fields.get(it)) != [None; 2];
         let relevant = if has_socket && !asks_for_tls {
             &plain
@@ -80,7 +83,7 @@ impl Database {
             fields
         };
         let server = Server::new(relevant, &URL, tls_on_socket)?;
-        let is_tls_on_socket = matches!(server.site, Site::Socket(_))
+        let is_tls_on_socket = matches!(server.site, ServerAddress::Socket(_))
             && server.tls.is_required()
             && fields.get(Field::Protocol).is_none();
         let named = fields.get(Field::Port).and_then(parse_port);

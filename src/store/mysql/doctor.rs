@@ -360,10 +360,10 @@ fn rights(facts: &ServerFacts) -> Finding {
         );
     }
     if facts.unusable.is_empty() {
-        let seen = match facts.is_mariadb() {
-            true => "the account can use all tables",
-            // On MySQL, checking dblock_lock would block while it is locked.
-            false => "the account can use the tables besides dblock_lock, which the trial uses",
+        let seen = if facts.is_mariadb() {
+            "the account can use all tables"
+        } else {
+            "the account can use the tables besides dblock_lock, which the trial uses"
         };
         return Finding::fine("rights", seen);
     }

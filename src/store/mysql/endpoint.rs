@@ -4,13 +4,13 @@ use super::database::{Database, URL};
 use super::store::MysqlStore;
 use super::{locks, schema};
 use crate::store::endpoint::Driver;
-use crate::store::net::{ServerEndpoint, Site, SqlAccess};
-use crate::store::{Endpoint, Fields, Offers, UrlError};
+use crate::store::net::{ServerAddress, ServerEndpoint, SqlAccess};
+use crate::store::{Capabilities, Endpoint, Fields, UrlError};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
-    offers: Offers {
+    offers: Capabilities {
         schema: Some(schema::SCHEMA),
-        ..Offers::everything(&["MySQL", "MariaDB"])
+        ..Capabilities::everything(&["MySQL", "MariaDB"])
     },
     read_url: |rest| URL.read(rest),
     endpoint,
@@ -23,8 +23,10 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
         // Valid in any database and `sql_mode`.
         table: format!("`{}`.dblock_lock", database.name.replace('`', "``")),
         schema: |server, database| match server.site {
-            Site::Socket(_) => schema::script(database, server.user.as_deref(), "localhost"),
-            Site::Hosts(_) => schema::script(database, server.user.as_deref(), "%"),
+            ServerAddress::Socket(_) => {
+                schema::script(database, server.user.as_deref(), "localhost")
+            }
+            ServerAddress::Hosts(_) => schema::script(database, server.user.as_deref(), "%"),
         },
         fence: locks::fence,
     };

@@ -1,7 +1,7 @@
 //! Collects the facts about a server that [`doctor`] judges.
 
+use super::client::ReconnectingClient;
 use super::doctor::{self, Member, NEEDED, ServerFacts, Unusable, Values};
-use super::link::Link;
 use super::schema::{self, HISTORY, LOCKS};
 use crate::store::sql::{self, SqlLink, StatementResult, Tables as _, TextRow};
 use crate::store::{Finding, Result, StoreError};
@@ -28,7 +28,7 @@ const FOREIGN_KEYS: &str = "information_schema.referential_constraints \
      OR unique_constraint_schema=DATABASE() AND referenced_table_name='dblock_lock'";
 
 /// See [`Store::examine`](crate::store::Store::examine).
-pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>> {
+pub(super) fn examine(link: &mut ReconnectingClient) -> Result<Vec<Finding>> {
     let facts = facts(link)?;
     let mut findings = doctor::judge(&facts);
     // An account that may not use a table cannot see its definition.
@@ -44,7 +44,7 @@ pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>> {
 }
 
 /// Reads variables and status counters. A node that has lost its cluster answers nothing else.
-pub(super) fn values(link: &mut Link) -> Result<Values> {
+pub(super) fn values(link: &mut ReconnectingClient) -> Result<Values> {
     let variables = show_global("VARIABLES", &[doctor::VARIABLES, doctor::READ_ONLY]);
     let counters = show_global("STATUS", &[doctor::COUNTERS]);
     Ok(read_global(&link.exchange_all(&[variables, counters])?))
@@ -64,7 +64,7 @@ pub(super) fn read_global(answers: &[StatementResult]) -> Values {
 }
 
 /// Collects the facts that the account may read.
-fn facts(link: &mut Link) -> Result<ServerFacts> {
+fn facts(link: &mut ReconnectingClient) -> Result<ServerFacts> {
     let values = values(link)?;
     let has_groups = values.contains_key("group_replication_single_primary_mode");
     let mut facts = ServerFacts {
@@ -99,7 +99,7 @@ fn facts(link: &mut Link) -> Result<ServerFacts> {
 }
 
 /// Finds the tables that the account may not use as required.
-fn privileges(link: &mut Link, facts: &mut ServerFacts) -> Result<()> {
+fn privileges(link: &mut ReconnectingClient, facts: &mut ServerFacts) -> Result<()> {
     let login = link.ask("SELECT DATABASE(), CURRENT_USER()")?;
     for (table, statement) in privilege_checks(facts.is_mariadb()) {
         let (why, grant) = match link.ask(statement) {
@@ -134,9 +134,10 @@ fn privileges(link: &mut Link, facts: &mut ServerFacts) -> Result<()> {
 /// about the lock table.
 fn privilege_checks(is_mariadb: bool) -> Vec<(&'static str, String)> {
     let tables = [LOCKS, "dblock_waiter", HISTORY, "dblock_skip"];
-    let (tables, at_once) = match is_mariadb {
-        true => (&tables[..], "SET STATEMENT lock_wait_timeout=0 FOR "),
-        false => (&tables[1..], ""),
+    let (tables, at_once) = if is_mariadb {
+        (&tables[..], "SET STATEMENT lock_wait_timeout=0 FOR ")
+    } else {
+        (&tables[1..], "")
     };
     let checks = tables.iter().flat_map(|&table| {
         let statements = [

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::database::Database;
 use super::protocol::{Connection, Packets};
-use super::{fault, public_key};
+use super::{error, public_key};
 use crate::fuzz;
 use crate::store::Address;
 use crate::store::net::{Dial, Peer, Stream};
@@ -64,7 +64,7 @@ fn player(mode: &str) -> impl Fn(&[u8]) -> bool + use<> {
             Ok(rows)
         });
         matches!(
-            read.map_err(|error| fault::at_login(&error, server, false)),
+            read.map_err(|error| error::at_login(&error, server, false)),
             Ok(1..)
         )
     }

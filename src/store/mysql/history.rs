@@ -10,9 +10,10 @@ use crate::store::sql::join;
 pub(super) fn record(entry: &Entry, missing: &Missing) -> String {
     let row = missing.without(HISTORY, SQL.entry_columns(entry));
     let replace = row.iter().map(|(name, _)| format!("{name}=VALUES({name})"));
-    let changes = match entry.reported_by_others {
-        true => "token=token".to_owned(),
-        false => join(replace, ","),
+    let changes = if entry.reported_by_others {
+        "token=token".to_owned()
+    } else {
+        join(replace, ",")
     };
     SQL.upsert(HISTORY, "token,owner_id", &row, &changes)
 }

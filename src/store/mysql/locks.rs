@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::link::Link;
+use super::client::ReconnectingClient;
 use super::schema::{LOCKS, Missing};
 use super::sql::{NOW, SQL, assertion};
 use crate::lock::{Claimant, Grant, Key, Request, Revive};
@@ -31,11 +31,15 @@ pub(super) fn take(request: &Request, missing: &Missing) -> [String; 3] {
     // The lease's token is the next number of the counter, drawn under the lock of the row.
     let mut lease = missing.without(LOCKS, SQL.lease_columns(request));
     lease.push(acquired_now());
-    [lock, SQL.delete_locks(&clear), Link::insert_once(lease)]
+    [
+        lock,
+        SQL.delete_locks(&clear),
+        ReconnectingClient::insert_once(lease),
+    ]
 }
 
 fn acquired_now() -> Assignment {
-    ("acquired_at", Link::ACQUIRED_NOW.to_owned())
+    ("acquired_at", ReconnectingClient::ACQUIRED_NOW.to_owned())
 }
 
 /// Inserts or updates the block of a key.
@@ -43,7 +47,7 @@ pub(super) fn block(key: &Key, length: Option<Duration>, by: &Claimant) -> Strin
     SQL.block(key, length, by, &[acquired_now()])
 }
 
-impl LockTable for Link {
+impl LockTable for ReconnectingClient {
     const ACQUIRED_NOW: &str = "UTC_TIMESTAMP(3)";
 
     fn select_locks(which: &str) -> String {

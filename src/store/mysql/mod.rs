@@ -16,7 +16,7 @@
 //! | `sql.rs`, `session.rs` | the dialect, and the settings of each packet |
 //! | `database.rs` | the server's address and login |
 //! | `public_key.rs` | the server's key for passwords without TLS |
-//! | `link.rs`, `connect.rs`, `fault.rs` | connections, and the meaning of errors |
+//! | `client.rs`, `connect.rs`, `error.rs` | connections, and the meaning of errors |
 //! | `codes.rs` | the server's error codes |
 //! | `blockers.rs` | the sessions that block dblock's tables |
 //! | `protocol.rs` | the login and the exchange of packets |
@@ -25,17 +25,17 @@
 //! connection.
 
 mod blockers;
+mod client;
 mod codes;
 mod connect;
 mod database;
 mod doctor;
 mod endpoint;
+mod error;
 mod examine;
-mod fault;
 #[cfg(test)]
 mod fuzz;
 mod history;
-mod link;
 mod locks;
 mod protocol;
 mod public_key;

@@ -26,7 +26,7 @@ use nix::unistd::{User, geteuid};
 use rustls::{CertificateError, ClientConnection};
 
 use super::database::Database;
-use super::fault::CLEAR_TEXT;
+use super::error::CLEAR_TEXT;
 use super::public_key::{self, ServerKey};
 use super::server_proof;
 use crate::store::net::{Certificate, Dial, Peer, Server, Stream};

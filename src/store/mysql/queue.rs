@@ -2,7 +2,7 @@
 //! in which they sleep.
 //!
 //! `GET_LOCK` wakes waiters and decides nothing. The holder of a key's only slot has
-//! the key's user-level lock, the baton. The next waiter in the queue gets it from
+//! the key's user-level lock, the queue lock. The next waiter in the queue gets it from
 //! there.
 //!
 //! The server cannot wake a waiter that has no connection. A waiter on the same host does
@@ -10,14 +10,14 @@
 
 use std::time::Duration;
 
-use super::link::{CONNECTIONS, Link};
+use super::client::{CONNECTIONS, ReconnectingClient};
 use super::session::{Lacks, unless_galera};
 use super::sql::{NOW, SQL, assertion, lock_name};
 use crate::lock::{BLOCK_SLOT, Key, Kind, Owner, Request, SLOTS_MAX, Waiter};
 use crate::store::sql::{Packet, Result, SqlLink, StatementResult, Tables};
 use crate::store::{Place, StoreError, Turn, WAITER_FORGOTTEN, Waited, net};
 use crate::system::clock::{self, Tick};
-use crate::system::doorbell::Doorbell;
+use crate::system::wake_socket::WakeSocket;
 
 /// A client's state in the queue for its key.
 #[derive(Debug)]
@@ -102,9 +102,10 @@ impl Queue {
     /// waiters in order where that is possible.
     pub(super) fn new(sleeps: bool) -> Self {
         Self {
-            wake: match sleeps {
-                true => Wake::Sleeps { refusals: 0 },
-                false => Wake::Polls,
+            wake: if sleeps {
+                Wake::Sleeps { refusals: 0 }
+            } else {
+                Wake::Polls
             },
             slots: 1,
             kind: Kind::Acquire,
@@ -133,9 +134,9 @@ impl Queue {
         })
     }
 
-    /// Returns whether the holder keeps the baton, to wake the next waiter. The
+    /// Returns whether the holder keeps the queue lock, to wake the next waiter. The
     /// holder of one slot among several does not.
-    pub(super) fn keeps_baton(&self) -> bool {
+    pub(super) fn keeps_queue_lock(&self) -> bool {
         matches!(self.wake, Wake::Sleeps { .. }) && self.kind == Kind::Run && self.slots == 1
     }
 
@@ -158,7 +159,7 @@ impl Queue {
     /// See [`Store::wait`](crate::store::Store::wait).
     pub(super) fn wait(
         &mut self,
-        link: &mut Link,
+        link: &mut ReconnectingClient,
         waiter: &Waiter,
         limit: Duration,
     ) -> Result<Waited> {
@@ -168,7 +169,7 @@ impl Queue {
             self.front = Some(crowd.front());
         }
         let answer = |turn| Ok(Waited { turn, place });
-        if link.has_baton() {
+        if link.has_queue_lock() {
             return answer(Turn::First);
         }
         let first_polls = self.wake == Wake::FirstPolls;
@@ -197,7 +198,7 @@ impl Queue {
         match self.wake {
             Wake::Sleeps { refusals } if seconds > 0 => {
                 self.sleep(link, &waiter.key, seconds, refusals)?;
-                if link.has_baton() {
+                if link.has_queue_lock() {
                     self.wake_next(link, &waiter.key);
                 } else if self.shown.is_some_and(|(at, _)| clock::now() - at >= FRESH) {
                     self.timed_out = Some(waiter.clone());
@@ -210,18 +211,24 @@ impl Queue {
 
     /// Wakes waiters on this host that have reached the front without knowing it. If that
     /// fails, they check again after their pause.
-    fn wake_next(&self, link: &mut Link, key: &Key) {
+    fn wake_next(&self, link: &mut ReconnectingClient, key: &Key) {
         if let (Some(front), Wake::Sleeps { .. }) = (self.front, self.wake)
             && let query = format!("{} LIMIT {front}", SQL.waiters(Some(key)))
             && let Ok(ids) = link.select(&[query], |row| row.text("waiter_id"))
         {
-            Doorbell::ring(&ids, WOKEN).ok();
+            WakeSocket::ring(&ids, WOKEN).ok();
         }
     }
 
     /// Sleeps in the server's queue until the key may be free.
-    fn sleep(&mut self, link: &mut Link, key: &Key, seconds: u64, refusals: u32) -> Result<()> {
-        let lock = format!("GET_LOCK({},{seconds})", baton(key));
+    fn sleep(
+        &mut self,
+        link: &mut ReconnectingClient,
+        key: &Key,
+        seconds: u64,
+        refusals: u32,
+    ) -> Result<()> {
+        let lock = format!("GET_LOCK({},{seconds})", queue_lock(key));
         let asked = format!("SELECT {}", unless_galera(&lock, link.lacks));
         let got = link.ask_slowly(asked, Duration::from_secs(seconds));
         let refusals = got.as_ref().map_or(refusals + 1, |_| 0);
@@ -231,7 +238,7 @@ impl Queue {
             Wake::FirstPolls
         };
         match got?.cell::<u8>(0) {
-            Some(1) => link.set_baton(true),
+            Some(1) => link.set_queue_lock(true),
             Some(_) => {}
             // For example on a cluster node, whose user-level locks are local to it.
             None => self.wake = Wake::FirstPolls,
@@ -241,9 +248,13 @@ impl Queue {
 
     /// Updates the waiter's row, unless it did so recently, and returns its view of
     /// the queue. An account without the privilege waits unseen.
-    fn show(&mut self, link: &mut Link, waiter: &Waiter) -> Result<Option<QueueView>> {
+    fn show(
+        &mut self,
+        link: &mut ReconnectingClient,
+        waiter: &Waiter,
+    ) -> Result<Option<QueueView>> {
         let age = |at| clock::now() - at;
-        let is_far = |view: &QueueView| view.is_far() && !link.has_baton();
+        let is_far = |view: &QueueView| view.is_far() && !link.has_queue_lock();
         if let Some((at, far)) = self.shown.take_if(|(_, view)| is_far(view))
             && far.has_room
             && age(at) < WAITER_FORGOTTEN / 2
@@ -282,7 +293,7 @@ impl Queue {
     /// which saves the next wait a packet. If that part fails, the wait repeats it.
     pub(super) fn ask_and_refresh(
         &mut self,
-        link: &mut Link,
+        link: &mut ReconnectingClient,
         query: String,
     ) -> Result<StatementResult> {
         let mut packet = Packet::default();
@@ -340,18 +351,18 @@ fn read_view(answer: &StatementResult) -> Result<Option<QueueView>> {
     Ok(views.pop())
 }
 
-/// Takes the baton if it is free.
-pub(super) fn take_baton(key: &Key, lacks: Lacks) -> String {
-    let lock = format!("GET_LOCK({},0)", baton(key));
+/// Takes the queue lock if it is free.
+pub(super) fn take_queue_lock(key: &Key, lacks: Lacks) -> String {
+    let lock = format!("GET_LOCK({},0)", queue_lock(key));
     format!("DO {}", unless_galera(&lock, lacks))
 }
 
-/// Passes the baton to the next waiter.
-pub(super) fn pass_baton(key: &Key, lacks: Lacks) -> String {
-    let unlock = format!("RELEASE_LOCK({})", baton(key));
+/// Passes the queue lock to the next waiter.
+pub(super) fn pass_queue_lock(key: &Key, lacks: Lacks) -> String {
+    let unlock = format!("RELEASE_LOCK({})", queue_lock(key));
     format!("DO {}", unless_galera(&unlock, lacks))
 }
 
-fn baton(key: &Key) -> String {
+fn queue_lock(key: &Key) -> String {
     lock_name("dblock", key)
 }

@@ -12,8 +12,8 @@ use std::time::Duration;
 use super::connect;
 use super::database::Database;
 use super::doctor::{Values, is_galera};
+use super::error;
 use super::examine::{read_global, show_global};
-use super::fault;
 use super::protocol::Connection;
 use super::session::ROLLBACK;
 use super::sql::{SQL, lock_name};
@@ -59,7 +59,7 @@ impl RowLock {
         self.release();
         let (server, mut limits) = (&self.database.server, self.limits);
         (limits.connect, limits.call) = (limit, limits.call.min(limit));
-        let failed = |error| fault::classify(&error, server);
+        let failed = |error| error::classify(&error, server);
         let count = server.site.count();
         for host in 0..count {
             let mut connection = connect::to_host(&self.database, host, limits)?;
@@ -123,7 +123,7 @@ impl RowLock {
         let refusal = connection.query(&probe).err();
         // ER_LOCK_NOWAIT, and MariaDB's ER_LOCK_WAIT_TIMEOUT. A new database has no such table.
         refusal
-            .is_some_and(|error| matches!(fault::sent(&error).map(|it| it.code), Some(3572 | 1205)))
+            .is_some_and(|error| matches!(error::sent(&error).map(|it| it.code), Some(3572 | 1205)))
     }
 
     pub(super) fn release(&mut self) {

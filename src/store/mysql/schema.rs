@@ -12,7 +12,7 @@
 
 use std::sync::LazyLock;
 
-use super::link::Link;
+use super::client::ReconnectingClient;
 use crate::store::sql::{Assignment, Exchange, Handle, Packet, SqlLink, statements};
 use crate::store::{Initialized, Result, StoreError};
 
@@ -239,7 +239,7 @@ pub(super) fn describe(packet: &mut Packet) -> Described {
 }
 
 /// Reads the definition of a table, with its token counter, if the account can see one.
-fn show(link: &mut Link, table: &str) -> Result<Option<TableSchema>> {
+fn show(link: &mut ReconnectingClient, table: &str) -> Result<Option<TableSchema>> {
     let shown = link.ask_if_possible(format!("SHOW CREATE TABLE {table}"))?;
     Ok(shown.and_then(|shown| TableSchema::parse(&shown.cell::<String>(1)?)))
 }
@@ -274,7 +274,7 @@ fn missing(want: &TableSchema, table: &TableSchema) -> Missing {
 
 /// Brings the tables up to date: creates missing tables, and adds missing columns one
 /// after the other.
-pub(super) fn init(link: &mut Link) -> Result<Initialized> {
+pub(super) fn init(link: &mut ReconnectingClient) -> Result<Initialized> {
     let (mut upgrades, mut all_exist, mut suffices) = (Vec::new(), true, true);
     for want in TABLES.iter() {
         let table = show(link, &want.name)?;
@@ -323,7 +323,7 @@ pub(super) fn init(link: &mut Link) -> Result<Initialized> {
 
 /// Reads the definitions of the tables, judges the lock table, and returns the
 /// columns that it and the history lack.
-pub(super) fn inspect(link: &mut Link) -> Result<Missing> {
+pub(super) fn inspect(link: &mut ReconnectingClient) -> Result<Missing> {
     let mut packet = Packet::default();
     let described = describe(&mut packet);
     let exchange = link.exchange(&packet);
@@ -337,7 +337,7 @@ pub(super) fn inspect(link: &mut Link) -> Result<Missing> {
 
 /// Fails if the lock table has run out of tokens. Whoever may write to the table can use
 /// them up, with a single row that has the largest one.
-pub(super) fn check_tokens(link: &mut Link) -> Result<()> {
+pub(super) fn check_tokens(link: &mut ReconnectingClient) -> Result<()> {
     let next = show(link, LOCKS)?.and_then(|table| table.option("AUTO_INCREMENT=")?.parse().ok());
     if next.unwrap_or(0) < LAST_TOKEN {
         return Ok(());

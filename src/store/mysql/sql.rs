@@ -1,6 +1,6 @@
 //! MySQL's dialect.
 
-use super::link::Link;
+use super::client::ReconnectingClient;
 use crate::lock::Key;
 use crate::store::sql::{Columns, Dialect, Result, SqlLink, Tables};
 
@@ -43,7 +43,7 @@ pub(super) fn assertion(name: &str, query: &str) -> String {
     )
 }
 
-impl Tables for Link {
+impl Tables for ReconnectingClient {
     const SQL: Dialect = SQL;
 
     fn execute(&mut self, statement: &str) -> Result<u64> {

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use super::client::ReconnectingClient;
 use super::database::Database;
-use super::link::Link;
 use super::queue::{self, Queue};
 use super::row_lock::{self, RowLock};
 use super::schema::{self, Missing};
@@ -12,8 +12,9 @@ use super::sql::{ASSERTION_FAILED, NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    BLOCK_SLOT, CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner,
-    Query, Request, Revocation, Row, SCHEDULE_SLOT, Skip, Skips, Ttl, Waiter, logbook,
+    BLOCK_SLOT, CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Now, Owner, Query,
+    Request, Revocation, Row, SCHEDULE_SLOT, ScheduleState, Skip, Skips, Ttl, Waiter,
+    schedule_state,
 };
 use crate::store::sql::{
     self, Exchange, Handle, LockTable, Packet, Result, SqlLink, Tables, holders, read_as, read_row,
@@ -34,7 +35,7 @@ const COMMIT: &str = "COMMIT";
 
 #[derive(Debug)]
 pub(super) struct MysqlStore {
-    link: Link,
+    link: ReconnectingClient,
     checked: Checked,
     missing: Missing,
     history: History,
@@ -72,12 +73,13 @@ impl MysqlStore {
         let locks_row = database.locks_row;
         Self {
             row_lock: locks_row.then(|| RowLock::new(database.clone(), limits)),
-            link: Link::new(database, limits),
+            link: ReconnectingClient::new(database, limits),
             checked: Checked::Nothing,
             missing: Missing::default(),
-            history: match limits.history {
-                true => History::On,
-                false => History::Off,
+            history: if limits.history {
+                History::On
+            } else {
+                History::Off
             },
             retention: Retention::default(),
             predecessor: None,
@@ -126,14 +128,14 @@ impl MysqlStore {
         let [lock, clear, insert] = locks::take(request, &self.missing);
         let begin = packet.push(BEGIN);
         packet.push(lock);
-        let expired = Link::select_locks(&SQL.is_expired(key, request.slot));
+        let expired = ReconnectingClient::select_locks(&SQL.is_expired(key, request.slot));
         let expired = (self.history != History::Off).then(|| packet.push(expired));
         packet.push(clear);
         let insert = packet.push(insert);
         let commit = packet.push(COMMIT);
-        let rows = packet.push(Link::select_locks(&SQL.of_keys([key])));
-        if self.queue.keeps_baton() && !self.link.has_baton() {
-            packet.push(queue::take_baton(key, self.link.lacks));
+        let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
+        if self.queue.keeps_queue_lock() && !self.link.has_queue_lock() {
+            packet.push(queue::take_queue_lock(key, self.link.lacks));
         }
         let exchange = self.link.exchange(&packet);
 
@@ -180,7 +182,7 @@ impl MysqlStore {
         let (key, slot) = (&request.key, request.slot);
         let expired = self
             .link
-            .ask(Link::select_locks(&SQL.is_expired(key, slot)))?;
+            .ask(ReconnectingClient::select_locks(&SQL.is_expired(key, slot)))?;
         if !expired.rows.is_empty()
             && let Some(row_lock) = &mut self.row_lock
             && row_lock.is_held_by_old_host(key, slot)
@@ -224,7 +226,7 @@ impl MysqlStore {
     fn renew_lease(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
         let mut packet = Packet::default();
         let renewal = packet.push(SQL.renew(grant, ttl, revive));
-        let rows = packet.push(Link::select_locks(&SQL.of_keys([&grant.key])));
+        let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([&grant.key])));
         // After everything that matters more. The release would do it too.
         let forgotten = self.queue.forget_shown();
         let forgotten = forgotten.map_or(rows, |statement| packet.push(statement));
@@ -302,8 +304,8 @@ impl Store for MysqlStore {
         let entries: Vec<_> = entries.into_iter().map(record).collect();
         let deletion = packet.push(SQL.delete_locks(&SQL.is_freed_by(grant, end)));
         let commit = records.then(|| packet.push(COMMIT));
-        if self.queue.keeps_baton() {
-            packet.push(queue::pass_baton(&grant.key, self.link.lacks));
+        if self.queue.keeps_queue_lock() {
+            packet.push(queue::pass_queue_lock(&grant.key, self.link.lacks));
         }
         // A client that returns a lease that it must not use continues to wait.
         packet.extend(self.queue.forget_shown().filter(|_| end != End::Dropped));
@@ -317,9 +319,10 @@ impl Store for MysqlStore {
                 self.link.disconnect();
             }
             let history_failed = exchange.stopped.is_some_and(|at| entries.contains(&at));
-            return match history_failed && self.leave_history_out(&error) {
-                true => self.release(grant, end, entry),
-                false => Err(error),
+            return if history_failed && self.leave_history_out(&error) {
+                self.release(grant, end, entry)
+            } else {
+                Err(error)
             };
         }
         if self.history == History::SkipOnce {
@@ -327,7 +330,7 @@ impl Store for MysqlStore {
         }
         self.predecessor = None;
         let mut released = exchange.answer(deletion)?.affected > 0;
-        self.link.set_baton(false);
+        self.link.set_queue_lock(false);
         if !released && let End::Finished { succeeded } = end {
             released = self.link.execute(&SQL.close(grant, succeeded))? > 0;
         }
@@ -335,7 +338,7 @@ impl Store for MysqlStore {
             && (self.is_scheduled || entry.every.is_some())
         {
             // The lease is released, even if this fails.
-            let rule = |rows: &mut _, now| logbook::note_unscheduled(rows, entry, now);
+            let rule = |rows: &mut _, now| schedule_state::note_unscheduled(rows, entry, now);
             self.link.change_state(&grant.key, rule).ok();
         }
         if let Some((old, entry)) = old.and_then(|old| exchange.get(old)).zip(entry) {
@@ -344,9 +347,10 @@ impl Store for MysqlStore {
             self.link.trim(old, entry, self.retention).ok();
         }
         self.link.dialer.is_holding = false;
-        Ok(match released {
-            true => Released::Released,
-            false => Released::NotHeld,
+        Ok(if released {
+            Released::Released
+        } else {
+            Released::NotHeld
         })
     }
 
@@ -360,23 +364,26 @@ impl Store for MysqlStore {
         }
         let mut packet = vec![SQL.delete_locks(&SQL.of_owners(key, owners))];
         packet.extend(self.queue.forget(owners));
-        let passes = self.link.has_baton() && !self.queue.keeps_baton();
-        packet.extend(passes.then(|| queue::pass_baton(key, self.link.lacks)));
+        let passes = self.link.has_queue_lock() && !self.queue.keeps_queue_lock();
+        packet.extend(passes.then(|| queue::pass_queue_lock(key, self.link.lacks)));
         self.link.exchange_all(&packet)?;
         self.queue.set_forgotten();
         if passes {
-            self.link.set_baton(false);
+            self.link.set_queue_lock(false);
         }
         Ok(())
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        let query = Link::select_locks(&SQL.of_keys(key));
+        let query = ReconnectingClient::select_locks(&SQL.of_keys(key));
         holders(&self.queue.ask_and_refresh(&mut self.link, query)?)
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        let query = format!("{} LIMIT {limit}", Link::select_locks(&SQL.is_after(after)));
+        let query = format!(
+            "{} LIMIT {limit}",
+            ReconnectingClient::select_locks(&SQL.is_after(after))
+        );
         Ok(sql::page(self.link.select(&[query], read_row)?, limit))
     }
 
@@ -398,11 +405,11 @@ impl Store for MysqlStore {
         Ok(self.link.exchange_all(&[in_force, any])?[0].affected > 0)
     }
 
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         self.link.logbooks(key)
     }
 
-    fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
+    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
         let book = self
             .link
             .change_state(&start.key, |rows, now| start.apply(rows, now))?;
@@ -417,7 +424,7 @@ impl Store for MysqlStore {
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let rule = |rows: &mut _, now| logbook::note_run(rows, entry, due, now);
+        let rule = |rows: &mut _, now| schedule_state::note_run(rows, entry, due, now);
         self.link.change_state(&entry.grant.key, rule)?;
         self.is_scheduled = false;
         Ok(())
@@ -511,7 +518,10 @@ impl Store for MysqlStore {
 
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
         let is_over = format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free(true));
-        let query = format!("{} LIMIT {SWEEP}", Link::select_locks(&is_over));
+        let query = format!(
+            "{} LIMIT {SWEEP}",
+            ReconnectingClient::select_locks(&is_over)
+        );
         let found = self.link.select(&[query], read_row)?;
         // One commit for all, because each one delays renewals. The lock table comes
         // last, so that nobody waits for its rows as long as this takes.

@@ -10,7 +10,7 @@ use x509_parser::prelude::{FromDer as _, GeneralName, ParsedExtension, X509Certi
 use x509_parser::signature_algorithm::SignatureAlgorithm;
 use x509_parser::x509::{X509Name, X509Version};
 
-use super::fault::quote;
+use super::error::quote;
 
 /// A certificate. Reading one verifies nothing.
 pub(crate) struct Certificate<'a> {

@@ -15,7 +15,7 @@ use x509_parser::error::X509Error;
 use x509_parser::prelude::{CertificateRevocationList, FromDer as _};
 
 use super::certificate::{Certificate, Role, describe};
-use super::fault::rejection;
+use super::error::rejection;
 
 /// How many signatures one search may verify. A server chooses the certificates that it sends.
 const SIGNATURES_MAX: u32 = 100;

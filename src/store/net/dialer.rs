@@ -7,9 +7,9 @@ use std::time::Duration;
 use std::{io, thread};
 
 use super::credentials::Candidates;
-use super::fault::{self, Failure, FailureKind};
+use super::error::{self, Failure, FailureKind};
 use super::server::Server;
-use super::site::{Peer, Site};
+use super::server_address::{Peer, ServerAddress};
 use super::sleeper::Sleeper;
 use super::stream::Stream;
 use super::url::Host;
@@ -42,7 +42,7 @@ impl Dial<'_> {
     pub(crate) fn open_plain(&self) -> Result<Stream, Failure> {
         Stream::connect(&self.peer, self.deadline, self.call).map_err(|error| Failure {
             cause: FailureKind::of(&error),
-            error: fault::at_connect(&self.server.site, &error),
+            error: error::at_connect(&self.server.site, &error),
         })
     }
 
@@ -51,7 +51,7 @@ impl Dial<'_> {
         let mut stream = self.open_plain()?;
         if self.server.tls.is_required() {
             let client = self.server.tls.client(&self.peer, false);
-            stream.set_tls(client.map_err(|error| fault::at_login(self.server, &error))?);
+            stream.set_tls(client.map_err(|error| error::at_login(self.server, &error))?);
         }
         Ok(stream)
     }
@@ -125,7 +125,7 @@ impl Dialer {
     /// Leaves a host whose connection broke, and returns the error.
     pub(crate) fn lost(&mut self, error: &io::Error) -> StoreError {
         self.leave();
-        fault::lost(&self.server, error)
+        error::lost(&self.server, error)
     }
 
     /// Leaves a host, and returns what its error means for the server as a whole. The server
@@ -167,9 +167,10 @@ impl Dialer {
     ) -> Result<Option<T>> {
         let may_sleep = self.sleeper.begin(connection.as_mut());
         let result = may_sleep.then(|| wait(connection));
-        match self.sleeper.end() {
-            true => Ok(None),
-            false => result.transpose().map_err(|error| self.lost(&error)),
+        if self.sleeper.end() {
+            Ok(None)
+        } else {
+            result.transpose().map_err(|error| self.lost(&error))
         }
     }
 
@@ -203,9 +204,10 @@ impl Dialer {
         let limit = self.is_holding.then(|| (self.deadline - clock::now()) / 2);
         let candidates = self.server.keyring.candidates(limit)?;
         let begun = clock::now();
-        let end = match self.is_holding {
-            true => self.deadline,
-            false => begun + self.limits.connect,
+        let end = if self.is_holding {
+            self.deadline
+        } else {
+            begun + self.limits.connect
         };
         let log_in = |peer: Peer, host, deadline, call| {
             let begun = clock::now();
@@ -280,20 +282,20 @@ impl Dialer {
     ) -> Result<T, Failure> {
         let (site, call) = (&self.server.site, self.limits.call);
         let hosts = match site {
-            Site::Socket(path) => {
+            ServerAddress::Socket(path) => {
                 return log_in(Peer::Socket(path.clone()), 0, end, call.min(limit));
             }
-            Site::Hosts(hosts) => hosts,
+            ServerAddress::Hosts(hosts) => hosts,
         };
         // A host that drops packets must leave time for the others.
         let share = |others: usize| (end - clock::now()) / u32::try_from(others + 1).unwrap_or(1);
-        let mut last = Failure::from(fault::at_connect(site, &io::ErrorKind::TimedOut.into()));
+        let mut last = Failure::from(error::at_connect(site, &io::ErrorKind::TimedOut.into()));
         let mut refusals = Vec::new();
         for turn in 0..hosts.len() {
             let (index, later) = ((self.host + turn) % hosts.len(), hosts.len() - turn - 1);
             let host = &hosts[index];
             let addresses = look_up(host, share(later)).unwrap_or_else(|error| {
-                last.error = fault::at_look_up(&host.name, &error);
+                last.error = error::at_look_up(&host.name, &error);
                 Vec::new()
             });
             let mut refusal: Option<Failure> = None;

@@ -10,15 +10,15 @@
 //! | `credentials.rs` | the user and the password, which may change between logins |
 //! | `tls.rs`, `tls_mode.rs`, `tls_files.rs` | TLS settings |
 //! | `trust.rs`, `chain.rs`, `certificate.rs` | verifying a server's certificate |
-//! | `fault.rs` | messages for network and TLS errors |
+//! | `error.rs` | messages for network and TLS errors |
 
 mod certificate;
 mod chain;
 mod credentials;
 mod dialer;
-mod fault;
+mod error;
 mod server;
-mod site;
+mod server_address;
 mod sleeper;
 mod stream;
 mod tls;
@@ -29,11 +29,11 @@ mod url;
 
 pub(super) use certificate::Certificate;
 pub(super) use dialer::{Dial, Dialer, has_room};
-pub(super) use fault::{
+pub(super) use error::{
     Failure, FailureKind, TlsFault, at_login, explain, is_timeout, lost, quote,
 };
 pub(super) use server::{Server, ServerEndpoint, SqlAccess};
-pub(super) use site::{Peer, Site};
+pub(super) use server_address::{Peer, ServerAddress};
 pub(super) use stream::Stream;
 pub(super) use tls_files::KeyFile;
 pub(super) use url::{

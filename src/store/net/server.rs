@@ -6,17 +6,19 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::credentials::{Credentials, Keyring};
-use super::site::Site;
+use super::server_address::ServerAddress;
 use super::tls::Tls;
 use super::url::UrlSyntax;
 use crate::lock::Grant;
-use crate::store::{Endpoint, Field, Fields, Limits, Offers, Passwords, Secret, Store, UrlError};
+use crate::store::{
+    Capabilities, Endpoint, Field, Fields, Limits, Passwords, Secret, Store, UrlError,
+};
 use crate::system::clock::Tick;
 
 /// How to reach a server and log in.
 #[derive(Clone)]
 pub(crate) struct Server {
-    pub(crate) site: Site,
+    pub(crate) site: ServerAddress,
     pub(crate) tls: Tls,
     pub(crate) user: Option<String>,
     pub(crate) password: Option<Secret>,
@@ -38,7 +40,7 @@ impl Server {
         let tls = Tls::new(fields)?;
         let text = |field| fields.get(field).map(str::to_owned);
         Ok(Self {
-            site: Site::new(fields, tls.is_required() && !tls_on_socket, url)?,
+            site: ServerAddress::new(fields, tls.is_required() && !tls_on_socket, url)?,
             tls,
             user: text(Field::User),
             password: text(Field::Password).map(Secret::new),
@@ -78,7 +80,7 @@ impl Server {
     /// Returns the same server with only one of its hosts.
     pub(crate) fn only(&self, host: usize) -> Self {
         let mut server = self.clone();
-        if let Site::Hosts(hosts) = &mut server.site {
+        if let ServerAddress::Hosts(hosts) = &mut server.site {
             *hosts = vec![hosts.swap_remove(host)];
         }
         server
@@ -108,7 +110,7 @@ impl fmt::Debug for Server {
 pub(crate) struct ServerEndpoint {
     name: &'static str,
     server: Server,
-    offers: Offers,
+    offers: Capabilities,
     open: Arc<dyn Fn(Server, Limits) -> Box<dyn Store> + Send + Sync>,
     /// Whether the store uses all hosts at once instead of choosing one.
     pub(crate) is_quorum: bool,
@@ -128,7 +130,7 @@ impl ServerEndpoint {
     pub(crate) fn new(
         name: &'static str,
         server: Server,
-        offers: Offers,
+        offers: Capabilities,
         open: impl Fn(Server, Limits) -> Box<dyn Store> + Send + Sync + 'static,
     ) -> Box<Self> {
         Box::new(Self {
@@ -161,7 +163,7 @@ impl Endpoint for ServerEndpoint {
             (only.server.to_string(), Box::new(only))
         };
         match &self.server.site {
-            Site::Hosts(hosts) if !self.is_quorum => (0..hosts.len()).map(only).collect(),
+            ServerAddress::Hosts(hosts) if !self.is_quorum => (0..hosts.len()).map(only).collect(),
             _ => Vec::new(),
         }
     }
@@ -175,7 +177,7 @@ impl Endpoint for ServerEndpoint {
         Some(asked.max(login.end) + patience.max(login.end - login.start))
     }
 
-    fn offers(&self) -> Offers {
+    fn offers(&self) -> Capabilities {
         self.offers
     }
 

@@ -10,7 +10,7 @@ use nix::sys::socket::{self, AddressFamily, MsgFlags, SockFlag, SockType, UnixAd
 use nix::sys::socket::{recv, setsockopt, sockopt};
 use rustls::ClientConnection;
 
-use super::site::Peer;
+use super::server_address::Peer;
 use crate::system::clock::{self, Tick};
 
 /// Longest answer of a server in bytes, so that a hostile one cannot fill the memory.

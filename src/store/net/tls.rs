@@ -10,7 +10,7 @@ use rustls::sign::SingleCertAndKey;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ClientConnection, SupportedProtocolVersion};
 
-use super::site::Peer;
+use super::server_address::Peer;
 use super::tls_files::TlsFiles;
 use super::tls_mode::TlsMode;
 use super::trust::Verifier;

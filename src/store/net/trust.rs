@@ -15,7 +15,7 @@ use webpki::RawPublicKeyEntity;
 
 use super::certificate::{Certificate, Role, is_for};
 use super::chain::ChainSearch;
-use super::fault::rejection;
+use super::error::rejection;
 use super::tls_files::TlsFiles;
 use super::tls_mode::TlsMode;
 

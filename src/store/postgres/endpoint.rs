@@ -5,12 +5,12 @@ use super::store::PostgresStore;
 use super::{locks, schema, url};
 use crate::store::endpoint::Driver;
 use crate::store::net::{ServerEndpoint, SqlAccess};
-use crate::store::{Endpoint, Fields, Offers, UrlError};
+use crate::store::{Capabilities, Endpoint, Fields, UrlError};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
-    offers: Offers {
+    offers: Capabilities {
         schema: Some(schema::SCHEMA),
-        ..Offers::everything(&["PostgreSQL"])
+        ..Capabilities::everything(&["PostgreSQL"])
     },
     read_url: url::read,
     endpoint,

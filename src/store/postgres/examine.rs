@@ -1,8 +1,8 @@
 //! Collects the facts about a server that [`doctor`] judges. The queries read only catalogs, so
 //! they need no privileges and do not wait for a locked table.
 
+use super::client::ReconnectingClient;
 use super::doctor::{self, MissingRights, OpenTransaction, Quota, ServerFacts};
-use super::link::Link;
 use super::schema;
 use crate::store::net::quote;
 use crate::store::sql::{Columns, Result, SqlLink, Tables as _, schema_finding};
@@ -86,7 +86,7 @@ const TABLE_BLOCKERS: &str = "SELECT unnest(COALESCE(pid, 0)||pg_blocking_pids(p
     AND mode IN ('ShareLock','ShareRowExclusiveLock','ExclusiveLock','AccessExclusiveLock')";
 
 /// See [`Store::examine`](crate::store::Store::examine).
-pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>> {
+pub(super) fn examine(link: &mut ReconnectingClient) -> Result<Vec<Finding>> {
     let mut findings = doctor::judge(&facts(link)?);
     let origin = "SELECT 'system identifier '||system_identifier AS name FROM pg_control_system()";
     let origin = visible(link, origin, name)?.pop();
@@ -104,13 +104,13 @@ pub(super) fn examine(link: &mut Link) -> Result<Vec<Finding>> {
 
 /// Identifies the running server. The system identifier would hide a split brain, because a
 /// promoted standby keeps that of its old primary.
-pub(super) fn cluster_id(link: &mut Link) -> Result<Option<String>> {
+pub(super) fn cluster_id(link: &mut ReconnectingClient) -> Result<Option<String>> {
     let id = "current_database()||' '||extract(epoch FROM pg_postmaster_start_time())";
     Ok(link.ask(format!("SELECT {id} AS name"))?.read(name)?.pop())
 }
 
 /// See [`Store::blockers`](crate::store::Store::blockers).
-pub(super) fn blockers(link: &mut Link) -> Result<Vec<String>> {
+pub(super) fn blockers(link: &mut ReconnectingClient) -> Result<Vec<String>> {
     let answer = link.ask(blocking(&format!("{ROW_BLOCKERS} UNION {TABLE_BLOCKERS}")))?;
     answer.read(|row| Ok(transaction(row)?.description))
 }
@@ -122,7 +122,7 @@ fn blocking(pids: &str) -> String {
     )
 }
 
-fn facts(link: &mut Link) -> Result<ServerFacts> {
+fn facts(link: &mut ReconnectingClient) -> Result<ServerFacts> {
     let settings = link.ask(SETTINGS)?;
     let get = |name| settings.rows.first()?.get(name).map(quote);
     let is = |name| get(name).is_some_and(|value| value == "1");
@@ -151,7 +151,11 @@ fn facts(link: &mut Link) -> Result<ServerFacts> {
 }
 
 /// Reads statistics, which a provider or an administrator may have hidden from ordinary accounts.
-fn visible<T>(link: &mut Link, query: &str, read: fn(&dyn Columns) -> Result<T>) -> Result<Vec<T>> {
+fn visible<T>(
+    link: &mut ReconnectingClient,
+    query: &str,
+    read: fn(&dyn Columns) -> Result<T>,
+) -> Result<Vec<T>> {
     let answer = link.ask_if_possible(query)?;
     answer.map_or(Ok(Vec::new()), |answer| answer.read(read))
 }

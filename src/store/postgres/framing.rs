@@ -55,17 +55,19 @@ pub(super) fn sort(packet: &Packet, mut results: Vec<StatementResult>) -> (Excha
             exchange.stopped = (FRAME..end)
                 .contains(&results.len())
                 .then(|| Handle(exchange.results.len() + results.len() - FRAME));
-            return match results.len() > end {
-                true => (exchange, Progress::Unknown),
-                false => (exchange, Progress::BeforeCommit),
+            return if results.len() > end {
+                (exchange, Progress::Unknown)
+            } else {
+                (exchange, Progress::BeforeCommit)
             };
         }
         let own = results.drain(..end + FRAME).take(end).skip(FRAME);
         exchange.results.extend(own);
     }
-    match results.is_empty() {
-        true => (exchange, Progress::Complete),
-        false => (Exchange::default(), Progress::Unknown),
+    if results.is_empty() {
+        (exchange, Progress::Complete)
+    } else {
+        (Exchange::default(), Progress::Unknown)
     }
 }
 

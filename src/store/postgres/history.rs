@@ -12,9 +12,10 @@ pub(super) fn record(entry: &Entry) -> String {
     let row = SQL.entry_columns(entry);
     let names = row.iter().map(|(name, _)| name);
     let replace = names.map(|name| format!("{name}=excluded.{name}"));
-    match entry.reported_by_others {
-        true => format!("INSERT {} ON CONFLICT DO NOTHING", into(HISTORY, &row)),
-        false => SQL.upsert(HISTORY, "token,owner_id", &row, &join(replace, ",")),
+    if entry.reported_by_others {
+        format!("INSERT {} ON CONFLICT DO NOTHING", into(HISTORY, &row))
+    } else {
+        SQL.upsert(HISTORY, "token,owner_id", &row, &join(replace, ","))
     }
 }
 

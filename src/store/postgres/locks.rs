@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::link::Link;
+use super::client::ReconnectingClient;
 use super::schema::LOCKS;
 use super::sql::{NOW, SQL};
 use crate::lock::{Claimant, Grant, Key, Request, Revive, SCHEDULE_SLOT};
@@ -61,7 +61,10 @@ pub(super) fn vacate(which: &str) -> String {
 /// Neither statement waits for a row.
 pub(super) fn sweep() -> [String; 2] {
     let some = format!("LIMIT {SWEEP} FOR UPDATE SKIP LOCKED");
-    let over = Link::select_locks(&format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free(true)));
+    let over = ReconnectingClient::select_locks(&format!(
+        "slot<>{SCHEDULE_SLOT} AND {}",
+        SQL.is_free(true)
+    ));
     [
         format!(
             "DELETE FROM {LOCKS} WHERE (lock_key,slot) IN (SELECT lock_key,slot FROM {LOCKS} \
@@ -74,7 +77,7 @@ pub(super) fn sweep() -> [String; 2] {
     ]
 }
 
-impl LockTable for Link {
+impl LockTable for ReconnectingClient {
     const ACQUIRED_NOW: &str = NOW;
 
     fn select_locks(which: &str) -> String {

@@ -9,7 +9,7 @@ use postgres_protocol::message::frontend;
 use uuid::Uuid;
 
 use super::database::{Binding, Database, user};
-use super::fault::{Fault, invalid};
+use super::error::{Fault, invalid};
 use super::protocol::Connection;
 use super::scram::{ChannelBinding, ITERATIONS_MAX, Scram};
 use crate::store::StoreError;

@@ -13,19 +13,19 @@
 //! | `examine.rs`, `doctor.rs` | the queries and checks of `dblock doctor` |
 //! | `sql.rs`, `framing.rs` | the dialect, and transactions with their settings |
 //! | `url.rs`, `database.rs`, `endpoint.rs` | the server's address and account |
-//! | `link.rs`, `fault.rs` | connections, and the meaning of errors |
+//! | `client.rs`, `error.rs` | connections, and the meaning of errors |
 //! | `login.rs`, `scram.rs`, `protocol.rs` | the login and the exchange of messages |
 
+mod client;
 mod database;
 mod doctor;
 mod endpoint;
+mod error;
 mod examine;
-mod fault;
 mod framing;
 #[cfg(test)]
 mod fuzz;
 mod history;
-mod link;
 mod locks;
 mod login;
 mod protocol;

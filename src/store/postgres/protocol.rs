@@ -10,7 +10,7 @@ use fallible_iterator::FallibleIterator as _;
 use postgres_protocol::message::backend::{DataRowBody, Header, Message};
 use postgres_protocol::message::frontend;
 
-use super::fault::{Fault, ServerError, invalid};
+use super::error::{Fault, ServerError, invalid};
 use crate::store::net::{Dial, Peer, Stream};
 use crate::store::sql::{StatementResult, TextRow};
 use crate::system::clock;

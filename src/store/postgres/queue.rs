@@ -9,13 +9,13 @@
 
 use std::time::Duration;
 
-use super::link::{Link, Woken};
+use super::client::{ReconnectingClient, Woken};
 use super::sql::{NOW, SQL, UNFLUSHED, begin_chores, identifier};
 use crate::lock::{Holder, Key, Owner, Request, State, Terms, Waiter};
 use crate::store::sql::{Handle, LockTable, Packet, Result, SqlLink, StatementResult, holders};
 use crate::store::{Place, StoreError, Turn, Waited};
 use crate::system::clock::{self, Tick};
-use crate::system::doorbell::Doorbell;
+use crate::system::wake_socket::WakeSocket;
 
 /// How long those ahead have to take a free slot. A waiter without a connection may pause for
 /// longer, and then misses its turn.
@@ -142,7 +142,7 @@ impl Queue {
     /// See [`Store::wait`](crate::store::Store::wait).
     pub(super) fn wait(
         &mut self,
-        link: &mut Link,
+        link: &mut ReconnectingClient,
         waiter: &Waiter,
         limit: Duration,
     ) -> Result<Waited> {
@@ -160,7 +160,7 @@ impl Queue {
 
     fn wait_in_line(
         &mut self,
-        link: &mut Link,
+        link: &mut ReconnectingClient,
         waiter: &Waiter,
         limit: Duration,
     ) -> Result<Waited> {
@@ -229,7 +229,12 @@ impl Queue {
     }
 
     /// Updates the waiter's row, and then reads its view.
-    fn show(&self, link: &mut Link, waiter: &Waiter, listens: bool) -> Result<QueueView> {
+    fn show(
+        &self,
+        link: &mut ReconnectingClient,
+        waiter: &Waiter,
+        listens: bool,
+    ) -> Result<QueueView> {
         let (key, mut packet) = (SQL.of_keys([&waiter.key]), Packet::default());
         let backend = if listens { "pg_backend_pid()" } else { "NULL" };
         let show = SQL.show_waiter(waiter, Some(("backend", backend.to_owned())));
@@ -243,7 +248,7 @@ impl Queue {
             is_ahead_of(&waiter.id),
             present(&waiter.key)
         ));
-        let rows = packet.push(Link::select_locks(&key));
+        let rows = packet.push(ReconnectingClient::select_locks(&key));
         let exchange = link.exchange(&packet);
         let mut taken = holders(exchange.answer(rows)?)?;
         taken.retain(|row| row.excludes(&self.terms));
@@ -279,7 +284,7 @@ fn is_ahead_of(waiter: &Owner) -> String {
 }
 
 /// Marks the waiters ahead that have been inactive for `idle`. Returns whether there were any.
-fn pass(link: &mut Link, waiter: &Waiter, idle: Duration) -> Result<bool> {
+fn pass(link: &mut ReconnectingClient, waiter: &Waiter, idle: Duration) -> Result<bool> {
     let mut packet = Packet::default();
     begin_chores(&mut packet);
     let passed = packet.push(format!(
@@ -311,7 +316,7 @@ pub(super) fn ring(woken: Option<&StatementResult>) {
     if let Some(Ok(ids)) = woken.map(|woken| woken.read(|row| row.text("waiter_id")))
         && !ids.is_empty()
     {
-        Doorbell::ring(&ids, ids.len()).ok();
+        WakeSocket::ring(&ids, ids.len()).ok();
     }
 }
 

@@ -5,8 +5,8 @@
 
 use std::sync::LazyLock;
 
+use super::client::ReconnectingClient;
 use super::database::user;
-use super::link::Link;
 use super::sql::{IMPATIENT, SQL, TRIMMED, identifier};
 use crate::store::sql::{Packet, Result, SqlLink, StatementResult, TextRow, join, statements};
 use crate::store::{Initialized, StoreError};
@@ -44,13 +44,12 @@ pub(super) fn script(database: &str, user: Option<&str>) -> String {
     let new = create(new, "pg_database WHERE datname", database);
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
     // psql has its own syntax for arguments, and takes a name with `=` for a list of settings.
-    let connect = match database.bytes().all(is_plain) {
-        true => format!("\\connect {name}"),
-        false => {
-            let escaped = database.replace('\\', "\\\\").replace('\'', "\\'");
-            let target = SQL.text(&format!("dbname='{escaped}'"));
-            format!("SELECT {target} AS target \\gset\n\\connect -reuse-previous=on :\"target\"")
-        }
+    let connect = if database.bytes().all(is_plain) {
+        format!("\\connect {name}")
+    } else {
+        let escaped = database.replace('\\', "\\\\").replace('\'', "\\'");
+        let target = SQL.text(&format!("dbname='{escaped}'"));
+        format!("SELECT {target} AS target \\gset\n\\connect -reuse-previous=on :\"target\"")
     };
     let begin = format!(
         "\\set ON_ERROR_STOP on\n{new}\n{connect}\n\
@@ -236,7 +235,7 @@ fn key_fault(found: &[TextRow], columns: &[TextRow]) -> Option<String> {
     ))
 }
 
-fn check(link: &mut Link) -> Result<()> {
+fn check(link: &mut ReconnectingClient) -> Result<()> {
     let answers = link.exchange_all(&describe())?;
     judge([&answers[0], &answers[1], &answers[2]])
 }
@@ -247,7 +246,7 @@ struct Missing {
     columns: Vec<(String, String)>,
 }
 
-fn missing(link: &mut Link) -> Result<Missing> {
+fn missing(link: &mut ReconnectingClient) -> Result<Missing> {
     let found = link.ask(
         "SELECT nspname, relname, attname FROM pg_namespace AS n \
          LEFT JOIN pg_class AS c ON relnamespace=n.oid LEFT JOIN pg_attribute ON attrelid=c.oid \
@@ -276,14 +275,14 @@ fn missing(link: &mut Link) -> Result<Missing> {
 /// The columns that all else works without, in the order in which they are added.
 const CONTEXT: [&str; 2] = ["dblock.history.due", "dblock.history.directory"];
 
-pub(super) fn keeps_contexts(link: &mut Link) -> Result<bool> {
+pub(super) fn keeps_contexts(link: &mut ReconnectingClient) -> Result<bool> {
     let query = "SELECT attnum FROM pg_attribute WHERE attname='directory' AND attrelid=(SELECT oid FROM pg_class \
                  WHERE relname='history' AND relnamespace=to_regnamespace('dblock'))";
     Ok(!link.ask(query)?.rows.is_empty())
 }
 
 /// Judges the lock table, and returns advice if anything else is missing.
-pub(super) fn inspect(link: &mut Link) -> Result<Option<String>> {
+pub(super) fn inspect(link: &mut ReconnectingClient) -> Result<Option<String>> {
     check(link)?;
     let Missing { objects, columns } = missing(link)?;
     let names = objects.into_iter().chain(columns).map(|it| it.0);
@@ -293,7 +292,7 @@ pub(super) fn inspect(link: &mut Link) -> Result<Option<String>> {
 
 /// Adds what is missing and touches nothing else, so that an account without the right to
 /// create anything can repeat `dblock init`.
-pub(super) fn init(link: &mut Link) -> Result<Initialized> {
+pub(super) fn init(link: &mut ReconnectingClient) -> Result<Initialized> {
     let Missing {
         mut objects,
         columns,

@@ -6,14 +6,14 @@
 
 use ring::digest::{SHA256, digest};
 
-use super::link::Link;
+use super::client::ReconnectingClient;
 use crate::lock::{Key, Ttl};
 use crate::store::sql::SqlLink;
 use crate::store::{Result, StoreError};
 
 /// Tries to lock a slot, and returns whether this session has the lock. The server then ends the
 /// session after `ttl` of silence, so that a host that loses power frees its slot with its lease.
-pub(super) fn take(link: &mut Link, key: &Key, slot: u16, ttl: Ttl) -> Result<bool> {
+pub(super) fn take(link: &mut ReconnectingClient, key: &Key, slot: u16, ttl: Ttl) -> Result<bool> {
     if link.is_pooled()? {
         return Err(StoreError::Denied(format!(
             "{link} is a connection pool, where 'lock=session' excludes nobody: connect to the \

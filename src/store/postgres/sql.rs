@@ -1,6 +1,6 @@
 //! PostgreSQL's dialect.
 
-use super::link::Link;
+use super::client::ReconnectingClient;
 use crate::store::sql::{Columns, Dialect, Packet, Result, SqlLink, Tables};
 
 /// The server's clock: milliseconds since 1970 UTC. Unlike `now()`, it advances while a
@@ -51,7 +51,7 @@ pub(super) fn begin_chores(packet: &mut Packet) {
     packet.push(UNFLUSHED);
 }
 
-impl Tables for Link {
+impl Tables for ReconnectingClient {
     const SQL: Dialect = SQL;
 
     const READS_KEY_BY_KEY: bool = true;

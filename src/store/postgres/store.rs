@@ -4,15 +4,15 @@ use std::collections::HashMap;
 use std::slice;
 use std::time::Duration;
 
+use super::client::ReconnectingClient;
 use super::database::Database;
-use super::link::Link;
 use super::queue::{self, Queue};
 use super::sql::{IMPATIENT, NOW, SQL, UNFLUSHED, begin_chores};
 use super::{examine, history, locks, schema, session_lock};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    BLOCK_SLOT, CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner,
-    Query, Request, Revocation, Row, Skip, Skips, Ttl, Waiter, logbook,
+    BLOCK_SLOT, CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Now, Owner, Query,
+    Request, Revocation, Row, ScheduleState, Skip, Skips, Ttl, Waiter, schedule_state,
 };
 use crate::store::sql::{
     self, Exchange, Handle, LockTable, Packet, Result, SqlLink, Tables, holders, read_as, read_row,
@@ -28,7 +28,7 @@ const LOCKED: &str = "55P03";
 
 #[derive(Debug)]
 pub(super) struct PostgresStore {
-    link: Link,
+    link: ReconnectingClient,
     /// Whether the lock table has been checked.
     is_checked: bool,
     has_history: bool,
@@ -45,7 +45,7 @@ pub(super) struct PostgresStore {
 impl PostgresStore {
     pub(super) fn new(database: Database, limits: Limits) -> Self {
         Self {
-            link: Link::new(database, limits),
+            link: ReconnectingClient::new(database, limits),
             is_checked: false,
             has_history: limits.history,
             retention: Retention::default(),
@@ -67,13 +67,13 @@ impl PostgresStore {
         packet.commit();
         let others_wait = self.queue.ask_for(request);
         let queued = (others_wait.as_ref()).map(|it| packet.push(format!("SELECT 1 WHERE {it}")));
-        let expired = Link::select_locks(&SQL.is_expired(key, request.slot));
+        let expired = ReconnectingClient::select_locks(&SQL.is_expired(key, request.slot));
         let expired = self.has_history.then(|| packet.push(expired));
         let unless = others_wait.as_deref().unwrap_or("FALSE");
         let take = packet.push(locks::take(request, unless));
         // After the commit, so that of two grants that forbid each other, one sees the other.
         packet.commit();
-        let rows = packet.push(Link::select_locks(&SQL.of_keys([key])));
+        let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
         let exchange = self.link.exchange(&packet);
 
         // A wrong table may also make the attempt fail, and is the more useful cause.
@@ -195,7 +195,7 @@ impl Store for PostgresStore {
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
         let (key, mut packet) = (&grant.key, Packet::default());
         let renewal = packet.push(SQL.renew(grant, ttl, revive));
-        let rows = packet.push(Link::select_locks(&SQL.of_keys([key])));
+        let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
         let left = self.queue.leave(key, &mut packet);
         let recorded = self.predecessor.as_ref().map(|entry| {
             begin_chores(&mut packet);
@@ -228,15 +228,16 @@ impl Store for PostgresStore {
         // The lease is released, even if the rest fails.
         if let Some(entry) = entry {
             if was_held && (self.is_scheduled || entry.every.is_some()) {
-                let rule = |rows: &mut _, now| logbook::note_unscheduled(rows, entry, now);
+                let rule = |rows: &mut _, now| schedule_state::note_unscheduled(rows, entry, now);
                 self.link.change_state(&grant.key, rule).ok();
             }
             self.trim(entry).ok();
         }
         self.link.dialer.is_holding = false;
-        Ok(match was_held {
-            true => Released::Released,
-            false => Released::NotHeld,
+        Ok(if was_held {
+            Released::Released
+        } else {
+            Released::NotHeld
         })
     }
 
@@ -260,11 +261,18 @@ impl Store for PostgresStore {
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        holders(&self.link.ask(Link::select_locks(&SQL.of_keys(key)))?)
+        holders(
+            &self
+                .link
+                .ask(ReconnectingClient::select_locks(&SQL.of_keys(key)))?,
+        )
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        let query = format!("{} LIMIT {limit}", Link::select_locks(&SQL.is_after(after)));
+        let query = format!(
+            "{} LIMIT {limit}",
+            ReconnectingClient::select_locks(&SQL.is_after(after))
+        );
         Ok(sql::page(self.link.select(&[query], read_row)?, limit))
     }
 
@@ -291,11 +299,11 @@ impl Store for PostgresStore {
         Ok(exchange.answer(in_force)?.affected > 0)
     }
 
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         self.link.logbooks(key)
     }
 
-    fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
+    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
         let book = self
             .link
             .change_state(&start.key, |rows, now| start.apply(rows, now))?;
@@ -310,7 +318,7 @@ impl Store for PostgresStore {
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let rule = |rows: &mut _, now| logbook::note_run(rows, entry, due, now);
+        let rule = |rows: &mut _, now| schedule_state::note_run(rows, entry, due, now);
         self.link.change_state(&entry.grant.key, rule)?;
         self.is_scheduled = false;
         Ok(())

@@ -6,16 +6,16 @@ use super::health::RedisOptions;
 use super::server::RedisCells;
 use crate::lock::Ttl;
 use crate::store::Field::{Database, Replicas, Settle, Socket, SslCa, SslCert, SslKey, SslMode};
-use crate::store::cells::{CellStore, Quorum};
 use crate::store::endpoint::Driver;
+use crate::store::kv::{KvStore, Quorum};
 use crate::store::net::{Server, ServerEndpoint, UrlSyntax};
-use crate::store::{Endpoint, Feature, Field, Fields, Limits, Offers, Store, UrlError};
+use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, Limits, Store, UrlError};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
-    offers: Offers {
+    offers: Capabilities {
         lacks: &[Feature::History, Feature::Sql],
         ttl: [Ttl::MIN, SETTLE],
-        ..Offers::everything(&["Redis"])
+        ..Capabilities::everything(&["Redis"])
     },
     read_url: |rest| URL.read(rest),
     endpoint,
@@ -75,7 +75,7 @@ fn options(fields: &Fields) -> Result<RedisOptions, UrlError> {
 }
 
 fn open(server: Server, options: RedisOptions, is_quorum: bool, limits: Limits) -> Box<dyn Store> {
-    let open = |server, limits| CellStore::new(RedisCells::new(server, options, limits));
+    let open = |server, limits| KvStore::new(RedisCells::new(server, options, limits));
     if !is_quorum {
         return Box::new(open(server, limits));
     }

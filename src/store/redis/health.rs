@@ -61,9 +61,10 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
     let settle = humantime::format_duration(options.settle);
     let seen = format!("no new lease for {settle} after a restart or failover");
     let why = "after a restart or failover, two jobs may hold the same lock";
-    let restarts = match options.settle.is_zero() {
-        false => Finding::fine("restarts", seen),
-        true => Finding::warning("restarts", "settle=0s", why, "remove 'settle' from the URL"),
+    let restarts = if !options.settle.is_zero() {
+        Finding::fine("restarts", seen)
+    } else {
+        Finding::warning("restarts", "settle=0s", why, "remove 'settle' from the URL")
     };
     let mut findings = vec![eviction, restarts, replication(options.replicas, info)];
     if stops {

@@ -10,18 +10,18 @@
 //! | file | contents |
 //! |---|---|
 //! | `endpoint.rs` | the server's address and settings |
-//! | `link.rs` | commands on a connection, and the login |
+//! | `client.rs` | commands on a connection, and the login |
 //! | `server.rs` | the operations on cells |
 //! | `health.rs` | the checks of `dblock doctor` |
 //! | `change.lua`, `list.lua` | the scripts |
-//! | `fault.rs` | the meaning of errors |
+//! | `error.rs` | the meaning of errors |
 
+mod client;
 mod endpoint;
-mod fault;
+mod error;
 #[cfg(test)]
 mod fuzz;
 mod health;
-mod link;
 mod server;
 
 pub(super) use endpoint::DRIVER;

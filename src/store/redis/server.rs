@@ -7,9 +7,9 @@ use std::time::Duration;
 use redis::{Cmd, FromRedisValue, Value, cmd};
 
 use super::health::{self, RedisOptions};
-use super::{fault, link};
+use super::{client, error};
 use crate::lock::{Key, Owner, millis, to_millis};
-use crate::store::cells::{Cell, Cells, Change, Changed, Seen, To};
+use crate::store::kv::{Cell, Change, Changed, KvBackend, Mutation, Snapshot};
 use crate::store::net::{Dialer, Server, Stream};
 use crate::store::{Finding, Limits, Result, StoreError};
 use crate::system::clock;
@@ -52,7 +52,7 @@ impl RedisCells {
         let mut stream = match self.open.take().filter(|open| !open.is_closed()) {
             Some(open) => open,
             None => {
-                let (new, process) = self.dialer.connect(|to| link::log_in(to, self.options))?;
+                let (new, process) = self.dialer.connect(|to| client::log_in(to, self.options))?;
                 self.process = process;
                 new
             }
@@ -64,13 +64,13 @@ impl RedisCells {
     /// Sends commands, and returns an answer to each.
     fn exchange(&mut self, commands: &[Cmd]) -> Result<Vec<Value>> {
         let stream = self.stream()?;
-        let answers = link::exchange(self.open.insert(stream), commands).map_err(|error| {
+        let answers = client::exchange(self.open.insert(stream), commands).map_err(|error| {
             self.open = None;
             self.dialer.lost(&error)
         })?;
         for (place, answer) in answers.iter().enumerate() {
             if let Value::ServerError(error) = answer {
-                let error = fault::refused(&self.dialer.server, error);
+                let error = error::refused(&self.dialer.server, error);
                 // A server that became a replica stays one for a while.
                 if let StoreError::ReadOnly(_) = error {
                     self.open = None;
@@ -100,9 +100,13 @@ impl RedisCells {
         StoreError::Unavailable(format!("{server} sent an invalid response: {advice}"))
     }
 
-    fn seen(&self, key: Key, now: i64, hash: &Hash) -> Result<Seen> {
+    fn seen(&self, key: Key, now: i64, hash: &Hash) -> Result<Snapshot> {
         let cells: Option<_> = hash.iter().map(|(name, value)| cell(name, value)).collect();
-        Ok(Seen::new(key, now, cells.ok_or_else(|| self.invalid())?))
+        Ok(Snapshot::new(
+            key,
+            now,
+            cells.ok_or_else(|| self.invalid())?,
+        ))
     }
 
     /// Returns a setting, which is empty if the account may not read it.
@@ -122,12 +126,14 @@ impl RedisCells {
             let keep = or_empty(change.keep.map(to_millis));
             script.arg((change.name.to_string(), or_empty(change.expected)));
             match &change.to {
-                To::Granted(text) => script.arg(("granted", text, keep, "", "")),
-                To::New(text) => script.arg(("new", text, keep, "", "")),
-                To::Renewed(text) => script.arg(("renewed", text, keep, "", "")),
-                To::Rewritten(text) => script.arg(("rewritten", text, keep, "", "")),
-                To::Restored(text, mark, made) => script.arg(("restored", text, keep, mark, made)),
-                To::Removed => script.arg(("removed", "", keep, "", "")),
+                Mutation::Granted(text) => script.arg(("granted", text, keep, "", "")),
+                Mutation::New(text) => script.arg(("new", text, keep, "", "")),
+                Mutation::Renewed(text) => script.arg(("renewed", text, keep, "", "")),
+                Mutation::Rewritten(text) => script.arg(("rewritten", text, keep, "", "")),
+                Mutation::Restored(text, mark, made) => {
+                    script.arg(("restored", text, keep, mark, made))
+                }
+                Mutation::Removed => script.arg(("removed", "", keep, "", "")),
             };
         }
         script
@@ -150,7 +156,7 @@ pub(super) fn cell(name: &str, value: &[u8]) -> Option<Cell> {
     })
 }
 
-impl Cells for RedisCells {
+impl KvBackend for RedisCells {
     fn dialer(&self) -> Option<&Dialer> {
         Some(&self.dialer)
     }
@@ -159,9 +165,14 @@ impl Cells for RedisCells {
         Some(&mut self.dialer)
     }
 
-    fn change(&mut self, seen: &Seen, changes: &[Change]) -> Result<Changed> {
+    fn change(&mut self, seen: &Snapshot, changes: &[Change]) -> Result<Changed> {
         let needed = self.options.replicas;
-        let leases = |to: &To| matches!(to, To::Granted(_) | To::Renewed(_) | To::Restored(..));
+        let leases = |to: &Mutation| {
+            matches!(
+                to,
+                Mutation::Granted(_) | Mutation::Renewed(_) | Mutation::Restored(..)
+            )
+        };
         let waits = needed > 0 && changes.iter().any(|change| leases(&change.to));
         let mut commands = vec![self.script(&seen.key, changes)];
         if waits {
@@ -191,10 +202,10 @@ impl Cells for RedisCells {
             }
         }
         let (seen, closed) = (self.seen(seen.key.clone(), now, &hash)?, millis(closed));
-        Ok((done, Seen { closed, ..seen }))
+        Ok((done, Snapshot { closed, ..seen }))
     }
 
-    fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Seen>> {
+    fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>> {
         let from = after.map_or_else(|| "-".to_owned(), |key| format!("({key}"));
         let (now, keys): (i64, BTreeMap<String, Hash>) =
             self.ask(cmd("EVAL").arg(LIST).arg(1).arg(KEYS).arg(from).arg(limit))?;
@@ -202,12 +213,12 @@ impl Cells for RedisCells {
         keys.into_iter().map(seen).collect()
     }
 
-    fn sleep(&mut self, _: &Seen, waiter: &Owner, limit: Duration) -> Result<()> {
+    fn sleep(&mut self, _: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()> {
         let (mut stream, mut pop) = (self.stream()?, cmd("BLPOP"));
         let seconds = format!("{:.3}", limit.as_secs_f64());
         pop.arg(format!("dblock:bell:{waiter}")).arg(seconds);
         stream.set_deadline(self.dialer.deadline() + limit);
-        let sleep = |stream: &mut Stream| link::exchange(stream, &[pop]);
+        let sleep = |stream: &mut Stream| client::exchange(stream, &[pop]);
         self.open = self.dialer.sleep(&mut stream, sleep)?.map(|_| stream);
         Ok(())
     }

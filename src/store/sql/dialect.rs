@@ -57,9 +57,10 @@ impl Dialect {
     /// character set of a server, and in hexadecimal digits otherwise.
     pub(crate) fn text(&self, value: &str) -> String {
         let is_plain = |byte: u8| matches!(byte, b' '..=b'~') && byte != b'\'' && byte != b'\\';
-        match value.bytes().all(is_plain) {
-            true => format!("'{value}'"),
-            false => (self.unhex)(&join(value.bytes().map(|byte| format!("{byte:02x}")), "")),
+        if value.bytes().all(is_plain) {
+            format!("'{value}'")
+        } else {
+            (self.unhex)(&join(value.bytes().map(|byte| format!("{byte:02x}")), ""))
         }
     }
 
@@ -104,7 +105,7 @@ impl Dialect {
         format!("{key} AND owner_id IN ({ids})")
     }
 
-    /// Matches the logbook of a key, or of all keys.
+    /// Matches the schedule state of a key, or of all keys.
     pub(crate) fn of_schedules(&self, key: Option<&Key>) -> String {
         format!(
             "slot IN ({JOURNAL_SLOT},{SCHEDULE_SLOT}) AND {}",

@@ -9,7 +9,8 @@ use super::packet::{SqlLink, StatementResult};
 use super::tables::Tables;
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Grant, Holder, Key, Logbook, Now, RETIRED_SLOTS, Renewed, Revive, Row, State, is_state_slot,
+    Grant, Holder, Key, Now, RETIRED_SLOTS, Renewed, Revive, Row, ScheduleState, State,
+    is_state_slot,
 };
 use crate::store::{Finding, Result, Retention, StoreError};
 
@@ -63,9 +64,9 @@ pub(crate) trait LockTable: Tables + SqlLink {
         )))
     }
 
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         let answer = self.ask(Self::select_locks(&Self::SQL.of_schedules(key)))?;
-        Ok(Logbook::all(answer.read(read_row)?))
+        Ok(ScheduleState::all(answer.read(read_row)?))
     }
 
     /// See [`Store::retire`](crate::store::Store::retire).

@@ -21,9 +21,10 @@ impl Dialect {
     pub(crate) fn is_free_as(&self, row: &str, success_counts: bool) -> String {
         let Self { clock, now, .. } = self;
         let is_open = format!("{row}expire_at<={clock}-{row}delay_ms AND {row}keep_until<={clock}");
-        match success_counts {
-            true => format!("{is_open} AND ({row}state<>'done' OR {row}done_until<={now})"),
-            false => is_open,
+        if success_counts {
+            format!("{is_open} AND ({row}state<>'done' OR {row}done_until<={now})")
+        } else {
+            is_open
         }
     }
 
@@ -144,9 +145,10 @@ impl Dialect {
     pub(crate) fn is_waiting(&self, key: Option<&Key>) -> String {
         let (clock, limit) = (self.clock, self.millis(WAITER_FORGOTTEN));
         let is_recent = format!("{} AND seen>{clock}-{limit}", self.of_keys(key));
-        match self.clock_restarts {
-            true => format!("{is_recent} AND seen<={clock}"),
-            false => is_recent,
+        if self.clock_restarts {
+            format!("{is_recent} AND seen<={clock}")
+        } else {
+            is_recent
         }
     }
 
@@ -233,11 +235,10 @@ impl Dialect {
 
     fn delete_some(&self, table: &str, unique: &str, which: &str, order: &str) -> String {
         let table = self.table(table);
-        let which = match self.limits_deletes {
-            true => format!("{which} ORDER BY {order} LIMIT {SWEEP}"),
-            false => {
-                format!("({unique}) IN (SELECT {unique} FROM {table} WHERE {which} LIMIT {SWEEP})")
-            }
+        let which = if self.limits_deletes {
+            format!("{which} ORDER BY {order} LIMIT {SWEEP}")
+        } else {
+            format!("({unique}) IN (SELECT {unique} FROM {table} WHERE {which} LIMIT {SWEEP})")
         };
         format!("DELETE FROM {table} WHERE {which}")
     }

@@ -61,9 +61,10 @@ pub(crate) trait Tables {
     /// Reads the latest matching entries of a span, in the order of their ends.
     fn history(&mut self, query: &Query, span: Span) -> Result<Vec<Entry>> {
         let select = |keys| latest(self, keys, query, span);
-        let queries = match Self::READS_KEY_BY_KEY {
-            true => lanes(query).map(select).collect(),
-            false => vec![select(&query.keys)],
+        let queries = if Self::READS_KEY_BY_KEY {
+            lanes(query).map(select).collect()
+        } else {
+            vec![select(&query.keys)]
         };
         let mut entries = in_order(self.select(&queries, |row| row.entry())?);
         // A key may have been named twice.

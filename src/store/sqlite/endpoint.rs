@@ -5,13 +5,15 @@ use std::path::PathBuf;
 
 use super::store::SqliteStore;
 use crate::store::endpoint::Driver;
-use crate::store::{Endpoint, Feature, Field, Fields, Limits, Offers, Store, UrlError, UrlFields};
+use crate::store::{
+    Capabilities, Endpoint, Feature, Field, Fields, Limits, Store, UrlError, UrlFields,
+};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
-    offers: Offers {
+    offers: Capabilities {
         // A job's own transaction cannot reach a lock file.
         lacks: &[Feature::Sql],
-        ..Offers::everything(&["SQLite"])
+        ..Capabilities::everything(&["SQLite"])
     },
     read_url,
     endpoint,
@@ -52,7 +54,7 @@ impl Endpoint for LockFile {
         Box::new(SqliteStore::new(self.0.clone(), limits))
     }
 
-    fn offers(&self) -> Offers {
+    fn offers(&self) -> Capabilities {
         DRIVER.offers
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::fault::fault;
+use super::error::fault;
 use super::open::{SPARE, empty_pages};
 use super::schema::{self, NOT_ZERO};
 use super::transaction::{SQL, Transaction};
@@ -39,9 +39,10 @@ impl Tables for Transaction<'_> {
 
     fn search(&self, keys: &[Key], ends: Ends, which: &str) -> String {
         // Without statistics, SQLite prefers the index that saves it from sorting.
-        let index = match self.file.is_indexed && !keys.is_empty() {
-            true => "INDEXED BY dblock_history_key",
-            false => "",
+        let index = if self.file.is_indexed && !keys.is_empty() {
+            "INDEXED BY dblock_history_key"
+        } else {
+            ""
         };
         let failures = if ends == Ends::Failed { NOT_ZERO } else { "1" };
         format!("FROM dblock_history {index} WHERE {failures} AND {which}")
@@ -72,9 +73,10 @@ impl Transaction<'_> {
     /// Records the end of a lease. The holder's report replaces those of others, but
     /// not vice versa.
     pub(super) fn record(&self, entry: &Entry) -> Result<()> {
-        let conflict = match entry.reported_by_others {
-            true => "IGNORE",
-            false => "REPLACE",
+        let conflict = if entry.reported_by_others {
+            "IGNORE"
+        } else {
+            "REPLACE"
         };
         let row = into("dblock_history", &SQL.entry_columns(entry));
         self.write(&format!("INSERT OR {conflict} {row}")).map(drop)

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::fault::broken;
+use super::error::broken;
 use super::transaction::{SQL, Transaction};
 use crate::lock::rules::Rows;
 use crate::lock::{Grant, Key, Now, Row, SCHEDULE_SLOT, State, Token, is_state_slot};

@@ -14,10 +14,10 @@
 //! | `schema.rs` | the tables and their upgrades |
 //! | `open.rs`, `file.rs` | opening a file whose locks exclude all of its users |
 //! | `log_watch.rs` | waking waiters |
-//! | `fault.rs` | the meaning of errors |
+//! | `error.rs` | the meaning of errors |
 
 mod endpoint;
-mod fault;
+mod error;
 mod file;
 mod history;
 mod locks;

@@ -11,7 +11,7 @@ use rusqlite::{
     Connection, DEFAULT_NAME, FileControl, MAIN_DB, OpenFlags, Transaction, TransactionBehavior,
 };
 
-use super::fault::{fault, unopened};
+use super::error::{fault, unopened};
 use super::file::{self, Log};
 use super::schema;
 use crate::store::{Initialized, StoreError};

@@ -8,15 +8,15 @@ use std::time::Duration;
 use nix::sys::eventfd::{EfdFlags, EventFd};
 use rusqlite::TransactionBehavior::{self, Deferred, Immediate};
 
-use super::fault::{disk_full, fault};
+use super::error::{disk_full, fault};
 use super::log_watch::{LogWatch, WaitCanceller};
 use super::open::{OpenFile, SPARE, open};
 use super::transaction::{SQL, Transaction};
 use super::{file, schema};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Logbook, Now, Owner, Query, Request,
-    Revocation, Row, Skip, Skips, Ttl, Waiter, logbook, rules, schedule,
+    CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Now, Owner, Query, Request,
+    Revocation, Row, ScheduleState, Skip, Skips, Ttl, Waiter, rules, schedule, schedule_state,
 };
 use crate::store::sql::{Result, Tables};
 use crate::store::{
@@ -92,9 +92,10 @@ impl SqliteStore {
         nothing: T,
         work: impl FnOnce(&mut Transaction<'_>) -> Result<T>,
     ) -> Result<T> {
-        match self.is_absent() {
-            true => Ok(nothing),
-            false => self.transact(Immediate, work),
+        if self.is_absent() {
+            Ok(nothing)
+        } else {
+            self.transact(Immediate, work)
         }
     }
 
@@ -103,9 +104,10 @@ impl SqliteStore {
         &mut self,
         work: impl FnOnce(&mut Transaction<'_>) -> Result<T>,
     ) -> Result<T> {
-        match self.is_absent() {
-            true => Ok(T::default()),
-            false => self.transact(Deferred, work),
+        if self.is_absent() {
+            Ok(T::default())
+        } else {
+            self.transact(Deferred, work)
         }
     }
 
@@ -202,17 +204,17 @@ impl Store for SqliteStore {
             if let Some(entry) = entry.filter(|_| history) {
                 tx.record_release(entry, retention)?;
             }
-            let rule = |rows: &mut _, now| logbook::release(rows, grant, end, entry, now);
+            let rule = |rows: &mut _, now| schedule_state::release(rows, grant, end, entry, now);
             tx.apply(&grant.key, rule)
         })
     }
 
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<Logbook>> {
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         self.read(|tx| tx.rows(key, |row, now| Some((row, now))))
-            .map(Logbook::all)
+            .map(ScheduleState::all)
     }
 
-    fn check_in(&mut self, start: &CheckIn) -> Result<Logbook> {
+    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
         self.transact(Immediate, |tx| {
             tx.apply(&start.key, |rows, now| start.apply(rows, now))
         })
@@ -223,7 +225,7 @@ impl Store for SqliteStore {
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let rule = |rows: &mut _, now| logbook::note_run(rows, entry, due, now);
+        let rule = |rows: &mut _, now| schedule_state::note_run(rows, entry, due, now);
         self.locked((), |tx| tx.apply(&entry.grant.key, rule))
     }
 

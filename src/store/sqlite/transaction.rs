@@ -6,7 +6,7 @@ use std::path::Path;
 use rusqlite::types::ValueRef;
 use rusqlite::{Statement, TransactionBehavior};
 
-use super::fault::{broken, fault, unavailable};
+use super::error::{broken, fault, unavailable};
 use super::open::OpenFile;
 use crate::lock::{Now, to_millis};
 use crate::store::StoreError;

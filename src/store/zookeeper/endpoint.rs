@@ -1,16 +1,16 @@
 //! The settings of ZooKeeper.
 
 use super::server::ZooKeeperCells;
-use crate::store::cells::CellStore;
 use crate::store::endpoint::Driver;
+use crate::store::kv::KvStore;
 use crate::store::net::{Server, ServerEndpoint, TLS_PARAMETERS, UrlSyntax};
-use crate::store::{Endpoint, Feature, Field, Fields, Offers, UrlError, UrlFields};
+use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, UrlError, UrlFields};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
     // Only the server knows its longest lease.
-    offers: Offers {
+    offers: Capabilities {
         lacks: &[Feature::History, Feature::Sql],
-        ..Offers::everything(&["ZooKeeper"])
+        ..Capabilities::everything(&["ZooKeeper"])
     },
     read_url,
     endpoint,
@@ -38,7 +38,7 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let endpoint =
         ServerEndpoint::new("ZooKeeper", server, DRIVER.offers, move |server, limits| {
             let cells = ZooKeeperCells::new(server, root.clone(), limits);
-            Box::new(CellStore::new(cells))
+            Box::new(KvStore::new(cells))
         });
     Ok(endpoint)
 }

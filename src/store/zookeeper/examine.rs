@@ -21,14 +21,15 @@ fn voters(config: &str) -> usize {
 
 fn sessions(longest: Duration) -> Finding {
     let seen = format!("up to {}", humantime::format_duration(longest));
-    match longest < USUAL {
-        false => Finding::fine("sessions", format!("{seen}, the longest --ttl")),
-        true => Finding::warning(
+    if longest >= USUAL {
+        Finding::fine("sessions", format!("{seen}, the longest --ttl"))
+    } else {
+        Finding::warning(
             "sessions",
             seen,
             "a lease cannot be longer, and dblock refuses its default --ttl",
             "raise maxSessionTimeout, or set a shorter --ttl",
-        ),
+        )
     }
 }
 

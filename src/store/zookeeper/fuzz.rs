@@ -3,7 +3,7 @@
 use super::nodes;
 use super::wire::{OpResult, Welcome, take_packet};
 use crate::fuzz;
-use crate::store::cells::Name;
+use crate::store::kv::Name;
 
 fn sized(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u32).to_be_bytes(), bytes].concat()

@@ -19,20 +19,20 @@
 //! |---|---|
 //! | `endpoint.rs` | the server's address and settings |
 //! | `wire.rs` | the packets |
-//! | `link.rs` | sessions, and connections to them |
+//! | `client.rs` | sessions, and connections to them |
 //! | `nodes.rs` | cells as nodes |
 //! | `leader.rs` | the leader's clock |
 //! | `server.rs` | the operations on cells |
 //! | `examine.rs` | the checks of `dblock doctor` |
-//! | `fault.rs` | the meaning of errors |
+//! | `error.rs` | the meaning of errors |
 
+mod client;
 mod endpoint;
+mod error;
 mod examine;
-mod fault;
 #[cfg(test)]
 mod fuzz;
 mod leader;
-mod link;
 mod nodes;
 mod server;
 mod wire;

@@ -5,7 +5,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 use super::wire::CreateMode::{Ephemeral, Persistent};
 use super::wire::{NodeStat, Op};
 use crate::lock::{Key, Owner, is_state_slot};
-use crate::store::cells::{Cell, Change, Countdown, Name, Seen, To};
+use crate::store::kv::{Cell, Change, Countdown, Mutation, Name, Snapshot};
 
 /// The parent of all of dblock's nodes.
 pub(super) const BASE: &str = "/dblock";
@@ -82,7 +82,7 @@ pub(super) fn requests(path: &str, old: Option<&Cell>, change: &Change, keeps: b
     let set = |text| Some(Op::Set(path.to_owned(), text, None));
     // The write to the cell's node, and whether the lease's node is deleted and created.
     let (write, deletes, creates) = match (&change.to, old) {
-        (To::Granted(text) | To::New(text), _) => {
+        (Mutation::Granted(text) | Mutation::New(text), _) => {
             let mode = match change.name {
                 Name::Waiter(_) => Ephemeral,
                 Name::Slot(_) => Persistent,
@@ -90,17 +90,17 @@ pub(super) fn requests(path: &str, old: Option<&Cell>, change: &Change, keeps: b
             let create = Op::Create(path.to_owned(), format!("- - {text}"), mode);
             (Some(create), true, is_lease)
         }
-        (To::Renewed(text), Some(old)) => {
+        (Mutation::Renewed(text), Some(old)) => {
             let write = set(format!("{} - {text}", old.made_at));
             (write, !keeps || !is_lease, is_lease && !keeps)
         }
-        (To::Rewritten(text), Some(old)) => {
+        (Mutation::Rewritten(text), Some(old)) => {
             let write = set(format!("{} {} {text}", old.made_at, old.renewed_at));
             (write, !is_lease, false)
         }
-        (To::Removed, _) => (None, true, false),
+        (Mutation::Removed, _) => (None, true, false),
         // Such changes are refused before they get here.
-        (To::Restored(..), _) | (_, None) => return Vec::new(),
+        (Mutation::Restored(..), _) | (_, None) => return Vec::new(),
     };
     let was_held = old.is_some_and(|cell| cell.timer.is_some());
     let is_replaced = old.is_some() && !matches!(write, Some(Op::Set(..)));
@@ -114,21 +114,21 @@ pub(super) fn requests(path: &str, old: Option<&Cell>, change: &Change, keeps: b
 }
 
 /// Returns the key after a transaction with these changes. `group` is the node above the cells.
-pub(super) fn after(mut seen: Seen, changes: &[Change], group: &NodeStat) -> Seen {
+pub(super) fn after(mut seen: Snapshot, changes: &[Change], group: &NodeStat) -> Snapshot {
     let (version, now) = (group.changed.cast_unsigned(), group.changed_at);
     for change in changes {
         let new = change.apply(seen.cell(&change.name), version, now);
         seen.cells.retain(|cell| cell.name != change.name);
         seen.cells.extend(new);
     }
-    Seen {
+    Snapshot {
         revision: Some(group.version.into()),
-        ..Seen::new(seen.key, now, seen.cells)
+        ..Snapshot::new(seen.key, now, seen.cells)
     }
 }
 
 /// Returns the cells that a waiter watches: the waiter ahead of it, or else the slots.
-pub(super) fn watched_cells<'a>(seen: &'a Seen, waiter: &Owner) -> Vec<&'a Cell> {
+pub(super) fn watched_cells<'a>(seen: &'a Snapshot, waiter: &Owner) -> Vec<&'a Cell> {
     let is_slot = |cell: &&Cell| matches!(cell.name, Name::Slot(slot) if !is_state_slot(slot));
     let slots = || seen.cells.iter().filter(is_slot).collect();
     seen.ahead_of(waiter).map_or_else(slots, |next| vec![next])
@@ -153,7 +153,7 @@ mod tests {
         }
     }
 
-    fn change(to: To, is_lease: bool) -> Change {
+    fn change(to: Mutation, is_lease: bool) -> Change {
         Change {
             name: SLOT,
             expected: None,
@@ -196,31 +196,34 @@ mod tests {
             |old, to, is_lease, keeps| told(&requests("/c", old, &change(to, is_lease), keeps));
         let text = || "y".to_owned();
         assert_eq!(
-            one(None, To::Granted(text()), true, false),
+            one(None, Mutation::Granted(text()), true, false),
             "+/c - - y; +/c/held "
         );
         assert_eq!(
-            one(Some(&old), To::Granted(text()), true, false),
+            one(Some(&old), Mutation::Granted(text()), true, false),
             "-/c/held; -/c; +/c - - y; +/c/held "
         );
         assert_eq!(
-            one(Some(&old), To::Renewed(text()), true, true),
+            one(Some(&old), Mutation::Renewed(text()), true, true),
             "=/c 5 - y"
         );
-        let another = one(Some(&old), To::Renewed(text()), true, false);
+        let another = one(Some(&old), Mutation::Renewed(text()), true, false);
         assert_eq!(another, "-/c/held; =/c 5 - y; +/c/held ");
         assert_eq!(
-            one(Some(&old), To::Rewritten(text()), true, false),
+            one(Some(&old), Mutation::Rewritten(text()), true, false),
             "=/c 5 6 y"
         );
-        let closed = one(Some(&old), To::Rewritten(text()), false, true);
+        let closed = one(Some(&old), Mutation::Rewritten(text()), false, true);
         assert_eq!(closed, "-/c/held; =/c 5 6 y");
-        assert_eq!(one(Some(&old), To::Removed, false, true), "-/c/held; -/c");
+        assert_eq!(
+            one(Some(&old), Mutation::Removed, false, true),
+            "-/c/held; -/c"
+        );
         let over = Cell {
             timer: None,
             ..old.clone()
         };
-        assert_eq!(one(Some(&over), To::Removed, false, true), "-/c");
+        assert_eq!(one(Some(&over), Mutation::Removed, false, true), "-/c");
     }
 
     /// What a client expects after its change is what others read.
@@ -229,11 +232,11 @@ mod tests {
         let old = cell(SLOT, "5 6 x", &stat(3, 9, 1));
         let text = || "y".to_owned();
         for (to, is_lease) in [
-            (To::Granted(text()), true),
-            (To::New(text()), false),
-            (To::Renewed(text()), true),
-            (To::Rewritten(text()), true),
-            (To::Rewritten(text()), false),
+            (Mutation::Granted(text()), true),
+            (Mutation::New(text()), false),
+            (Mutation::Renewed(text()), true),
+            (Mutation::Rewritten(text()), true),
+            (Mutation::Rewritten(text()), false),
         ] {
             let change = change(to, is_lease);
             let requests = requests("/c", Some(&old), &change, true);
@@ -260,7 +263,7 @@ mod tests {
         let waiter = |place: usize, mark| cell(Name::Waiter(ids[place].clone()), mark);
         let slots = [0, 1, crate::lock::SCHEDULE_SLOT].map(|slot| cell(Name::Slot(slot), 1));
         let waiters = [waiter(2, 9), waiter(0, 5), waiter(1, 7)];
-        let seen = Seen::new(Key::from_store("k".into()), 0, [slots, waiters].concat());
+        let seen = Snapshot::new(Key::from_store("k".into()), 0, [slots, waiters].concat());
         let names = |waiter: &Owner| -> Vec<Name> {
             let cells = watched_cells(&seen, waiter).into_iter();
             cells.map(|cell| cell.name.clone()).collect()

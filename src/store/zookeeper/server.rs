@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::mem;
 use std::time::Duration;
 
+use super::client::ZkSession;
 use super::leader::LeaderClock;
-use super::link::ZkSession;
 use super::nodes::{self, BASE};
 use super::wire::{CreateMode, NodeStat, Op, OpResult};
-use super::{examine, fault};
+use super::{error, examine};
 use crate::lock::{Key, Owner};
-use crate::store::cells::{Basis, Cell, Cells, Change, Changed, Name, Seen, To};
+use crate::store::kv::{Basis, Cell, Change, Changed, KvBackend, Mutation, Name, Snapshot};
 use crate::store::net::{Dialer, Server};
 use crate::store::{Finding, Limits, Result, StoreError};
 use crate::system::clock::{self, Tick};
@@ -43,7 +43,7 @@ pub(super) struct ZooKeeperCells {
 
 /// Returns the length of the session for a change that grants or renews a lease.
 fn lease(change: &Change) -> Option<Duration> {
-    let starts = matches!(change.to, To::Granted(_) | To::Renewed(_));
+    let starts = matches!(change.to, Mutation::Granted(_) | Mutation::Renewed(_));
     starts.then_some(change.lease?.min(LONGEST))
 }
 
@@ -139,7 +139,7 @@ impl ZooKeeperCells {
     }
 
     /// Reads cells. A key whose cells have just gone still counts, or a list would seem to end.
-    fn read_cells(&mut self, keys: NodesByKey) -> Result<Vec<Seen>> {
+    fn read_cells(&mut self, keys: NodesByKey) -> Result<Vec<Snapshot>> {
         let nodes = keys.values().flatten();
         let mut requests: Vec<_> = nodes.map(|(path, _)| Op::Get(path.clone())).collect();
         let (count, sent, mut replies) = (requests.len(), clock::now(), Vec::new());
@@ -162,13 +162,13 @@ impl ZooKeeperCells {
             let latest = cells.iter().map(|cell| cell.renewed_at.max(cell.made_at));
             let latest = latest.max().unwrap_or(0);
             let now = self.clock.map(|leader| leader.time(clock::now(), latest));
-            Ok(Seen::new(key, now.unwrap_or(latest), cells))
+            Ok(Snapshot::new(key, now.unwrap_or(latest), cells))
         });
         seen.collect()
     }
 
     /// Reads a key. Its revision is the version of its group, if that exists.
-    fn read(&mut self, key: &Key) -> Result<Seen> {
+    fn read(&mut self, key: &Key) -> Result<Snapshot> {
         let group = nodes::group(&self.root, key);
         // Read the version first, so that any later change is detected.
         let requests = [Op::Sync, Op::Get, Op::Children].map(|op| op(group.clone()));
@@ -180,7 +180,7 @@ impl ZooKeeperCells {
         }
         let only = [(key.clone(), nodes.unwrap_or_default())];
         let seen = self.read_cells(only.into())?.remove(0);
-        Ok(Seen { revision, ..seen })
+        Ok(Snapshot { revision, ..seen })
     }
 
     /// Creates a node. Those above it are only touched if they do not exist, because the
@@ -188,7 +188,7 @@ impl ZooKeeperCells {
     fn create(&mut self, path: &str) -> Result<()> {
         let create = || Op::Create(path.to_owned(), String::new(), CreateMode::Persistent);
         let parent = path.rsplit_once('/').map_or("", |(parent, _)| parent);
-        while self.ask(&[create()])?[0].code == fault::NO_NODE && !parent.is_empty() {
+        while self.ask(&[create()])?[0].code == error::NO_NODE && !parent.is_empty() {
             self.create(parent)?;
         }
         Ok(())
@@ -196,7 +196,7 @@ impl ZooKeeperCells {
 
     /// Makes all changes if nobody has changed the key's group since it was read. Returns the
     /// group afterwards.
-    fn commit(&mut self, seen: &Seen, changes: &[Change]) -> Result<Option<NodeStat>> {
+    fn commit(&mut self, seen: &Snapshot, changes: &[Change]) -> Result<Option<NodeStat>> {
         let (dialer, root, session) = (&mut self.dialer, &self.root, &mut self.session);
         let group = nodes::group(root, &seen.key);
         let Some(Ok(version)) = seen.revision.map(i32::try_from) else {
@@ -205,7 +205,7 @@ impl ZooKeeperCells {
         // Only a session that has not expired has a length, and a lease.
         session.connect(dialer, root)?;
         if changes.iter().filter_map(lease).max() > Some(session.length()) {
-            return Err(fault::too_short(&dialer.server, session.length()));
+            return Err(error::too_short(&dialer.server, session.length()));
         }
         let mut parts = vec![Op::Set(group, String::new(), Some(version))];
         for change in changes {
@@ -219,7 +219,7 @@ impl ZooKeeperCells {
         let replies = session.send(dialer, root, &[Op::Multi(parts)])?;
         let stat = match self.valid(replies[0].multi())? {
             Ok(stat) => stat,
-            Err(code) => return fault::check(&self.dialer.server, &self.root, code).map(|()| None),
+            Err(code) => return error::check(&self.dialer.server, &self.root, code).map(|()| None),
         };
         self.set_clock(&stat, sent);
         for change in changes {
@@ -234,7 +234,7 @@ impl ZooKeeperCells {
     }
 }
 
-impl Cells for ZooKeeperCells {
+impl KvBackend for ZooKeeperCells {
     fn dialer(&self) -> Option<&Dialer> {
         Some(&self.dialer)
     }
@@ -243,11 +243,13 @@ impl Cells for ZooKeeperCells {
         Some(&mut self.dialer)
     }
 
-    fn change(&mut self, seen: &Seen, changes: &[Change]) -> Result<Changed> {
+    fn change(&mut self, seen: &Snapshot, changes: &[Change]) -> Result<Changed> {
         let path = |change: &Change| nodes::path(&self.root, &seen.key, &change.name);
         let paths: Vec<String> = changes.iter().map(path).collect();
         // This server is never closed, so it never restores a lost lease.
-        let restores = changes.iter().any(|one| matches!(one.to, To::Restored(..)));
+        let restores = changes
+            .iter()
+            .any(|one| matches!(one.to, Mutation::Restored(..)));
         self.within(&paths, changes.iter().filter_map(lease).max(), |cells| {
             cells.session.connect(&mut cells.dialer, &cells.root)?;
             // The server may have lost its data with the session. Then it uses the same versions
@@ -275,7 +277,7 @@ impl Cells for ZooKeeperCells {
         })
     }
 
-    fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Seen>> {
+    fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>> {
         let groups = nodes::groups(&self.root);
         let mut requests = vec![Op::Sync(self.base())];
         requests.extend(groups.iter().cloned().map(Op::Children));
@@ -287,7 +289,7 @@ impl Cells for ZooKeeperCells {
         })
     }
 
-    fn sleep(&mut self, seen: &Seen, waiter: &Owner, limit: Duration) -> Result<()> {
+    fn sleep(&mut self, seen: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()> {
         let awaited = nodes::watched_cells(seen, waiter);
         let watch = |cell: &&Cell| Op::Watch(nodes::path(&self.root, &seen.key, &cell.name));
         let watches: Vec<Op> = awaited.iter().map(watch).collect();
@@ -307,7 +309,7 @@ impl Cells for ZooKeeperCells {
         self.within(&[], None, |cells| {
             let sent = clock::now();
             let mut reply = cells.ask(&[cells.stamp()])?.remove(0);
-            if reply.code == fault::NO_NODE {
+            if reply.code == error::NO_NODE {
                 cells.create(&cells.base())?;
                 reply = cells.ask(&[cells.stamp()])?.remove(0);
             }

@@ -101,9 +101,10 @@ impl Encoder {
         match request {
             Op::Create(path, text, mode) => {
                 // All rights for whoever has logged in, or for everybody.
-                let (scheme, id) = match has_login {
-                    true => ("auth", ""),
-                    false => ("world", "anyone"),
+                let (scheme, id) = if has_login {
+                    ("auth", "")
+                } else {
+                    ("world", "anyone")
                 };
                 let node = self.text(path).text(text);
                 node.int(1).int(31).text(scheme).text(id).int(*mode as i32)
@@ -289,7 +290,7 @@ impl OpResult {
 
 #[cfg(test)]
 mod tests {
-    use super::super::fault::NO_NODE;
+    use super::super::error::NO_NODE;
     use super::*;
 
     #[test]

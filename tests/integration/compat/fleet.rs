@@ -6,8 +6,9 @@ use std::{fs, thread};
 use jiff::Timestamp;
 
 use super::hosts::{Host, Pairing};
+use crate::lock::readers;
 use crate::support::turns::assert_in_pairs;
-use crate::support::{cleanup, readers, soak};
+use crate::support::{cleanup, soak};
 
 /// Competitors of each version.
 const HOSTS: usize = 3;
@@ -98,7 +99,7 @@ pub(super) fn a_cron_line_runs_once_whoever_fails_first(pairing: Pairing) {
 
 pub(super) fn nobody_runs_beside_a_shared_holder(pairing: Pairing) {
     pairing.old_then_new(|old, new| {
-        let toll = readers::storm(new, Some(old));
+        let toll = readers::contend(new, Some(old));
         soak::tell(&format!("\n{pairing:?}: {toll:?}"));
     });
 }

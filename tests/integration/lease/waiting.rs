@@ -446,7 +446,7 @@ fn who_comes_first_is_served_first(store: &TestStore<'_>) {
 }
 
 /// A first attempt that comes between a release and that of the first waiter
-/// would leave the waiter with the baton and the holder without it.
+/// would leave the waiter with the queue lock and the holder without it.
 fn who_comes_while_others_wait_is_served_after_them(store: &TestStore<'_>) {
     const WAITERS: usize = 4;
     const NEWCOMERS: usize = 24;

@@ -1,6 +1,6 @@
 //! One suite that holds every store to the contract of the trait `Store`.
 //!
-//! The tests know a store only through that trait and a [`Bench`]. What a
+//! The tests know a store only through that trait and a [`StoreFixture`]. What a
 //! single store does beyond the contract is tested elsewhere, but for the
 //! tables that MySQL's store must refuse, which stand at the end.
 
@@ -41,7 +41,7 @@ use postgres::{Direct, OddDefaults, SessionPool, StatementPool, TransactionPool}
 use rules::*;
 
 /// A server, or what stands for one, that belongs to one test alone.
-trait Bench: Sync {
+trait StoreFixture: Sync {
     /// Returns a new client that shares nothing with the others but the
     /// server.
     fn open(&self) -> Box<dyn Store>;
@@ -198,9 +198,10 @@ fn await_expiry(store: &mut dyn Store, name: &str) -> Holder {
         }
         // Several servers end it some milliseconds apart.
         let since = clock::now() - *expired.get_or_insert_with(clock::now);
-        match since >= 10 * ROUNDING {
-            true => Ok(row),
-            false => Err(format!("{since:?} ago")),
+        if since >= 10 * ROUNDING {
+            Ok(row)
+        } else {
+            Err(format!("{since:?} ago"))
         }
     })
 }
@@ -240,7 +241,7 @@ fn assert_remaining(row: &Holder, ttl: Ttl, sent: Tick) {
 
 // Exclusion.
 
-fn one_of_many_threads_holds_at_a_time(bench: &dyn Bench) {
+fn one_of_many_threads_holds_at_a_time(fixture: &dyn StoreFixture) {
     const THREADS: usize = 16;
     const GRANTS: usize = 100;
     let held = AtomicBool::new(false);
@@ -249,7 +250,7 @@ fn one_of_many_threads_holds_at_a_time(bench: &dyn Bench) {
     thread::scope(|scope| {
         for _ in 0..THREADS {
             scope.spawn(|| {
-                let mut store = bench.open();
+                let mut store = fixture.open();
                 while tokens.lock().expect("no panic").len() < GRANTS {
                     assert!(clock::now() < limit, "too few grants");
                     let grant = match store.acquire(&request("k", long())) {
@@ -268,7 +269,7 @@ fn one_of_many_threads_holds_at_a_time(bench: &dyn Bench) {
     });
     let tokens = tokens.into_inner().expect("no panic");
     assert_promise!(tokens.is_sorted_by(|a, b| a < b), "{tokens:?}");
-    assert_eq!(rows(bench.open().as_mut(), "k"), []);
+    assert_eq!(rows(fixture.open().as_mut(), "k"), []);
 }
 
 /// Releases, also if the store is too busy to do it at once.
@@ -280,8 +281,8 @@ fn release_at_last(store: &mut dyn Store, grant: &Grant) {
     assert_eq!(answer, Released::Released);
 }
 
-fn one_of_many_threads_takes_over(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn one_of_many_threads_takes_over(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let sent = clock::now();
     let first = acquire(store.as_mut(), &request("k", seconds(1)));
     let winners = Mutex::new(Vec::new());
@@ -289,7 +290,7 @@ fn one_of_many_threads_takes_over(bench: &dyn Bench) {
     thread::scope(|scope| {
         for _ in 0..16 {
             scope.spawn(|| {
-                let mut store = bench.open();
+                let mut store = fixture.open();
                 loop {
                     assert!(clock::now() < limit, "nobody takes the lease over");
                     match store.acquire(&request("k", long())) {
@@ -317,14 +318,14 @@ fn one_of_many_threads_takes_over(bench: &dyn Bench) {
     assert_eq!(only(rows(store.as_mut(), "k")).grant, winners[0]);
 }
 
-fn busy_shows_the_holder(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn busy_shows_the_holder(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let mut held = request("k", seconds(60));
     held.kind = Kind::Acquire;
     held.claimant.note = Some("https://ci/job/7".into());
     let sent = clock::now();
     let grant = acquire(store.as_mut(), &held);
-    for mut other in [store, bench.open()] {
+    for mut other in [store, fixture.open()] {
         let row = only(busy(other.as_mut(), &request("k", seconds(5))));
         assert_eq!(row.grant, grant);
         assert_eq!(row.kind, Kind::Acquire);
@@ -339,8 +340,8 @@ fn busy_shows_the_holder(bench: &dyn Bench) {
 }
 
 /// As if something on the way had sent the attempt again.
-fn an_attempt_that_arrives_twice_has_one_lease(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn an_attempt_that_arrives_twice_has_one_lease(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let first = request("k", long());
     let grant = acquire(store.as_mut(), &first);
     assert_eq!(acquire(store.as_mut(), &first), grant);
@@ -349,9 +350,9 @@ fn an_attempt_that_arrives_twice_has_one_lease(bench: &dyn Bench) {
 
 // Expiry.
 
-fn a_lease_is_taken_over_only_when_it_has_expired(bench: &dyn Bench) {
-    let mut store = bench.open();
-    let mut other = bench.open();
+fn a_lease_is_taken_over_only_when_it_has_expired(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
+    let mut other = fixture.open();
     let sent = clock::now();
     let first = acquire(store.as_mut(), &request("k", seconds(1)));
     let mut promised = Vec::new();
@@ -380,7 +381,7 @@ fn a_lease_is_taken_over_only_when_it_has_expired(bench: &dyn Bench) {
         "{:?} early",
         sent + Ttl::MIN - now
     );
-    let now = now + ROUNDING + bench.overdue();
+    let now = now + ROUNDING + fixture.overdue();
     for end in promised {
         assert!(now >= end, "{:?} before it was said", end - now);
     }
@@ -388,8 +389,8 @@ fn a_lease_is_taken_over_only_when_it_has_expired(bench: &dyn Bench) {
     assert_eq!(only(rows(store.as_mut(), "k")).grant, second);
 }
 
-fn an_expired_row_stays_until_it_is_taken(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn an_expired_row_stays_until_it_is_taken(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("k", seconds(1)));
     let row = await_expiry(store.as_mut(), "k");
     assert_eq!(row.grant, grant);
@@ -404,8 +405,8 @@ fn an_expired_row_stays_until_it_is_taken(bench: &dyn Bench) {
     assert_eq!(rows(store.as_mut(), "k"), []);
 }
 
-fn a_takeover_replaces_the_whole_row(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn a_takeover_replaces_the_whole_row(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let mut before = request("k", seconds(1));
     before.claimant.note = Some("before".into());
     let first = acquire(store.as_mut(), &before);
@@ -435,14 +436,14 @@ fn a_takeover_replaces_the_whole_row(bench: &dyn Bench) {
 
 // Tokens.
 
-fn tokens_rise(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn tokens_rise(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let mut last = Token(0);
     for round in 0..5 {
         let grant = acquire(store.as_mut(), &request("k", long()));
         assert_promise!(grant.token > last, "round {round}: {grant:?}, {last}");
         last = grant.token;
-        busy(bench.open().as_mut(), &request("k", long()));
+        busy(fixture.open().as_mut(), &request("k", long()));
         let other = acquire(store.as_mut(), &request("other", long()));
         release(store.as_mut(), &other);
         release(store.as_mut(), &grant);
@@ -450,7 +451,7 @@ fn tokens_rise(bench: &dyn Bench) {
     let expiring = acquire(store.as_mut(), &request("k", seconds(1)));
     assert_promise!(expiring.token > last, "a token does not rise");
     await_expiry(store.as_mut(), "k");
-    let taken = acquire(bench.open().as_mut(), &request("k", long()));
+    let taken = acquire(fixture.open().as_mut(), &request("k", long()));
     assert_promise!(taken.token > expiring.token, "a token does not rise");
     release(store.as_mut(), &taken);
     let after = acquire(store.as_mut(), &request("k", long()));
@@ -461,16 +462,16 @@ fn tokens_rise(bench: &dyn Bench) {
     assert!(acquire(store.as_mut(), &request("k", long())).token > after.token);
 }
 
-fn rows_and_tokens_outlive_a_restart(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn rows_and_tokens_outlive_a_restart(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let kept = acquire(store.as_mut(), &request("kept", long()));
     let gone = acquire(store.as_mut(), &request("gone", long()));
     release(store.as_mut(), &gone);
     let before = rows(store.as_mut(), "kept");
     drop(store);
 
-    bench.restart();
-    let mut store = bench.open();
+    fixture.restart();
+    let mut store = fixture.open();
     assert_untouched(&before, &rows(store.as_mut(), "kept"));
     assert_untouched(&before, &busy(store.as_mut(), &request("kept", long())));
     extend(store.as_mut(), &kept, long(), Revive::Refused);
@@ -482,7 +483,7 @@ fn rows_and_tokens_outlive_a_restart(bench: &dyn Bench) {
 
     // The counter must not be read off the rows: now there are none. And the
     // client of before the restart must find its way back by itself.
-    bench.restart();
+    fixture.restart();
     let fresh = wait::until("a new connection", || {
         store.holders(None).map_err(|error| {
             assert!(error.may_pass(), "{error:?}");
@@ -516,8 +517,8 @@ fn assert_powerless(store: &mut dyn Store, grant: &Grant) {
     assert_untouched(&before, &store.holders(None).expect("an answer"));
 }
 
-fn a_grant_that_is_wrong_in_one_part_changes_nothing(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn a_grant_that_is_wrong_in_one_part_changes_nothing(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let held = acquire(store.as_mut(), &request("k", long()));
     acquire(store.as_mut(), &request("other", long()));
     for wrong in [
@@ -555,11 +556,11 @@ fn a_grant_that_is_wrong_in_one_part_changes_nothing(bench: &dyn Bench) {
     extend(store.as_mut(), &held, long(), Revive::Refused);
 }
 
-fn who_lost_a_lease_cannot_touch_the_successor(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn who_lost_a_lease_cannot_touch_the_successor(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let loser = acquire(store.as_mut(), &request("k", seconds(1)));
     await_expiry(store.as_mut(), "k");
-    let mut other = bench.open();
+    let mut other = fixture.open();
     let winner = acquire(other.as_mut(), &request("k", long()));
     assert_powerless(store.as_mut(), &loser);
     assert_eq!(
@@ -572,8 +573,8 @@ fn who_lost_a_lease_cannot_touch_the_successor(bench: &dyn Bench) {
 
 // Renewal.
 
-fn a_renewal_counts_from_its_own_moment(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn a_renewal_counts_from_its_own_moment(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let asked = request("k", seconds(60));
     let grant = acquire(store.as_mut(), &asked);
     let granted = only(rows(store.as_mut(), "k"));
@@ -588,7 +589,7 @@ fn a_renewal_counts_from_its_own_moment(bench: &dyn Bench) {
     {
         let sent = clock::now();
         extend(store.as_mut(), &grant, ttl, Revive::Refused);
-        let row = only(rows(bench.open().as_mut(), "k"));
+        let row = only(rows(fixture.open().as_mut(), "k"));
         assert_remaining(&row, ttl, sent);
         assert_eq!(row.renewals, number as u64 + 1);
         let unchanged = Holder {
@@ -602,8 +603,8 @@ fn a_renewal_counts_from_its_own_moment(bench: &dyn Bench) {
     }
 }
 
-fn a_renewed_lease_outlives_its_first_end(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn a_renewed_lease_outlives_its_first_end(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let sent = clock::now();
     let grant = acquire(store.as_mut(), &request("k", seconds(1)));
     extend(store.as_mut(), &grant, long(), Revive::Refused);
@@ -617,18 +618,18 @@ fn a_renewed_lease_outlives_its_first_end(bench: &dyn Bench) {
     });
 }
 
-fn a_removed_lease_is_lost(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn a_removed_lease_is_lost(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("k", long()));
-    release(bench.open().as_mut(), &grant);
+    release(fixture.open().as_mut(), &grant);
     for revive in [Revive::Allowed, Revive::Refused] {
         assert_eq!(lost(store.as_mut(), &grant, revive), []);
     }
     assert_eq!(rows(store.as_mut(), "k"), []);
 }
 
-fn an_expired_lease_is_revived_only_where_that_is_allowed(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn an_expired_lease_is_revived_only_where_that_is_allowed(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("k", seconds(1)));
     let expired = await_expiry(store.as_mut(), "k");
     let told = lost(store.as_mut(), &grant, Revive::Refused);
@@ -637,7 +638,7 @@ fn an_expired_lease_is_revived_only_where_that_is_allowed(bench: &dyn Bench) {
 
     let sent = clock::now();
     extend(store.as_mut(), &grant, seconds(60), Revive::Allowed);
-    let row = only(busy(bench.open().as_mut(), &request("k", long())));
+    let row = only(busy(fixture.open().as_mut(), &request("k", long())));
     assert_eq!(row.grant, grant);
     assert_eq!(row.renewals, 1);
     assert_remaining(&row, seconds(60), sent);
@@ -645,15 +646,15 @@ fn an_expired_lease_is_revived_only_where_that_is_allowed(bench: &dyn Bench) {
 
 // Release, and outcomes that nobody knows.
 
-fn a_second_release_finds_nothing(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn a_second_release_finds_nothing(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("k", long()));
     release(store.as_mut(), &grant);
     assert_eq!(
         store.release(&grant, DONE, None).expect("an answer"),
         Released::NotHeld
     );
-    let mut other = bench.open();
+    let mut other = fixture.open();
     let next = acquire(other.as_mut(), &request("k", long()));
     let before = rows(other.as_mut(), "k");
     assert_eq!(
@@ -664,20 +665,25 @@ fn a_second_release_finds_nothing(bench: &dyn Bench) {
     release(other.as_mut(), &next);
 }
 
-fn a_renewal_may_be_repeated(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn a_renewal_may_be_repeated(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("k", seconds(5)));
     let sent = clock::now();
     // The answer to the first is thought lost; the second goes another way.
     extend(store.as_mut(), &grant, seconds(60), Revive::Allowed);
-    extend(bench.open().as_mut(), &grant, seconds(60), Revive::Allowed);
+    extend(
+        fixture.open().as_mut(),
+        &grant,
+        seconds(60),
+        Revive::Allowed,
+    );
     let row = only(rows(store.as_mut(), "k"));
     assert_eq!(row.grant, grant);
     assert_remaining(&row, seconds(60), sent);
 }
 
-fn the_next_attempt_removes_what_a_lost_one_left(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn the_next_attempt_removes_what_a_lost_one_left(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let mut attempt = request("k", long());
     let mut last = Token(0);
     for _ in 0..3 {
@@ -690,15 +696,15 @@ fn the_next_attempt_removes_what_a_lost_one_left(bench: &dyn Bench) {
             former: unknown,
             ..request("k", long())
         };
-        store = bench.open();
+        store = fixture.open();
     }
     let grant = acquire(store.as_mut(), &attempt);
     assert_promise!(grant.token > last, "a token does not rise");
     assert_eq!(only(store.holders(None).expect("an answer")).grant, grant);
 }
 
-fn earlier_attempts_have_no_say_over_others(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn earlier_attempts_have_no_say_over_others(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let holder = acquire(store.as_mut(), &request("k", long()));
     // The same owner under another key: not this key's affair.
     let elsewhere = request("other", long());
@@ -717,15 +723,15 @@ fn earlier_attempts_have_no_say_over_others(bench: &dyn Bench) {
     release(store.as_mut(), &holder);
 }
 
-fn forgetting_removes_what_lost_attempts_left(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn forgetting_removes_what_lost_attempts_left(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let attempt = request("k", long());
     acquire(store.as_mut(), &attempt);
     let elsewhere = acquire(store.as_mut(), &request("other", long()));
     let owners = [Owner::generate(), attempt.owner];
     // Twice, because the answer to the first may be lost as well.
     for _ in 0..2 {
-        let mut other = bench.open();
+        let mut other = fixture.open();
         other.forget(&attempt.key, &owners).expect("an answer");
         let left = store.holders(None).expect("an answer");
         assert_eq!(only(left).grant, elsewhere);
@@ -744,12 +750,12 @@ fn forgetting_removes_what_lost_attempts_left(bench: &dyn Bench) {
     assert_eq!(rows(store.as_mut(), "short"), []);
 }
 
-fn an_obstructed_call_ends_in_time_and_has_done_nothing(bench: &dyn Bench) {
+fn an_obstructed_call_ends_in_time_and_has_done_nothing(fixture: &dyn StoreFixture) {
     const LIMIT: Duration = Duration::from_millis(2500);
-    let mut store = bench.open();
+    let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("held", long()));
     let before = store.holders(None).expect("an answer");
-    let Some(obstacle) = bench.obstruct() else {
+    let Some(obstacle) = fixture.obstruct() else {
         return;
     };
     let calls: [(&str, &Call); 5] = [
@@ -772,7 +778,7 @@ fn an_obstructed_call_ends_in_time_and_has_done_nothing(bench: &dyn Bench) {
     thread::scope(|scope| {
         for (name, call) in calls {
             scope.spawn(move || {
-                let mut store = bench.open_within(LIMIT);
+                let mut store = fixture.open_within(LIMIT);
                 let begin = clock::now();
                 let answer = call(store.as_mut());
                 let passed = clock::now() - begin;
@@ -833,8 +839,8 @@ const ALIKE: &[(&str, &str)] = &[
     ("\u{10ffff}", "\u{ffff}"),
 ];
 
-fn keys_of_different_bytes_are_different_locks(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn keys_of_different_bytes_are_different_locks(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     for (one, two) in ALIKE {
         let pair = [one, two].map(|name| acquire(store.as_mut(), &request(name, long())));
         for grant in &pair {
@@ -856,8 +862,8 @@ fn keys_of_different_bytes_are_different_locks(bench: &dyn Bench) {
     }
 }
 
-fn keys_of_full_length_keep_their_last_byte(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn keys_of_full_length_keep_their_last_byte(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let mut grants = Vec::new();
     for (stem, times, ends) in [
         ("x", 254, ["a", "b"]),
@@ -879,8 +885,8 @@ fn keys_of_full_length_keep_their_last_byte(bench: &dyn Bench) {
     assert_eq!(store.holders(None).expect("an answer"), []);
 }
 
-fn texts_survive_unchanged(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn texts_survive_unchanged(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let full = |stem: &str| -> String { stem.chars().cycle().take(255).collect() };
     let texts = [
         full("x"),
@@ -907,14 +913,14 @@ fn texts_survive_unchanged(bench: &dyn Bench) {
             ..request("k", long())
         };
         let grant = acquire(store.as_mut(), &asked);
-        let row = only(busy(bench.open().as_mut(), &request("k", long())));
+        let row = only(busy(fixture.open().as_mut(), &request("k", long())));
         assert_eq!(row.claimant, asked.claimant);
         release(store.as_mut(), &grant);
     }
 }
 
-fn holders_come_in_the_order_of_their_bytes(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn holders_come_in_the_order_of_their_bytes(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let mut names = [
         "b",
         "a",
@@ -949,8 +955,8 @@ fn holders_come_in_the_order_of_their_bytes(bench: &dyn Bench) {
 }
 
 /// As many at a time as one likes, and none twice.
-fn rows_come_in_pages(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn rows_come_in_pages(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let none = store.page(None, 10).expect("an answer");
     assert_eq!(none, Page::default());
     for name in ["b", "a", "B", "a/b", "é"] {
@@ -987,13 +993,13 @@ fn rows_come_in_pages(bench: &dyn Bench) {
 
 // Tables.
 
-fn init_may_be_called_by_many_at_once(bench: &dyn Bench) {
+fn init_may_be_called_by_many_at_once(fixture: &dyn StoreFixture) {
     let failures = Mutex::new(Vec::new());
     thread::scope(|scope| {
         for _ in 0..20 {
             scope.spawn(|| {
                 // The server may find that they block each other.
-                let mut store = bench.open();
+                let mut store = fixture.open();
                 if let Err(error) = retry_until(wait::LIMIT, |_| store.init()) {
                     failures.lock().expect("no panic").push(error);
                 }
@@ -1002,16 +1008,16 @@ fn init_may_be_called_by_many_at_once(bench: &dyn Bench) {
     });
     let failures = failures.into_inner().expect("no panic");
     assert!(failures.is_empty(), "{failures:?}");
-    assert_eq!(bench.open().holders(None).expect("an answer"), []);
-    acquire(bench.open().as_mut(), &request("k", long()));
+    assert_eq!(fixture.open().holders(None).expect("an answer"), []);
+    acquire(fixture.open().as_mut(), &request("k", long()));
 }
 
-fn init_may_be_repeated_under_holders(bench: &dyn Bench) {
-    let mut store = bench.open();
+fn init_may_be_repeated_under_holders(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     store.init().expect("tables");
     let grant = acquire(store.as_mut(), &request("k", long()));
     let before = rows(store.as_mut(), "k");
-    for mut other in [bench.open(), bench.open()] {
+    for mut other in [fixture.open(), fixture.open()] {
         assert_eq!(other.init().expect("tables"), Initialized::Unchanged);
     }
     assert_untouched(&before, &store.holders(None).expect("an answer"));
@@ -1020,7 +1026,7 @@ fn init_may_be_repeated_under_holders(bench: &dyn Bench) {
 
 /// A first grant comes from tables that are there or made by the way, or the
 /// answer says how to make them; it is never a half-made table.
-fn first_calls_without_init_work_or_say_what_to_do(bench: &dyn Bench) {
+fn first_calls_without_init_work_or_say_what_to_do(fixture: &dyn StoreFixture) {
     let grant = Grant {
         key: key("k"),
         slot: 0,
@@ -1043,7 +1049,7 @@ fn first_calls_without_init_work_or_say_what_to_do(bench: &dyn Bench) {
         }),
     ];
     for (name, call) in calls {
-        match call(bench.open().as_mut()) {
+        match call(fixture.open().as_mut()) {
             Ok(()) => {}
             Err(StoreError::Schema(text)) => {
                 assert!(text.contains("dblock init"), "{name}: {text}");
@@ -1070,14 +1076,14 @@ fn open(url: &str, call: Duration) -> Box<dyn Store> {
 /// How a store's bench is set up and taken down around a test.
 trait Setup {
     /// Runs a test on a bench that `init` was not called on.
-    fn bare(test: fn(&dyn Bench));
+    fn bare(test: fn(&dyn StoreFixture));
 
     /// Runs a test on a bench that is ready for use.
-    fn ready(test: fn(&dyn Bench));
+    fn ready(test: fn(&dyn StoreFixture));
 
     /// Runs a test that restarts the server, on a bench that is ready for use
     /// and whose server no other test uses.
-    fn alone(test: fn(&dyn Bench));
+    fn alone(test: fn(&dyn StoreFixture));
 }
 
 /// The embedded store has no server: all that a restart could end is gone when
@@ -1097,7 +1103,7 @@ impl InFile {
     }
 }
 
-impl Bench for InFile {
+impl StoreFixture for InFile {
     fn open(&self) -> Box<dyn Store> {
         self.open_within(wait::LIMIT)
     }
@@ -1119,17 +1125,17 @@ impl Bench for InFile {
 }
 
 impl Setup for InFile {
-    fn bare(test: fn(&dyn Bench)) {
+    fn bare(test: fn(&dyn StoreFixture)) {
         test(&Self::new());
     }
 
-    fn ready(test: fn(&dyn Bench)) {
-        let bench = Self::new();
-        bench.open().init().expect("tables");
-        test(&bench);
+    fn ready(test: fn(&dyn StoreFixture)) {
+        let fixture = Self::new();
+        fixture.open().init().expect("tables");
+        test(&fixture);
     }
 
-    fn alone(test: fn(&dyn Bench)) {
+    fn alone(test: fn(&dyn StoreFixture)) {
         Self::ready(test);
     }
 }
@@ -1170,7 +1176,7 @@ fn open_admin(database: &Database<'_>) -> Box<dyn Store> {
     open(&admin_url(database), wait::LIMIT)
 }
 
-impl Bench for OnServer<'_> {
+impl StoreFixture for OnServer<'_> {
     fn open(&self) -> Box<dyn Store> {
         self.open_within(wait::LIMIT)
     }
@@ -1211,15 +1217,15 @@ impl Bench for OnServer<'_> {
 struct OnShared;
 
 impl Setup for OnShared {
-    fn bare(test: fn(&dyn Bench)) {
+    fn bare(test: fn(&dyn StoreFixture)) {
         test(&OnServer::bare(Server::shared()));
     }
 
-    fn ready(test: fn(&dyn Bench)) {
+    fn ready(test: fn(&dyn StoreFixture)) {
         test(&OnServer::ready(Server::shared()));
     }
 
-    fn alone(test: fn(&dyn Bench)) {
+    fn alone(test: fn(&dyn StoreFixture)) {
         test(&OnServer::ready(&Server::start()));
     }
 }
@@ -1253,17 +1259,17 @@ fn start_odd() -> Server {
 }
 
 impl Setup for OnOdd {
-    fn bare(test: fn(&dyn Bench)) {
+    fn bare(test: fn(&dyn StoreFixture)) {
         test(&OnServer::bare(&ODD));
     }
 
-    fn ready(test: fn(&dyn Bench)) {
+    fn ready(test: fn(&dyn StoreFixture)) {
         test(&OnServer::ready(&ODD));
     }
 
     /// The settings end with the server, and what was written under them is
     /// read under others.
-    fn alone(test: fn(&dyn Bench)) {
+    fn alone(test: fn(&dyn StoreFixture)) {
         test(&OnServer::ready(&start_odd()));
     }
 }
@@ -1315,7 +1321,7 @@ fn shift(connection: &mut redis::Connection, name: &str, cell: &str, length: Dur
     }
 }
 
-impl Bench for OnRedis {
+impl StoreFixture for OnRedis {
     fn open(&self) -> Box<dyn Store> {
         let url = match &self.servers[..] {
             [only] => only.url(self.database),
@@ -1345,7 +1351,7 @@ impl Bench for OnRedis {
 static DATABASES: AtomicU32 = AtomicU32::new(0);
 
 impl Setup for OnRedis {
-    fn bare(test: fn(&dyn Bench)) {
+    fn bare(test: fn(&dyn StoreFixture)) {
         static SHARED: LazyLock<Arc<Redis>> = LazyLock::new(|| Arc::new(Redis::start(&[])));
         test(&Self {
             servers: vec![Arc::clone(&SHARED)],
@@ -1353,11 +1359,11 @@ impl Setup for OnRedis {
         });
     }
 
-    fn ready(test: fn(&dyn Bench)) {
+    fn ready(test: fn(&dyn StoreFixture)) {
         Self::bare(test);
     }
 
-    fn alone(test: fn(&dyn Bench)) {
+    fn alone(test: fn(&dyn StoreFixture)) {
         test(&Self {
             servers: vec![Arc::new(Redis::start(&DURABLE))],
             database: 0,
@@ -1372,7 +1378,7 @@ const DURABLE: [&str; 4] = ["--appendonly", "yes", "--appendfsync", "always"];
 struct OnQuorum;
 
 impl Setup for OnQuorum {
-    fn bare(test: fn(&dyn Bench)) {
+    fn bare(test: fn(&dyn StoreFixture)) {
         static SHARED: LazyLock<[Arc<Redis>; 3]> =
             LazyLock::new(|| [(); 3].map(|()| Arc::new(Redis::start(&[]))));
         test(&OnRedis {
@@ -1381,11 +1387,11 @@ impl Setup for OnQuorum {
         });
     }
 
-    fn ready(test: fn(&dyn Bench)) {
+    fn ready(test: fn(&dyn StoreFixture)) {
         Self::bare(test);
     }
 
-    fn alone(test: fn(&dyn Bench)) {
+    fn alone(test: fn(&dyn StoreFixture)) {
         test(&OnRedis {
             servers: [(); 3].map(|()| Arc::new(Redis::start(&DURABLE))).to_vec(),
             database: 0,
@@ -1424,7 +1430,7 @@ impl OnEtcd {
     }
 }
 
-impl Bench for OnEtcd {
+impl StoreFixture for OnEtcd {
     fn open(&self) -> Box<dyn Store> {
         open(&self.0.url(), wait::LIMIT)
     }
@@ -1455,21 +1461,21 @@ impl Bench for OnEtcd {
 }
 
 impl Setup for OnEtcd {
-    fn bare(test: fn(&dyn Bench)) {
+    fn bare(test: fn(&dyn StoreFixture)) {
         static IDLE: Mutex<Vec<Etcd>> = Mutex::new(Vec::new());
         let idle = IDLE.lock().expect("no panic").pop();
-        let bench = Self(idle.unwrap_or_else(|| Etcd::start(&[])));
-        test(&bench);
+        let fixture = Self(idle.unwrap_or_else(|| Etcd::start(&[])));
+        test(&fixture);
         let all = json!({"key": "AA==", "range_end": "AA=="});
-        bench.0.ask("kv/deleterange", &all);
-        IDLE.lock().expect("no panic").push(bench.0);
+        fixture.0.ask("kv/deleterange", &all);
+        IDLE.lock().expect("no panic").push(fixture.0);
     }
 
-    fn ready(test: fn(&dyn Bench)) {
+    fn ready(test: fn(&dyn StoreFixture)) {
         Self::bare(test);
     }
 
-    fn alone(test: fn(&dyn Bench)) {
+    fn alone(test: fn(&dyn StoreFixture)) {
         test(&Self(Etcd::start(&[])));
     }
 }
@@ -1508,7 +1514,7 @@ impl OnZooKeeper {
     }
 }
 
-impl Bench for OnZooKeeper {
+impl StoreFixture for OnZooKeeper {
     fn open(&self) -> Box<dyn Store> {
         open(&self.server.url(&self.root), wait::LIMIT)
     }
@@ -1529,7 +1535,7 @@ impl Bench for OnZooKeeper {
 }
 
 impl Setup for OnZooKeeper {
-    fn bare(test: fn(&dyn Bench)) {
+    fn bare(test: fn(&dyn StoreFixture)) {
         static SHARED: LazyLock<Arc<ZooKeeper>> = LazyLock::new(|| Arc::new(ZooKeeper::start()));
         static ROOTS: AtomicU32 = AtomicU32::new(0);
         test(&Self {
@@ -1538,11 +1544,11 @@ impl Setup for OnZooKeeper {
         });
     }
 
-    fn ready(test: fn(&dyn Bench)) {
+    fn ready(test: fn(&dyn StoreFixture)) {
         Self::bare(test);
     }
 
-    fn alone(test: fn(&dyn Bench)) {
+    fn alone(test: fn(&dyn StoreFixture)) {
         test(&Self {
             server: Arc::new(ZooKeeper::start()),
             root: "alone".to_owned(),
@@ -1688,9 +1694,9 @@ mod wrong_tables {
 
     /// Asserts that attempts to acquire are refused with a text that holds all
     /// of `says`, and change no row.
-    fn assert_refused(bench: &OnServer<'_>, says: &[&str]) {
-        let before = dump(&bench.database);
-        let mut store = bench.open();
+    fn assert_refused(fixture: &OnServer<'_>, says: &[&str]) {
+        let before = dump(&fixture.database);
+        let mut store = fixture.open();
         let widest = "x".repeat(dblock::lock::KEY_MAX_BYTES);
         // One store twice: it must not take the tables for right at the second
         // attempt.
@@ -1704,38 +1710,38 @@ mod wrong_tables {
                 }
                 other => panic!("{name} was not refused: {other:?}"),
             }
-            assert_eq!(dump(&bench.database), before, "the attempt left a trace");
+            assert_eq!(dump(&fixture.database), before, "the attempt left a trace");
         }
     }
 
     /// Changes an empty table and asserts the refusal.
     fn refused_when_empty(changes: &[&str], says: &[&str]) {
-        let bench = OnServer::ready(Server::alone());
+        let fixture = OnServer::ready(Server::alone());
         for change in changes {
-            bench.database.query(change);
+            fixture.database.query(change);
         }
-        assert_refused(&bench, says);
-        let error = open_admin(&bench.database).init();
+        assert_refused(&fixture, says);
+        let error = open_admin(&fixture.database).init();
         match error {
             Err(StoreError::Schema(text)) => {
                 assert!(says.iter().all(|part| text.contains(part)), "init: {text}");
             }
             other => panic!("init has not refused: {other:?}"),
         }
-        assert_eq!(dump(&bench.database), Dump::new());
+        assert_eq!(dump(&fixture.database), Dump::new());
     }
 
     /// The same, and also for a table with a row that was right when it was
     /// written.
     fn refused(changes: &[&str], says: &[&str]) {
         refused_when_empty(changes, says);
-        let bench = OnServer::ready(Server::alone());
-        acquire(bench.open().as_mut(), &request("held", long()));
+        let fixture = OnServer::ready(Server::alone());
+        acquire(fixture.open().as_mut(), &request("held", long()));
         for change in changes {
-            bench.database.query(change);
+            fixture.database.query(change);
         }
-        assert_eq!(dump(&bench.database).len(), 1);
-        assert_refused(&bench, says);
+        assert_eq!(dump(&fixture.database).len(), 1);
+        assert_refused(&fixture, says);
     }
 
     #[test]
@@ -1886,29 +1892,29 @@ mod wrong_tables {
             "DROP TABLE dblock_meta",
             "DELETE FROM dblock_meta WHERE name='schema_version'",
         ] {
-            let bench = OnServer::ready(Server::alone());
-            let grant = acquire(bench.open().as_mut(), &request("held", long()));
-            bench.database.query(change);
-            assert_refused(&bench, &["dblock init"]);
-            let made = open_admin(&bench.database).init().expect("tables");
+            let fixture = OnServer::ready(Server::alone());
+            let grant = acquire(fixture.open().as_mut(), &request("held", long()));
+            fixture.database.query(change);
+            assert_refused(&fixture, &["dblock init"]);
+            let made = open_admin(&fixture.database).init().expect("tables");
             assert_eq!(made, Initialized::Created);
-            release(bench.open().as_mut(), &grant);
+            release(fixture.open().as_mut(), &grant);
         }
-        let bench = OnServer::ready(Server::alone());
-        bench.database.query("DROP TABLE dblock_lock");
-        match bench.open().acquire(&request("k", long())) {
+        let fixture = OnServer::ready(Server::alone());
+        fixture.database.query("DROP TABLE dblock_lock");
+        match fixture.open().acquire(&request("k", long())) {
             Err(StoreError::Schema(text)) => assert!(text.contains("dblock init"), "{text}"),
             other => panic!("not refused: {other:?}"),
         }
-        let made = open_admin(&bench.database).init().expect("tables");
+        let made = open_admin(&fixture.database).init().expect("tables");
         assert_eq!(made, Initialized::Created);
-        acquire(bench.open().as_mut(), &request("k", long()));
+        acquire(fixture.open().as_mut(), &request("k", long()));
     }
 
     /// Tables that differ without harm are accepted.
     #[test]
     fn that_are_not_wrong() {
-        let bench = OnServer::ready(Server::alone());
+        let fixture = OnServer::ready(Server::alone());
         for change in [
             "ALTER TABLE dblock_lock ADD COLUMN remark TEXT NULL FIRST",
             "ALTER TABLE dblock_lock ADD KEY by_host (host)",
@@ -1916,9 +1922,9 @@ mod wrong_tables {
              VARCHAR(300) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL",
             "ALTER TABLE dblock_lock ROW_FORMAT=COMPRESSED",
         ] {
-            bench.database.query(change);
+            fixture.database.query(change);
         }
-        let mut store = bench.open();
+        let mut store = fixture.open();
         let grant = acquire(store.as_mut(), &request("k", long()));
         assert_eq!(only(rows(store.as_mut(), "k")).grant, grant);
         let init = store.init().expect("tables");
@@ -1929,19 +1935,19 @@ mod wrong_tables {
     #[test]
     fn with_too_few_rights() {
         for right in ["SELECT", "INSERT", "UPDATE", "DELETE"] {
-            let bench = OnServer::ready(Server::alone());
-            let (name, user) = (bench.database.name(), bench.database.user());
-            let server = bench.database.server();
+            let fixture = OnServer::ready(Server::alone());
+            let (name, user) = (fixture.database.name(), fixture.database.user());
+            let server = fixture.database.server();
             server.execute(&format!("REVOKE {right} ON {name}.* FROM {user}@'%'"));
-            assert_denied(&bench, right);
+            assert_denied(&fixture, right);
         }
     }
 
     /// A right that the attempt itself does not need, but renewal and release.
     #[test]
     fn with_a_key_that_may_not_be_read() {
-        let bench = OnServer::ready(Server::alone());
-        let (name, user) = (bench.database.name(), bench.database.user());
+        let fixture = OnServer::ready(Server::alone());
+        let (name, user) = (fixture.database.name(), fixture.database.user());
         let columns = "slot, owner_id, token, expire_at, acquired_at, renewals, ttl_ms, slots, \
                        kind, host, pid, user_name, command, note";
         for change in [
@@ -1949,20 +1955,20 @@ mod wrong_tables {
             format!("GRANT SELECT ON {name}.dblock_meta TO {user}@'%'"),
             format!("GRANT SELECT ({columns}) ON {name}.dblock_lock TO {user}@'%'"),
         ] {
-            bench.database.server().execute(&change);
+            fixture.database.server().execute(&change);
         }
-        assert_denied(&bench, "SELECT");
+        assert_denied(&fixture, "SELECT");
     }
 
-    fn assert_denied(bench: &OnServer<'_>, right: &str) {
-        match bench.open().acquire(&request("k", long())) {
+    fn assert_denied(fixture: &OnServer<'_>, right: &str) {
+        match fixture.open().acquire(&request("k", long())) {
             Err(StoreError::Denied(text)) => {
                 assert!(text.contains(right), "{right}: {text}");
                 assert!(text.contains("dblock_"), "{right}: {text}");
             }
             other => panic!("without {right}: {other:?}"),
         }
-        assert_eq!(dump(&bench.database), Dump::new(), "without {right}");
+        assert_eq!(dump(&fixture.database), Dump::new(), "without {right}");
     }
 
     #[test]
@@ -2028,8 +2034,8 @@ mod strange_rows {
 
     #[test]
     fn of_the_past_are_taken_over_at_once() {
-        let bench = OnServer::ready(Server::alone());
-        let mut store = bench.open();
+        let fixture = OnServer::ready(Server::alone());
+        let mut store = fixture.open();
         let ends = [
             LONG_AGO,
             "0",
@@ -2038,7 +2044,7 @@ mod strange_rows {
             "UNIX_TIMESTAMP()",
         ];
         for (number, end) in ends.into_iter().enumerate() {
-            insert(&bench.database, &format!("past-{number}"), end, &[]);
+            insert(&fixture.database, &format!("past-{number}"), end, &[]);
         }
         for number in 0..ends.len() {
             let name = format!("past-{number}");
@@ -2053,10 +2059,10 @@ mod strange_rows {
 
     #[test]
     fn of_the_future_are_busy_and_can_be_removed() {
-        let bench = OnServer::ready(Server::alone());
-        let mut store = bench.open();
+        let fixture = OnServer::ready(Server::alone());
+        let mut store = fixture.open();
         for (name, end) in [("2099", IN_2099), ("for ever", "9223372036854775807")] {
-            insert(&bench.database, name, end, &[]);
+            insert(&fixture.database, name, end, &[]);
             let row = seen(store.as_mut(), name);
             assert_eq!(row.state, State::Held);
             assert!(row.remaining > Duration::from_secs(365 * 24 * 3600));
@@ -2069,8 +2075,8 @@ mod strange_rows {
 
     #[test]
     fn that_make_no_sense_do_no_harm() {
-        let bench = OnServer::ready(Server::alone());
-        let mut store = bench.open();
+        let fixture = OnServer::ready(Server::alone());
+        let mut store = fixture.open();
         for (name, change) in [
             ("no uuid", ("owner_id", "'me'")),
             ("no owner", ("owner_id", "''")),
@@ -2085,7 +2091,7 @@ mod strange_rows {
             ("a loud host", ("host", "'\u{1b}[2J\n'")),
             ("all token", ("token", "9007199254740993")),
         ] {
-            insert(&bench.database, name, IN_2099, &[change]);
+            insert(&fixture.database, name, IN_2099, &[change]);
             let row = seen(store.as_mut(), name);
             assert_eq!(row.state, State::Held, "{name}");
             let told = busy(store.as_mut(), &request(name, long()));
@@ -2099,10 +2105,10 @@ mod strange_rows {
     /// Keys that dblock refuses to make, so that nobody can ask for them.
     #[test]
     fn of_keys_that_are_none_can_be_removed() {
-        let bench = OnServer::ready(Server::alone());
-        let mut store = bench.open();
+        let fixture = OnServer::ready(Server::alone());
+        let mut store = fixture.open();
         for name in ["a ", " a", "a\nb", "\u{85}"] {
-            insert(&bench.database, name, IN_2099, &[]);
+            insert(&fixture.database, name, IN_2099, &[]);
             let row = only(store.holders(None).expect("an answer"));
             assert_eq!(row.grant.key.as_str(), name);
             release(store.as_mut(), &row.grant);
@@ -2113,10 +2119,10 @@ mod strange_rows {
 /// The server's counter begins anew then, as it does with an old dump.
 #[test]
 fn tokens_rise_although_the_table_was_truncated() {
-    let bench = OnServer::ready(Server::alone());
-    let mut store = bench.open();
+    let fixture = OnServer::ready(Server::alone());
+    let mut store = fixture.open();
     let before = acquire(store.as_mut(), &request("k", long()));
-    bench.database.query("TRUNCATE TABLE dblock_lock");
+    fixture.database.query("TRUNCATE TABLE dblock_lock");
     let after = acquire(store.as_mut(), &request("k", long()));
     assert_promise!(after.token > before.token, "{after:?} after {before:?}");
 }
@@ -2124,8 +2130,8 @@ fn tokens_rise_although_the_table_was_truncated() {
 /// Lets the administrator's triggers do something to the two rows that an attempt inserts:
 /// the first one brings a token along, and the lease has one drawn.
 #[track_caller]
-fn interfere(bench: &OnServer<'_>, round: &str, act: &str) {
-    bench.database.query(&format!(
+fn interfere(fixture: &OnServer<'_>, round: &str, act: &str) {
+    fixture.database.query(&format!(
         "CREATE TRIGGER interfere BEFORE INSERT ON dblock_lock FOR EACH ROW \
          IF NEW.token{round} THEN {act}; END IF"
     ));
@@ -2133,24 +2139,24 @@ fn interfere(bench: &OnServer<'_>, round: &str, act: &str) {
 
 #[test]
 fn an_attempt_that_fails_in_the_middle_leaves_nothing() {
-    let bench = OnServer::ready(Server::alone());
+    let fixture = OnServer::ready(Server::alone());
     let refusal = "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO=1205, MESSAGE_TEXT='too late'";
-    interfere(&bench, "=0", refusal);
-    let mut store = bench.open();
+    interfere(&fixture, "=0", refusal);
+    let mut store = fixture.open();
     match store.acquire(&request("k", long())) {
         Err(error) => assert!(!error.outcome_unknown(), "{error:?}"),
         granted => panic!("{granted:?}"),
     }
-    bench.database.query("DROP TRIGGER interfere");
+    fixture.database.query("DROP TRIGGER interfere");
     // Nor does it keep the row from others.
-    acquire(bench.open().as_mut(), &request("k", long()));
+    acquire(fixture.open().as_mut(), &request("k", long()));
 }
 
 /// The lease takes the next number of the counter, which may lack what a failover has lost.
 #[test]
 fn a_key_that_becomes_free_during_an_attempt_has_a_token_of_its_time() {
-    let bench = OnServer::ready(Server::alone());
-    let mut store = bench.open();
+    let fixture = OnServer::ready(Server::alone());
+    let mut store = fixture.open();
     let before = acquire(store.as_mut(), &request("k", long()));
     // Of what the counter knew, only this is left.
     for sql in [
@@ -2159,13 +2165,13 @@ fn a_key_that_becomes_free_during_an_attempt_has_a_token_of_its_time() {
         "UPDATE copy SET token=7",
         "INSERT INTO dblock_lock SELECT * FROM copy",
     ] {
-        bench.database.query(sql);
+        fixture.database.query(sql);
     }
-    interfere(&bench, "<>0", "DO SLEEP(1)");
+    interfere(&fixture, "<>0", "DO SLEEP(1)");
     let soon = "UPDATE dblock_lock SET expire_at=500+\
                 TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000";
     let after = wait::until("the row to become free during an attempt", || {
-        bench.database.query(soon);
+        fixture.database.query(soon);
         match store.acquire(&request("k", long())).expect("an answer") {
             Acquired::Granted(grant) => Ok(grant),
             other => Err(format!("{other:?}")),
@@ -2179,10 +2185,10 @@ fn a_key_that_becomes_free_during_an_attempt_has_a_token_of_its_time() {
 /// and releases it in between has a larger one.
 #[test]
 fn a_token_from_before_another_grant_is_drawn_again() {
-    let bench = OnServer::ready(Server::alone());
-    acquire(bench.open().as_mut(), &request("another", long()));
-    let mut between = bench.database.server().connect().expect("a connection");
-    assert!(between.select_db(bench.database.name()).is_ok());
+    let fixture = OnServer::ready(Server::alone());
+    acquire(fixture.open().as_mut(), &request("another", long()));
+    let mut between = fixture.database.server().connect().expect("a connection");
+    assert!(between.select_db(fixture.database.name()).is_ok());
     let mut run = |sql: &str| query_on(&mut between, sql).expect(sql);
     let row = "lock_key='k', slot=0, owner_id='x', expire_at=0, acquired_at=NOW(), ttl_ms=0, \
                kind='run', host='', pid=0, user_name='', command=''";
@@ -2192,7 +2198,7 @@ fn a_token_from_before_another_grant_is_drawn_again() {
         run(command);
     }
     let (grant, between) = thread::scope(|scope| {
-        let attempt = scope.spawn(|| acquire(bench.open().as_mut(), &request("k", long())));
+        let attempt = scope.spawn(|| acquire(fixture.open().as_mut(), &request("k", long())));
         wait::until("the attempt to wait for the row", || {
             let waiting = format!(
                 "SELECT COUNT(*) FROM information_schema.processlist \
@@ -2214,6 +2220,6 @@ fn a_token_from_before_another_grant_is_drawn_again() {
         (attempt.join().expect("it is granted"), between)
     });
     assert_promise!(grant.token > Token(between), "{grant:?} after {between}");
-    let row = only(rows(bench.open().as_mut(), "k"));
+    let row = only(rows(fixture.open().as_mut(), "k"));
     assert_eq!(row.grant, grant);
 }

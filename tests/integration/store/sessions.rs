@@ -361,9 +361,10 @@ fn a_grant_is_committed_whatever_a_commit_before_has_begun() {
         .start();
     wait::until("a run to wait", || {
         let facts = run.facts();
-        match facts.contains("; waiting") {
-            true => Ok(()),
-            false => Err(facts),
+        if facts.contains("; waiting") {
+            Ok(())
+        } else {
+            Err(facts)
         }
     });
     caller.call(&["unblock", KEY], 0);

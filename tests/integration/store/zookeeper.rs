@@ -283,9 +283,10 @@ fn tls_checks_whom_it_talks_to() {
                 .arg("--connect-timeout=10s")
                 .job("true")
                 .run();
-            match crate::support::outcome::status(&output) == 69 {
-                true => Err(output.stderr),
-                false => Ok(output),
+            if crate::support::outcome::status(&output) == 69 {
+                Err(output.stderr)
+            } else {
+                Ok(output)
             }
         })
     };

@@ -135,9 +135,10 @@ impl<'server> Fleet<'server> {
             .shell(&format!("exec {command}"))
             .env("DBLOCK_URL", &self.url)
             .env("K", &self.key);
-        let call = match self.url.starts_with("redis") {
-            true => call.env(PASSWORD_VARIABLE, PASSWORD),
-            false => call,
+        let call = if self.url.starts_with("redis") {
+            call.env(PASSWORD_VARIABLE, PASSWORD)
+        } else {
+            call
         };
         self.clock
             .on_the_host_of(call.env("TZ", "CET-1CEST,M3.5.0,M10.5.0/3"))

@@ -21,7 +21,6 @@ pub(crate) mod process;
 pub(crate) mod process_marks;
 pub(crate) mod proxy;
 pub(crate) mod pty;
-pub(crate) mod readers;
 pub(crate) mod redis;
 pub(crate) mod router;
 pub(crate) mod running;

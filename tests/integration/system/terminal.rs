@@ -41,7 +41,7 @@ exit 6;
 const SHELLS: [&str; 2] = [BASH, DASH];
 
 /// A terminal and the lock that is used in it.
-struct Desk {
+struct TerminalSession {
     // In this order, so that the session goes before the files.
     terminal: Terminal,
     processes: MarkedProcesses,
@@ -56,7 +56,7 @@ struct Begun {
     job: Process,
 }
 
-impl Desk {
+impl TerminalSession {
     #[track_caller]
     fn new(shell: &str) -> Self {
         Self::at(TestStore::embedded(), shell)
@@ -149,7 +149,7 @@ impl Desk {
         shown
     }
 
-    /// Checks what [`Desk::over`] checks after the prompt.
+    /// Checks what [`TerminalSession::over`] checks after the prompt.
     #[track_caller]
     fn left(&mut self, status: i32) {
         self.terminal.assert_shell_in_foreground();
@@ -178,53 +178,55 @@ fn state_of(process: Process) -> Option<char> {
 #[test]
 fn a_job_reads_what_is_typed() {
     for shell in SHELLS {
-        let mut desk = Desk::new(shell);
-        let begun = desk.start("", READ);
-        desk.terminal.wait_for_foreground(begun.job);
-        desk.terminal.line("hello");
-        desk.terminal.expect("got:hello");
-        desk.over(0);
-        desk.terminal.exit();
+        let mut session = TerminalSession::new(shell);
+        let begun = session.start("", READ);
+        session.terminal.wait_for_foreground(begun.job);
+        session.terminal.line("hello");
+        session.terminal.expect("got:hello");
+        session.over(0);
+        session.terminal.exit();
     }
 }
 
 #[test]
 fn a_job_reads_to_the_end_of_what_is_typed() {
-    let mut desk = Desk::new(BASH);
-    desk.start("", "cat; echo end; exit 4");
-    desk.terminal.line("word");
+    let mut session = TerminalSession::new(BASH);
+    session.start("", "cat; echo end; exit 4");
+    session.terminal.line("word");
     // Once as it is typed, and once from the job.
-    desk.terminal.expect("word");
-    desk.terminal.expect("word");
-    desk.terminal.key(CTRL_D);
-    desk.terminal.expect("end");
-    desk.over(4);
-    desk.terminal.exit();
+    session.terminal.expect("word");
+    session.terminal.expect("word");
+    session.terminal.key(CTRL_D);
+    session.terminal.expect("end");
+    session.over(4);
+    session.terminal.exit();
 }
 
 #[test]
 fn the_terminal_is_set_as_before() {
-    let mut desk = Desk::new(BASH);
-    let before = desk.terminal.command("stty -a");
+    let mut session = TerminalSession::new(BASH);
+    let before = session.terminal.command("stty -a");
     assert!(before.contains("isig"), "{before}");
-    let inside = desk.terminal.command("dblock run --key k -- stty -a");
-    assert_eq!(inside, before, "{}", desk.terminal.facts());
-    desk.left(0);
-    assert_eq!(desk.terminal.command("stty -a"), before);
-    desk.terminal.command("dblock run --key k -- true");
-    desk.left(0);
-    assert_eq!(desk.terminal.command("stty -a"), before);
+    let inside = session.terminal.command("dblock run --key k -- stty -a");
+    assert_eq!(inside, before, "{}", session.terminal.facts());
+    session.left(0);
+    assert_eq!(session.terminal.command("stty -a"), before);
+    session.terminal.command("dblock run --key k -- true");
+    session.left(0);
+    assert_eq!(session.terminal.command("stty -a"), before);
 
     // What a job sets is as it would be without dblock: it stays.
-    desk.terminal.command("dblock run --key k -- stty -echoctl");
-    desk.left(0);
-    let set = desk.terminal.command("stty -a");
-    assert!(set.contains("-echoctl"), "{}", desk.terminal.facts());
-    desk.terminal.command("dblock run --key k -- stty sane");
-    desk.left(0);
-    let sane = desk.terminal.command("stty -a");
-    assert!(!sane.contains("-echoctl"), "{}", desk.terminal.facts());
-    desk.terminal.exit();
+    session
+        .terminal
+        .command("dblock run --key k -- stty -echoctl");
+    session.left(0);
+    let set = session.terminal.command("stty -a");
+    assert!(set.contains("-echoctl"), "{}", session.terminal.facts());
+    session.terminal.command("dblock run --key k -- stty sane");
+    session.left(0);
+    let sane = session.terminal.command("stty -a");
+    assert!(!sane.contains("-echoctl"), "{}", session.terminal.facts());
+    session.terminal.exit();
 }
 
 /// Waits until the shell that is the job has given the terminal to its own.
@@ -242,81 +244,81 @@ fn wait_for_sleep_in_the_foreground(terminal: &Terminal) {
 #[test]
 fn a_shell_inside_of_the_job_controls_jobs() {
     const INNER: &str = "INNER> ";
-    let mut desk = Desk::new(BASH);
-    let begun = desk.start("", &format!("exec env PS1='{INNER}' {BASH}"));
-    let notices = desk.terminal.expect(INNER);
+    let mut session = TerminalSession::new(BASH);
+    let begun = session.start("", &format!("exec env PS1='{INNER}' {BASH}"));
+    let notices = session.terminal.expect(INNER);
     assert!(!notices.contains("no job control"), "{notices}");
-    desk.terminal.wait_for_foreground(begun.job);
+    session.terminal.wait_for_foreground(begun.job);
 
-    desk.terminal.line("sleep 100 &");
-    desk.terminal.expect("[1]");
-    desk.terminal.expect(INNER);
-    desk.terminal.line("jobs");
-    desk.terminal.expect("Running");
-    desk.terminal.expect(INNER);
-    desk.terminal.line("kill %1; wait");
-    desk.terminal.expect("Terminated");
-    desk.terminal.expect(INNER);
+    session.terminal.line("sleep 100 &");
+    session.terminal.expect("[1]");
+    session.terminal.expect(INNER);
+    session.terminal.line("jobs");
+    session.terminal.expect("Running");
+    session.terminal.expect(INNER);
+    session.terminal.line("kill %1; wait");
+    session.terminal.expect("Terminated");
+    session.terminal.expect(INNER);
     // Not `fg`, after which the shell might let it go on once more when it
     // has been stopped already.
-    desk.terminal.line("sleep 101");
-    wait_for_sleep_in_the_foreground(&desk.terminal);
-    desk.terminal.key(CTRL_Z);
-    desk.terminal.expect("Stopped");
-    desk.terminal.expect(INNER);
+    session.terminal.line("sleep 101");
+    wait_for_sleep_in_the_foreground(&session.terminal);
+    session.terminal.key(CTRL_Z);
+    session.terminal.expect("Stopped");
+    session.terminal.expect(INNER);
     // The outer one has nothing to do with it.
     assert_ne!(state_of(begun.dblock), Some('T'));
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.terminal.line("fg");
-    wait_for_sleep_in_the_foreground(&desk.terminal);
-    desk.terminal.key(CTRL_C);
-    desk.terminal.expect(INNER);
-    desk.terminal.line("exit 3");
-    desk.over(3);
-    desk.terminal.exit();
+    session.terminal.wait_for_foreground(begun.job);
+    session.terminal.line("fg");
+    wait_for_sleep_in_the_foreground(&session.terminal);
+    session.terminal.key(CTRL_C);
+    session.terminal.expect(INNER);
+    session.terminal.line("exit 3");
+    session.over(3);
+    session.terminal.exit();
 }
 
 #[test]
 fn ctrl_c_ends_the_job() {
     for shell in SHELLS {
-        let mut desk = Desk::new(shell);
-        let begun = desk.start("", SLEEP);
-        desk.terminal.wait_for_foreground(begun.job);
-        desk.terminal.key(CTRL_C);
-        desk.over(130);
-        desk.terminal.exit();
+        let mut session = TerminalSession::new(shell);
+        let begun = session.start("", SLEEP);
+        session.terminal.wait_for_foreground(begun.job);
+        session.terminal.key(CTRL_C);
+        session.over(130);
+        session.terminal.exit();
     }
 }
 
 #[test]
 fn ctrl_c_that_the_job_catches_ends_nothing_else() {
-    let mut desk = Desk::new(BASH);
-    let run = desk.run(
+    let mut session = TerminalSession::new(BASH);
+    let run = session.run(
         "",
         "trap 'echo caught; exit 5' INT; echo ready; while :; do sleep 0.05; done",
     );
-    let script = desk.script(&format!("{run}\necho \"after:$?:\""));
-    desk.terminal.line(&format!("bash {}", script.display()));
-    desk.begun();
-    desk.terminal.expect("ready");
-    desk.terminal.key(CTRL_C);
-    desk.terminal.expect("caught");
-    desk.terminal.expect("after:5:");
-    desk.over(0);
-    desk.terminal.exit();
+    let script = session.script(&format!("{run}\necho \"after:$?:\""));
+    session.terminal.line(&format!("bash {}", script.display()));
+    session.begun();
+    session.terminal.expect("ready");
+    session.terminal.key(CTRL_C);
+    session.terminal.expect("caught");
+    session.terminal.expect("after:5:");
+    session.over(0);
+    session.terminal.exit();
 }
 
 #[test]
 fn ctrl_c_ends_a_surrounding_loop() {
     for shell in SHELLS {
-        let mut desk = Desk::new(shell);
-        let run = desk.run("", SLEEP);
-        desk.terminal.line(&format!("while :; do {run}; done"));
-        let begun = desk.begun();
-        desk.terminal.wait_for_foreground(begun.job);
-        desk.terminal.key(CTRL_C);
-        desk.over(130);
-        desk.terminal.exit();
+        let mut session = TerminalSession::new(shell);
+        let run = session.run("", SLEEP);
+        session.terminal.line(&format!("while :; do {run}; done"));
+        let begun = session.begun();
+        session.terminal.wait_for_foreground(begun.job);
+        session.terminal.key(CTRL_C);
+        session.over(130);
+        session.terminal.exit();
     }
 }
 
@@ -325,17 +327,17 @@ fn ctrl_c_ends_a_surrounding_loop() {
 #[track_caller]
 fn ends_a_surrounding_script(key: u8, status: i32) {
     for around in ["bash", "sh"] {
-        let mut desk = Desk::new(BASH);
-        let run = desk.run("", SLEEP);
-        let script = desk.script(&format!("ulimit -c 0; {run}\necho not\"\"reached"));
+        let mut session = TerminalSession::new(BASH);
+        let run = session.run("", SLEEP);
+        let script = session.script(&format!("ulimit -c 0; {run}\necho not\"\"reached"));
         let line = format!("{around} {}", script.display());
-        desk.terminal.line(&line);
-        let begun = desk.begun();
-        desk.terminal.wait_for_foreground(begun.job);
-        desk.terminal.key(key);
-        let shown = desk.over(status);
+        session.terminal.line(&line);
+        let begun = session.begun();
+        session.terminal.wait_for_foreground(begun.job);
+        session.terminal.key(key);
+        let shown = session.over(status);
         assert!(!shown.contains("notreached"), "{around}: {shown}");
-        desk.terminal.exit();
+        session.terminal.exit();
     }
 }
 
@@ -346,154 +348,156 @@ fn ctrl_c_ends_a_surrounding_script() {
 
 #[test]
 fn ctrl_c_ends_a_surrounding_command_of_bash() {
-    let mut desk = Desk::new(BASH);
-    let run = desk.run("", SLEEP);
+    let mut session = TerminalSession::new(BASH);
+    let run = session.run("", SLEEP);
     let command = quoted(&format!("{run}; echo not\"\"reached"));
-    desk.terminal.line(&format!("bash -c {command}"));
-    let begun = desk.begun();
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.terminal.key(CTRL_C);
-    let shown = desk.over(130);
+    session.terminal.line(&format!("bash -c {command}"));
+    let begun = session.begun();
+    session.terminal.wait_for_foreground(begun.job);
+    session.terminal.key(CTRL_C);
+    let shown = session.over(130);
     assert!(!shown.contains("notreached"), "{shown}");
-    desk.terminal.exit();
+    session.terminal.exit();
 }
 
 /// `kill -INT` is how many programs are asked to end, also by themselves.
 #[test]
 fn an_interrupt_that_nobody_typed_ends_the_job_alone() {
-    let mut desk = Desk::new(BASH);
+    let mut session = TerminalSession::new(BASH);
     for (job, status) in [
         ("kill -INT $$", 130),
         ("kill -INT 0; sleep 60", 130),
         ("kill -QUIT $$", 131),
     ] {
-        let run = desk.run("", job);
-        let script = desk.script(&format!("ulimit -c 0; {run}\necho \"after:$?:\""));
+        let run = session.run("", job);
+        let script = session.script(&format!("ulimit -c 0; {run}\necho \"after:$?:\""));
         for around in ["bash", "dash"] {
             // dash ends when its command died of SIGQUIT, whoever sent it.
             if (around, status) != ("dash", 131) {
-                desk.terminal
+                session
+                    .terminal
                     .line(&format!("{around} {}", script.display()));
-                desk.terminal.expect(&format!("after:{status}:"));
-                desk.over(0);
+                session.terminal.expect(&format!("after:{status}:"));
+                session.over(0);
             }
         }
     }
-    desk.terminal.exit();
+    session.terminal.exit();
 }
 
 #[test]
 fn ctrl_backslash_ends_the_job_without_a_core_of_dblock() {
-    let mut desk = Desk::new(BASH);
+    let mut session = TerminalSession::new(BASH);
     // Only dblock could dump one, if the machine has it at all.
-    desk.terminal
+    session
+        .terminal
         .command("ulimit -S -c $(ulimit -H -c) 2>/dev/null");
-    let begun = desk.start("", SLEEP);
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.terminal.key(CTRL_BACKSLASH);
-    let shown = desk.over(131);
+    let begun = session.start("", SLEEP);
+    session.terminal.wait_for_foreground(begun.job);
+    session.terminal.key(CTRL_BACKSLASH);
+    let shown = session.over(131);
     assert!(!shown.contains("core"), "{shown}");
-    desk.terminal.exit();
+    session.terminal.exit();
 }
 
 #[test]
 fn ctrl_z_returns_the_prompt_and_fg_goes_on() {
     for shell in SHELLS {
-        let mut desk = Desk::new(shell);
+        let mut session = TerminalSession::new(shell);
         // Nobody renews this lease by itself during the test.
-        let go = desk.store.file("go");
+        let go = session.store.file("go");
         let job = waiting(&[&go]);
-        let begun = desk.start("--ttl 10m", &job);
+        let begun = session.start("--ttl 10m", &job);
         for _ in 0..2 {
-            desk.terminal.wait_for_foreground(begun.job);
-            desk.suspend(begun);
-            let before = desk.store.row("k");
-            desk.terminal.line("fg");
-            desk.wait_until_it_goes_on(begun.job);
-            let now = desk.store.row("k");
+            session.terminal.wait_for_foreground(begun.job);
+            session.suspend(begun);
+            let before = session.store.row("k");
+            session.terminal.line("fg");
+            session.wait_until_it_goes_on(begun.job);
+            let now = session.store.row("k");
             assert!(
                 now.renewals > before.renewals,
                 "the job goes on with a lease that nobody proved: {before:?} {now:?}"
             );
         }
-        desk.terminal.wait_for_foreground(begun.job);
+        session.terminal.wait_for_foreground(begun.job);
         fs::write(&go, "").expect("the file can be made");
-        desk.over(6);
-        desk.terminal.exit();
+        session.over(6);
+        session.terminal.exit();
     }
 }
 
 #[test]
 fn a_job_reads_what_is_typed_after_ctrl_z() {
-    let mut desk = Desk::new(BASH);
-    let begun = desk.start("", READ);
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.suspend(begun);
-    desk.terminal.line("fg");
-    desk.wait_until_it_goes_on(begun.job);
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.terminal.line("hello");
-    desk.terminal.expect("got:hello");
-    desk.over(0);
-    desk.terminal.exit();
+    let mut session = TerminalSession::new(BASH);
+    let begun = session.start("", READ);
+    session.terminal.wait_for_foreground(begun.job);
+    session.suspend(begun);
+    session.terminal.line("fg");
+    session.wait_until_it_goes_on(begun.job);
+    session.terminal.wait_for_foreground(begun.job);
+    session.terminal.line("hello");
+    session.terminal.expect("got:hello");
+    session.over(0);
+    session.terminal.exit();
 }
 
 #[test]
 fn bg_leaves_the_foreground_to_the_shell() {
     for shell in SHELLS {
-        let mut desk = Desk::new(shell);
-        let go = desk.store.file("go");
-        let begun = desk.start("--ttl 2s", &waiting(&[&go]));
-        desk.terminal.wait_for_foreground(begun.job);
-        desk.suspend(begun);
-        desk.terminal.command("bg");
-        desk.wait_until_it_goes_on(begun.job);
-        let before = desk.store.row("k");
+        let mut session = TerminalSession::new(shell);
+        let go = session.store.file("go");
+        let begun = session.start("--ttl 2s", &waiting(&[&go]));
+        session.terminal.wait_for_foreground(begun.job);
+        session.suspend(begun);
+        session.terminal.command("bg");
+        session.wait_until_it_goes_on(begun.job);
+        let before = session.store.row("k");
         // Longer than the lease, and the terminal stays with the shell.
         wait::until("renewals in the background", || {
-            desk.terminal.assert_shell_in_foreground();
-            let now = desk.store.row("k");
+            session.terminal.assert_shell_in_foreground();
+            let now = session.store.row("k");
             wait::check(
                 now.expire_at > before.expire_at + 2000,
-                format!("{now:?} {}", desk.terminal.facts()),
+                format!("{now:?} {}", session.terminal.facts()),
             )
         });
         fs::write(&go, "").expect("the file can be made");
         wait::until("the end of dblock", || {
-            desk.terminal.assert_shell_in_foreground();
-            wait::check(!begun.dblock.is_alive(), desk.terminal.facts())
+            session.terminal.assert_shell_in_foreground();
+            wait::check(!begun.dblock.is_alive(), session.terminal.facts())
         });
-        desk.terminal.line("wait %1");
-        desk.over(6);
-        desk.terminal.exit();
+        session.terminal.line("wait %1");
+        session.over(6);
+        session.terminal.exit();
     }
 }
 
 #[test]
 fn a_lease_that_ends_behind_ctrl_z_kills_the_job_unresumed() {
-    let mut desk = Desk::new(BASH);
-    let written = desk.store.file("written");
+    let mut session = TerminalSession::new(BASH);
+    let written = session.store.file("written");
     // One that could write on after TERM, if it were continued for that.
-    let job = waiting(&[&desk.store.file("never"), &written]);
-    let begun = desk.start("--ttl 2s", &format!("trap '' TERM; {job}"));
-    desk.terminal.wait_for_foreground(begun.job);
+    let job = waiting(&[&session.store.file("never"), &written]);
+    let begun = session.start("--ttl 2s", &format!("trap '' TERM; {job}"));
+    session.terminal.wait_for_foreground(begun.job);
     wait::until("the job to write", || match fs::metadata(&written) {
         Ok(file) if file.len() > 0 => Ok(()),
-        other => Err(format!("{other:?} {}", desk.terminal.facts())),
+        other => Err(format!("{other:?} {}", session.terminal.facts())),
     });
-    desk.suspend(begun);
+    session.suspend(begun);
     let length = || fs::metadata(&written).expect("the job has written").len();
     let before = length();
-    wait::until("the lease to end", || match desk.store.left_ms("k") {
+    wait::until("the lease to end", || match session.store.left_ms("k") {
         left if left < 0 => Ok(()),
         left => Err(format!("{left} ms left")),
     });
     // Before anybody says `fg`, as the next one may have the lock now.
-    desk.processes.assert_dead_job(begun);
-    desk.terminal.line("fg");
-    desk.over(76);
+    session.processes.assert_dead_job(begun);
+    session.terminal.line("fg");
+    session.over(76);
     assert_eq!(length(), before, "the job went on without a lease");
-    desk.terminal.exit();
+    session.terminal.exit();
 }
 
 trait DeadJob {
@@ -512,71 +516,75 @@ impl DeadJob for MarkedProcesses {
 #[test]
 fn in_the_background_a_job_that_reads_stops_until_fg() {
     for shell in SHELLS {
-        let mut desk = Desk::new(shell);
-        let run = desk.run("", READ);
-        desk.terminal.line(&format!("{run} &"));
-        let begun = desk.begun();
+        let mut session = TerminalSession::new(shell);
+        let run = session.run("", READ);
+        session.terminal.line(&format!("{run} &"));
+        let begun = session.begun();
         begun.job.wait_until_stopped();
         begun.dblock.wait_until_stopped();
-        desk.terminal.assert_shell_in_foreground();
+        session.terminal.assert_shell_in_foreground();
         wait::until("the shell to show that it is stopped", || {
-            let shown = desk.terminal.command("jobs");
-            wait::check(shown.contains("Stopped"), desk.terminal.facts())
+            let shown = session.terminal.command("jobs");
+            wait::check(shown.contains("Stopped"), session.terminal.facts())
         });
-        desk.terminal.line("fg");
-        desk.terminal.wait_for_foreground(begun.job);
-        desk.terminal.line("hello");
-        desk.terminal.expect("got:hello");
-        desk.over(0);
-        desk.terminal.exit();
+        session.terminal.line("fg");
+        session.terminal.wait_for_foreground(begun.job);
+        session.terminal.line("hello");
+        session.terminal.expect("got:hello");
+        session.over(0);
+        session.terminal.exit();
     }
 }
 
 #[test]
 fn in_the_background_the_terminal_stays_with_the_shell() {
-    let mut desk = Desk::new(BASH);
-    let go = desk.store.file("go");
-    let run = desk.run("", &waiting(&[&go]));
-    desk.terminal.line(&format!("{run} &"));
-    let begun = desk.begun();
+    let mut session = TerminalSession::new(BASH);
+    let go = session.store.file("go");
+    let run = session.run("", &waiting(&[&go]));
+    session.terminal.line(&format!("{run} &"));
+    let begun = session.begun();
     let begin = Instant::now();
     while begin.elapsed() < Duration::from_millis(300) {
-        desk.terminal.assert_shell_in_foreground();
-        desk.terminal.command(":");
+        session.terminal.assert_shell_in_foreground();
+        session.terminal.command(":");
     }
     assert!(begun.job.is_alive());
     fs::write(&go, "").expect("the file can be made");
-    desk.terminal.line("wait %1");
-    desk.over(6);
-    desk.terminal.exit();
+    session.terminal.line("wait %1");
+    session.over(6);
+    session.terminal.exit();
 }
 
 /// A shell that takes the terminal for itself must not stop dblock.
 #[track_caller]
 fn interactive_shell_in_the_job(command: &str) {
-    let mut desk = Desk::new(BASH);
-    desk.terminal.command("stty tostop");
-    let mark = desk.processes.assignment().to_owned();
-    desk.terminal.line(&format!(
+    let mut session = TerminalSession::new(BASH);
+    session.terminal.command("stty tostop");
+    let mark = session.processes.assignment().to_owned();
+    session.terminal.line(&format!(
         "env {mark} dblock run --verbose --key k --ttl 2s -- bash --norc -ic {}",
         quoted(command)
     ));
     let first = wait::until("the grant", || {
-        let rows = desk.store.rows("k");
-        rows.into_iter().next().ok_or_else(|| desk.terminal.facts())
+        let rows = session.store.rows("k");
+        rows.into_iter()
+            .next()
+            .ok_or_else(|| session.terminal.facts())
     });
     // Twice the lease: nothing but renewals could keep it.
     wait::until("renewals", || {
-        let rows = desk.store.rows("k");
+        let rows = session.store.rows("k");
         match rows.first() {
             Some(now) if now.expire_at > first.expire_at + 2500 => Ok(()),
-            _ => Err(format!("{rows:?} {}", desk.terminal.facts())),
+            _ => Err(format!("{rows:?} {}", session.terminal.facts())),
         }
     });
-    desk.over(0);
-    desk.terminal.command("dblock run --key k -- stty -tostop");
-    desk.left(0);
-    desk.terminal.exit();
+    session.over(0);
+    session
+        .terminal
+        .command("dblock run --key k -- stty -tostop");
+    session.left(0);
+    session.terminal.exit();
 }
 
 #[test]
@@ -592,26 +600,27 @@ fn a_job_of_an_interactive_shell_in_the_job_does_not_stop_dblock() {
 #[test]
 fn ctrl_z_stops_a_surrounding_script() {
     for around in ["bash", "sh"] {
-        let mut desk = Desk::new(BASH);
-        let run = desk.run("", SLEEP);
-        let script = desk.script(&format!("{run}\necho af\"\"ter"));
-        desk.terminal
+        let mut session = TerminalSession::new(BASH);
+        let run = session.run("", SLEEP);
+        let script = session.script(&format!("{run}\necho af\"\"ter"));
+        session
+            .terminal
             .line(&format!("{around} {}", script.display()));
-        let begun = desk.begun();
-        desk.terminal.wait_for_foreground(begun.job);
-        desk.terminal.key(CTRL_Z);
-        desk.terminal.expect("Stopped");
-        desk.terminal.prompt();
-        desk.terminal.assert_shell_in_foreground();
+        let begun = session.begun();
+        session.terminal.wait_for_foreground(begun.job);
+        session.terminal.key(CTRL_Z);
+        session.terminal.expect("Stopped");
+        session.terminal.prompt();
+        session.terminal.assert_shell_in_foreground();
         begun.job.wait_until_stopped();
         begun.dblock.wait_until_stopped();
-        desk.terminal.line("fg");
-        desk.wait_until_it_goes_on(begun.job);
-        desk.terminal.wait_for_foreground(begun.job);
-        desk.terminal.key(CTRL_C);
-        let shown = desk.over(130);
+        session.terminal.line("fg");
+        session.wait_until_it_goes_on(begun.job);
+        session.terminal.wait_for_foreground(begun.job);
+        session.terminal.key(CTRL_C);
+        let shown = session.over(130);
         assert!(!shown.contains("after"), "{around}: {shown}");
-        desk.terminal.exit();
+        session.terminal.exit();
     }
 }
 
@@ -625,120 +634,120 @@ fn a_program_that_stops_itself_for_the_keyboard_stops_what_surrounds_it() {
                           kill 'TSTP', 0; system 'stty isig icanon'; \
                           select(undef, undef, undef, 0.01) until -e $ARGV[0]; exit 6";
     for program in [TIDY, EDITOR, &EDITOR.replace("'TSTP'", "'STOP'")] {
-        let mut desk = Desk::new(BASH);
-        let go = desk.store.file("go");
+        let mut session = TerminalSession::new(BASH);
+        let go = session.store.file("go");
         let job = perl(
             &format!("$| = 1; {program}"),
             &[go.to_str().expect("UTF-8")],
         );
-        let run = desk.run("", &format!("exec {job}"));
-        let script = desk.script(&format!("{run}\necho \"after:$?:\""));
-        desk.terminal.line(&format!("bash {}", script.display()));
-        let begun = desk.begun();
-        desk.terminal.expect("ready");
-        desk.suspend(begun);
-        desk.terminal.line("fg");
-        desk.wait_until_it_goes_on(begun.job);
+        let run = session.run("", &format!("exec {job}"));
+        let script = session.script(&format!("{run}\necho \"after:$?:\""));
+        session.terminal.line(&format!("bash {}", script.display()));
+        let begun = session.begun();
+        session.terminal.expect("ready");
+        session.suspend(begun);
+        session.terminal.line("fg");
+        session.wait_until_it_goes_on(begun.job);
         fs::write(&go, "").expect("the file can be made");
-        desk.terminal.expect("after:6:");
-        desk.over(0);
-        desk.terminal.exit();
+        session.terminal.expect("after:6:");
+        session.over(0);
+        session.terminal.exit();
     }
 }
 
 #[test]
 fn a_job_that_somebody_pauses_stops_nobody_else() {
-    let mut desk = Desk::new(BASH);
-    let go = desk.store.file("go");
-    let run = desk.run("--ttl 2s", &waiting(&[&go]));
-    let script = desk.script(&format!("{run}\necho \"after:$?:\""));
-    desk.terminal.line(&format!("bash {}", script.display()));
-    let begun = desk.begun();
-    desk.terminal.wait_for_foreground(begun.job);
+    let mut session = TerminalSession::new(BASH);
+    let go = session.store.file("go");
+    let run = session.run("--ttl 2s", &waiting(&[&go]));
+    let script = session.script(&format!("{run}\necho \"after:$?:\""));
+    session.terminal.line(&format!("bash {}", script.display()));
+    let begun = session.begun();
+    session.terminal.wait_for_foreground(begun.job);
     for signal in [SIGTSTP, SIGSTOP] {
         begun.job.signal(signal);
         begun.job.wait_until_stopped();
-        let before = desk.store.row("k");
+        let before = session.store.row("k");
         // Longer than the lease.
-        wait::until("renewals", || match desk.store.row("k") {
+        wait::until("renewals", || match session.store.row("k") {
             now if now.expire_at > before.expire_at + 2000 => Ok(()),
-            now => Err(format!("{now:?} {}", desk.terminal.facts())),
+            now => Err(format!("{now:?} {}", session.terminal.facts())),
         });
         begun.job.signal(SIGCONT);
-        desk.wait_until_it_goes_on(begun.job);
+        session.wait_until_it_goes_on(begun.job);
     }
     fs::write(&go, "").expect("the file can be made");
-    desk.terminal.expect("after:6:");
-    desk.over(0);
-    desk.terminal.exit();
+    session.terminal.expect("after:6:");
+    session.over(0);
+    session.terminal.exit();
 }
 
 #[test]
 fn what_was_stopped_for_the_job_goes_on_with_it() {
-    let mut desk = Desk::new(BASH);
-    let go = desk.store.file("go");
-    let run = desk.run("--ttl 2s", &waiting(&[&go]));
-    let said = desk.store.file("said");
-    let script = desk.script(&format!("{run}\necho \"after:$?:\" >{}", said.display()));
-    desk.terminal.line(&format!("bash {}", script.display()));
-    let begun = desk.begun();
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.suspend(begun);
+    let mut session = TerminalSession::new(BASH);
+    let go = session.store.file("go");
+    let run = session.run("--ttl 2s", &waiting(&[&go]));
+    let said = session.store.file("said");
+    let script = session.script(&format!("{run}\necho \"after:$?:\" >{}", said.display()));
+    session.terminal.line(&format!("bash {}", script.display()));
+    let begun = session.begun();
+    session.terminal.wait_for_foreground(begun.job);
+    session.suspend(begun);
     // Not by the shell, which would let all go on.
     begun.job.signal(SIGCONT);
-    desk.store.wait_for_renewal("k");
+    session.store.wait_for_renewal("k");
     fs::write(&go, "").expect("the file can be made");
     wait::until("the script to go on", || {
         match fs::read_to_string(&said).as_deref() {
             Ok("after:6:\n") => Ok(()),
-            other => Err(format!("{other:?} {}", desk.terminal.facts())),
+            other => Err(format!("{other:?} {}", session.terminal.facts())),
         }
     });
-    desk.processes.vanishes();
-    desk.store.assert_free("k");
+    session.processes.vanishes();
+    session.store.assert_free("k");
 }
 
 #[test]
 fn a_new_size_of_the_window_reaches_the_job() {
-    let mut desk = Desk::new(BASH);
+    let mut session = TerminalSession::new(BASH);
     let job = "trap 'echo \"size:$(stty size):\"' WINCH; echo ready; while :; do sleep 0.05; done";
-    desk.start("", job);
-    desk.terminal.expect("ready");
+    session.start("", job);
+    session.terminal.expect("ready");
     for columns in [77, 99] {
-        desk.terminal.resize(columns);
-        desk.terminal.expect("size:");
-        let size = desk.terminal.expect(":");
+        session.terminal.resize(columns);
+        session.terminal.expect("size:");
+        let size = session.terminal.expect(":");
         assert!(size.ends_with(&format!(" {columns}")), "{size:?}");
     }
-    desk.terminal.key(CTRL_C);
-    desk.over(130);
-    desk.terminal.exit();
+    session.terminal.key(CTRL_C);
+    session.over(130);
+    session.terminal.exit();
 }
 
 #[test]
 fn a_hang_up_ends_the_job() {
     for shell in SHELLS {
-        let mut desk = Desk::new(shell);
-        let begun = desk.start("", SLEEP);
-        desk.terminal.wait_for_foreground(begun.job);
-        desk.terminal.hang_up();
-        desk.processes.vanishes();
+        let mut session = TerminalSession::new(shell);
+        let begun = session.start("", SLEEP);
+        session.terminal.wait_for_foreground(begun.job);
+        session.terminal.hang_up();
+        session.processes.vanishes();
         assert_promise!(!begun.job.is_alive(), "the job is alive");
-        desk.store.assert_free("k");
-        desk.terminal.end();
+        session.store.assert_free("k");
+        session.terminal.end();
     }
 }
 
 #[test]
 fn a_hang_up_ends_a_stopped_job() {
-    let mut desk = Desk::new(BASH);
-    let begun = desk.start("", SLEEP);
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.suspend(begun);
-    desk.terminal.hang_up();
-    desk.processes.vanishes();
-    desk.store.assert_free("k");
-    desk.terminal.end();
+    let mut session = TerminalSession::new(BASH);
+    let begun = session.start("", SLEEP);
+    session.terminal.wait_for_foreground(begun.job);
+    session.suspend(begun);
+    session.terminal.hang_up();
+    session.processes.vanishes();
+    session.store.assert_free("k");
+    session.terminal.end();
 }
 
 /// As the program that a terminal's window or a login over the network was
@@ -780,54 +789,54 @@ fn ctrl_c_ends_a_job_without_a_shell() {
 
 #[test]
 fn a_job_reads_a_single_key() {
-    let mut desk = Desk::new(BASH);
-    let before = desk.terminal.command("stty -a");
+    let mut session = TerminalSession::new(BASH);
+    let before = session.terminal.command("stty -a");
     // What a full-screen program does with the terminal.
     let job = "saved=$(stty -g); stty -icanon -echo; echo ready; \
                key=$(dd bs=1 count=1 2>/dev/null); stty \"$saved\"; echo key:$key";
-    desk.start("", job);
-    desk.terminal.expect("ready");
-    desk.terminal.key(b'x');
-    desk.terminal.expect("key:x");
-    desk.over(0);
-    assert_eq!(desk.terminal.command("stty -a"), before);
-    desk.terminal.exit();
+    session.start("", job);
+    session.terminal.expect("ready");
+    session.terminal.key(b'x');
+    session.terminal.expect("key:x");
+    session.over(0);
+    assert_eq!(session.terminal.command("stty -a"), before);
+    session.terminal.exit();
 }
 
 /// Sends nothing twice: neither what the terminal has already delivered nor
 /// what reaches dblock alone.
 #[test]
 fn in_a_terminal_each_signal_arrives_once() {
-    let mut desk = Desk::new(BASH);
+    let mut session = TerminalSession::new(BASH);
     let job = "trap 'echo caught-it' INT TERM HUP; echo ready; i=0; \
                while [ $i -lt 20 ]; do sleep 0.05; i=$((i+1)); done; exit 7";
     for signal in [None, Some(SIGINT), Some(SIGTERM), Some(SIGHUP)] {
-        let begun = desk.start("", job);
-        desk.terminal.expect("ready");
+        let begun = session.start("", job);
+        session.terminal.expect("ready");
         match signal {
-            None => desk.terminal.key(CTRL_C),
+            None => session.terminal.key(CTRL_C),
             Some(signal) => begun.dblock.signal(signal),
         }
-        let shown = desk.over(7);
+        let shown = session.over(7);
         let count = shown.matches("caught-it").count();
         assert_eq!(count, 1, "{signal:?}: {shown}");
     }
-    desk.terminal.exit();
+    session.terminal.exit();
 }
 
 /// dash dies of SIGQUIT when its command did; bash goes on in any case.
 #[test]
 fn ctrl_backslash_ends_a_surrounding_script() {
-    let mut desk = Desk::new(BASH);
-    let run = desk.run("", SLEEP);
-    let script = desk.script(&format!("ulimit -c 0; {run}\necho not\"\"reached"));
-    desk.terminal.line(&format!("dash {}", script.display()));
-    let begun = desk.begun();
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.terminal.key(CTRL_BACKSLASH);
-    let shown = desk.over(131);
+    let mut session = TerminalSession::new(BASH);
+    let run = session.run("", SLEEP);
+    let script = session.script(&format!("ulimit -c 0; {run}\necho not\"\"reached"));
+    session.terminal.line(&format!("dash {}", script.display()));
+    let begun = session.begun();
+    session.terminal.wait_for_foreground(begun.job);
+    session.terminal.key(CTRL_BACKSLASH);
+    let shown = session.over(131);
     assert!(!shown.contains("notreached"), "{shown}");
-    desk.terminal.exit();
+    session.terminal.exit();
 }
 
 #[test]
@@ -835,85 +844,92 @@ fn ctrl_z_and_then_the_proof_comes_before_the_job_goes_on() {
     let store = TestStore::on_server();
     let proxy = Proxy::start(store.database().server().port());
     let url = quoted(&store.database().url_at(proxy.port()));
-    let mut desk = Desk::at(store, BASH);
-    desk.terminal.command(&format!("export DBLOCK_URL={url}"));
-    let (go, written) = (desk.store.file("go"), desk.store.file("written"));
-    let begun = desk.start("--ttl 30s", &waiting(&[&go, &written]));
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.suspend(begun);
+    let mut session = TerminalSession::at(store, BASH);
+    session
+        .terminal
+        .command(&format!("export DBLOCK_URL={url}"));
+    let (go, written) = (session.store.file("go"), session.store.file("written"));
+    let begun = session.start("--ttl 30s", &waiting(&[&go, &written]));
+    session.terminal.wait_for_foreground(begun.job);
+    session.suspend(begun);
     let length = || fs::metadata(&written).map_or(0, |file| file.len());
-    let (before, row) = (length(), desk.store.row("k"));
+    let (before, row) = (length(), session.store.row("k"));
     proxy.hold();
-    desk.terminal.line("fg");
-    desk.wait_until_it_goes_on(begun.dblock);
+    session.terminal.line("fg");
+    session.wait_until_it_goes_on(begun.dblock);
     // The job has every chance to go on too early.
     let begin = Instant::now();
     while begin.elapsed() < Duration::from_millis(300) {
-        assert_eq!(state_of(begun.job), Some('T'), "{}", desk.terminal.facts());
+        assert_eq!(
+            state_of(begun.job),
+            Some('T'),
+            "{}",
+            session.terminal.facts()
+        );
     }
     assert_eq!(length(), before, "the job went on without a proof");
     proxy.pass();
-    desk.wait_until_it_goes_on(begun.job);
-    let now = desk.store.row("k");
+    session.wait_until_it_goes_on(begun.job);
+    let now = session.store.row("k");
     assert!(now.renewals > row.renewals, "{row:?} {now:?}");
-    desk.terminal.wait_for_foreground(begun.job);
+    session.terminal.wait_for_foreground(begun.job);
     fs::write(&go, "").expect("the file can be made");
-    desk.over(6);
-    desk.terminal.exit();
+    session.over(6);
+    session.terminal.exit();
 }
 
 #[test]
 fn a_lease_that_was_taken_behind_ctrl_z_kills_the_job_unresumed() {
-    let mut desk = Desk::new(BASH);
-    let written = desk.store.file("written");
-    let job = waiting(&[&desk.store.file("never"), &written]);
-    let begun = desk.start("--ttl 10m", &format!("trap '' TERM; {job}"));
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.suspend(begun);
+    let mut session = TerminalSession::new(BASH);
+    let written = session.store.file("written");
+    let job = waiting(&[&session.store.file("never"), &written]);
+    let begun = session.start("--ttl 10m", &format!("trap '' TERM; {job}"));
+    session.terminal.wait_for_foreground(begun.job);
+    session.suspend(begun);
     let length = || fs::metadata(&written).map_or(0, |file| file.len());
     let before = length();
-    let successor = desk.store.steal("k");
-    desk.terminal.line("fg");
-    desk.terminal.expect("thief-host");
-    desk.terminal.prompt();
-    assert_eq!(desk.terminal.status(), 76);
+    let successor = session.store.steal("k");
+    session.terminal.line("fg");
+    session.terminal.expect("thief-host");
+    session.terminal.prompt();
+    assert_eq!(session.terminal.status(), 76);
     assert_eq!(length(), before, "the job went on without a lease");
-    desk.processes.vanishes();
-    assert_eq!(desk.store.row("k"), successor);
-    desk.terminal.exit();
+    session.processes.vanishes();
+    assert_eq!(session.store.row("k"), successor);
+    session.terminal.exit();
 }
 
 #[test]
 fn a_job_that_is_stopped_is_ended_by_kill() {
-    let mut desk = Desk::new(BASH);
-    let begun = desk.start("", SLEEP);
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.suspend(begun);
+    let mut session = TerminalSession::new(BASH);
+    let begun = session.start("", SLEEP);
+    session.terminal.wait_for_foreground(begun.job);
+    session.suspend(begun);
     // To a job that is stopped bash sends CONT, too.
-    let mut shown = desk.terminal.command("kill %1");
+    let mut shown = session.terminal.command("kill %1");
     wait::until("the shell to tell of the end", || {
-        shown.push_str(&desk.terminal.command(":"));
-        wait::check(shown.contains("Terminated"), desk.terminal.facts())
+        shown.push_str(&session.terminal.command(":"));
+        wait::check(shown.contains("Terminated"), session.terminal.facts())
     });
-    desk.left(0);
+    session.left(0);
     assert!(!begun.dblock.is_alive() && !begun.job.is_alive());
-    desk.terminal.exit();
+    session.terminal.exit();
 }
 
 /// Stops a job, lets it go on in the background and takes it into the
 /// foreground again. That dblock is told of the last step is not certain: bash
 /// does not send CONT to what is running.
 #[track_caller]
-fn fg_after_bg(desk: &mut Desk, begun: Begun) {
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.suspend(begun);
-    desk.terminal.command("bg");
-    desk.wait_until_it_goes_on(begun.job);
-    desk.terminal.line("fg");
+fn fg_after_bg(session: &mut TerminalSession, begun: Begun) {
+    session.terminal.wait_for_foreground(begun.job);
+    session.suspend(begun);
+    session.terminal.command("bg");
+    session.wait_until_it_goes_on(begun.job);
+    session.terminal.line("fg");
     wait::until("the shell to have left the foreground", || {
         wait::check(
-            Some(desk.terminal.foreground()) != desk.terminal.leader().group(),
-            desk.terminal.facts(),
+            Some(session.terminal.foreground()) != session.terminal.leader().group(),
+            session.terminal.facts(),
         )
     });
 }
@@ -921,44 +937,44 @@ fn fg_after_bg(desk: &mut Desk, begun: Begun) {
 #[test]
 fn ctrl_c_after_bg_and_fg() {
     for shell in SHELLS {
-        let mut desk = Desk::new(shell);
-        let begun = desk.start("", SLEEP);
-        fg_after_bg(&mut desk, begun);
-        desk.terminal.key(CTRL_C);
-        desk.over(130);
-        desk.terminal.exit();
+        let mut session = TerminalSession::new(shell);
+        let begun = session.start("", SLEEP);
+        fg_after_bg(&mut session, begun);
+        session.terminal.key(CTRL_C);
+        session.over(130);
+        session.terminal.exit();
     }
 }
 
 #[test]
 fn ctrl_z_after_bg_and_fg() {
     // Not in dash, whose CONT might come after the key.
-    let mut desk = Desk::new(BASH);
-    let begun = desk.start("", SLEEP);
-    fg_after_bg(&mut desk, begun);
-    desk.suspend(begun);
-    desk.terminal.line("fg");
-    desk.wait_until_it_goes_on(begun.job);
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.terminal.key(CTRL_C);
-    desk.over(130);
-    desk.terminal.exit();
+    let mut session = TerminalSession::new(BASH);
+    let begun = session.start("", SLEEP);
+    fg_after_bg(&mut session, begun);
+    session.suspend(begun);
+    session.terminal.line("fg");
+    session.wait_until_it_goes_on(begun.job);
+    session.terminal.wait_for_foreground(begun.job);
+    session.terminal.key(CTRL_C);
+    session.over(130);
+    session.terminal.exit();
 }
 
 #[test]
 fn a_job_reads_after_bg_and_fg() {
     for shell in SHELLS {
-        let mut desk = Desk::new(shell);
-        let go = desk.store.file("go");
+        let mut session = TerminalSession::new(shell);
+        let go = session.store.file("go");
         // In a subshell: until a command without one has begun, dash cannot be stopped (vfork(2)).
         let wait = format!("({})", waiting(&[&go]));
-        let begun = desk.start("", &format!("{wait}; {READ}"));
-        fg_after_bg(&mut desk, begun);
+        let begun = session.start("", &format!("{wait}; {READ}"));
+        fg_after_bg(&mut session, begun);
         fs::write(&go, "").expect("the file can be made");
-        desk.terminal.line("hello");
-        desk.terminal.expect("got:hello");
-        desk.over(0);
-        desk.terminal.exit();
+        session.terminal.line("hello");
+        session.terminal.expect("got:hello");
+        session.over(0);
+        session.terminal.exit();
     }
 }
 
@@ -998,27 +1014,27 @@ fn ctrl_z_without_a_shell_does_not_freeze_the_job() {
 #[test]
 fn an_end_in_the_background_takes_the_foreground_from_nobody() {
     for tostop in ["stty -tostop", "stty tostop"] {
-        let mut desk = Desk::new(BASH);
-        desk.terminal.command(tostop);
-        let go = desk.store.file("go");
-        let run = desk.run("", &waiting(&[&go]));
+        let mut session = TerminalSession::new(BASH);
+        session.terminal.command(tostop);
+        let go = session.store.file("go");
+        let run = session.run("", &waiting(&[&go]));
         // What the job says in the background would stop it.
-        desk.terminal.command(&format!("{run} >/dev/null &"));
-        wait::until("the grant", || match desk.store.rows("k").len() {
+        session.terminal.command(&format!("{run} >/dev/null &"));
+        wait::until("the grant", || match session.store.rows("k").len() {
             1 => Ok(()),
-            _ => Err(desk.terminal.facts()),
+            _ => Err(session.terminal.facts()),
         });
-        desk.terminal.line("sleep 100");
-        wait_for_sleep_in_the_foreground(&desk.terminal);
-        let foreground = desk.terminal.foreground();
+        session.terminal.line("sleep 100");
+        wait_for_sleep_in_the_foreground(&session.terminal);
+        let foreground = session.terminal.foreground();
         fs::write(&go, "").expect("the file can be made");
-        desk.processes.vanishes();
-        assert_eq!(desk.terminal.foreground(), foreground, "after {tostop}");
-        desk.terminal.key(CTRL_C);
+        session.processes.vanishes();
+        assert_eq!(session.terminal.foreground(), foreground, "after {tostop}");
+        session.terminal.key(CTRL_C);
         // The shell tells of the job when it shows its next prompt.
-        desk.terminal.expect("Exit 6");
-        desk.over(130);
-        desk.terminal.exit();
+        session.terminal.expect("Exit 6");
+        session.over(130);
+        session.terminal.exit();
     }
 }
 
@@ -1026,20 +1042,25 @@ fn an_end_in_the_background_takes_the_foreground_from_nobody() {
 /// no job control: without the foreground it would be stopped, or killed by
 /// what it reads or writes.
 #[track_caller]
-fn the_script_around_reads(desk: &mut Desk, run: &str, status: i32, meanwhile: impl FnOnce(&Desk)) {
-    desk.terminal.command("stty tostop");
-    let script = desk.script(&format!(
+fn the_script_around_reads(
+    session: &mut TerminalSession,
+    run: &str,
+    status: i32,
+    meanwhile: impl FnOnce(&TerminalSession),
+) {
+    session.terminal.command("stty tostop");
+    let script = session.script(&format!(
         "{run}\necho status:$?:\nread y\necho \"then:$y:\"\n"
     ));
-    desk.terminal.line(&format!("bash {}", script.display()));
-    meanwhile(desk);
-    desk.terminal.expect(&format!("status:{status}:"));
-    desk.terminal.line("hello");
-    desk.terminal.expect("then:hello:");
-    let shown = desk.terminal.prompt();
+    session.terminal.line(&format!("bash {}", script.display()));
+    meanwhile(session);
+    session.terminal.expect(&format!("status:{status}:"));
+    session.terminal.line("hello");
+    session.terminal.expect("then:hello:");
+    let shown = session.terminal.prompt();
     assert!(!shown.contains("Stopped"), "{shown}");
-    desk.terminal.assert_shell_in_foreground();
-    desk.store.assert_free("k");
+    session.terminal.assert_shell_in_foreground();
+    session.store.assert_free("k");
 }
 
 #[test]
@@ -1053,77 +1074,77 @@ fn the_foreground_is_handed_back_after_each_end() {
         ("--leftovers kill", "sleep 60 & exit 3", 3),
         ("", "setsid sleep 60 >/dev/null 2>&1 & exit 3", 3),
     ] {
-        let mut desk = Desk::new(BASH);
-        let run = desk.run(options, job);
-        the_script_around_reads(&mut desk, &run, status, |_| {});
-        desk.terminal.exit();
+        let mut session = TerminalSession::new(BASH);
+        let run = session.run(options, job);
+        the_script_around_reads(&mut session, &run, status, |_| {});
+        session.terminal.exit();
     }
 }
 
 #[test]
 fn the_foreground_is_handed_back_if_nothing_could_be_started() {
-    let mut desk = Desk::new(BASH);
+    let mut session = TerminalSession::new(BASH);
     for (command, status) in [("/nonexistent/command", 127), ("/etc/passwd", 126)] {
         let run = format!("dblock run --key k -- {command}");
-        the_script_around_reads(&mut desk, &run, status, |_| {});
+        the_script_around_reads(&mut session, &run, status, |_| {});
     }
-    desk.terminal.exit();
+    session.terminal.exit();
 }
 
 #[test]
 fn the_foreground_is_handed_back_after_a_loss() {
     for guard_dies in [false, true] {
-        let mut desk = Desk::new(BASH);
-        let run = desk.run("--ttl 3s", SLEEP);
-        the_script_around_reads(&mut desk, &run, 76, |desk| {
+        let mut session = TerminalSession::new(BASH);
+        let run = session.run("--ttl 3s", SLEEP);
+        the_script_around_reads(&mut session, &run, 76, |session| {
             wait::until("the job to have the terminal", || {
-                let foreground = desk.terminal.foreground();
+                let foreground = session.terminal.foreground();
                 match fs::read_to_string(format!("/proc/{foreground}/comm")).as_deref() {
                     Ok("sleep\n") => Ok(()),
-                    other => Err(format!("{other:?} {}", desk.terminal.facts())),
+                    other => Err(format!("{other:?} {}", session.terminal.facts())),
                 }
             });
             if guard_dies {
-                let guard = desk.processes.guard(desk.store.row("k").pid);
+                let guard = session.processes.guard(session.store.row("k").pid);
                 guard.signal(SIGKILL);
             } else {
-                desk.store.delete("k");
+                session.store.delete("k");
             }
         });
-        desk.processes.vanishes();
-        desk.terminal.exit();
+        session.processes.vanishes();
+        session.terminal.exit();
     }
 }
 
 #[test]
 fn a_job_under_nohup_outlives_its_terminal() {
-    let mut desk = Desk::new(BASH);
-    let (go, written) = (desk.store.file("go"), desk.store.file("written"));
-    let job = desk.script(&waiting(&[&go, &written]));
+    let mut session = TerminalSession::new(BASH);
+    let (go, written) = (session.store.file("go"), session.store.file("written"));
+    let job = session.script(&waiting(&[&go, &written]));
     let command = format!(
         "env {} nohup dblock run --key k -- sh {} >/dev/null 2>&1 &",
-        desk.processes.assignment(),
+        session.processes.assignment(),
         job.display()
     );
-    desk.terminal.command(&command);
+    session.terminal.command(&command);
     wait::until("the job", || match fs::metadata(&written) {
         Ok(file) if file.len() > 0 => Ok(()),
-        other => Err(format!("{other:?} {}", desk.terminal.facts())),
+        other => Err(format!("{other:?} {}", session.terminal.facts())),
     });
-    let shell = desk.terminal.leader();
-    desk.terminal.hang_up();
+    let shell = session.terminal.leader();
+    session.terminal.hang_up();
     wait::until("the shell to end", || {
         let ended = !shell.is_alive();
-        ended.then_some(()).ok_or_else(|| desk.terminal.facts())
+        ended.then_some(()).ok_or_else(|| session.terminal.facts())
     });
     let length = || fs::metadata(&written).map_or(0, |file| file.len());
     let before = length();
     wait::until("the job to go on", || match length() {
         now if now > before + 3 => Ok(()),
-        now => Err(format!("{now} bytes, {:?}", desk.processes.all())),
+        now => Err(format!("{now} bytes, {:?}", session.processes.all())),
     });
-    assert_eq!(desk.store.rows("k").len(), 1);
+    assert_eq!(session.store.rows("k").len(), 1);
     fs::write(&go, "").expect("the file can be made");
-    desk.processes.vanishes();
-    desk.store.assert_free("k");
+    session.processes.vanishes();
+    session.store.assert_free("k");
 }

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn a_waiter_retries_transient_errors() {
-    let (mut machine, _) = begin(Patience::For(30 * SECOND));
+    let (mut machine, _) = begin(WaitLimit::For(30 * SECOND));
     let mut now = at(0);
     let deadlock = || Reply::Acquired(Err(StoreError::Transient("1205".into())));
     while now < at(20_000) {
@@ -17,11 +17,11 @@ fn a_waiter_retries_transient_errors() {
 #[test]
 fn read_only_is_waited_out_for_a_first_contact_unless_it_was_seen_to_be_otherwise() {
     let read_only = || StoreError::ReadOnly("a replica".into());
-    let (mut machine, _) = begin(Patience::None);
+    let (mut machine, _) = begin(WaitLimit::None);
     let step = machine.answer(at(0), Reply::Acquired(Err(read_only())), at(1));
     assert!(matches!(step, Step::End(Refusal::Failed(_))), "at once");
 
-    let (mut machine, _) = begin(Patience::Forever);
+    let (mut machine, _) = begin(WaitLimit::Forever);
     let first = Reply::Acquired(Err(StoreError::Transient("the first host".into())));
     assert!(matches!(machine.answer(at(0), first, at(1)), Step::Wait));
     let mut now = at(1);
@@ -36,7 +36,7 @@ fn read_only_is_waited_out_for_a_first_contact_unless_it_was_seen_to_be_otherwis
     }
     assert!(now >= at(5000) && now < at(10_000), "{now:?}");
 
-    let (mut machine, _) = begin(Patience::Forever);
+    let (mut machine, _) = begin(WaitLimit::Forever);
     let step = machine.answer(at(0), busy(SECOND), at(0));
     queueless(&mut machine, step, at(0));
     let now = machine.wake_at().expect("a moment");
@@ -47,7 +47,7 @@ fn read_only_is_waited_out_for_a_first_contact_unless_it_was_seen_to_be_otherwis
 
 #[test]
 fn errors_end_by_the_time_of_a_first_contact() {
-    let (mut machine, _) = begin(Patience::None);
+    let (mut machine, _) = begin(WaitLimit::None);
     let mut now = at(0);
     loop {
         let deadlock = Reply::Acquired(Err(StoreError::Transient("1213".into())));
@@ -67,7 +67,7 @@ fn a_permanent_error_is_final() {
         StoreError::Denied(String::new()),
         StoreError::Schema(String::new()),
     ] {
-        let (mut machine, _) = begin(Patience::Forever);
+        let (mut machine, _) = begin(WaitLimit::Forever);
         let step = machine.answer(at(0), Reply::Acquired(Err(error)), at(1));
         assert!(matches!(step, Step::End(Refusal::Failed(_))));
     }
@@ -75,7 +75,7 @@ fn a_permanent_error_is_final() {
 
 #[test]
 fn a_server_that_does_not_answer_is_given_up() {
-    let (mut machine, _) = begin(Patience::Forever);
+    let (mut machine, _) = begin(WaitLimit::Forever);
     assert_eq!(machine.wake_at(), Some(at(5000)));
     assert!(matches!(machine.timer(at(5000)), Step::Cancel));
     assert_eq!(machine.wake_at(), Some(at(6000)));
@@ -86,13 +86,13 @@ fn a_server_that_does_not_answer_is_given_up() {
     ));
 
     // Any row left by the cancelled call is removed.
-    let (mut machine, dropped) = begin(Patience::None);
+    let (mut machine, dropped) = begin(WaitLimit::None);
     assert!(matches!(machine.timer(at(5000)), Step::Cancel));
     let step = machine.answer(at(0), lost_reply(), at(5100));
     assert!(matches!(step, Step::Ask(Call::Forget(_, owners)) if owners == [dropped.owner]));
 
     // A grant that comes too late is given back.
-    let (mut machine, request) = begin(Patience::None);
+    let (mut machine, request) = begin(WaitLimit::None);
     assert!(matches!(machine.timer(at(5000)), Step::Cancel));
     let step = machine.answer(at(0), granted(&request), at(5100));
     assert!(matches!(step, Step::Ask(Call::Release(..))));
@@ -100,7 +100,7 @@ fn a_server_that_does_not_answer_is_given_up() {
 
 #[test]
 fn a_waiter_rides_out_an_outage() {
-    let (mut machine, _) = begin(Patience::Forever);
+    let (mut machine, _) = begin(WaitLimit::Forever);
     let step = machine.answer(at(0), busy(SECOND), at(0));
     assert!(matches!(queueless(&mut machine, step, at(0)), Step::Wait));
     let mut now = machine.wake_at().expect("a moment");
@@ -117,7 +117,7 @@ fn a_waiter_rides_out_an_outage() {
 
 #[test]
 fn an_unknown_outcome_is_tried_anew_and_cleaned_up() {
-    let (mut machine, first) = begin(Patience::None);
+    let (mut machine, first) = begin(WaitLimit::None);
     assert!(matches!(
         machine.answer(at(0), lost_reply(), at(5)),
         Step::Wait
@@ -139,7 +139,7 @@ fn an_unknown_outcome_is_tried_anew_and_cleaned_up() {
 
 #[test]
 fn its_own_row_is_recognised() {
-    let (mut machine, first) = begin(Patience::None);
+    let (mut machine, first) = begin(WaitLimit::None);
     let own = Reply::Acquired(Ok(Acquired::Busy(vec![row(&first.owner, SECOND)])));
     let second = request(machine.answer(at(0), own, at(5)));
     assert_eq!(second.former, [first.owner]);
@@ -147,7 +147,7 @@ fn its_own_row_is_recognised() {
 
 #[test]
 fn a_grant_that_cannot_be_given_back_is_removed_by_the_next_attempt() {
-    let (mut machine, first) = begin(Patience::Forever);
+    let (mut machine, first) = begin(WaitLimit::Forever);
     let Reply::Acquired(Ok(Acquired::Granted(grant))) = granted(&first) else {
         panic!("granted");
     };
@@ -167,7 +167,7 @@ fn a_grant_that_cannot_be_given_back_is_removed_by_the_next_attempt() {
 
 #[test]
 fn the_late_copy_of_a_refused_attempt_is_not_waited_for() {
-    let (mut machine, first) = begin(Patience::Forever);
+    let (mut machine, first) = begin(WaitLimit::Forever);
     machine.answer(at(0), busy(SECOND), at(0));
     machine.answer(at(0), waited(Turn::Look, 0), at(1000));
     let own = Reply::Looked(Ok(vec![row(&first.owner, SECOND)]));
@@ -177,7 +177,7 @@ fn the_late_copy_of_a_refused_attempt_is_not_waited_for() {
 
 #[test]
 fn the_row_of_a_lost_answer_is_not_busy_at_the_deadline() {
-    let (mut machine, _) = begin(Patience::For(SECOND));
+    let (mut machine, _) = begin(WaitLimit::For(SECOND));
     let lost = request(machine.answer(at(0), busy(Duration::ZERO), at(0)));
     machine.answer(at(0), lost_reply(), at(5));
     request(machine.timer(at(500)));
@@ -188,7 +188,7 @@ fn the_row_of_a_lost_answer_is_not_busy_at_the_deadline() {
 
 #[test]
 fn a_signal_ends_the_waiting_and_gives_a_late_grant_back() {
-    let (mut machine, _) = begin(Patience::Forever);
+    let (mut machine, _) = begin(WaitLimit::Forever);
     let step = machine.answer(at(0), busy(SECOND), at(0));
     assert!(matches!(queueless(&mut machine, step, at(0)), Step::Wait));
     let step = machine.signal(Sig::Term, at(1));
@@ -196,7 +196,7 @@ fn a_signal_ends_the_waiting_and_gives_a_late_grant_back() {
     let step = machine.answer(at(1), Reply::Forgot(Ok(())), at(2));
     assert!(matches!(step, Step::End(Refusal::Interrupted(Sig::Term))));
 
-    let (mut machine, request) = begin(Patience::Forever);
+    let (mut machine, request) = begin(WaitLimit::Forever);
     assert!(matches!(machine.signal(Sig::Int, at(1)), Step::Cancel));
     assert_eq!(machine.wake_at(), Some(at(1001)));
     let step = machine.answer(at(0), granted(&request), at(500));
@@ -209,7 +209,7 @@ fn a_signal_ends_the_waiting_and_gives_a_late_grant_back() {
     assert!(matches!(step, Step::End(Refusal::Interrupted(Sig::Int))));
 
     // The connection may be dropped just when the lease is given back.
-    let (mut machine, request) = begin(Patience::Forever);
+    let (mut machine, request) = begin(WaitLimit::Forever);
     assert!(matches!(machine.signal(Sig::Int, at(1)), Step::Cancel));
     let step = machine.answer(at(0), granted(&request), at(2));
     assert!(matches!(step, Step::Ask(Call::Release(..))));
@@ -217,12 +217,12 @@ fn a_signal_ends_the_waiting_and_gives_a_late_grant_back() {
     let step = machine.answer(at(2), cut, at(3));
     assert!(matches!(step, Step::Ask(Call::Release(..))));
 
-    let (mut machine, dropped) = begin(Patience::Forever);
+    let (mut machine, dropped) = begin(WaitLimit::Forever);
     assert!(matches!(machine.signal(Sig::Int, at(1)), Step::Cancel));
     let step = machine.answer(at(0), lost_reply(), at(300));
     assert!(matches!(step, Step::Ask(Call::Forget(_, owners)) if owners == [dropped.owner]));
 
-    let (mut machine, _) = begin(Patience::Forever);
+    let (mut machine, _) = begin(WaitLimit::Forever);
     assert!(matches!(machine.signal(Sig::Int, at(1)), Step::Cancel));
     let step = machine.timer(at(1001));
     assert!(matches!(step, Step::End(Refusal::Interrupted(Sig::Int))));
@@ -230,7 +230,7 @@ fn a_signal_ends_the_waiting_and_gives_a_late_grant_back() {
 
 #[test]
 fn a_batch_loses_no_call_and_cancels_none_that_is_over() {
-    let (mut machine, _) = begin(Patience::Forever);
+    let (mut machine, _) = begin(WaitLimit::Forever);
     let batch = vec![
         AcquireEvent::Answer(at(0), busy(SECOND)),
         AcquireEvent::Signal(Sig::Term),
@@ -241,7 +241,7 @@ fn a_batch_loses_no_call_and_cancels_none_that_is_over() {
         [Step::Ask(Call::Wait(..)), Step::Cancel]
     ));
 
-    let (mut machine, first) = begin(Patience::Forever);
+    let (mut machine, first) = begin(WaitLimit::Forever);
     let batch = vec![
         AcquireEvent::Signal(Sig::Term),
         AcquireEvent::Answer(at(0), granted(&first)),

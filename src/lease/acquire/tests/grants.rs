@@ -6,7 +6,7 @@ use crate::lock::rules::Rows;
 
 #[test]
 fn a_free_key_is_granted_and_counts_from_the_request() {
-    let (mut machine, request) = begin(Patience::None);
+    let (mut machine, request) = begin(WaitLimit::None);
     let Step::Granted(won) = machine.answer(at(3), granted(&request), at(900)) else {
         panic!("not won");
     };
@@ -16,7 +16,7 @@ fn a_free_key_is_granted_and_counts_from_the_request() {
 
 #[test]
 fn a_grant_that_has_run_out_is_replaced_once() {
-    let (mut machine, first) = begin(Patience::None);
+    let (mut machine, first) = begin(WaitLimit::None);
     let second = request(machine.answer(at(0), granted(&first), at(30_000)));
     assert_eq!(second.former, [first.owner]);
     let step = machine.answer(at(30_000), granted(&second), at(60_000));
@@ -25,7 +25,7 @@ fn a_grant_that_has_run_out_is_replaced_once() {
 
 #[test]
 fn any_free_slot_is_taken_and_no_other() {
-    let (mut machine, first) = with_terms(Patience::None, slots(3));
+    let (mut machine, first) = with_terms(WaitLimit::None, slots(3));
     assert!(first.slot < 3 && first.terms.slots == 3);
     let taken = [0, 2].map(|slot| beside(State::Held, slot, 3));
     let step = machine.answer(
@@ -45,10 +45,10 @@ fn any_free_slot_is_taken_and_no_other() {
 
 #[test]
 fn a_fixed_slot_is_waited_for_though_others_are_free() {
-    let mut wanted = wanted(Patience::Forever);
+    let mut wanted = wanted(WaitLimit::Forever);
     wanted.terms = slots(3);
     wanted.slot = Some(2);
-    let (mut machine, step) = Acquisition::begin(wanted, Chance::with_seed(7), at(0));
+    let (mut machine, step) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
     assert_eq!(request(step).slot, 2);
     let taken = vec![beside(State::Held, 2, 3)];
     let step = machine.answer(at(0), Reply::Acquired(Ok(Acquired::Busy(taken))), at(1));
@@ -57,7 +57,7 @@ fn a_fixed_slot_is_waited_for_though_others_are_free() {
 
 #[test]
 fn another_number_of_slots_is_refused_whether_busy_or_granted() {
-    for patience in [Patience::None, Patience::Forever] {
+    for patience in [WaitLimit::None, WaitLimit::Forever] {
         let (mut machine, _) = with_terms(patience, slots(3));
         let rows = vec![beside(State::Held, 0, 5)];
         let step = machine.answer(at(0), Reply::Acquired(Ok(Acquired::Busy(rows))), at(1));
@@ -73,10 +73,10 @@ fn another_number_of_slots_is_refused_whether_busy_or_granted() {
 #[test]
 fn a_block_beside_a_grant_is_busy_or_waited_for() {
     let rows = || vec![beside(State::Blocked, crate::lock::BLOCK_SLOT, 0)];
-    let (mut machine, request) = begin(Patience::None);
+    let (mut machine, request) = begin(WaitLimit::None);
     let step = contested(&mut machine, &request, rows());
     assert!(matches!(step, Step::End(Refusal::Busy(_))));
-    let (mut machine, request) = begin(Patience::Forever);
+    let (mut machine, request) = begin(WaitLimit::Forever);
     let step = contested(&mut machine, &request, rows());
     assert!(matches!(step, Step::Ask(Call::Wait(..))));
 }
@@ -87,12 +87,12 @@ fn an_earlier_success_is_not_waited_out() {
         once_per: Some(SECOND),
         ..Terms::default()
     };
-    let (mut machine, _) = with_terms(Patience::Forever, once);
+    let (mut machine, _) = with_terms(WaitLimit::Forever, once);
     let rows = vec![beside(State::Done, 0, 1)];
     let step = machine.answer(at(0), Reply::Acquired(Ok(Acquired::Busy(rows))), at(1));
     assert!(matches!(step, Step::End(Refusal::Busy(_))));
     // The row does not affect other requests.
-    let (mut machine, _) = begin(Patience::None);
+    let (mut machine, _) = begin(WaitLimit::None);
     let rows = vec![beside(State::Done, 0, 1)];
     request(machine.answer(at(0), Reply::Acquired(Ok(Acquired::Busy(rows))), at(1)));
 }
@@ -100,8 +100,8 @@ fn an_earlier_success_is_not_waited_out() {
 #[test]
 fn a_success_that_counted_when_the_wait_began_still_counts() {
     let due = Due::new(crate::lock::Every::Interval(60 * SECOND), 0);
-    let wanted = wanted(Patience::None).scheduled(due);
-    let (mut machine, _) = Acquisition::begin(wanted, Chance::with_seed(7), at(0));
+    let wanted = wanted(WaitLimit::None).scheduled(due);
+    let (mut machine, _) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
     machine.answer(at(0), busy(30 * SECOND), at(0));
     machine.answer(at(0), waited(Turn::Look, 0), at(20_000));
     let mut done = beside(State::Done, 0, 1);
@@ -115,8 +115,8 @@ fn a_success_that_counted_when_the_wait_began_still_counts() {
 #[test]
 fn a_pause_does_not_make_an_old_success_count() {
     let due = Due::new(crate::lock::Every::Interval(60 * SECOND), 0);
-    let wanted = wanted(Patience::None).scheduled(due);
-    let (mut machine, first) = Acquisition::begin(wanted, Chance::with_seed(7), at(0));
+    let wanted = wanted(WaitLimit::None).scheduled(due);
+    let (mut machine, first) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
     let logbook = |step| match step {
         Step::CheckIn(start) => {
             let book = start.apply(&mut Rows::new(), Now::default());

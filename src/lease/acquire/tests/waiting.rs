@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn without_patience_busy_is_final() {
-    let (mut machine, _) = begin(Patience::None);
+    let (mut machine, _) = begin(WaitLimit::None);
     let step = machine.answer(at(0), busy(9 * SECOND), at(5));
     assert!(matches!(step, Step::End(Refusal::Busy(rows)) if rows.len() == 1));
 }
@@ -12,9 +12,9 @@ fn without_patience_busy_is_final() {
 #[test]
 fn a_waiter_sleeps_no_longer_than_the_lease_or_its_time() {
     for (patience, left, expected) in [
-        (Patience::Forever, 9, 9),
-        (Patience::Forever, 900, 60),
-        (Patience::For(4 * SECOND), 9, 4),
+        (WaitLimit::Forever, 9, 9),
+        (WaitLimit::Forever, 900, 60),
+        (WaitLimit::For(4 * SECOND), 9, 4),
     ] {
         let (mut machine, _) = begin(patience);
         let step = machine.answer(at(0), busy(left * SECOND), at(0));
@@ -26,7 +26,11 @@ fn a_waiter_sleeps_no_longer_than_the_lease_or_its_time() {
         let step = machine.answer(at(0), waited(Turn::Look, 3), at(0));
         assert!(matches!(step, Step::Ask(Call::Look(_))));
         let step = machine.answer(at(0), looked_busy(left * SECOND), at(0));
-        let longest = if patience == Patience::Forever { 60 } else { 4 };
+        let longest = if patience == WaitLimit::Forever {
+            60
+        } else {
+            4
+        };
         assert!(
             matches!(&step, Step::Ask(Call::Wait(_, limit)) if *limit == longest * SECOND),
             "{step:?}"
@@ -47,7 +51,7 @@ fn settling() -> Reply {
 fn caller_without_a_limit_waits_once_for_a_settling_server() {
     // A holder has restored its lease, or the server has lost data again.
     for (now, reply) in [(at(9000), busy(SECOND)), (at(61_000), settling())] {
-        let (mut machine, _) = begin(Patience::None);
+        let (mut machine, _) = begin(WaitLimit::None);
         let step = machine.answer(at(0), settling(), at(0));
         assert!(matches!(step, Step::Ask(Call::Wait(..))), "{step:?}");
         assert!(machine.wake_at() > Some(at(60_000)));
@@ -58,7 +62,7 @@ fn caller_without_a_limit_waits_once_for_a_settling_server() {
 
 #[test]
 fn settling_server_does_not_extend_a_wait_limit() {
-    let (mut machine, _) = begin(Patience::For(3 * SECOND));
+    let (mut machine, _) = begin(WaitLimit::For(3 * SECOND));
     let step = machine.answer(at(0), settling(), at(0));
     assert!(matches!(step, Step::Ask(Call::Wait(_, limit)) if limit <= 3 * SECOND));
     let step = machine.answer(at(3000), settling(), at(3000));
@@ -68,7 +72,7 @@ fn settling_server_does_not_extend_a_wait_limit() {
 #[test]
 fn a_new_waiter_does_not_jump_the_queue() {
     let queued = |rows| Reply::Acquired(Ok(Acquired::Queued(rows)));
-    let (mut machine, first) = begin(Patience::Forever);
+    let (mut machine, first) = begin(WaitLimit::Forever);
     assert!(first.yields);
     // A free key goes to earlier waiters, though they may have left.
     let step = machine.answer(at(0), queued(Vec::new()), at(1));
@@ -81,22 +85,22 @@ fn a_new_waiter_does_not_jump_the_queue() {
     let next = request(machine.answer(at(2), Reply::Looked(Ok(Vec::new())), at(3)));
     assert!(!next.yields, "it has queued");
 
-    let (mut machine, _) = begin(Patience::Forever);
+    let (mut machine, _) = begin(WaitLimit::Forever);
     let rows = vec![row(&Owner::generate(), 9 * SECOND)];
     let step = machine.answer(at(0), queued(rows), at(1));
     assert!(matches!(&step, Step::Ask(Call::Wait(_, limit)) if *limit == 9 * SECOND));
 
     // With no time left to wait, it tries anyway.
-    let (mut machine, _) = begin(Patience::For(Duration::ZERO));
+    let (mut machine, _) = begin(WaitLimit::For(Duration::ZERO));
     let step = machine.answer(at(0), queued(Vec::new()), at(1));
     assert!(!request(step).yields);
-    let (_, first) = begin(Patience::None);
+    let (_, first) = begin(WaitLimit::None);
     assert!(!first.yields, "who does not wait has no place to lose");
 }
 
 #[test]
 fn the_first_waiter_polls_often_and_the_last_rarely() {
-    let (mut machine, _) = begin(Patience::Forever);
+    let (mut machine, _) = begin(WaitLimit::Forever);
     machine.answer(at(0), busy(900 * SECOND), at(0));
     machine.answer(at(0), waited(Turn::First, 0), at(0));
     assert!(machine.wake_at().expect("a moment") <= at(100));
@@ -112,7 +116,7 @@ fn the_first_waiter_polls_often_and_the_last_rarely() {
 #[test]
 fn a_far_waiter_that_is_called_asks_for_its_place_at_once() {
     // The second one would pause until its final poll.
-    for patience in [Patience::Forever, Patience::For(10 * SECOND)] {
+    for patience in [WaitLimit::Forever, WaitLimit::For(10 * SECOND)] {
         let (mut machine, _) = begin(patience);
         machine.answer(at(0), busy(900 * SECOND), at(0));
         assert!(machine.far_waiter().is_none());
@@ -126,7 +130,7 @@ fn a_far_waiter_that_is_called_asks_for_its_place_at_once() {
 
 #[test]
 fn a_row_that_just_went_is_tried_again_at_once() {
-    let (mut machine, first) = begin(Patience::None);
+    let (mut machine, first) = begin(WaitLimit::None);
     let second = request(machine.answer(at(0), busy(Duration::ZERO), at(5)));
     assert_ne!(first.owner, second.owner, "an owner id is for one attempt");
     assert!(second.former.is_empty(), "busy is an answer");
@@ -134,7 +138,7 @@ fn a_row_that_just_went_is_tried_again_at_once() {
 
 #[test]
 fn holders_who_are_never_seen_do_not_make_it_spin() {
-    let (mut machine, _) = begin(Patience::None);
+    let (mut machine, _) = begin(WaitLimit::None);
     let mut now = at(0);
     let mut attempts = 1;
     let mut step = machine.answer(now, busy(Duration::ZERO), now);
@@ -153,7 +157,7 @@ fn holders_who_are_never_seen_do_not_make_it_spin() {
 
 #[test]
 fn pauses_double_and_never_outlast_the_holder() {
-    let (mut machine, _) = begin(Patience::Forever);
+    let (mut machine, _) = begin(WaitLimit::Forever);
     let mut now = at(0);
     let mut pauses = Vec::new();
     let mut reply = busy(1000 * SECOND);
@@ -182,7 +186,7 @@ fn pauses_double_and_never_outlast_the_holder() {
 
 #[test]
 fn waiting_ends_on_time_with_a_final_poll() {
-    let (mut machine, _) = begin(Patience::For(SECOND));
+    let (mut machine, _) = begin(WaitLimit::For(SECOND));
     let mut now = at(0);
     let mut step = machine.answer(now, busy(1000 * SECOND), now);
     while !matches!(step, Step::Ask(Call::Forget(..))) {
@@ -200,7 +204,7 @@ fn waiting_ends_on_time_with_a_final_poll() {
 
 #[test]
 fn a_poll_that_finds_the_key_free_leads_to_an_attempt() {
-    let (mut machine, _) = begin(Patience::Forever);
+    let (mut machine, _) = begin(WaitLimit::Forever);
     let step = machine.answer(at(0), busy(SECOND), at(0));
     assert!(matches!(queueless(&mut machine, step, at(0)), Step::Wait));
     let now = machine.wake_at().expect("a moment");

@@ -7,10 +7,11 @@ use std::time::Duration;
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
 use crate::compat::hosts::Host;
+use crate::lock::readers;
 use crate::support::outcome::status;
 use crate::support::running::Running;
 use crate::support::store::TestStore;
-use crate::support::{assert_promise, cleanup, readers, soak, wait};
+use crate::support::{assert_promise, cleanup, soak, wait};
 
 macro_rules! on_all_stores {
     ($tests:tt) => {
@@ -33,7 +34,7 @@ on_all_stores!([
     waiting_writer_goes_before_later_readers,
     dead_holders_of_either_kind_are_taken_over,
     runs_that_wait_for_each_other_are_diagnosed,
-    storm_of_readers_and_writers
+    readers_and_writers_contend
 ]);
 
 const UNTIL_GATE: &str = "until [ -e gate ]; do sleep 0.05; done";
@@ -204,8 +205,8 @@ fn runs_that_wait_for_each_other_are_diagnosed(host: &Host) {
     second.wait().code(0);
 }
 
-fn storm_of_readers_and_writers(host: &Host) {
-    soak::tell(&format!("{:?}", readers::storm(host, None)));
+fn readers_and_writers_contend(host: &Host) {
+    soak::tell(&format!("{:?}", readers::contend(host, None)));
 }
 
 #[test]

@@ -23,7 +23,7 @@ const TABLES: [(&str, &str); 5] = [
          done_until > 0, command, note, revoke_reason FROM dblock_lock \
          WHERE slot NOT IN (65533, 65534)",
     ),
-    // The other columns of this row are a logbook, in a form that is each version's own.
+    // The other columns of this row are a schedule state, in a form that is each version's own.
     (
         "schedule",
         "SELECT lock_key, ttl_ms, command FROM dblock_lock WHERE slot = 65534",

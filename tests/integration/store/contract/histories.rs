@@ -12,7 +12,7 @@ use proptest::sample::{Index, select};
 use proptest::test_runner::{Config, TestRunner};
 
 use super::rules::{SHARED, SHARED_SLOT};
-use super::{Bench, key, request};
+use super::{StoreFixture, key, request};
 
 /// All lengths are multiples of this one, so that the time which a test takes
 /// changes no answer.
@@ -79,7 +79,7 @@ fn deed() -> impl Strategy<Value = Deed> {
 
 /// A key in a store, and the same key as the rules know it.
 struct Twins<'a> {
-    bench: &'a dyn Bench,
+    fixture: &'a dyn StoreFixture,
     store: Box<dyn Store>,
     key: String,
     rows: Rows,
@@ -196,7 +196,7 @@ impl Twins<'_> {
             }
             Deed::Pass(units) => {
                 let length = i64::from(*units) * UNIT.as_millis() as i64;
-                self.bench.pass(&self.key, *units * UNIT);
+                self.fixture.pass(&self.key, *units * UNIT);
                 self.now = Now {
                     clock: now.clock + length,
                     day: now.day + length,
@@ -211,7 +211,7 @@ impl Twins<'_> {
     }
 }
 
-pub(super) fn every_history_follows_the_rules(bench: &dyn Bench) {
+pub(super) fn every_history_follows_the_rules(fixture: &dyn StoreFixture) {
     let config = Config {
         cases: 64,
         failure_persistence: None,
@@ -220,8 +220,8 @@ pub(super) fn every_history_follows_the_rules(bench: &dyn Bench) {
     let histories = proptest::collection::vec(deed(), 1..30);
     let tested = TestRunner::new(config).run(&histories, |deeds| {
         let mut twins = Twins {
-            bench,
-            store: bench.open(),
+            fixture,
+            store: fixture.open(),
             key: Owner::generate().to_string(),
             rows: Rows::new(),
             now: Now {

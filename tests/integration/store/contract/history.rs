@@ -12,7 +12,8 @@ use dblock::store::{End, Released, Revive, Store, Swept};
 use crate::support::wait;
 
 use super::{
-    Bench, DONE, acquire, await_expiry, extend, key, long, only, release, request, rows, seconds,
+    DONE, StoreFixture, acquire, await_expiry, extend, key, long, only, release, request, rows,
+    seconds,
 };
 
 const ALL: Query = Query {
@@ -68,8 +69,8 @@ fn finish(store: &mut dyn Store, entry: &Entry) {
     assert_eq!(answer.expect("an answer"), Released::Released);
 }
 
-pub(super) fn what_became_of_a_lease_is_entered_with_its_release(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn what_became_of_a_lease_is_entered_with_its_release(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     assert_eq!(all(store.as_mut()), []);
     let grant = acquire(store.as_mut(), &request("k", long()));
     let before = only(rows(store.as_mut(), "k"));
@@ -80,7 +81,7 @@ pub(super) fn what_became_of_a_lease_is_entered_with_its_release(bench: &dyn Ben
         ..entry(&grant, Ending::Lost, Some(76))
     };
     finish(store.as_mut(), &first);
-    let shown = all(bench.open().as_mut());
+    let shown = all(fixture.open().as_mut());
     assert_eq!(shown.len(), 1, "{shown:?}");
     assert_eq!(told(&shown[0]), first);
     let moments = (shown[0].acquired_at, shown[0].ended_at, before.acquired_at);
@@ -113,12 +114,12 @@ pub(super) fn what_became_of_a_lease_is_entered_with_its_release(bench: &dyn Ben
     assert_eq!(shown, [first, second], "by their ends");
 }
 
-pub(super) fn whoever_takes_over_tells_of_the_one_before(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn whoever_takes_over_tells_of_the_one_before(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     for renews in [false, true] {
         let name = if renews { "renewed" } else { "released" };
         let crashed = request(name, seconds(1));
-        let before = acquire(bench.open().as_mut(), &crashed);
+        let before = acquire(fixture.open().as_mut(), &crashed);
         await_expiry(store.as_mut(), name);
         let successor = acquire(store.as_mut(), &request(name, long()));
         if renews {
@@ -142,8 +143,8 @@ pub(super) fn whoever_takes_over_tells_of_the_one_before(bench: &dyn Bench) {
     }
 }
 
-pub(super) fn the_holders_own_word_counts_more(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn the_holders_own_word_counts_more(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("k", long()));
     let row = only(rows(store.as_mut(), "k"));
     release(store.as_mut(), &grant);
@@ -163,8 +164,8 @@ pub(super) fn the_holders_own_word_counts_more(bench: &dyn Bench) {
     }
 }
 
-pub(super) fn the_history_is_searched(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn the_history_is_searched(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let hosts = ["web-1", "web-2"];
     for (number, (ending, status)) in [
         (Ending::Exited, Some(0)),
@@ -226,14 +227,14 @@ pub(super) fn the_history_is_searched(bench: &dyn Bench) {
     });
 }
 
-pub(super) fn what_is_over_is_swept(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn what_is_over_is_swept(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let keep = Duration::from_secs(3600);
     assert_eq!(store.sweep(keep).expect("an answer"), Swept::default());
     acquire(store.as_mut(), &request("crashed", seconds(1)));
     let held = acquire(store.as_mut(), &request("held", long()));
     let expired = await_expiry(store.as_mut(), "crashed");
-    let swept = bench.open().sweep(keep).expect("an answer");
+    let swept = fixture.open().sweep(keep).expect("an answer");
     assert_eq!(swept.expired.len(), 1, "{swept:?}");
     assert_eq!(swept.expired[0].grant, expired.grant);
     assert!(!swept.more, "{swept:?}");
@@ -253,8 +254,8 @@ pub(super) fn what_is_over_is_swept(bench: &dyn Bench) {
     assert_eq!(all(store.as_mut()), []);
 }
 
-pub(super) fn a_schedule_keeps_the_last_success(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn a_schedule_keeps_the_last_success(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let day = Duration::from_secs(86_400);
     let mut run = |every, status| {
         let grant = acquire(store.as_mut(), &request("k", long()));
@@ -316,8 +317,8 @@ fn skipped(store: &mut dyn Store, name: &str, cause: Cause) -> (u64, u64) {
     )
 }
 
-pub(super) fn what_was_skipped_is_counted(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn what_was_skipped_is_counted(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     assert_eq!(store.skips(&[], None, 10).expect("an answer"), []);
     for (name, cause, token) in [
         ("k", Cause::Held, 7),
@@ -331,7 +332,7 @@ pub(super) fn what_was_skipped_is_counted(bench: &dyn Bench) {
         let counted = store.skip(&skip(name, cause, token));
         counted.expect("an answer");
     }
-    let mut other = bench.open();
+    let mut other = fixture.open();
     assert_eq!(skipped(other.as_mut(), "k", Cause::Held), (4, 3));
     assert_eq!(skipped(other.as_mut(), "k", Cause::Done), (1, 1));
     assert_eq!(skipped(other.as_mut(), "K", Cause::Blocked), (1, 1));
@@ -359,11 +360,11 @@ pub(super) fn what_was_skipped_is_counted(bench: &dyn Bench) {
     assert_eq!(swept.entries, 0);
 }
 
-pub(super) fn skips_at_once_are_all_counted(bench: &dyn Bench) {
+pub(super) fn skips_at_once_are_all_counted(fixture: &dyn StoreFixture) {
     std::thread::scope(|scope| {
         for _ in 0..8 {
             scope.spawn(|| {
-                let mut store = bench.open();
+                let mut store = fixture.open();
                 for _ in 0..5 {
                     let skip = skip("k", Cause::Held, 3);
                     retry_until(wait::LIMIT, |_| store.skip(&skip)).expect("an answer");
@@ -371,5 +372,5 @@ pub(super) fn skips_at_once_are_all_counted(bench: &dyn Bench) {
             });
         }
     });
-    assert_eq!(skipped(bench.open().as_mut(), "k", Cause::Held), (40, 40));
+    assert_eq!(skipped(fixture.open().as_mut(), "k", Cause::Held), (40, 40));
 }

@@ -9,7 +9,7 @@ use dblock::store::Store;
 use dblock::store::memory::{Access, Memory, MemoryStore};
 use dblock::system::clock;
 
-use super::{Bench, Setup, key};
+use super::{Setup, StoreFixture, key};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct InMemory(Arc<Mutex<Memory>>);
@@ -25,7 +25,7 @@ impl Access for InMemory {
     }
 }
 
-impl Bench for InMemory {
+impl StoreFixture for InMemory {
     fn open(&self) -> Box<dyn Store> {
         Box::new(MemoryStore(self.clone()))
     }
@@ -51,15 +51,15 @@ impl Bench for InMemory {
 }
 
 impl Setup for InMemory {
-    fn bare(test: fn(&dyn Bench)) {
+    fn bare(test: fn(&dyn StoreFixture)) {
         test(&Self::default());
     }
 
-    fn ready(test: fn(&dyn Bench)) {
+    fn ready(test: fn(&dyn StoreFixture)) {
         Self::bare(test);
     }
 
-    fn alone(test: fn(&dyn Bench)) {
+    fn alone(test: fn(&dyn StoreFixture)) {
         Self::bare(test);
     }
 }

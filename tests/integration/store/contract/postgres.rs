@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use dblock::store::Store;
 
-use super::{Bench, Setup, open};
+use super::{Setup, StoreFixture, open};
 use crate::support::postgres::{Database, Mode, Pool, Postgres};
 use crate::support::wait;
 
@@ -23,7 +23,7 @@ impl<'server> OnPostgres<'server> {
     }
 }
 
-impl Bench for OnPostgres<'_> {
+impl StoreFixture for OnPostgres<'_> {
     fn open(&self) -> Box<dyn Store> {
         self.open_within(wait::LIMIT)
     }
@@ -61,7 +61,7 @@ pub(super) trait Route {
 
 impl<R: Route> Setup for R {
     /// The role owns the database, and is no superuser.
-    fn bare(test: fn(&dyn Bench)) {
+    fn bare(test: fn(&dyn StoreFixture)) {
         let database = Database::without_tables(R::shared());
         let (name, user) = (database.name(), database.user());
         database.query(&format!("ALTER DATABASE {name} OWNER TO {user}"));
@@ -70,12 +70,12 @@ impl<R: Route> Setup for R {
         test(&OnPostgres { database, url });
     }
 
-    fn ready(test: fn(&dyn Bench)) {
+    fn ready(test: fn(&dyn StoreFixture)) {
         let pool = R::POOL.map(|mode| Pool::start(R::shared(), mode));
         test(&OnPostgres::ready(R::shared(), pool.as_ref()));
     }
 
-    fn alone(test: fn(&dyn Bench)) {
+    fn alone(test: fn(&dyn StoreFixture)) {
         let server = Postgres::start_with(R::SETTINGS);
         let pool = R::POOL.map(|mode| Pool::start(&server, mode));
         test(&OnPostgres::ready(&server, pool.as_ref()));

@@ -11,8 +11,8 @@ use dblock::store::{Acquired, End, Place, Released, Renewed, Revive, Store, WAIT
 use dblock::system::clock;
 
 use super::{
-    Bench, DONE, ROUNDING, acquire, assert_powerless, assert_untouched, await_expiry, busy, extend,
-    key, long, only, release, request, rows, seconds,
+    DONE, ROUNDING, StoreFixture, acquire, assert_powerless, assert_untouched, await_expiry, busy,
+    extend, key, long, only, release, request, rows, seconds,
 };
 use crate::support::{assert_promise, wait};
 
@@ -96,8 +96,8 @@ fn assert_rest(row: &Holder, length: Duration) {
 
 // Slots.
 
-pub(super) fn slots_are_rows_of_their_own(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn slots_are_rows_of_their_own(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let ask = |slot| in_slot(slot, 3, request("k", long()));
     let mut grants: Vec<Grant> = Vec::new();
     for slot in [2, 0, 1] {
@@ -107,7 +107,7 @@ pub(super) fn slots_are_rows_of_their_own(bench: &dyn Bench) {
         grants.push(grant);
     }
     grants.sort_by_key(|grant| grant.slot);
-    let shown = rows(bench.open().as_mut(), "k");
+    let shown = rows(fixture.open().as_mut(), "k");
     let held: Vec<_> = shown.iter().map(|row| row.grant.clone()).collect();
     assert_eq!(held, grants, "by slot");
     assert!(shown.iter().all(|row| row.slots == 3), "{shown:?}");
@@ -132,14 +132,14 @@ pub(super) fn slots_are_rows_of_their_own(bench: &dyn Bench) {
     );
 }
 
-pub(super) fn another_number_of_slots_is_contested(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn another_number_of_slots_is_contested(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let mut last = Token(0);
     for (slot, slots, other_slot, other_slots) in [(0, 1, 1, 2), (1, 2, 0, 1), (2, 3, 0, 4)] {
         let held = acquire(store.as_mut(), &in_slot(slot, slots, request("k", long())));
         assert_promise!(held.token > last, "a token does not rise");
         let before = rows(store.as_mut(), "k");
-        let mut other = bench.open();
+        let mut other = fixture.open();
         let ask = in_slot(other_slot, other_slots, request("k", long()));
         let (refused, beside) = contested(other.as_mut(), &ask);
         assert_promise!(refused.token > held.token, "tokens rise all the same");
@@ -164,8 +164,8 @@ pub(super) fn another_number_of_slots_is_contested(bench: &dyn Bench) {
     assert_eq!(only(beside).grant, closed);
 }
 
-pub(super) fn an_expired_row_has_no_say_about_slots(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn an_expired_row_has_no_say_about_slots(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     acquire(store.as_mut(), &in_slot(1, 2, request("k", seconds(1))));
     await_expiry(store.as_mut(), "k");
     acquire(store.as_mut(), &request("k", long()));
@@ -175,13 +175,13 @@ pub(super) fn an_expired_row_has_no_say_about_slots(bench: &dyn Bench) {
 pub(super) const SHARED: u16 = 1001;
 pub(super) const SHARED_SLOT: u16 = 60_000;
 
-pub(super) fn shared_leases_exclude_only_other_kinds(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn shared_leases_exclude_only_other_kinds(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let read = |slot, ttl| in_slot(SHARED_SLOT + slot, SHARED, request("k", ttl));
     let first = acquire(store.as_mut(), &read(0, long()));
     let last = acquire(store.as_mut(), &read(999, long()));
     assert_promise!(last.token > first.token, "a token does not rise");
-    let (_, beside) = contested(bench.open().as_mut(), &request("k", long()));
+    let (_, beside) = contested(fixture.open().as_mut(), &request("k", long()));
     assert!(beside.len() == 2 && beside.iter().all(Holder::is_shared));
     release(store.as_mut(), &first);
     release(store.as_mut(), &last);
@@ -190,7 +190,7 @@ pub(super) fn shared_leases_exclude_only_other_kinds(bench: &dyn Bench) {
     assert_promise!(writer.token > last.token, "a token does not rise");
     // Even an expired lease stands in the way, because its holder could revive it.
     await_expiry(store.as_mut(), "k");
-    let (_, beside) = contested(bench.open().as_mut(), &read(0, long()));
+    let (_, beside) = contested(fixture.open().as_mut(), &read(0, long()));
     assert_eq!(only(beside).grant, writer);
 }
 
@@ -214,13 +214,16 @@ fn the_block(store: &mut dyn Store) -> Holder {
     only(all)
 }
 
-pub(super) fn a_block_refuses_new_grants_and_leaves_holders(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn a_block_refuses_new_grants_and_leaves_holders(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let ask = |slot| in_slot(slot, 2, request("k", seconds(60)));
     let held = acquire(store.as_mut(), &ask(0));
     let before = rows(store.as_mut(), "k");
     let why = operator(Some("maintenance"));
-    bench.open().block(&key("k"), None, &why).expect("a block");
+    fixture
+        .open()
+        .block(&key("k"), None, &why)
+        .expect("a block");
 
     let row = the_block(store.as_mut());
     assert_eq!(row.kind, Kind::Block);
@@ -230,7 +233,7 @@ pub(super) fn a_block_refuses_new_grants_and_leaves_holders(bench: &dyn Bench) {
     assert!(row.held < wait::LIMIT, "{row:?}");
 
     // A free slot is none, the other is taken, and its holder goes on.
-    let (_, beside) = contested(bench.open().as_mut(), &ask(1));
+    let (_, beside) = contested(fixture.open().as_mut(), &ask(1));
     assert!(
         beside.iter().any(|row| row.state == State::Blocked),
         "{beside:?}"
@@ -238,7 +241,7 @@ pub(super) fn a_block_refuses_new_grants_and_leaves_holders(bench: &dyn Bench) {
     assert_eq!(busy(store.as_mut(), &ask(0)).len(), 2);
     assert_untouched(&before, &rows(store.as_mut(), "k")[..1]);
     extend(store.as_mut(), &held, seconds(60), Revive::Refused);
-    acquire(bench.open().as_mut(), &request("other", long()));
+    acquire(fixture.open().as_mut(), &request("other", long()));
 
     // It outlives the holder, and nobody forgets it who does not mean it.
     release(store.as_mut(), &held);
@@ -248,8 +251,8 @@ pub(super) fn a_block_refuses_new_grants_and_leaves_holders(bench: &dyn Bench) {
     assert_eq!(only(rows(store.as_mut(), "k")).state, State::Blocked);
 }
 
-pub(super) fn a_block_can_be_changed_and_taken_away(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn a_block_can_be_changed_and_taken_away(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let k = key("k");
     assert!(!store.unblock(&k).expect("an answer"), "it was not blocked");
     let changes: [(Option<Duration>, Option<&str>); 4] = [
@@ -259,7 +262,7 @@ pub(super) fn a_block_can_be_changed_and_taken_away(bench: &dyn Bench) {
         (None, Some("'; DROP TABLE dblock_lock; -- \u{1f600}")),
     ];
     for (length, reason) in changes {
-        let mut other = bench.open();
+        let mut other = fixture.open();
         other.block(&k, length, &operator(reason)).expect("a block");
         let row = the_block(store.as_mut());
         assert_eq!(row.claimant.note.as_deref(), reason);
@@ -277,15 +280,15 @@ pub(super) fn a_block_can_be_changed_and_taken_away(bench: &dyn Bench) {
         "a lease is no block"
     );
 
-    assert!(bench.open().unblock(&k).expect("an answer"));
+    assert!(fixture.open().unblock(&k).expect("an answer"));
     assert!(!store.unblock(&k).expect("an answer"));
     assert_eq!(rows(store.as_mut(), "k"), []);
     acquire(store.as_mut(), &request("k", long()));
 }
 
-pub(super) fn a_block_ends_by_itself(bench: &dyn Bench) {
+pub(super) fn a_block_ends_by_itself(fixture: &dyn StoreFixture) {
     const LENGTH: Duration = Duration::from_millis(700);
-    let mut store = bench.open();
+    let mut store = fixture.open();
     let sent = clock::now();
     store
         .block(&key("k"), Some(LENGTH), &operator(None))
@@ -312,8 +315,8 @@ pub(super) fn a_block_ends_by_itself(bench: &dyn Bench) {
 
 // What a release leaves.
 
-pub(super) fn a_success_concerns_those_who_ask_for_once_per(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn a_success_concerns_those_who_ask_for_once_per(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let ask = || under(once_per(A_DAY), request("k", long()));
     let failed = acquire(store.as_mut(), &ask());
     finish(store.as_mut(), &failed, FAILED);
@@ -321,7 +324,7 @@ pub(super) fn a_success_concerns_those_who_ask_for_once_per(bench: &dyn Bench) {
 
     let done = acquire(store.as_mut(), &ask());
     finish(store.as_mut(), &done, DONE);
-    let row = only(busy(bench.open().as_mut(), &ask()));
+    let row = only(busy(fixture.open().as_mut(), &ask()));
     assert_eq!((row.state, &row.grant), (State::Done, &done));
     assert_rest(&row, A_DAY);
     // Also a shorter time than that of the one who succeeded.
@@ -333,12 +336,12 @@ pub(super) fn a_success_concerns_those_who_ask_for_once_per(bench: &dyn Bench) {
     assert_eq!(only(rows(store.as_mut(), "k")).state, State::Held);
 }
 
-pub(super) fn a_success_beside_contests_a_free_slot(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn a_success_beside_contests_a_free_slot(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let ask = |slot| in_slot(slot, 2, under(once_per(A_DAY), request("k", long())));
     let done = acquire(store.as_mut(), &ask(0));
     finish(store.as_mut(), &done, DONE);
-    let (_, beside) = contested(bench.open().as_mut(), &ask(1));
+    let (_, beside) = contested(fixture.open().as_mut(), &ask(1));
     let row = only(beside);
     assert_eq!((row.state, row.grant), (State::Done, done));
     let plain = in_slot(1, 2, request("k", long()));
@@ -348,8 +351,8 @@ pub(super) fn a_success_beside_contests_a_free_slot(bench: &dyn Bench) {
     acquire(store.as_mut(), &in_slot(0, 2, request("k", long())));
 }
 
-pub(super) fn a_release_leaves_what_its_terms_ask_for(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn a_release_leaves_what_its_terms_ask_for(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let mut last = Token(0);
     for (terms, end, left) in outcomes() {
         let asked = under(terms, request("k", seconds(60)));
@@ -357,7 +360,7 @@ pub(super) fn a_release_leaves_what_its_terms_ask_for(bench: &dyn Bench) {
         assert_promise!(grant.token > last, "a token does not rise");
         last = grant.token;
         finish(store.as_mut(), &grant, end);
-        let rows = rows(bench.open().as_mut(), "k");
+        let rows = rows(fixture.open().as_mut(), "k");
         match left {
             None => assert_eq!(rows, [], "{terms:?} {end:?}"),
             Some((state, length)) => {
@@ -396,8 +399,8 @@ fn outcomes() -> [Left; 8] {
     ]
 }
 
-pub(super) fn a_dropped_lease_leaves_nothing(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn a_dropped_lease_leaves_nothing(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let terms = Terms {
         at_least: AN_HOUR,
         lock_delay: AN_HOUR,
@@ -409,17 +412,17 @@ pub(super) fn a_dropped_lease_leaves_nothing(bench: &dyn Bench) {
     // And what stays shut is removed by whoever means it.
     let grant = acquire(store.as_mut(), &under(terms, request("k", long())));
     finish(store.as_mut(), &grant, DONE);
-    finish(bench.open().as_mut(), &grant, End::Dropped);
+    finish(fixture.open().as_mut(), &grant, End::Dropped);
     assert_eq!(rows(store.as_mut(), "k"), []);
 }
 
-pub(super) fn a_closed_row_is_no_lease_any_more(bench: &dyn Bench) {
+pub(super) fn a_closed_row_is_no_lease_any_more(fixture: &dyn StoreFixture) {
     for (terms, end) in [
         (at_least(AN_HOUR), DONE),
         (at_least(AN_HOUR), FAILED),
         (once_per(A_DAY), DONE),
     ] {
-        let mut store = bench.open();
+        let mut store = fixture.open();
         let grant = acquire(store.as_mut(), &under(terms, request("k", long())));
         finish(store.as_mut(), &grant, end);
         // Neither renewed nor released again by its owner.
@@ -459,9 +462,9 @@ fn await_grant(
     })
 }
 
-pub(super) fn at_least_outlives_a_crash(bench: &dyn Bench) {
+pub(super) fn at_least_outlives_a_crash(fixture: &dyn StoreFixture) {
     const LENGTH: Duration = Duration::from_millis(1600);
-    let mut store = bench.open();
+    let mut store = fixture.open();
     let sent = clock::now();
     let held = acquire(
         store.as_mut(),
@@ -478,17 +481,17 @@ pub(super) fn at_least_outlives_a_crash(bench: &dyn Bench) {
     assert_promise!(next.token > held.token, "a token does not rise");
 }
 
-pub(super) fn a_crashed_run_has_not_succeeded(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn a_crashed_run_has_not_succeeded(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let ask = |ttl| under(once_per(A_DAY), request("k", ttl));
     let held = acquire(store.as_mut(), &ask(seconds(1)));
     assert_eq!(await_expiry(store.as_mut(), "k").grant, held);
     acquire(store.as_mut(), &ask(long()));
 }
 
-pub(super) fn a_delay_keeps_an_expired_lease_shut(bench: &dyn Bench) {
+pub(super) fn a_delay_keeps_an_expired_lease_shut(fixture: &dyn StoreFixture) {
     const DELAY: Duration = Duration::from_millis(700);
-    let mut store = bench.open();
+    let mut store = fixture.open();
     let sent = clock::now();
     let held = acquire(
         store.as_mut(),
@@ -514,8 +517,8 @@ pub(super) fn a_delay_keeps_an_expired_lease_shut(bench: &dyn Bench) {
     assert_promise!(next.token > held.token, "a token does not rise");
 }
 
-pub(super) fn a_delay_is_not_for_a_clean_release(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn a_delay_is_not_for_a_clean_release(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     for end in [DONE, FAILED] {
         let ask = under(lock_delay(A_DAY), request("k", long()));
         let held = acquire(store.as_mut(), &ask);
@@ -532,9 +535,9 @@ pub(super) fn a_delay_is_not_for_a_clean_release(bench: &dyn Bench) {
     assert_rest(&only(rows(store.as_mut(), "k")), AN_HOUR);
 }
 
-pub(super) fn a_takeover_forgets_the_terms_before(bench: &dyn Bench) {
+pub(super) fn a_takeover_forgets_the_terms_before(fixture: &dyn StoreFixture) {
     let short = Duration::from_millis(300);
-    let mut store = bench.open();
+    let mut store = fixture.open();
     let terms = Terms {
         at_least: short,
         lock_delay: short,
@@ -572,9 +575,9 @@ fn shown(store: &mut dyn Store, name: Option<&str>) -> Vec<Owner> {
     waiters.into_iter().map(|waiter| waiter.id).collect()
 }
 
-pub(super) fn waiters_are_shown_in_the_order_of_their_arrival(bench: &dyn Bench) {
+pub(super) fn waiters_are_shown_in_the_order_of_their_arrival(fixture: &dyn StoreFixture) {
     const AT_ONCE: Duration = Duration::ZERO;
-    let mut store = bench.open();
+    let mut store = fixture.open();
     acquire(store.as_mut(), &request("k", long()));
     let all = [
         waiter("k", 3),
@@ -585,7 +588,7 @@ pub(super) fn waiters_are_shown_in_the_order_of_their_arrival(bench: &dyn Bench)
     let mut clients = Vec::new();
     let mut places = Vec::new();
     for waiter in &all {
-        let mut client = bench.open();
+        let mut client = fixture.open();
         places.push(client.wait(waiter, AT_ONCE).expect("an answer").place);
         clients.push(client);
     }
@@ -616,10 +619,10 @@ pub(super) fn waiters_are_shown_in_the_order_of_their_arrival(bench: &dyn Bench)
     assert_eq!(rows(store.as_mut(), "k").len(), 1, "the holder stays");
 }
 
-pub(super) fn a_wait_ends_within_its_limit(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn a_wait_ends_within_its_limit(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     acquire(store.as_mut(), &request("k", long()));
-    let mut other = bench.open();
+    let mut other = fixture.open();
     let waiter = waiter("k", 1);
     for limit in [0, 10, 1500, 2000] {
         let limit = Duration::from_millis(limit);
@@ -632,15 +635,15 @@ pub(super) fn a_wait_ends_within_its_limit(bench: &dyn Bench) {
     assert_eq!(shown(store.as_mut(), Some("k")), [waiter.id]);
 }
 
-pub(super) fn who_does_not_come_again_is_forgotten(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn who_does_not_come_again_is_forgotten(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let gone = waiter("k", 1);
     store.wait(&gone, Duration::ZERO).expect("an answer");
-    bench.pass_for(&gone, WAITER_FORGOTTEN / 2);
+    fixture.pass_for(&gone, WAITER_FORGOTTEN / 2);
     assert_eq!(shown(store.as_mut(), None), std::slice::from_ref(&gone.id));
-    bench.pass_for(&gone, WAITER_FORGOTTEN / 2);
+    fixture.pass_for(&gone, WAITER_FORGOTTEN / 2);
     assert_eq!(shown(store.as_mut(), None), []);
-    let place = bench.open().wait(&waiter("k", 2), Duration::ZERO);
+    let place = fixture.open().wait(&waiter("k", 2), Duration::ZERO);
     let alone = Place {
         ahead: 0,
         waiting: 1,
@@ -657,12 +660,12 @@ fn revocation() -> Revocation {
     }
 }
 
-pub(super) fn a_revoked_lease_excludes_and_is_not_renewed(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn a_revoked_lease_excludes_and_is_not_renewed(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("k", long()));
     let beside = acquire(store.as_mut(), &request("other", long()));
     let before = only(rows(store.as_mut(), "k"));
-    let mut operator = bench.open();
+    let mut operator = fixture.open();
     let answer = operator.revoke(&grant, &revocation()).expect("an answer");
     assert!(answer);
     let row = only(rows(store.as_mut(), "k"));
@@ -703,8 +706,8 @@ pub(super) fn a_revoked_lease_excludes_and_is_not_renewed(bench: &dyn Bench) {
 }
 
 /// Also if its job has ended by itself.
-pub(super) fn what_was_revoked_is_not_kept_shut(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn what_was_revoked_is_not_kept_shut(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let terms = Terms {
         once_per: Some(AN_HOUR),
         ..at_least(AN_HOUR)
@@ -717,8 +720,8 @@ pub(super) fn what_was_revoked_is_not_kept_shut(bench: &dyn Bench) {
     }
 }
 
-pub(super) fn a_revoked_lease_runs_out_and_is_taken_over(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn a_revoked_lease_runs_out_and_is_taken_over(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("k", seconds(1)));
     assert!(store.revoke(&grant, &revocation()).expect("an answer"));
     let row = await_expiry(store.as_mut(), "k");
@@ -737,8 +740,8 @@ pub(super) fn a_revoked_lease_runs_out_and_is_taken_over(bench: &dyn Bench) {
     assert_eq!(only(rows(store.as_mut(), "k")).grant, successor);
 }
 
-pub(super) fn only_a_lease_that_is_held_is_revoked(bench: &dyn Bench) {
-    let mut store = bench.open();
+pub(super) fn only_a_lease_that_is_held_is_revoked(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
     // In one part wrong.
     let grant = acquire(store.as_mut(), &request("k", long()));
     let wrong = [

@@ -1,5 +1,6 @@
 //! What is special about PostgreSQL. What it shares with other stores is tested with them.
 
+mod contention;
 mod doctor;
 mod failover;
 mod fence;
@@ -12,5 +13,4 @@ mod pools;
 mod promises;
 mod queue;
 mod session_lock;
-mod storm;
 mod wrong_servers;

@@ -8,95 +8,96 @@ const PAGER: &str = "exec 3<&0; cat <&3 & read x </dev/tty; echo pager:$x; wait"
 /// Runs a job with its output piped into a program, and waits until it has
 /// begun.
 #[track_caller]
-fn piped(desk: &mut Desk, job: &str, into: &str) -> Begun {
-    let run = desk.run("", job);
-    let into = desk.script(into);
+fn piped(session: &mut TerminalSession, job: &str, into: &str) -> Begun {
+    let run = session.run("", job);
+    let into = session.script(into);
     let line = format!("set -o pipefail; {run} | sh {}", into.display());
-    desk.terminal.line(&line);
-    desk.begun()
+    session.terminal.line(&line);
+    session.begun()
 }
 
 #[test]
 fn a_pager_behind_the_job_reads_the_terminal() {
-    let mut desk = Desk::new(BASH);
-    let go = desk.store.file("go");
-    piped(&mut desk, &waiting(&[&go]), PAGER);
-    desk.terminal.line("next");
-    desk.terminal.expect("pager:next");
+    let mut session = TerminalSession::new(BASH);
+    let go = session.store.file("go");
+    piped(&mut session, &waiting(&[&go]), PAGER);
+    session.terminal.line("next");
+    session.terminal.expect("pager:next");
     fs::write(&go, "").expect("the file can be made");
-    desk.over(6);
-    desk.terminal.exit();
+    session.over(6);
+    session.terminal.exit();
 }
 
 #[test]
 fn a_job_in_a_pipeline_reads_the_terminal() {
-    let mut desk = Desk::new(BASH);
-    piped(&mut desk, READ, "cat");
-    desk.terminal.line("hello");
-    desk.terminal.expect("got:hello");
-    desk.over(0);
-    desk.terminal.exit();
+    let mut session = TerminalSession::new(BASH);
+    piped(&mut session, READ, "cat");
+    session.terminal.line("hello");
+    session.terminal.expect("got:hello");
+    session.over(0);
+    session.terminal.exit();
 }
 
 #[test]
 fn a_job_behind_a_pipe_reads_the_terminal() {
-    let mut desk = Desk::new(BASH);
-    let run = desk.run("", "read x </dev/tty; echo got:$x");
-    desk.terminal.line(&format!("true | {run}"));
-    desk.begun();
-    desk.terminal.line("hello");
-    desk.terminal.expect("got:hello");
-    desk.over(0);
-    desk.terminal.exit();
+    let mut session = TerminalSession::new(BASH);
+    let run = session.run("", "read x </dev/tty; echo got:$x");
+    session.terminal.line(&format!("true | {run}"));
+    session.begun();
+    session.terminal.line("hello");
+    session.terminal.expect("got:hello");
+    session.over(0);
+    session.terminal.exit();
 }
 
 #[test]
 fn a_job_in_a_pipeline_sets_the_terminal() {
-    let mut desk = Desk::new(BASH);
-    desk.terminal
+    let mut session = TerminalSession::new(BASH);
+    session
+        .terminal
         .command("dblock run --key k -- stty -F /dev/tty -echoctl | cat");
-    desk.left(0);
-    let set = desk.terminal.command("stty -a");
-    assert!(set.contains("-echoctl"), "{}", desk.terminal.facts());
-    desk.terminal.exit();
+    session.left(0);
+    let set = session.terminal.command("stty -a");
+    assert!(set.contains("-echoctl"), "{}", session.terminal.facts());
+    session.terminal.exit();
 }
 
 #[test]
 fn ctrl_c_ends_a_pipeline() {
-    let mut desk = Desk::new(BASH);
-    piped(&mut desk, SLEEP, "exec cat");
-    desk.terminal.key(CTRL_C);
-    desk.over(130);
-    desk.terminal.exit();
+    let mut session = TerminalSession::new(BASH);
+    piped(&mut session, SLEEP, "exec cat");
+    session.terminal.key(CTRL_C);
+    session.over(130);
+    session.terminal.exit();
 }
 
 /// A job that has taken the foreground gets what the keyboard sends, and what
 /// surrounds dblock is to end with it.
 #[test]
 fn ctrl_c_after_reading_ends_a_script_around_a_pipeline() {
-    let mut desk = Desk::new(BASH);
-    let run = desk.run("", "read x; echo got:$x; exec sleep 100");
-    let script = desk.script(&format!("{run} | cat\necho not\"\"reached"));
-    desk.terminal.line(&format!("bash {}", script.display()));
-    let begun = desk.begun();
-    desk.terminal.wait_for_foreground(begun.job);
-    desk.terminal.line("hello");
-    desk.terminal.expect("got:hello");
-    desk.terminal.key(CTRL_C);
-    let shown = desk.over(130);
+    let mut session = TerminalSession::new(BASH);
+    let run = session.run("", "read x; echo got:$x; exec sleep 100");
+    let script = session.script(&format!("{run} | cat\necho not\"\"reached"));
+    session.terminal.line(&format!("bash {}", script.display()));
+    let begun = session.begun();
+    session.terminal.wait_for_foreground(begun.job);
+    session.terminal.line("hello");
+    session.terminal.expect("got:hello");
+    session.terminal.key(CTRL_C);
+    let shown = session.over(130);
     assert!(!shown.contains("notreached"), "{shown}");
-    desk.terminal.exit();
+    session.terminal.exit();
 }
 
 #[test]
 fn ctrl_z_stops_a_pipeline_and_fg_goes_on() {
-    let mut desk = Desk::new(BASH);
-    let go = desk.store.file("go");
-    let begun = piped(&mut desk, &waiting(&[&go]), "exec cat");
-    desk.suspend(begun);
-    desk.terminal.line("fg");
-    desk.wait_until_it_goes_on(begun.job);
+    let mut session = TerminalSession::new(BASH);
+    let go = session.store.file("go");
+    let begun = piped(&mut session, &waiting(&[&go]), "exec cat");
+    session.suspend(begun);
+    session.terminal.line("fg");
+    session.wait_until_it_goes_on(begun.job);
     fs::write(&go, "").expect("the file can be made");
-    desk.over(6);
-    desk.terminal.exit();
+    session.over(6);
+    session.terminal.exit();
 }

@@ -1,0 +1,164 @@
+//! A store's capabilities besides exclusive locks. They are known before any connection, so
+//! that an option that the store does not support is a usage error.
+
+use std::time::Duration;
+
+use crate::lock::{Terms, Ttl};
+
+/// A feature that not every store has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Feature {
+    /// Leases that no process renews: `acquire`, `renew`, `release`.
+    ByHand,
+    /// Keys that stay closed for a while without a holder: `--at-least`,
+    /// `--once-per`, `--lock-delay`, `block --for`.
+    Closing,
+    /// The history and the skip counters.
+    History,
+    /// Tables that a job's own transaction can read: `--print-sql`.
+    Sql,
+}
+
+/// A requirement that an option or a command places on the store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Requirement {
+    /// This feature.
+    Feature(Feature),
+    /// A lease of this length.
+    Ttl(Ttl),
+}
+
+/// A store's capabilities.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Capabilities {
+    /// The names of its servers, such as `etcd`.
+    pub names: &'static [&'static str],
+    /// The features that it lacks.
+    pub lacks: &'static [Feature],
+    /// The shortest and the longest lease that it supports. The default of `--ttl`
+    /// must lie between them.
+    pub ttl: [Duration; 2],
+    /// The statements that create its tables, for an administrator, with the minimum
+    /// privileges as a comment.
+    pub schema: Option<&'static str>,
+}
+
+impl Capabilities {
+    /// Returns the offers of a store with all features.
+    #[must_use]
+    pub const fn everything(names: &'static [&'static str]) -> Self {
+        Self {
+            names,
+            lacks: &[],
+            ttl: [Ttl::MIN, Ttl::MAX],
+            schema: None,
+        }
+    }
+
+    /// Returns why the store does not support an option or a command, if so. `others`
+    /// are the offers of all stores.
+    pub(super) fn refusal(
+        &self,
+        option: &str,
+        need: Requirement,
+        others: &[Self],
+    ) -> Option<String> {
+        let own = one_of(self.names.iter().copied());
+        match need {
+            Requirement::Feature(feature) if self.lacks.contains(&feature) => Some(format!(
+                "{own} does not support {option}, which {}",
+                feature.needs_one_of(others)
+            )),
+            Requirement::Ttl(ttl) if !(self.ttl[0]..=self.ttl[1]).contains(&ttl.get()) => {
+                let [shortest, longest] = self.ttl.map(humantime::format_duration);
+                Some(format!(
+                    "{option}: {own} supports leases of {shortest} to {longest}, not of {}",
+                    humantime::format_duration(ttl.get())
+                ))
+            }
+            Requirement::Feature(_) | Requirement::Ttl(_) => None,
+        }
+    }
+}
+
+impl Requirement {
+    /// Returns the needs of a lock with these terms, each with the name of its
+    /// option.
+    #[must_use]
+    pub fn of_lock(ttl: Ttl, terms: &Terms) -> Vec<(&'static str, Self)> {
+        let closing = [
+            ("--at-least", !terms.at_least.is_zero()),
+            ("--once-per", terms.once_per.is_some()),
+            ("--lock-delay", !terms.lock_delay.is_zero()),
+        ];
+        let closing = closing
+            .into_iter()
+            .filter(|(_, is_asked_for)| *is_asked_for);
+        let closing = closing.map(|(option, _)| (option, Self::Feature(Feature::Closing)));
+        closing.chain([("--ttl", Self::Ttl(ttl))]).collect()
+    }
+}
+
+impl Feature {
+    /// Returns which stores have this feature, as part of a sentence.
+    #[must_use]
+    pub fn needs_one_of(self, stores: &[Capabilities]) -> String {
+        let have = stores.iter().filter(|offers| !offers.lacks.contains(&self));
+        let names = have.flat_map(|offers| offers.names.iter().copied());
+        format!("needs a lock in {}", one_of(names))
+    }
+}
+
+/// Joins names as in "MySQL, MariaDB or SQLite".
+fn one_of(names: impl Iterator<Item = &'static str>) -> String {
+    let mut names: Vec<_> = names.collect();
+    let last = names
+        .pop()
+        .unwrap_or("a store that this build does not include");
+    if names.is_empty() {
+        last.to_owned()
+    } else {
+        format!("{} or {last}", names.join(", "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_a_store_lacks_is_refused_with_those_that_have_it() {
+        let plain = Capabilities {
+            lacks: &[Feature::History, Feature::Closing],
+            ttl: [4, 40].map(Duration::from_secs),
+            ..Capabilities::everything(&["ZooKeeper"])
+        };
+        let all = [
+            Capabilities::everything(&["MySQL", "MariaDB"]),
+            Capabilities::everything(&["SQLite"]),
+            plain,
+        ];
+        let refusal = |offers: &Capabilities, option, need| offers.refusal(option, need, &all);
+        let closing = Requirement::Feature(Feature::Closing);
+        assert_eq!(
+            refusal(&plain, "--once-per", closing).as_deref(),
+            Some(
+                "ZooKeeper does not support --once-per, which needs a lock in MySQL, MariaDB or SQLite"
+            )
+        );
+        assert_eq!(refusal(&all[0], "--once-per", closing), None);
+        let by_hand = Requirement::Feature(Feature::ByHand);
+        assert_eq!(refusal(&plain, "'dblock acquire'", by_hand), None);
+        let ttl =
+            |seconds| Requirement::Ttl(Ttl::new(Duration::from_secs(seconds)).expect("a TTL"));
+        assert_eq!(refusal(&plain, "--ttl", ttl(40)), None);
+        assert_eq!(
+            refusal(&plain, "--ttl", ttl(600)).as_deref(),
+            Some("--ttl: ZooKeeper supports leases of 4s to 40s, not of 10m")
+        );
+        assert_eq!(
+            Feature::Sql.needs_one_of(&[]),
+            "needs a lock in a store that this build does not include"
+        );
+    }
+}

@@ -1,0 +1,214 @@
+//! Turns the server's errors into store errors with advice.
+
+use std::io;
+use std::io::ErrorKind::{ConnectionReset, InvalidData, UnexpectedEof};
+
+use serde_json::Value;
+
+use crate::store::StoreError::{self, Denied, Transient, Unavailable, Unreachable};
+use crate::store::net::{self, Failure, FailureKind, Server};
+
+/// Advice for an unhealthy cluster.
+const HEALTH: &str = "check 'etcdctl endpoint health --cluster'";
+
+/// Advice for a port without the gateway.
+const PORT: &str = "name the client port (2379), or that of --listen-client-http-urls if it is set";
+
+/// How many characters of an unknown reason are quoted.
+const QUOTED: usize = 120;
+
+// gRPC status codes, which etcd uses behind its gateway.
+const INVALID: i32 = 3;
+const NOT_FOUND: i32 = 5;
+const FORBIDDEN: i32 = 7;
+const EXHAUSTED: i32 = 8;
+const NOT_READY: i32 = 9;
+const UNAUTHENTICATED: i32 = 16;
+
+/// A response that refuses a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct GatewayError {
+    /// The HTTP status.
+    status: u16,
+    /// 0 if the answer is not from the gateway.
+    code: i32,
+    message: String,
+}
+
+impl GatewayError {
+    /// Returns the refusal in an answer, if it is one. A stream has its error in an object
+    /// on its last line, possibly after it has begun with status 200.
+    pub(super) fn of(status: u16, body: &[u8]) -> Option<Self> {
+        let last = body.trim_ascii().rsplit(|byte| *byte == b'\n').next()?;
+        if status == 200 && !last.starts_with(b"{\"error\"") {
+            return None;
+        }
+        let all: Value = serde_json::from_slice(last).unwrap_or_default();
+        let inner = &all["error"];
+        let error = if inner.is_object() { inner } else { &all };
+        let code = error["code"].as_i64().or(error["grpc_code"].as_i64());
+        let text = String::from_utf8_lossy(body);
+        Some(Self {
+            status,
+            code: code.and_then(|code| code.try_into().ok()).unwrap_or(0),
+            message: error["message"].as_str().unwrap_or(&text).to_owned(),
+        })
+    }
+
+    fn says(&self, part: &str) -> bool {
+        self.message.contains(part)
+    }
+
+    /// Returns whether the request names a lease that has ended.
+    pub(super) fn is_lost_lease(&self) -> bool {
+        self.code == NOT_FOUND && self.says("lease not found")
+    }
+
+    /// Returns whether the login is too old: its token has expired, the server has
+    /// restarted, or somebody has changed the rights of accounts.
+    pub(super) fn is_old_login(&self) -> bool {
+        self.code == UNAUTHENTICATED || self.says("revision of auth store is old")
+    }
+
+    /// Returns whether another member of the cluster may do better. One that lags or is cut
+    /// off uses many codes, so this names those that all members would agree on.
+    pub(super) fn is_of_member(&self) -> bool {
+        !matches!(self.code, INVALID | NOT_FOUND | FORBIDDEN | UNAUTHENTICATED)
+    }
+
+    /// Returns whether the server has no accounts at all.
+    pub(super) fn is_without_accounts(&self) -> bool {
+        self.code == NOT_READY && self.says("authentication is not enabled")
+    }
+}
+
+/// Returns the error for a connection that broke during the login.
+pub(super) fn at_login(server: &Server, error: &io::Error) -> Failure {
+    let scheme = if server.tls.is_required() {
+        "if it has no TLS, write etcd:// in place of etcds://"
+    } else {
+        "if it requires TLS, write etcds:// in place of etcd://"
+    };
+    let cause = FailureKind::of(error);
+    let error = match error.kind() {
+        UnexpectedEof | ConnectionReset => Unreachable(format!(
+            "{server} closes connections without an answer: {scheme}; otherwise {PORT}"
+        )),
+        InvalidData if net::explain(error).is_none() => Unreachable(not_etcd(server)),
+        _ => net::at_login(server, error),
+    };
+    Failure { error, cause }
+}
+
+/// Returns the message for a response that cannot be from etcd.
+pub(super) fn not_etcd(server: &Server) -> String {
+    format!("{server} does not answer like etcd's JSON gateway: {PORT}")
+}
+
+/// Returns the error for a watch that the server has ended.
+pub(super) fn watch_ended(server: &Server) -> StoreError {
+    Unavailable(format!(
+        "{server} has stopped reporting changes of the key: {HEALTH}"
+    ))
+}
+
+/// Returns the error for a refusal.
+pub(super) fn refused(server: &Server, refusal: &GatewayError) -> StoreError {
+    let says = |part| refusal.says(part);
+    let denied = |what: &str| Denied(format!("{server} {what}"));
+    let transient = |what: &str| Transient(format!("{server} {what}"));
+    let no_login = |why| Denied(format!("cannot log in to {server}: {why}"));
+    match refusal.code {
+        UNAUTHENTICATED => no_login(
+            "it rejects the token that it has just issued; give all members the same --auth-token",
+        ),
+        INVALID if says("authentication failed") => {
+            no_login("the user or the password is wrong; check 'dblock config show'")
+        }
+        INVALID if says("user name") => {
+            no_login("it requires an account; put a user into the URL, and set DBLOCK_PASSWORD")
+        }
+        FORBIDDEN => denied(
+            "denies access: grant the account a role that may read and write keys with the prefix \
+             dblock/",
+        ),
+        INVALID if says("too many operations") => {
+            denied("allows too few operations in a transaction: raise --max-txn-ops to 128")
+        }
+        _ if refusal.status == 404 && !says("etcdserver") => denied(
+            "does not answer under /v3/: name the client port (2379) of an etcd 3.4 or newer, \
+             started without --enable-grpc-gateway=false",
+        ),
+        0 if says("CommonName") => denied(
+            "has accounts, so its gateway refuses a client certificate with a common name: use \
+             one without (ssl-cert)",
+        ),
+        0 if says("HTTPS") => Unreachable(format!(
+            "{server} requires TLS: write etcds:// in place of etcd://"
+        )),
+        0 => Unavailable(format!(
+            "{server} answers with HTTP status {}, and not like etcd: check the proxy if there is \
+             one, or {PORT}",
+            refusal.status
+        )),
+        EXHAUSTED if says("space exceeded") => {
+            transient("is full: compact and defragment it, then run 'etcdctl alarm disarm'")
+        }
+        _ if says("no leader") => {
+            transient("has no leader: more than half of the cluster's members must be up")
+        }
+        EXHAUSTED | NOT_FOUND | NOT_READY => Transient(trouble(server, refusal)),
+        INVALID => Denied(trouble(server, refusal)),
+        _ => Unavailable(trouble(server, refusal)),
+    }
+}
+
+/// Returns the text for a refusal that only the server's administrator can fix.
+fn trouble(server: &Server, refusal: &GatewayError) -> String {
+    let slow = "got no answer from its cluster in time";
+    let replace = "replace the member that 'etcdctl alarm list' names";
+    let known = [
+        ("timed out", slow, HEALTH),
+        ("deadline exceeded", slow, HEALTH),
+        ("leader changed", "has a new leader", "try again"),
+        ("too many requests", "lags behind its cluster", HEALTH),
+        ("learner", "is a learner", "name voting members in the URL"),
+        ("corrupt", "has corrupt data", replace),
+    ];
+    if let Some((_, what, advice)) = known.iter().find(|(part, ..)| refusal.says(part)) {
+        return format!("{server} {what}: {advice}");
+    }
+    let reason = refusal.message.trim_start_matches("etcdserver: ");
+    let reason: String = reason.chars().take(QUOTED).collect();
+    format!("{server} refuses a request with the reason {reason:?}: see its log, and {HEALTH}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_is_found_wherever_the_gateway_puts_it() {
+        for (status, body) in [
+            (
+                503,
+                r#"{"error":"no leader","message":"no leader","code":14}"#,
+            ),
+            (
+                503,
+                r#"{"error":{"grpc_code":14,"http_code":503,"message":"no leader"}}"#,
+            ),
+            (503, r#"{"error":{"code":14,"message":"no leader"}}"#),
+            (
+                200,
+                "{\"result\":{}}\n{\"error\":{\"code\":14,\"message\":\"no leader\"}}\n",
+            ),
+        ] {
+            let refusal = GatewayError::of(status, body.as_bytes()).expect(body);
+            assert_eq!((refusal.code, refusal.message.as_str()), (14, "no leader"));
+            assert!(refusal.is_of_member());
+        }
+        assert_eq!(GatewayError::of(200, br#"{"result":{"TTL":"4"}}"#), None);
+        assert!(GatewayError::of(502, b"").is_some_and(|proxy| proxy.is_of_member()));
+    }
+}

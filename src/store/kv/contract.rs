@@ -1,0 +1,231 @@
+//! The contract of servers with cells.
+
+use std::fmt::{self, Debug, Display};
+use std::str::FromStr;
+use std::time::Duration;
+
+use crate::lock::{Key, Owner};
+use crate::store::net::Dialer;
+use crate::store::{Finding, Result};
+
+/// A server that keeps named strings (cells), grouped by key.
+///
+/// Errors mean the same as those of a [`Store`](crate::store::Store): after
+/// `Unavailable` a change may have been made, after any other it was not.
+pub(crate) trait KvBackend: Debug + Send {
+    /// Returns the dialer, which keeps the time limit of the current operation.
+    fn dialer(&self) -> Option<&Dialer>;
+
+    fn dialer_mut(&mut self) -> Option<&mut Dialer>;
+
+    /// Makes all changes to the key that was `seen`, or none: if a cell is not as expected, if
+    /// `seen` is too old to rely on, or if a lease is to be granted while the server is
+    /// [closed](Snapshot::closed). Without changes, it reads the key.
+    fn change(&mut self, seen: &Snapshot, changes: &[Change]) -> Result<Changed>;
+
+    /// Returns up to `limit` keys after this one, in the order of their bytes. Fewer
+    /// mean that there are no more.
+    fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>>;
+
+    /// Sleeps until the key may be free and it is this waiter's turn, or for `limit`.
+    fn sleep(&mut self, seen: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()>;
+
+    /// See [`Store::time`](crate::store::Store::time).
+    fn time(&mut self) -> Result<Option<i64>>;
+
+    /// See [`Store::examine`](crate::store::Store::examine).
+    fn examine(&mut self) -> Result<Vec<Finding>>;
+
+    /// See [`Store::cluster_id`](crate::store::Store::cluster_id).
+    fn cluster_id(&mut self) -> Result<Option<String>>;
+
+    /// Identifies the server process that answered last.
+    fn process(&self) -> Option<&str> {
+        None
+    }
+}
+
+/// The name of a cell under its key. As text: `slot:0`, `waiter:UUID`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Name {
+    Slot(u16),
+    Waiter(Owner),
+}
+
+impl Display for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Slot(slot) => write!(f, "slot:{slot}"),
+            Self::Waiter(id) => write!(f, "waiter:{id}"),
+        }
+    }
+}
+
+impl FromStr for Name {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, ()> {
+        match text.split_once(':') {
+            Some(("slot", slot)) => slot.parse().map(Self::Slot).map_err(drop),
+            Some(("waiter", id)) => Ok(Self::Waiter(Owner::from_store(id.to_owned()))),
+            _ => Err(()),
+        }
+    }
+}
+
+/// A cell. Times are in milliseconds since 1970 UTC, by the server's clock.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Cell {
+    pub(crate) name: Name,
+    pub(crate) text: String,
+    /// A sequence number, larger than that of any earlier cell. A lease's mark is its token.
+    pub(crate) mark: u64,
+    /// Differs after each change.
+    pub(crate) version: u64,
+    pub(crate) made_at: i64,
+    /// When the cell was made or last renewed.
+    pub(crate) renewed_at: i64,
+    /// The server's own countdown of the lease, while it runs. No clock jump can end such
+    /// a lease.
+    pub(crate) timer: Option<Countdown>,
+    /// The cell as it is stored, for a server whose versions may repeat. Otherwise empty.
+    pub(crate) stored: Vec<u8>,
+}
+
+/// A countdown on the server. Its fields are 0 where the client does not need them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Countdown {
+    pub(crate) id: i64,
+    /// The requested time after each renewal.
+    pub(crate) seconds: u64,
+}
+
+/// The cells of a key at one moment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Snapshot {
+    pub(crate) key: Key,
+    /// The moment, in milliseconds since 1970 UTC, by the server's clock.
+    pub(crate) now: i64,
+    /// How long the server grants nothing, because it may have lost leases that have
+    /// not expired.
+    pub(crate) closed: Duration,
+    pub(crate) cells: Vec<Cell>,
+    /// The version of all cells together, if the server has one.
+    pub(crate) revision: Option<i64>,
+    pub(crate) basis: Basis,
+}
+
+/// How reliable a [`Snapshot`] is, from least to most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Basis {
+    /// An assumption, an entry of a list, or an answer from before a sleep or an error.
+    Guess,
+    /// The answer to an earlier operation.
+    Remembered,
+    /// An answer within this operation.
+    Current,
+}
+
+impl Snapshot {
+    /// Returns a current answer from a server that is not closed.
+    pub(crate) fn new(key: Key, now: i64, cells: Vec<Cell>) -> Self {
+        Self {
+            key,
+            now,
+            closed: Duration::ZERO,
+            cells,
+            revision: None,
+            basis: Basis::Current,
+        }
+    }
+
+    /// Returns the guess that a key is unused.
+    pub(super) fn unused(key: &Key) -> Self {
+        Self {
+            basis: Basis::Guess,
+            ..Self::new(key.clone(), 0, Vec::new())
+        }
+    }
+
+    pub(crate) fn cell(&self, name: &Name) -> Option<&Cell> {
+        self.cells.iter().find(|cell| cell.name == *name)
+    }
+
+    /// Returns whether all cells are as the changes expect.
+    pub(crate) fn fits(&self, changes: &[Change]) -> bool {
+        let version = |name| self.cell(name).map(|cell| cell.version);
+        changes.iter().all(|one| version(&one.name) == one.expected)
+    }
+
+    /// Returns the cell of the waiter directly ahead of this one.
+    pub(crate) fn ahead_of(&self, waiter: &Owner) -> Option<&Cell> {
+        let own = self.cell(&Name::Waiter(waiter.clone()))?;
+        let ahead = |cell: &&Cell| matches!(cell.name, Name::Waiter(_)) && cell.mark < own.mark;
+        self.cells.iter().filter(ahead).max_by_key(|cell| cell.mark)
+    }
+}
+
+/// The answer to [`KvBackend::change`]: whether any changes were made, and the key afterwards.
+pub(crate) type Changed = (bool, Snapshot);
+
+/// A change of one cell.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Change {
+    pub(crate) name: Name,
+    /// The version that the cell must have. `None` if there must be no such cell.
+    pub(crate) expected: Option<u64>,
+    pub(crate) to: Mutation,
+    /// How long the server has to keep the cell. `None` means forever.
+    pub(crate) keep: Option<Duration>,
+    /// The lease's remaining time, for servers that count it down ([`Cell::timer`]). `None` if
+    /// the cell is not a lease.
+    pub(crate) lease: Option<Duration>,
+}
+
+impl Change {
+    pub(crate) fn grants(&self) -> bool {
+        matches!(self.to, Mutation::Granted(_))
+    }
+
+    /// Applies this change to `old`, and returns the new cell with `version` at the time `now`.
+    pub(crate) fn apply(&self, old: Option<&Cell>, version: u64, now: i64) -> Option<Cell> {
+        let timer = Some(Countdown::default());
+        let (text, mark, made_at, renewed_at, timer) = match &self.to {
+            Mutation::Granted(text) | Mutation::New(text) => (text, version, now, now, timer),
+            Mutation::Renewed(text) => (text, old?.mark, old?.made_at, now, timer),
+            Mutation::Rewritten(text) => {
+                (text, old?.mark, old?.made_at, old?.renewed_at, old?.timer)
+            }
+            Mutation::Restored(text, mark, made_at) => (text, *mark, *made_at, now, timer),
+            Mutation::Removed => return None,
+        };
+        Some(Cell {
+            name: self.name.clone(),
+            text: text.clone(),
+            mark,
+            version,
+            made_at,
+            renewed_at,
+            timer: self.lease.and(timer),
+            stored: Vec::new(),
+        })
+    }
+}
+
+/// The new state of a cell.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Mutation {
+    /// A new lease, in place of an old cell if there is one.
+    Granted(String),
+    /// The same, but for a cell that is not a lease.
+    New(String),
+    /// The same cell with this text, renewed now.
+    Renewed(String),
+    /// The same cell with this text.
+    Rewritten(String),
+    /// A cell with this mark and creation time. Either it raises the mark of the expected cell,
+    /// or it restores a lost one, which the server accepts only while it is closed.
+    Restored(String, u64, i64),
+    /// No cell. This wakes the first waiter, and so does [`Mutation::Rewritten`].
+    Removed,
+}

@@ -1,0 +1,76 @@
+//! Fuzzing of the texts in cells, and of the rules that calculate with their numbers.
+
+use std::time::Duration;
+
+use super::{Cell, Countdown, Mutation, Name, Snapshot};
+use crate::fuzz;
+use crate::lock::{Key, Revive, ScheduleState, Ttl, rules};
+
+/// An input is a cell's name, the moments when it was made and renewed, and its text.
+#[test]
+fn records() {
+    let samples = [
+        r#"slot:0 1 2 {"owner":"a","phase":"held","kind":"run","slots":1,"host":"h","pid":7,
+           "ttl":9,"renewals":3,"lasts":9,"delay":4,"keep":5,"done":6}"#,
+        r#"slot:1 1 2 {"host":"h","phase":"revoked","revoked_by":"me","reason":"\u00e4","lasts":9}"#,
+        r#"slot:65535 1 2 {"host":"h","phase":"blocked","kind":"block","lasts":9}"#,
+        r#"slot:65534 1 2 {"host":"h","phase":"released","ttl":9,"command":"* * * * *",
+           "note":"{\"done\":true,\"took\":3,\"due\":{\"at\":1,\"until\":2,\"line\":0}}"}"#,
+        r#"waiter:a 1 2 {"host":"h","pid":7,"user":"me","waited":5}"#,
+    ];
+    let words = r#"null|[|{|,|\ud800|done|"lasts":null,"#;
+    fuzz::text(4000, &samples, words, |text| seen(text).is_some_and(check));
+}
+
+#[test]
+fn extreme_numbers_do_not_overflow() {
+    for text in [
+        r#"slot:65535 -9223372036854775808 2 {"host":"h","phase":"blocked","lasts":9}"#,
+        r#"slot:0 1 2 {"host":"h","renewals":18446744073709551615}"#,
+    ] {
+        assert!(seen(text).is_some_and(check));
+    }
+}
+
+fn seen(text: &str) -> Option<Snapshot> {
+    let mut parts = text.splitn(4, ' ');
+    let cell = Cell {
+        name: parts.next()?.parse::<Name>().ok()?,
+        made_at: parts.next()?.parse().ok()?,
+        renewed_at: parts.next()?.parse().ok()?,
+        text: parts.next()?.to_owned(),
+        mark: 1,
+        version: 1,
+        timer: text.len().is_multiple_of(2).then(Countdown::default),
+        stored: Vec::new(),
+    };
+    Some(Snapshot::new(Key::new("k").ok()?, 5, vec![cell]))
+}
+
+fn check(mut seen: Snapshot) -> bool {
+    let (mut rows, now) = (seen.rows(), seen.moment());
+    let Some(mut row) = rows.values().next().cloned() else {
+        return seen.waiters().iter().any(|waiter| !waiter.host.is_empty());
+    };
+    let mut cell = seen.cells.remove(0);
+    let (Mutation::New(text) | Mutation::Restored(text, ..)) = seen.changes(&rows).remove(0).to
+    else {
+        panic!("the row is not written");
+    };
+    cell.text = text;
+    seen.cells.push(cell);
+    let again = &seen.rows()[&row.grant.slot];
+    // The writer derives the end from the phase.
+    row.expires_at = again.expires_at;
+    // At the ends of time, sums saturate and lose their lengths.
+    if !matches!(row.granted_at, i64::MIN | i64::MAX) {
+        assert_eq!(*again, row);
+    }
+
+    let _holders = rules::holders(&rows, now);
+    let ttl = Ttl::new(Duration::from_secs(30)).expect("a TTL");
+    let _renewed = rules::renew(&mut rows, &row.grant, ttl, Revive::Allowed, now);
+    let _due =
+        ScheduleState::of(&rows, now).map(|book| (book.due_at(), book.late(), book.mismatch()));
+    !row.claimant.host.is_empty()
+}

@@ -1,0 +1,409 @@
+//! A store made of several independent servers, of which a majority must agree.
+//!
+//! Each server keeps its own locks by the usual rules, and a lease counts when more than
+//! half of them have granted it. Two holders would need a server that has granted the same
+//! slot to both.
+//!
+//! A lease gets the largest token of all its servers, and is granted once a majority has stored
+//! it. The next holder needs one of these, so its token is larger.
+
+use std::cmp::Reverse;
+use std::collections::HashSet;
+use std::panic::resume_unwind;
+use std::slice;
+use std::thread;
+use std::time::Duration;
+
+use super::contract::KvBackend;
+use super::store::KvStore;
+use crate::lock::rules::Rows;
+use crate::lock::{
+    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Kind, Now, Owner, Request, Revocation,
+    ScheduleState, Terms, Ttl, Waiter,
+};
+use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
+use crate::store::{
+    Acquired, Canceller, Connected, End, Finding, Released, Renewed, Result, Revive, Store,
+    StoreError, Swept, Waited,
+};
+use crate::system::clock;
+
+/// Number of attempts at one lead server before clients move on to the next, in case this one has
+/// a lease that its holder could not release.
+const ROUNDS: usize = 5;
+
+/// A store of several servers.
+#[derive(Debug)]
+pub(crate) struct Quorum<C> {
+    servers: Vec<KvStore<C>>,
+    /// Longest time for an attempt.
+    limit: Duration,
+}
+
+impl<C: KvBackend> Quorum<C> {
+    pub(crate) fn new(servers: Vec<KvStore<C>>, limit: Duration) -> Self {
+        Self { servers, limit }
+    }
+
+    /// Returns the size of a majority.
+    fn needed(&self) -> usize {
+        self.servers.len() / 2 + 1
+    }
+
+    /// Asks all servers at once. `call` also gets the server's number.
+    fn each<T: Send>(
+        &mut self,
+        call: impl Fn(usize, &mut KvStore<C>) -> Result<T> + Sync,
+    ) -> Vec<Result<T>> {
+        let call = &call;
+        thread::scope(|scope| {
+            let servers = self.servers.iter_mut().enumerate();
+            let calls = servers.map(|(number, server)| {
+                let thread = thread::Builder::new().name("server".into());
+                thread.spawn_scoped(scope, move || call(number, server))
+            });
+            let calls: Vec<_> = calls.collect();
+            let answers = calls.into_iter().map(|call| match call {
+                Ok(call) => call.join().unwrap_or_else(|panic| resume_unwind(panic)),
+                Err(error) => Err(Transient(format!("cannot start a thread: {error}"))),
+            });
+            answers.collect()
+        })
+    }
+
+    /// Returns the answers if a majority has answered.
+    fn agreed<T>(&self, answers: Vec<Result<T>>) -> Result<Vec<T>> {
+        let errors = || answers.iter().filter_map(|answer| answer.as_ref().err());
+        let (all, failed) = (answers.len(), errors().count());
+        // A permanent error is the most informative.
+        let worst = errors().min_by_key(|error| error.may_pass());
+        let Some(worst) = worst.filter(|_| all - failed < self.needed()) else {
+            return Ok(answers.into_iter().flatten().collect());
+        };
+        let text = format!("{failed} of {all} servers have failed: {worst}");
+        Err(match worst {
+            _ if failed < all || errors().any(StoreError::outcome_unknown) => Unavailable(text),
+            Denied(_) => Denied(text),
+            Schema(_) => Schema(text),
+            Unreachable(_) => Unreachable(text),
+            _ => Unavailable(text),
+        })
+    }
+
+    /// Returns how many of these answers make a majority together with the silent servers.
+    fn majority_of<T>(&self, answers: &[T]) -> usize {
+        self.needed() - (self.servers.len() - answers.len())
+    }
+
+    /// Refuses hosts that have turned out to be one server, which must not vote twice.
+    fn check_distinct(&self) -> Result<()> {
+        let mut known = HashSet::new();
+        let mut processes = self.servers.iter().filter_map(|one| one.cells.process());
+        if processes.all(|process| known.insert(process)) {
+            return Ok(());
+        }
+        let why =
+            "the URL names the same server more than once: 'quorum' needs independent servers";
+        Err(Denied(why.to_owned()))
+    }
+
+    /// Calls all servers, and returns the answers of at least a majority.
+    fn ask<T: Send>(
+        &mut self,
+        call: impl Fn(&mut dyn Store) -> Result<T> + Sync,
+    ) -> Result<Vec<T>> {
+        let answers = self.each(|_, server| call(server));
+        self.agreed(answers)
+    }
+
+    /// Returns the answer of the first server that has one.
+    fn first<T>(&mut self, call: impl Fn(&mut KvStore<C>) -> Result<T>) -> Result<T> {
+        let mut last = Unreachable("there is no server".to_owned());
+        for server in &mut self.servers {
+            match call(server) {
+                Err(error) if error.may_pass() => last = error,
+                answer => return answer,
+            }
+        }
+        Err(last)
+    }
+
+    /// Asks the others for the lease that the server `lead` has granted. It is busy if too
+    /// few grant it.
+    fn complete(&mut self, request: &Request, lead: usize, granted: &Acquired) -> Result<Acquired> {
+        let answers = self.each(|number, server| {
+            if number == lead {
+                Ok(granted.clone())
+            } else {
+                server.acquire(request)
+            }
+        });
+        // Some servers may have granted the lease.
+        let unknown = |error: StoreError| Unavailable(error.to_string());
+        let grant_of = |number: usize| match &answers[number] {
+            Ok(Acquired::Granted(grant) | Acquired::Contested(grant, _)) => Some(grant),
+            _ => None,
+        };
+        let grants = (0..answers.len()).filter_map(grant_of);
+        if let Some(token) = grants.clone().map(|grant| grant.token).max()
+            && grants.count() >= self.needed()
+        {
+            let raised = self.each(|number, server| {
+                grant_of(number).map_or(Ok(None), |grant| server.begin().set_token(grant, token))
+            });
+            // They are all the same grant now.
+            let mut raised = raised.into_iter().flatten().flatten();
+            if let Some(grant) = raised.nth(self.needed() - 1) {
+                let is_contested = |answer: &_| matches!(answer, Ok(Acquired::Contested(..)));
+                if !answers.iter().any(is_contested) {
+                    return Ok(Acquired::Granted(grant));
+                }
+                // Read again, for the final token.
+                let rows = self.holders(Some(&request.key)).map_err(unknown)?;
+                let forbids = |answer: &_| matches!(answer, Ok(Acquired::Contested(_, rows)) if request.is_forbidden_by(rows));
+                if answers.iter().any(forbids) {
+                    return Ok(Acquired::Contested(grant, rows));
+                }
+                // An expired lease that only a minority has cannot be revived.
+                return Ok(Acquired::granted(grant, request, rows));
+            }
+        }
+        let forgotten = self.forget(&request.key, slice::from_ref(&request.owner));
+        let answers = self.agreed(answers).map_err(unknown)?;
+        forgotten.map_err(unknown)?;
+        let busy = answers.into_iter().flat_map(|answer| match answer {
+            Acquired::Busy(rows) | Acquired::Queued(rows) => rows,
+            _ => Vec::new(),
+        });
+        Ok(Acquired::Busy(common(busy.collect(), 1)))
+    }
+
+    /// Gives a lease to the servers that lack it, because they were down when it was granted,
+    /// or have lost it to a client that the others refused.
+    fn spread(&mut self, grant: &Grant, lacking: &[usize]) {
+        let mut known = self.servers.iter().filter_map(|server| server.own.clone());
+        if let Some(row) = known.find(|row| row.grant == *grant && !lacking.is_empty()) {
+            // After a failure, the next renewal tries again.
+            self.each(|number, server| {
+                if lacking.contains(&number) {
+                    server.adopt(&row)
+                } else {
+                    Ok(())
+                }
+            });
+        }
+    }
+}
+
+/// Returns the rows that at least `needed` servers have. Those of a lease that only a few
+/// have are left over from an attempt, or from a release that did not reach them.
+fn common(mut rows: Vec<Holder>, needed: usize) -> Vec<Holder> {
+    let place = |row: &Holder| (row.grant.key.clone(), row.grant.slot);
+    rows.sort_by_cached_key(place);
+    // Each server has its own id for a block.
+    let same = |a: &Holder, b: &Holder| a.kind == Kind::Block || a.grant.owner == b.grant.owner;
+    let slots = rows.chunk_by(|a, b| place(a) == place(b));
+    let common = slots.filter_map(|slot| {
+        let count = |row: &&Holder| slot.iter().filter(|other| same(row, other)).count();
+        let known = slot.iter().filter(|row| count(row) >= needed);
+        let best = known.max_by_key(|row| (count(row), row.grant.token))?;
+        // A clock that is ahead is outvoted, and so is a server that has missed a renewal.
+        let rows = slot.iter().filter(|row| same(row, best));
+        let mut by_end: Vec<&Holder> = rows.clone().collect();
+        by_end.sort_by_key(|row| Reverse(row.remaining));
+        let state = by_end.get((by_end.len() - 1) / 2)?.state;
+        let rows = rows.filter(|row| row.state == state);
+        // Among equals, the first wins.
+        rows.rev().max_by_key(|row| row.renewals)
+    });
+    common.cloned().collect()
+}
+
+impl<C: KvBackend> Store for Quorum<C> {
+    /// All competitors ask the same server first, so that one of them gets the others.
+    fn acquire(&mut self, request: &Request) -> Result<Acquired> {
+        let deadline = clock::now() + self.limit;
+        if !request.former.is_empty() {
+            self.forget(&request.key, &request.former)?;
+        }
+        let (mut round, mut busy) = (0, None);
+        loop {
+            let seen = self.each(|_, server| server.holders(Some(&request.key)));
+            let there: Vec<usize> = (0..seen.len()).filter(|at| seen[*at].is_ok()).collect();
+            self.check_distinct()?;
+            let seen = self.agreed(seen)?;
+            let rows = common(seen.concat(), self.majority_of(&seen));
+            let excludes = |row: &Holder| {
+                let is_own = row.grant.owner == request.owner;
+                row.grant.slot == request.slot && row.excludes(&request.terms) && !is_own
+            };
+            if rows.iter().any(excludes) {
+                return Ok(Acquired::Busy(rows));
+            }
+            let lead = there[round / ROUNDS % there.len()];
+            let answer = match self.servers[lead].acquire(request) {
+                Ok(answer @ (Acquired::Granted(_) | Acquired::Contested(..))) => {
+                    Ok(self.complete(request, lead, &answer)?)
+                }
+                answer => answer,
+            };
+            match &answer {
+                Ok(rows @ Acquired::Busy(_)) => busy = Some(rows.clone()),
+                // Another server may have room.
+                Err(error) if error.may_pass() && !error.outcome_unknown() => {}
+                _ => return answer,
+            }
+            let pause = Duration::from_millis(fastrand::u64(5..30));
+            round += 1;
+            if round == ROUNDS * self.servers.len() || clock::now() + pause >= deadline {
+                return busy.map_or(answer, Ok);
+            }
+            clock::pause(pause);
+        }
+    }
+
+    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
+        let renewed = self.each(|_, server| server.renew(grant, ttl, revive));
+        let (mut extended, mut lacking, mut others) = (0, Vec::new(), Vec::new());
+        for (number, answer) in renewed.iter().enumerate() {
+            match answer {
+                Ok(Renewed::Revoked(_)) => return answer.clone(),
+                Ok(Renewed::Extended) => extended += 1,
+                Ok(Renewed::Lost(rows)) => {
+                    lacking.push(number);
+                    others.extend_from_slice(rows);
+                }
+                Err(_) => {}
+            }
+        }
+        if extended >= self.needed() {
+            self.spread(grant, &lacking);
+            return Ok(Renewed::Extended);
+        }
+        // The silent servers may still have it.
+        if extended < self.majority_of(&self.agreed(renewed)?) {
+            return Ok(Renewed::Lost(common(others, 1)));
+        }
+        let text = "too few servers have extended the lease: see 'dblock doctor'";
+        Err(Unavailable(text.to_owned()))
+    }
+
+    fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
+        let released = self.ask(|server| server.release(grant, end, entry))?;
+        Ok(if released.contains(&Released::Released) {
+            Released::Released
+        } else {
+            Released::NotHeld
+        })
+    }
+
+    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
+        let revoked = self.ask(|server| server.revoke(grant, revocation))?;
+        Ok(revoked.iter().filter(|held| **held).count() >= self.majority_of(&revoked))
+    }
+
+    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
+        self.ask(|server| server.forget(key, owners)).map(drop)
+    }
+
+    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
+        let seen = self.ask(|server| server.holders(key))?;
+        Ok(common(seen.concat(), self.majority_of(&seen)))
+    }
+
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
+        self.first(|server| {
+            // A release may have reached this server before the majority, and will not wake
+            // the waiter a second time.
+            let rows = server.holders(Some(&waiter.key))?;
+            if rows.iter().any(|row| row.excludes(&Terms::default())) {
+                server.wait(waiter, limit)
+            } else {
+                server.wait(waiter, limit.min(Duration::from_millis(250)))
+            }
+        })
+    }
+
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
+        self.first(|server| server.waiters(key))
+    }
+
+    fn block(&mut self, key: &Key, length: Option<Duration>, by: &Claimant) -> Result<()> {
+        self.ask(|server| server.block(key, length, by)).map(drop)
+    }
+
+    fn unblock(&mut self, key: &Key) -> Result<bool> {
+        Ok(self.ask(|server| server.unblock(key))?.contains(&true))
+    }
+
+    /// A server may have missed the last runs.
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+        let mut all = self.ask(|server| server.logbooks(key))?.concat();
+        all.sort_by_key(|book| (book.schedule.key.clone(), book.staleness()));
+        all.dedup_by(|next, last| next.schedule.key == last.schedule.key);
+        Ok(all)
+    }
+
+    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
+        let books = self.ask(|server| server.check_in(start))?.into_iter();
+        let newest = books.min_by_key(ScheduleState::staleness);
+        newest.ok_or_else(|| Unreachable("there is no server".to_owned()))
+    }
+
+    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
+        self.ask(|server| server.amend(key, rule)).map(drop)
+    }
+
+    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
+        self.ask(|server| server.note_run(entry, due)).map(drop)
+    }
+
+    fn retire(&mut self, key: &Key) -> Result<bool> {
+        Ok(self.ask(|server| server.retire(key))?.contains(&true))
+    }
+
+    fn sweep(&mut self, keep: Duration) -> Result<Swept> {
+        let swept = self.ask(|server| server.sweep(keep))?.into_iter();
+        let most = swept.max_by_key(|swept| (swept.more, swept.expired.len()));
+        Ok(most.unwrap_or_default())
+    }
+
+    fn examine(&mut self) -> Result<Vec<Finding>> {
+        let answers = self.ask(|server| server.examine())?;
+        let seen = format!("{} of {} answer", answers.len(), self.servers.len());
+        let why = "if more fail, no lock is granted or renewed";
+        let is_short = answers.len() < self.servers.len();
+        let remedy = "start the others, or correct the URL";
+        let servers = Finding::fine("servers", seen).warn_if(is_short, why, remedy);
+        // The worst finding of each check.
+        let (mut findings, mut checks) = (answers.concat(), HashSet::new());
+        findings.sort_by_key(|finding| finding.severity);
+        findings.reverse();
+        findings.retain(|finding| checks.insert(finding.check));
+        findings.insert(0, servers);
+        Ok(findings)
+    }
+
+    fn time(&mut self) -> Result<Option<i64>> {
+        self.first(Store::time)
+    }
+
+    fn cluster_id(&mut self) -> Result<Option<String>> {
+        self.first(Store::cluster_id)
+    }
+
+    fn take_connected(&mut self) -> Option<Connected> {
+        self.servers.iter_mut().find_map(Store::take_connected)
+    }
+
+    fn canceller(&self) -> Option<Box<dyn Canceller>> {
+        let each = self.servers.iter().filter_map(Store::canceller);
+        Some(Box::new(each.collect::<Vec<_>>()))
+    }
+}
+
+impl Canceller for Vec<Box<dyn Canceller>> {
+    fn cancel(&self) {
+        self.iter().for_each(|server| server.cancel());
+    }
+}

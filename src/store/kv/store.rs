@@ -1,0 +1,424 @@
+//! The operations of a store with cells.
+
+use std::time::Duration;
+
+use super::contract::{Basis, Change, KvBackend, Snapshot};
+use super::record::UNKNOWN;
+use crate::lock::rules::{self, Rows};
+use crate::lock::{
+    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row,
+    ScheduleState, State, Token, Ttl, Waiter, is_state_slot, schedule, schedule_state, to_millis,
+};
+use crate::store::{
+    Acquired, Canceller, Connected, End, Finding, Page, Place, Released, Renewed, Result, Revive,
+    SWEEP, Store, StoreError, Swept, Turn, WAITER_FORGOTTEN, Waited,
+};
+use crate::system::clock::{self, Tick};
+
+/// The page size for listing keys.
+const KEYS: u32 = 500;
+/// How often a change is retried because other clients have changed the key.
+const ATTEMPTS: u32 = 20;
+/// How long a waiter sleeps for each one ahead of it. Those may have died, and their wake-up
+/// would be lost.
+const PER_PLACE: Duration = Duration::from_secs(2);
+
+/// A store made of cells.
+#[derive(Debug)]
+pub(crate) struct KvStore<C> {
+    pub(super) cells: C,
+    /// The last key that was read or changed, and when. Servers' modules keep no copy.
+    last: Option<(Snapshot, Tick)>,
+    /// The lease that this store has last granted or extended.
+    pub(super) own: Option<Row>,
+}
+
+impl<C: KvBackend> KvStore<C> {
+    pub(crate) fn new(cells: C) -> Self {
+        Self {
+            cells,
+            last: None,
+            own: None,
+        }
+    }
+
+    /// Begins an operation. Its exchanges together end within the limit of one call.
+    pub(super) fn begin(&mut self) -> &mut Self {
+        if let Some(dialer) = self.cells.dialer_mut() {
+            dialer.begin(self.own.is_some());
+        }
+        self.demote(Basis::Remembered);
+        self
+    }
+
+    fn demote(&mut self, basis: Basis) {
+        if let Some((seen, _)) = &mut self.last {
+            seen.basis = seen.basis.min(basis);
+        }
+    }
+
+    /// Returns the key as it was last seen, or unused. Its clock has advanced, and is never
+    /// ahead of the server's.
+    fn remembered(&self, key: &Key) -> Snapshot {
+        let Some((mut seen, at)) = self.last.clone().filter(|(seen, _)| seen.key == *key) else {
+            return Snapshot::unused(key);
+        };
+        if seen.basis != Basis::Current {
+            let passed = to_millis(clock::now() - at);
+            seen.now = seen.now.saturating_add_unsigned(passed);
+        }
+        seen
+    }
+
+    fn read(&mut self, key: &Key) -> Result<Snapshot> {
+        self.demote(Basis::Guess);
+        let (_, seen) = self.cells.change(&Snapshot::unused(key), &[])?;
+        self.last = Some((seen.clone(), clock::now()));
+        Ok(seen)
+    }
+
+    /// Reads a key for a rule that needs the time of day. ZooKeeper has to be asked for that if
+    /// the key has no cells.
+    fn read_with_time(&mut self, key: &Key) -> Result<()> {
+        if self.read(key)?.now == 0 {
+            self.cells.time()?;
+            self.read(key)?;
+        }
+        Ok(())
+    }
+
+    /// Applies the changes that `decide` returns, and calls it again if the key was not as
+    /// remembered. Returns its last answer, and the key afterwards.
+    fn decide<T>(
+        &mut self,
+        key: &Key,
+        decide: impl Fn(&Snapshot) -> (T, Vec<Change>),
+    ) -> Result<(T, Snapshot)> {
+        for _ in 0..ATTEMPTS {
+            let seen = self.remembered(key);
+            let (answer, changes) = decide(&seen);
+            if changes.is_empty() && seen.basis == Basis::Current {
+                return Ok((answer, seen));
+            }
+            // After an error, nothing is known about the key.
+            self.last = None;
+            let (done, after) = self.cells.change(&seen, &changes)?;
+            self.last = Some((after.clone(), clock::now()));
+            if done && !changes.is_empty() {
+                return Ok((answer, after));
+            }
+        }
+        let text = format!("other clients keep changing \"{key}\"");
+        Err(StoreError::Transient(text))
+    }
+
+    /// Applies a rule to the slots of a key.
+    fn apply<T>(&mut self, key: &Key, rule: impl Fn(&mut Rows, Now) -> T) -> Result<T> {
+        let (answer, _) = self.decide(key, |seen| {
+            let mut rows = seen.rows();
+            (rule(&mut rows, seen.moment()), seen.changes(&rows))
+        })?;
+        Ok(answer)
+    }
+
+    /// Gives a lease another token. Returns the new grant, or `None` if it is not held.
+    pub(super) fn set_token(&mut self, grant: &Grant, token: Token) -> Result<Option<Grant>> {
+        self.own = self.apply(&grant.key, |rows, _| {
+            let row = rows.values_mut().find(|row| row.grant == *grant)?;
+            row.grant.token = token;
+            Some(row.clone())
+        })?;
+        Ok(self.own.as_ref().map(|row| row.grant.clone()))
+    }
+
+    /// Takes a lease that other servers have extended, unless somebody else has the slot.
+    /// This continues the operation that found it missing.
+    pub(super) fn adopt(&mut self, row: &Row) -> Result<()> {
+        let slot = row.grant.slot;
+        let ((), seen) = self.decide(&row.grant.key, |seen| {
+            let (mut rows, now) = (seen.rows(), seen.moment());
+            if rows.get(&slot).is_none_or(|old| is_over(old, now)) {
+                let mut new = row.clone();
+                new.expires_at = now.clock.saturating_add_unsigned(to_millis(row.ttl));
+                // A closed server lets a lost lease be restored with its token.
+                if seen.closed.is_zero() {
+                    new.grant.token = UNKNOWN;
+                }
+                rows.insert(slot, new);
+            }
+            ((), seen.changes(&rows))
+        })?;
+        let adopted = seen.rows().remove(&slot);
+        if let Some(adopted) = adopted.filter(|adopted| adopted.grant.owner == row.grant.owner) {
+            self.set_token(&adopted.grant, row.grant.token)?;
+        }
+        Ok(())
+    }
+
+    /// Reads one key, or all.
+    fn all(&mut self, key: Option<&Key>) -> Result<Vec<Snapshot>> {
+        self.begin();
+        if let Some(key) = key {
+            return Ok(vec![self.read(key)?]);
+        }
+        let mut all: Vec<Snapshot> = Vec::new();
+        loop {
+            let last = all.last().map(|seen| &seen.key);
+            let more = self.cells.list(last, KEYS)?;
+            if more.first().is_some_and(|next| Some(&next.key) <= last) {
+                let text = "the server keeps listing the same keys";
+                return Err(StoreError::Unavailable(text.to_owned()));
+            }
+            let is_last = more.len() < KEYS as usize;
+            all.extend(more);
+            if is_last {
+                return Ok(all);
+            }
+        }
+    }
+}
+
+/// Returns the row that explains why a server grants nothing: see [`Holder::is_settling`].
+fn settling(seen: &Snapshot) -> Option<Holder> {
+    let why = "the server has just started or may have lost data, so leases that it does not \
+               know have to expire first";
+    let claimant = Claimant {
+        host: "the server".to_owned(),
+        user: "dblock".to_owned(),
+        note: Some(why.to_owned()),
+        ..Claimant::default()
+    };
+    let now = seen.moment();
+    let mut row = Row::block(&seen.key, Some(seen.closed), &claimant, UNKNOWN, now);
+    row.acquired_at = None;
+    row.holder(now)
+}
+
+/// Returns whether a row is obsolete, or an expired lease.
+fn is_over(row: &Row, now: Now) -> bool {
+    !is_state_slot(row.grant.slot) && matches!(row.state(now), None | Some((State::Expired, _)))
+}
+
+impl<C: KvBackend> Store for KvStore<C> {
+    fn acquire(&mut self, request: &Request) -> Result<Acquired> {
+        self.own = None;
+        self.begin();
+        // A guess would miss waiters, and the remains of earlier attempts.
+        if request.yields || !request.former.is_empty() {
+            let seen = self.read(&request.key)?;
+            if request.yields && !seen.waiters().is_empty() {
+                return Ok(Acquired::Queued(seen.holders()));
+            }
+        }
+        let (answer, seen) = self.decide(&request.key, |seen| {
+            let (mut rows, now) = (seen.rows(), seen.moment());
+            let (answer, _) = rules::acquire(&mut rows, request, UNKNOWN, now);
+            if !seen.closed.is_zero() && !matches!(answer, Acquired::Busy(_)) {
+                let mut rows = seen.rows();
+                rules::forget(&mut rows, &request.former);
+                let mut holders = rules::holders(&rows, now);
+                holders.extend(settling(seen));
+                return (Acquired::Busy(holders), seen.changes(&rows));
+            }
+            let changes = [seen.changes(&rows), seen.without(&request.former)];
+            (answer, changes.concat())
+        })?;
+        if !matches!(answer, Acquired::Granted(_) | Acquired::Contested(..)) {
+            return Ok(answer);
+        }
+        // Only the server knows the token.
+        let row = seen.rows().remove(&request.slot);
+        self.own = row.filter(|row| row.grant.owner == request.owner);
+        let Some(Row { grant, .. }) = &self.own else {
+            let text = "the server's response lacks the lease that it has granted";
+            return Err(StoreError::Unavailable(text.to_owned()));
+        };
+        Ok(Acquired::granted(grant.clone(), request, seen.holders()))
+    }
+
+    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
+        self.begin();
+        let own = self.own.clone().filter(|row| row.grant == *grant);
+        // Only an expired lease depends on the exact time.
+        if revive == Revive::Refused {
+            self.read(&grant.key)?;
+        }
+        let (answer, seen) = self.decide(&grant.key, |seen| {
+            let mut rows = seen.rows();
+            // The server has lost the lease, perhaps with the release of the one before, and
+            // has granted nothing since.
+            let is_earlier = |row: &Row| row.grant.token < grant.token;
+            if let Some(own) = &own
+                && !seen.closed.is_zero()
+                && rows.get(&grant.slot).is_none_or(is_earlier)
+            {
+                rows.insert(grant.slot, own.clone());
+            }
+            let answer = rules::renew(&mut rows, grant, ttl, revive, seen.moment());
+            (answer, seen.changes(&rows))
+        })?;
+        if answer == Renewed::Extended {
+            self.own = seen.rows().remove(&grant.slot);
+        }
+        Ok(answer)
+    }
+
+    fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
+        let release = |rows: &mut Rows, now| schedule_state::release(rows, grant, end, entry, now);
+        let released = self.begin().apply(&grant.key, release)?;
+        self.own.take_if(|own| own.grant == *grant);
+        Ok(released)
+    }
+
+    fn revoke(&mut self, grant: &Grant, by: &Revocation) -> Result<bool> {
+        self.begin().read(&grant.key)?;
+        self.apply(&grant.key, |rows, now| rules::revoke(rows, grant, by, now))
+    }
+
+    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
+        self.begin().read(key)?;
+        self.decide(key, |seen| {
+            let mut rows = seen.rows();
+            rules::forget(&mut rows, owners);
+            ((), [seen.changes(&rows), seen.without(owners)].concat())
+        })?;
+        Ok(())
+    }
+
+    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
+        Ok(self.all(key)?.iter().flat_map(Snapshot::holders).collect())
+    }
+
+    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
+        self.begin();
+        let place = |row: &Holder| (row.grant.key.clone(), row.grant.slot);
+        let first = after.map(|(key, _)| self.read(key)).transpose()?;
+        let more = self.cells.list(after.map(|(key, _)| key), limit)?;
+        let all = || first.iter().chain(&more);
+        let mut rows: Vec<Holder> = all().flat_map(Snapshot::holders).collect();
+        rows.retain(|row| after.is_none_or(|after| place(row) > *after));
+        let is_cut = rows.len() > limit as usize;
+        rows.truncate(limit as usize);
+        let next = match is_cut {
+            true => rows.last().map(place),
+            false if more.len() < limit as usize => None,
+            false => all().next_back().map(|seen| (seen.key.clone(), u16::MAX)),
+        };
+        Ok(Page { rows, next })
+    }
+
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
+        let before = self.begin().remembered(&waiter.key);
+        let ((), mut seen) = self.decide(&waiter.key, |seen| ((), vec![seen.enqueue(waiter)]))?;
+        let place = Place::of(waiter, &seen.waiters());
+        let longest = match u32::try_from(place.ahead) {
+            Ok(ahead @ 1..) => (PER_PLACE * ahead).min(WAITER_FORGOTTEN / 3),
+            _ => WAITER_FORGOTTEN / 3,
+        };
+        // A release before this waiter joined the queue has woken nobody.
+        let rows = seen.rows();
+        let stays =
+            |(slot, old): (u16, Row)| rows.get(&slot).is_some_and(|new| new.phase == old.phase);
+        // To a server, a limit of zero milliseconds may mean forever.
+        if before.rows().into_iter().all(stays) && to_millis(limit) > 0 {
+            // A server that can replay changes starts at the caller's last read.
+            seen.revision = before.revision.or(seen.revision);
+            self.demote(Basis::Guess);
+            self.cells.sleep(&seen, &waiter.id, limit.min(longest))?;
+        }
+        Ok(Waited {
+            turn: Turn::Look,
+            place: Some(place),
+        })
+    }
+
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
+        Ok(self.all(key)?.iter().flat_map(Snapshot::waiters).collect())
+    }
+
+    fn block(&mut self, key: &Key, length: Option<Duration>, by: &Claimant) -> Result<()> {
+        let block = |rows: &mut Rows, now| rules::block(rows, key, length, by, UNKNOWN, now);
+        self.begin().apply(key, block)
+    }
+
+    fn unblock(&mut self, key: &Key) -> Result<bool> {
+        self.begin().read(key)?;
+        self.apply(key, rules::unblock)
+    }
+
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+        let book = |seen: &Snapshot| ScheduleState::of(&seen.rows(), seen.moment());
+        Ok(self.all(key)?.iter().filter_map(book).collect())
+    }
+
+    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
+        self.begin().read_with_time(&start.key)?;
+        self.apply(&start.key, |rows, now| start.apply(rows, now))
+    }
+
+    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
+        self.begin().read_with_time(key)?;
+        self.apply(key, rule)
+    }
+
+    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
+        let key = &entry.grant.key;
+        self.begin().read(key)?;
+        self.apply(key, |rows, now| {
+            schedule_state::note_run(rows, entry, due, now)
+        })
+    }
+
+    fn retire(&mut self, key: &Key) -> Result<bool> {
+        self.begin().read(key)?;
+        self.apply(key, |rows, _| schedule::retire(rows))
+    }
+
+    /// A server may also delete obsolete cells by itself.
+    fn sweep(&mut self, _keep: Duration) -> Result<Swept> {
+        let mut swept = Swept::default();
+        for seen in self.all(None)? {
+            let gone: Vec<Owner> = seen.waiter_cells(false).map(|(id, _)| id.clone()).collect();
+            let clean = |seen: &Snapshot| {
+                let rows = seen.rows().into_iter();
+                let (over, kept) = rows.partition(|(_, row)| is_over(row, seen.moment()));
+                (over, [seen.changes(&kept), seen.without(&gone)].concat())
+            };
+            if clean(&seen).1.is_empty() {
+                continue;
+            }
+            if swept.expired.len() + swept.closed as usize >= SWEEP as usize {
+                swept.more = true;
+                break;
+            }
+            self.last = Some((seen.clone(), clock::now()));
+            self.demote(Basis::Guess);
+            let (removed, _) = self.decide(&seen.key, clean)?;
+            let expired = rules::holders(&removed, seen.moment());
+            swept.closed += (removed.len() - expired.len()) as u64;
+            swept.waiters += gone.len() as u64;
+            swept.expired.extend(expired);
+        }
+        Ok(swept)
+    }
+
+    fn examine(&mut self) -> Result<Vec<Finding>> {
+        self.begin().cells.examine()
+    }
+
+    fn time(&mut self) -> Result<Option<i64>> {
+        self.begin().cells.time()
+    }
+
+    fn cluster_id(&mut self) -> Result<Option<String>> {
+        self.begin().cells.cluster_id()
+    }
+
+    fn take_connected(&mut self) -> Option<Connected> {
+        self.cells.dialer_mut()?.take_connected()
+    }
+
+    fn canceller(&self) -> Option<Box<dyn Canceller>> {
+        Some(self.cells.dialer()?.canceller())
+    }
+}

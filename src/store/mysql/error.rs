@@ -1,0 +1,185 @@
+//! Turns the errors of the server and the driver into messages.
+
+use std::error::Error as _;
+use std::io::{self, ErrorKind};
+
+use mysql::{DriverError, Error, MySqlError};
+
+use super::codes::{self, Meaning};
+use super::session::PRESET_CLOCK;
+use crate::store::StoreError::{
+    self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
+};
+use crate::store::net::{
+    self, Failure, FailureKind, Server, ServerAddress, TlsFault, is_timeout, quote,
+};
+
+const ACCESS_DENIED: u16 = 1045;
+
+/// The plugin that sends the password as it is, for tokens, PAM and LDAP.
+pub(super) const CLEAR_TEXT: &str = "mysql_clear_password";
+
+/// Returns the error if it is the server's own.
+pub(super) fn sent(error: &Error) -> Option<&MySqlError> {
+    match error {
+        Error::MySqlError(sent) => Some(sent),
+        _ => None,
+    }
+}
+
+/// Returns why the connection was lost. Other I/O errors are packets that cannot be parsed.
+fn stream_error(error: &Error) -> Option<&io::Error> {
+    match error {
+        Error::CodecError(codec) => codec.source()?.downcast_ref(),
+        _ => None,
+    }
+}
+
+/// Where the next packet goes after an error.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Recovery {
+    SameConnection,
+    /// The next answer on this connection might belong to an earlier statement.
+    NewConnection,
+    /// This host refuses to work, or is silent.
+    NextHost,
+    /// The connection still works, but another host may not be blocked.
+    NextHostIfAny,
+}
+
+pub(super) fn recovery(error: &Error) -> Recovery {
+    match sent(error).map(|sent| codes::look_up(sent.code, &sent.message).0) {
+        Some(Meaning::Again | Meaning::Denied | Meaning::Schema) => Recovery::SameConnection,
+        Some(Meaning::Held) => Recovery::NextHostIfAny,
+        Some(Meaning::Unknown | Meaning::ReadOnly) => Recovery::NextHost,
+        None if stream_error(error).is_some_and(is_timeout) => Recovery::NextHost,
+        None => Recovery::NewConnection,
+    }
+}
+
+pub(super) fn classify(error: &Error, server: &Server) -> StoreError {
+    if let Some(sent) = sent(error) {
+        return refusal(sent, server);
+    }
+    let Some(cause) = stream_error(error) else {
+        return Unavailable(format!(
+            "{server} sent an invalid response; check any proxy in between"
+        ));
+    };
+    let why = match cause.kind() {
+        _ if is_timeout(cause) => return net::lost(server, cause),
+        ErrorKind::UnexpectedEof | ErrorKind::BrokenPipe | ErrorKind::Other => "it was closed",
+        ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted => "it was reset",
+        ErrorKind::InvalidData => "TLS failed",
+        _ => "the network failed",
+    };
+    Unavailable(format!(
+        "lost the connection to {server}: {why}; check the server and the network"
+    ))
+}
+
+fn refusal(sent: &MySqlError, server: &Server) -> StoreError {
+    let (meaning, advice) = codes::look_up(sent.code, &sent.message);
+    let text = format!("{} ({})", quote(&sent.message), sent.code);
+    let says = |what| format!("{server} {what}: {text}; {advice}");
+    let tables = |what| Schema(format!("the tables {what}: {text}; {advice}"));
+    match (meaning, sent.code) {
+        (Meaning::Again | Meaning::Held, _) => Transient(says("reports a temporary error")),
+        (Meaning::Unknown, _) => Unavailable(says("failed")),
+        (Meaning::ReadOnly, _) => ReadOnly(says("is read-only")),
+        (Meaning::Denied, _) if text.contains(PRESET_CLOCK) => Denied(format!(
+            "{server} is a Galera node, and something (such as init_connect or a proxy) sets \
+             another time for each session, which dblock cannot reset there"
+        )),
+        // Only a view needs this privilege.
+        (Meaning::Denied, _) if text.contains("SHOW VIEW") => Schema(format!(
+            "dblock_lock on {server} is a view and must be a table: {text}"
+        )),
+        // `at_login` adds the advice.
+        (_, ACCESS_DENIED) if server.password.is_some() => {
+            Denied(format!("{server} refuses: {text}"))
+        }
+        (Meaning::Denied, _) => Denied(says("refuses")),
+        (Meaning::Schema, 1146) => tables(format!("are missing on {server}")),
+        (Meaning::Schema, 1054) => tables(format!("on {server} are from an earlier version")),
+        (Meaning::Schema, _) => tables(format!("on {server} do not fit dblock's schema")),
+    }
+}
+
+/// Explains a failed login. Whatever the error is, no statement was sent.
+pub(super) fn at_login(error: &Error, server: &Server, encrypted: bool) -> Failure {
+    let code = sent(error).map(|sent| sent.code);
+    let cause = match code {
+        // ER_CON_COUNT_ERROR, ER_TOO_MANY_USER_CONNECTIONS, ER_USER_LIMIT_REACHED
+        Some(1040 | 1203 | 1226) => FailureKind::Full,
+        _ => stream_error(error).map_or(FailureKind::Other, FailureKind::of),
+    };
+    let error = match in_handshake(error, server).unwrap_or_else(|| classify(error, server)) {
+        Unavailable(text) => Unreachable(text),
+        Denied(text) if code == Some(ACCESS_DENIED) => {
+            Denied(text + &password_advice(server, encrypted))
+        }
+        other => other,
+    };
+    Failure { error, cause }
+}
+
+/// Explains the errors that only a login can interpret. On a connection in use, they do not
+/// show what the server has done.
+fn in_handshake(error: &Error, server: &Server) -> Option<StoreError> {
+    use DriverError::{PacketOutOfSync, Protocol41NotSet, UnexpectedPacket};
+    // Such as the X Protocol on port 33060.
+    let foreign = Unreachable(format!(
+        "the service at {server} does not speak the classic MySQL protocol, whose port is usually \
+         3306"
+    ));
+    Some(match error {
+        Error::DriverError(PacketOutOfSync | Protocol41NotSet | UnexpectedPacket) => foreign,
+        Error::IoError(_) => foreign,
+        Error::CodecError(codec) if codec.source().is_none() => foreign,
+        Error::DriverError(DriverError::TlsNotSupported) => Denied(format!(
+            "{server} offers no TLS, but ssl-mode requires it; no password was sent"
+        )),
+        Error::DriverError(DriverError::CleartextPluginDisabled) => Denied(format!(
+            "{server} asks for the password in plain text, which dblock sends only if it is \
+             protected: use TLS (ssl-mode=required), or give a copy of the server's public key \
+             (server-public-key-path)"
+        )),
+        Error::DriverError(DriverError::UnknownAuthPlugin(plugin)) if plugin == CLEAR_TEXT => {
+            Denied(format!(
+                "{server} asks for the password in clear text ({CLEAR_TEXT}), which dblock sends \
+                 only over a socket or to a verified server: set ssl-ca"
+            ))
+        }
+        // To hide whether an account exists, MySQL names a plugin for a missing one, too.
+        Error::DriverError(DriverError::UnknownAuthPlugin(plugin)) => {
+            let account = server.user.as_ref().map(|name| format!(" '{name}'"));
+            let (account, plugin) = (account.unwrap_or_default(), quote(plugin));
+            Denied(format!(
+                "cannot log in to {server}: the account{account} does not exist, or uses the \
+                 authentication plugin '{plugin}', which dblock does not support; it supports \
+                 caching_sha2_password, mysql_native_password, client_ed25519, parsec and \
+                 {CLEAR_TEXT}"
+            ))
+        }
+        _ => match net::explain(stream_error(error)?)? {
+            TlsFault::Lasting(why) => Denied(format!("cannot use TLS with {server}: {why}")),
+            TlsFault::Passing(why) => Unreachable(format!("cannot use TLS with {server}: {why}")),
+        },
+    })
+}
+
+/// The server reports an account's unmet requirement like a wrong password.
+fn password_advice(server: &Server, encrypted: bool) -> String {
+    let Some(password) = &server.password else {
+        return String::new();
+    };
+    let requirement = match (password.oddity(), &server.site, encrypted) {
+        (Some(oddity), ..) => return format!("; the given password {oddity}"),
+        (_, ServerAddress::Hosts(_), false) => "TLS (ssl-mode)",
+        (_, ServerAddress::Socket(_), false) => "TLS (ssl-mode=required)",
+        _ if !server.tls.has_identity() => "a client certificate (ssl-cert, ssl-key)",
+        _ => return "; check the user and the password".to_owned(),
+    };
+    format!("; if the password is right, the account may require {requirement}")
+}

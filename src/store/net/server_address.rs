@@ -1,0 +1,190 @@
+//! Where a server listens: hosts and ports, or a Unix socket. Pure.
+
+use std::fmt;
+use std::net::{Ipv6Addr, SocketAddr};
+
+use super::url::{Host, UrlSyntax, parse_hosts, parse_port};
+use crate::store::{Field, Fields, UrlError};
+
+/// Longest path of a Unix socket in bytes, without the final zero (unix(7), `sun_path`).
+const SOCKET_MAX: usize = 107;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ServerAddress {
+    Socket(String),
+    /// In the order in which they are tried.
+    Hosts(Vec<Host>),
+}
+
+impl fmt::Display for ServerAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Socket(path) => write!(f, "the socket {path}"),
+            Self::Hosts(hosts) => f.write_str(&Host::join(hosts, ", ")),
+        }
+    }
+}
+
+impl ServerAddress {
+    /// Follows the rules of MySQL's clients: no host, or `localhost` without a port, means
+    /// the Unix socket if its path is known, unless `protocol` says otherwise. `needs_tcp` is
+    /// for TLS with a server that has none on its socket.
+    pub(crate) fn new(fields: &Fields, needs_tcp: bool, url: &UrlSyntax) -> Result<Self, UrlError> {
+        let (host, socket) = (fields.filled(Field::Host), fields.filled(Field::Socket));
+        let protocol = fields.get(Field::Protocol).map(str::to_ascii_lowercase);
+        let is_local = host.is_none_or(|host| host == "localhost");
+        let wrong = |field, why: &str| Err(fields.wrong(field, &why));
+        match (protocol.as_deref(), socket) {
+            (Some("socket"), None) => wrong(Field::Protocol, "the socket path is missing"),
+            (Some("socket"), _) if needs_tcp => wrong(
+                Field::SslMode,
+                "this store has no TLS on a Unix socket, which needs none: set \
+                 ssl-mode=preferred, or connect to a host",
+            ),
+            (Some("socket"), Some(path)) => Self::socket(fields, path),
+            (None, Some(path)) if is_local && !needs_tcp => Self::socket(fields, path),
+            (None, None) if host.is_none() && fields.get(Field::Port).is_none() => {
+                Err(url.missing(Field::Host))
+            }
+            (None | Some("tcp"), _) => Self::hosts(fields, host.unwrap_or("localhost"), url.port),
+            _ => wrong(Field::Protocol, "must be tcp or socket"),
+        }
+    }
+
+    fn socket(fields: &Fields, path: &str) -> Result<Self, UrlError> {
+        let length = path.len();
+        if length > SOCKET_MAX {
+            let why = format!(
+                "the path has {length} bytes, and a Unix socket allows {SOCKET_MAX}: create a \
+                 symbolic link to its directory"
+            );
+            return Err(fields.wrong(Field::Socket, &why));
+        }
+        Ok(Self::Socket(path.to_owned()))
+    }
+
+    fn hosts(fields: &Fields, list: &str, port: u16) -> Result<Self, UrlError> {
+        let port = fields.get(Field::Port).map_or(Some(port), parse_port);
+        let port = port.ok_or_else(|| fields.wrong(Field::Port, &"not a number from 1 to 65535"));
+        // Option files contain IPv6 addresses without brackets.
+        let hosts = match list.parse::<Ipv6Addr>() {
+            Ok(_) => parse_hosts(&format!("[{list}]"), port?),
+            Err(_) => parse_hosts(list, port?),
+        };
+        let hosts = hosts.map_err(|why| fields.wrong(Field::Host, &why))?;
+        Ok(Self::Hosts(hosts))
+    }
+
+    /// Returns the number of hosts to choose from.
+    pub(crate) fn count(&self) -> usize {
+        match self {
+            Self::Socket(_) => 1,
+            Self::Hosts(hosts) => hosts.len(),
+        }
+    }
+}
+
+/// The other end of a connection: one exact server, not just a host name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Peer {
+    Socket(String),
+    /// The name of the host, for its certificate, and one of its addresses.
+    Address(String, SocketAddr),
+}
+
+impl Peer {
+    /// Returns whether what is sent to it stays on this host.
+    pub(crate) fn is_local(&self) -> bool {
+        match self {
+            Self::Socket(_) => true,
+            Self::Address(_, address) => address.ip().to_canonical().is_loopback(),
+        }
+    }
+}
+
+impl fmt::Display for Peer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Socket(path) => f.write_str(path),
+            Self::Address(_, address) => address.fmt(f),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn site(texts: &[(Field, &str)], needs_tls: bool) -> String {
+        let mut fields = Fields::default();
+        for (field, text) in texts {
+            fields.set(*field, *text, "test");
+        }
+        let syntax = UrlSyntax {
+            parameters: &[],
+            port: 3306,
+            form: "x://HOST",
+        };
+        match ServerAddress::new(&fields, needs_tls, &syntax) {
+            Ok(site) => site.to_string(),
+            Err(error) => format!("error: {error}"),
+        }
+    }
+
+    #[test]
+    fn localhost_is_what_mysql_users_mean() {
+        use Field::{Host, Port, Protocol, Socket};
+        let socket = (Socket, "/s");
+        let cases: &[(&[(Field, &str)], &str)] = &[
+            (&[(Host, "localhost")], "localhost:3306"),
+            (&[(Host, "localhost"), socket], "the socket /s"),
+            (&[(Host, "localhost:3306"), socket], "localhost:3306"),
+            (
+                &[(Host, "localhost"), socket, (Port, "33")],
+                "the socket /s",
+            ),
+            (&[(Host, "localhost"), (Port, "33")], "localhost:33"),
+            (
+                &[(Host, "localhost"), socket, (Protocol, "TCP")],
+                "localhost:3306",
+            ),
+            (&[(Host, "127.0.0.1"), socket], "127.0.0.1:3306"),
+            (&[(Host, "::1"), (Port, "33")], "[::1]:33"),
+            (&[(Host, "a,b:7"), (Port, "33")], "a:33, b:7"),
+            (&[socket], "the socket /s"),
+            (&[(Port, "33")], "localhost:33"),
+            (&[(Protocol, "tcp")], "localhost:3306"),
+            (
+                &[(Host, "db"), socket, (Protocol, "socket")],
+                "the socket /s",
+            ),
+        ];
+        for (fields, expected) in cases {
+            assert_eq!(site(fields, false), *expected, "{fields:?}");
+        }
+        assert_eq!(site(&[(Host, "localhost"), socket], true), "localhost:3306");
+        for (fields, needs_tls) in [
+            (&[][..], false),
+            (&[(Protocol, "socket")], false),
+            (&[(Protocol, "pipe")], false),
+            (&[(Host, "a"), (Port, "0")], false),
+            (&[(Host, "a b")], false),
+            (&[(Protocol, "socket"), socket], true),
+        ] {
+            let shown = site(fields, needs_tls);
+            assert!(shown.starts_with("error: "), "{fields:?}: {shown}");
+        }
+        let [fits, long] = [107, 108].map(|length| "/".repeat(length));
+        assert_eq!(
+            site(&[(Socket, &fits)], false),
+            format!("the socket {fits}")
+        );
+        let shown = site(&[(Socket, &long)], false);
+        assert!(
+            shown.contains("108 bytes") && shown.contains("107"),
+            "{shown}"
+        );
+        // One that is not used may be anything.
+        assert_eq!(site(&[(Host, "a"), (Socket, &long)], false), "a:3306");
+    }
+}

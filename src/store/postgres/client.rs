@@ -1,0 +1,338 @@
+//! A connection that reconnects by itself. All statements go through it.
+
+use std::fmt;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use super::database::Database;
+use super::error::Fault;
+use super::framing::{self, Progress};
+use super::login;
+use super::protocol::{Connection, SessionKey};
+use crate::store::StoreError::{self, Denied, ReadOnly, Schema, Transient, Unavailable};
+use crate::store::net::{self, Dial, Dialer, Peer};
+use crate::store::sql::{Exchange, Packet, Result, SqlLink, StatementResult};
+use crate::store::{Canceller, Limits};
+use crate::system::clock;
+
+/// The connections in use and their limit, for the server, the database and the role. Needs no
+/// privilege.
+const ROOM: &str = "\
+    SELECT sum(numbackends) AS used, current_setting('max_connections')::int AS most \
+    FROM pg_stat_database \
+    UNION ALL SELECT pg_stat_get_db_numbackends(oid), datconnlimit FROM pg_database \
+    WHERE datname=current_database() AND datconnlimit>=0 \
+    UNION ALL SELECT (SELECT count(*) FROM pg_stat_activity WHERE usename=rolname), rolconnlimit \
+    FROM pg_roles WHERE rolname=session_user AND rolconnlimit>=0";
+
+/// Why a sleep has ended.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Woken {
+    Notified,
+    TimedOut,
+    Cancelled,
+}
+
+#[derive(Debug)]
+pub(super) struct ReconnectingClient {
+    pub(super) database: Database,
+    pub(super) dialer: Dialer,
+    open: Option<Connection>,
+    /// Why [`Self::prepare`] failed, until a call has returned it.
+    early_error: Option<StoreError>,
+    /// The id of the server process that answered the last packet.
+    pub(super) process: Option<i32>,
+    /// Known from the first packet on a connection.
+    is_pooled: Option<bool>,
+    /// Whether a pool was seen on any connection.
+    was_pooled: bool,
+    is_pgpool: Option<bool>,
+    shared: Arc<SharedActivity>,
+}
+
+impl fmt::Display for ReconnectingClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.database.server.fmt(f)
+    }
+}
+
+impl ReconnectingClient {
+    pub(super) fn new(database: Database, limits: Limits) -> Self {
+        Self {
+            dialer: Dialer::new(database.server.clone(), limits),
+            database,
+            open: None,
+            early_error: None,
+            process: None,
+            is_pooled: None,
+            was_pooled: false,
+            is_pgpool: None,
+            shared: Arc::default(),
+        }
+    }
+
+    pub(super) fn canceller(&self) -> Box<dyn Canceller> {
+        Box::new(LinkCanceller {
+            database: self.database.clone(),
+            limit: self.dialer.limits.connect,
+            sleep: self.dialer.canceller(),
+            shared: Arc::clone(&self.shared),
+        })
+    }
+
+    /// Connects ahead of the first call. That call returns any error, so that a wrong password
+    /// is not tried twice and a silent server is not waited for twice.
+    pub(super) fn prepare(&mut self) {
+        match self.take_connection() {
+            Ok(open) => self.open = Some(open),
+            Err(error) => self.early_error = Some(error),
+        }
+    }
+
+    /// Returns whether a pool is in between, so that nothing may rely on the session. A pool
+    /// invents the process id that it reports at the login.
+    pub(super) fn is_pooled(&mut self) -> Result<bool> {
+        if self.is_pooled.is_none() {
+            self.ask("SELECT 1")?;
+        }
+        Ok(self.is_pooled != Some(false))
+    }
+
+    /// Returns whether Pgpool-II is in between. It gives each client a real session, but has few.
+    /// Only a statement that PostgreSQL would log as an error shows it, so call this sparingly.
+    pub(super) fn is_pgpool(&mut self) -> Result<bool> {
+        if self.is_pgpool.is_none() {
+            let seen = self.ask("SELECT inet_client_port(), current_setting('port')")?;
+            if let Some(mut open) = self.open.take() {
+                let is_direct = match &open.key.peer {
+                    Peer::Address(..) => open.stream.local_port() == seen.cell(0),
+                    Peer::Socket(path) => {
+                        seen.cell(1).is_some_and(|it: String| path.ends_with(&it))
+                    }
+                };
+                let mut probe = || open.query("SHOW pool_version", &mut Vec::new());
+                self.is_pgpool = Some(!is_direct && probe().is_ok());
+                self.open = open.is_ready.then_some(open);
+            }
+        }
+        Ok(self.is_pgpool == Some(true))
+    }
+
+    /// Returns whether the server has room for an idle connection. Behind a pool, the server's
+    /// numbers are irrelevant.
+    pub(super) fn has_room(&mut self) -> Result<bool> {
+        let limits = self.ask_if_possible(ROOM)?.unwrap_or_default();
+        let rooms = limits.read(|row| Ok(net::has_room(row.number("used")?, row.number("most")?)));
+        Ok(!rooms?.contains(&false) || self.is_pooled()?)
+    }
+
+    /// Closes a lease's connection until its next renewal if the server has little room. This is
+    /// decided once: a server that fills up is the worst moment to give up a connection.
+    pub(super) fn rest(&mut self) {
+        if self.open.is_none() || !self.dialer.may_disconnect() {
+            return;
+        }
+        if self.dialer.stays_connected.is_none() {
+            self.dialer.stays_connected = self.has_room().ok();
+        }
+        if self.dialer.stays_connected == Some(false) {
+            self.disconnect();
+        }
+    }
+
+    /// Closes the connection until the next statement.
+    pub(super) fn disconnect(&mut self) {
+        self.open = None;
+    }
+
+    /// Sends a query that the role may lack the privilege for, or the server may not support.
+    pub(super) fn ask_if_possible(
+        &mut self,
+        query: impl Into<String>,
+    ) -> Result<Option<StatementResult>> {
+        match self.ask(query) {
+            Err(Denied(_) | Schema(_) | Transient(_)) => Ok(None),
+            other => other.map(Some),
+        }
+    }
+
+    /// Waits for a notification, which may have come during an earlier exchange. Without a
+    /// session of its own, the link merely pauses.
+    pub(super) fn sleep(&mut self, limit: Duration) -> Result<Woken> {
+        let Some(mut open) = self.open.take_if(|_| self.is_pooled == Some(false)) else {
+            return Ok(self.shared.pause(limit));
+        };
+        open.stream.set_deadline(clock::now() + limit);
+        let listen = |open: &mut Connection| Ok(open.notification());
+        let woken = match self.dialer.sleep(&mut open, listen)? {
+            None => return Ok(Woken::Cancelled),
+            Some(Ok(())) => Woken::Notified,
+            Some(Err(Fault::Io(error))) if net::is_timeout(&error) => Woken::TimedOut,
+            // idle_session_timeout: the next packet connects again.
+            Some(Err(fault)) if fault.code() == Some("57P05") => return Ok(Woken::TimedOut),
+            Some(Err(fault)) => return Err(self.recover(&fault, Progress::Unknown)),
+        };
+        self.open = Some(open);
+        Ok(woken)
+    }
+
+    fn take_connection(&mut self) -> Result<Connection> {
+        if let Some(mut open) = self.open.take()
+            && open.is_alive()
+        {
+            return Ok(open);
+        }
+        self.early_error.take().map_or(Ok(()), Err)?;
+        self.is_pooled = None;
+        self.dialer.begin(self.dialer.is_holding);
+        let log_in = |dial: &Dial<'_>| login::connect(&self.database, dial);
+        let open = self.dialer.connect(log_in)?;
+        if let Some(report) = &mut self.dialer.report {
+            report.encrypted = open.key.is_encrypted;
+        }
+        Ok(open)
+    }
+
+    /// Gives up the connection and its host if the fault calls for it. A single host's name may
+    /// lead to the new primary next time.
+    fn recover(&mut self, fault: &Fault, progress: Progress) -> StoreError {
+        let host = self.database.server.only(self.dialer.host());
+        let mut error = fault.in_exchange(&host, progress == Progress::BeforeCommit);
+        if let (Unavailable(text), Fault::Io(cause), true) = (&mut error, fault, self.was_pooled)
+            && net::is_timeout(cause)
+        {
+            *text += "; it is a connection pool that the job may have filled: give dblock a pool \
+                      or an account of its own";
+        }
+        match error {
+            error @ (ReadOnly(_) | Unavailable(_)) => {
+                self.disconnect();
+                self.dialer.fail_over(error)
+            }
+            error => error,
+        }
+    }
+}
+
+impl SqlLink for ReconnectingClient {
+    fn exchange(&mut self, packet: &Packet) -> Exchange {
+        let mut open = match self.take_connection() {
+            Ok(open) => open,
+            Err(error) => return Exchange::failed(error),
+        };
+        let (limit, mut results) = (open.call, Vec::new());
+        open.stream.set_deadline(clock::now() + limit);
+        self.shared.lock().running = Some(Arc::new(open.key.clone()));
+        let sent = open.query(&framing::text(packet, limit), &mut results);
+        self.shared.lock().running = None;
+
+        self.process = framing::process(&results);
+        if let Some(process) = self.process {
+            self.is_pooled = Some(process != open.key.process);
+            self.was_pooled |= process != open.key.process;
+        }
+        let (mut exchange, progress) = framing::sort(packet, results);
+        self.open = open.is_ready.then_some(open);
+        let incomplete = (progress != Progress::Complete).then_some(Fault::Invalid);
+        match sent.err().or(incomplete) {
+            None => self.dialer.succeeded(),
+            Some(fault) => {
+                exchange.code = fault.code().map(str::to_owned);
+                exchange.error = Some(self.recover(&fault, progress));
+            }
+        }
+        exchange
+    }
+}
+
+/// The state that a link shares with its cancellers.
+#[derive(Debug, Default)]
+struct SharedActivity {
+    activity: Mutex<Activity>,
+    cancelled: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct Activity {
+    /// The session that is executing a packet. Each packet has its own allocation.
+    running: Option<Arc<SessionKey>>,
+    /// Permanent, because the cancellation may come before the pause.
+    is_cancelled: bool,
+}
+
+impl SharedActivity {
+    fn lock(&self) -> MutexGuard<'_, Activity> {
+        self.activity.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn pause(&self, limit: Duration) -> Woken {
+        let goes_on = |activity: &mut Activity| !activity.is_cancelled;
+        let activity = self.lock();
+        match self.cancelled.wait_timeout_while(activity, limit, goes_on) {
+            Ok((_, wait)) if wait.timed_out() => Woken::TimedOut,
+            _ => Woken::Cancelled,
+        }
+    }
+}
+
+#[derive(Debug)]
+struct LinkCanceller {
+    database: Database,
+    limit: Duration,
+    sleep: Box<dyn Canceller>,
+    shared: Arc<SharedActivity>,
+}
+
+impl Canceller for LinkCanceller {
+    fn cancel(&self) {
+        let running = self.shared.lock().running.clone();
+        self.shared.lock().is_cancelled = true;
+        self.shared.cancelled.notify_all();
+        self.sleep.cancel();
+        running.and_then(|key| self.interrupt(&key));
+    }
+}
+
+impl LinkCanceller {
+    /// Asks on a separate connection, because the link knows only after its first packet.
+    fn is_pooled(&self, dial: &Dial<'_>) -> Option<bool> {
+        let mut open = login::connect(&self.database, dial).ok()?;
+        let (query, mut results) = ("SELECT pg_catalog.pg_backend_pid()", Vec::new());
+        open.query(query, &mut results).ok()?;
+        Some(results.first()?.cell::<i32>(0)? != open.key.process)
+    }
+
+    /// Sends cancel requests: a server ignores one that overtakes its packet. Returns `None` as
+    /// soon as the packet has ended or the server is out of reach.
+    fn interrupt(&self, key: &Arc<SessionKey>) -> Option<()> {
+        let is_same = |running: &Arc<_>| Arc::ptr_eq(running, key);
+        let running = || Some(self.shared.lock()).filter(|it| it.running.iter().any(is_same));
+        let dial = Dial {
+            server: &self.database.server.as_last_accepted(),
+            peer: key.peer.clone(),
+            host: 0,
+            deadline: clock::now() + self.limit,
+            call: self.limit,
+        };
+        // A cancel request can crash pgbouncer 1.18. There, lock_timeout ends the statement.
+        if self.is_pooled(&dial)? {
+            return None;
+        }
+        for _ in 0..5 {
+            drop(running()?);
+            let mut second = Connection::new(dial.open_plain().ok()?, &dial);
+            if key.is_encrypted && (second.ask_for_tls(&dial).is_err() || !second.key.is_encrypted)
+            {
+                return None;
+            }
+            // While this is held, the link cannot send a next packet for the request to hit.
+            let held = running()?;
+            let deadline = clock::now() + Duration::from_millis(800);
+            second.stream.set_deadline(deadline);
+            second.cancel(key);
+            drop(held);
+            clock::pause(Duration::from_millis(100));
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,70 @@
+//! Commands on a connection, and the login.
+
+use std::io::{self, BufRead as _, BufReader, ErrorKind, Write as _};
+
+use redis::{Cmd, Parser, Value, cmd};
+
+use super::error;
+use super::health::{self, RedisOptions};
+use crate::store::StoreError;
+use crate::store::net::{Dial, Failure, FailureKind, Stream};
+
+/// Sends commands, and returns an answer to each.
+pub(super) fn exchange(stream: &mut Stream, commands: &[Cmd]) -> io::Result<Vec<Value>> {
+    let packed: Vec<u8> = commands.iter().flat_map(Cmd::get_packed_command).collect();
+    stream.write_all(&packed)?;
+    stream.flush()?;
+    // The parser would hide the cause of an error, such as a refused certificate.
+    let mut stream = BufReader::new(stream);
+    stream.fill_buf()?;
+    // The parser may read ahead, so the same one has to read all answers.
+    let mut parser = Parser::new();
+    let answers = commands.iter().map(|_| parser.parse_value(&mut stream));
+    let answers: Result<_, redis::RedisError> = answers.collect();
+    answers.map_err(|error| match (error.is_timeout(), error.is_io_error()) {
+        (true, _) => ErrorKind::TimedOut.into(),
+        (_, true) => io::Error::new(ErrorKind::UnexpectedEof, "the server has closed it"),
+        _ => io::Error::new(ErrorKind::InvalidData, "the response is not from Redis"),
+    })
+}
+
+/// Connects to a peer, and refuses one that cannot keep locks. Also returns its `run_id`.
+pub(super) fn log_in(
+    dial: &Dial<'_>,
+    options: RedisOptions,
+) -> Result<(Stream, Option<String>), Failure> {
+    let (server, mut stream) = (dial.server, dial.open()?);
+    let mut commands = Vec::new();
+    if server.user.is_some() || server.password.is_some() {
+        // As with redis-cli, a single word before the `@` serves as the password.
+        commands.push(cmd("AUTH").arg(&server.user).arg(server.password()).clone());
+    }
+    if options.database != 0 {
+        commands.push(cmd("SELECT").arg(options.database).clone());
+    }
+    commands.push(cmd("INFO"));
+    let failed = |error| Failure {
+        cause: match error {
+            StoreError::Transient(_) => FailureKind::Full,
+            _ => FailureKind::Other,
+        },
+        error,
+    };
+    let answers = exchange(&mut stream, &commands);
+    let answers = answers.map_err(|error| failed(error::unanswered(server, &error)))?;
+    let info = match answers.last() {
+        Some(Value::BulkString(info)) => String::from_utf8_lossy(info),
+        _ => "".into(),
+    };
+    // First, because a Sentinel also refuses the password and the database.
+    health::admit(dial, &info).map_err(failed)?;
+    // A server that answers INFO needs no password, even if it rejects a user name sent as one.
+    let is_name = server.user.is_some() && server.password.is_none() && !info.is_empty();
+    for answer in answers.iter().skip(is_name.into()) {
+        if let Value::ServerError(error) = answer {
+            return Err(failed(error::at_login(server, error)));
+        }
+    }
+    stream.set_logged_in();
+    Ok((stream, health::entry(&info, "run_id").map(str::to_owned)))
+}

@@ -1,0 +1,113 @@
+//! Turns the server's errors into store errors with advice.
+
+use std::fmt::Display;
+use std::io::{self, ErrorKind};
+
+use redis::ServerError;
+
+use crate::store::StoreError::{
+    self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
+};
+use crate::store::net::{self, Server};
+
+/// The server's words (`|` between alternatives), the kind of error, and dblock's message.
+type KnownRefusal = (&'static str, fn(String) -> StoreError, &'static str);
+
+/// The words may be anywhere, because Redis 6 wraps what has stopped a script.
+#[rustfmt::skip]
+const MEANINGS: &[KnownRefusal] = &[
+    // First, because it repeats the arguments.
+    ("unknown command|Unknown Redis command|Unknown command", Denied,
+        "lacks a command that dblock needs: use Redis 6 or newer, without rename-command"),
+    ("DENIED", Denied, "is in protected mode: give it a password"),
+    ("without any password", Denied, "has no password, but dblock was given one: remove it"),
+    ("NOAUTH", Denied, "asks for a password: set DBLOCK_PASSWORD"),
+    ("WRONGPASS", Denied, "refuses the user or the password: see 'dblock config show'"),
+    ("NOPERM|ACL failure|user executing the script", Denied,
+        "denies the account a command or a key: run the ACL SETUSER of docs/stores.md"),
+    ("MOVED|ASK |CROSSSLOT|CLUSTERDOWN|cluster mode", Denied,
+        "belongs to a Redis Cluster, which dblock does not support: use a single server"),
+    ("DB index", Denied, "has no database with this number: correct the URL"),
+    ("WRONGTYPE", Schema, "has foreign data under 'dblock:': use another database number"),
+    ("READONLY|MASTERDOWN|UNBLOCKED|replica instances", ReadOnly,
+        "is a replica: name the primary in the URL"),
+    ("OOM", Transient, "is full: raise its maxmemory"),
+    ("MISCONF", Transient, "cannot save its data, and refuses all writes: check its disk"),
+    ("NOREPLICAS", Transient, "has fewer replicas than its min-replicas-to-write: start them"),
+    ("LOADING", Transient, "is loading its data: try again later"),
+    ("BUSY", Transient, "is busy with a long script: wait, or stop it with SCRIPT KILL"),
+    ("max number of clients", Transient, "has no connection left: raise its maxclients"),
+];
+
+fn meaning(subject: &impl Display, error: &ServerError) -> Option<StoreError> {
+    let text = format!("{} {}", error.code(), error.details().unwrap_or_default());
+    let fits = |(words, ..): &&KnownRefusal| words.split('|').any(|words| text.contains(words));
+    let (_, kind, meaning) = MEANINGS.iter().find(fits)?;
+    Some(kind(format!("{subject} {meaning}")))
+}
+
+/// Returns the error for a message from the server.
+pub(super) fn refused(server: &impl Display, error: &ServerError) -> StoreError {
+    let text = error.details().unwrap_or(error.code());
+    let unknown = format!("{server} reports an unknown error, {text:?}: see its log");
+    meaning(server, error).unwrap_or(Unavailable(unknown))
+}
+
+/// Returns the error for a message during the login, which may repeat the password.
+pub(super) fn at_login(server: &impl Display, error: &ServerError) -> StoreError {
+    let it = format!("cannot log in to {server}: it");
+    meaning(&it, error).unwrap_or_else(|| Denied(format!("{it} refuses: see 'dblock config show'")))
+}
+
+/// Returns the error for a peer that takes a connection, and does not answer the login.
+pub(super) fn unanswered(server: &Server, error: &io::Error) -> StoreError {
+    let advice = if server.tls.is_required() {
+        "check the port, and write redis:// if it has no TLS"
+    } else {
+        "check the port, and write rediss:// if it has TLS"
+    };
+    match (net::at_login(server, error), error.kind()) {
+        (lasting @ Denied(_), _) => lasting,
+        (_, ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) => {
+            Unreachable(format!("{server} does not answer like Redis: {advice}"))
+        }
+        // A Redis without TLS waits for the end of the line.
+        (error, _) if server.tls.is_required() => Unreachable(format!("{error}; {advice}")),
+        (error, _) => error,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use redis::{Value, parse_redis_value};
+
+    use super::*;
+
+    fn message(text: &str) -> ServerError {
+        match parse_redis_value(format!("-{text}\r\n").as_bytes()) {
+            Ok(Value::ServerError(error)) => error,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Redis 6 wraps what stopped a script.
+    #[test]
+    fn a_replica_is_known_by_its_refusal() {
+        for text in [
+            "READONLY You can't write against a read only replica.",
+            "ERR Error running script (call to f_1): @user_script:7: @user_script: 7: -READONLY \
+             You can't write against a read only replica.",
+        ] {
+            let error = refused(&"h", &message(text));
+            assert!(matches!(error, StoreError::ReadOnly(_)), "{error:?}");
+        }
+    }
+
+    #[test]
+    fn no_message_repeats_the_password() {
+        let error = "ERR unknown command 'AUTH', with args beginning with: 'me' 's3cret'";
+        let error = at_login(&"h", &message(error));
+        assert!(matches!(error, StoreError::Denied(_)), "{error:?}");
+        assert!(!error.to_string().contains("s3cret"), "{error}");
+    }
+}

@@ -1,0 +1,257 @@
+//! Sessions, and the connections that keep them alive.
+
+use std::fmt;
+use std::io::{self, Read as _, Write as _};
+use std::time::Duration;
+
+use super::error::{self, SESSION_EXPIRED, SESSION_MOVED};
+use super::wire::{self, EVENT, Op, OpResult, Welcome};
+use crate::lock::millis;
+use crate::store::Result;
+use crate::store::net::{self, Dial, Dialer, Failure, Stream, is_timeout};
+use crate::system::clock::{self, Tick};
+
+/// The time limit for closing a session.
+const FAREWELL: Duration = Duration::from_millis(100);
+
+/// A session. It begins with its first request, outlives its connections, and takes its
+/// ephemeral nodes with it.
+#[derive(Default)]
+pub(super) struct ZkSession {
+    /// The requested length. The server has limits.
+    pub(super) asked: Duration,
+    known: Option<Welcome>,
+    open: Option<ZkConnection>,
+    /// The lease whose node it owns: the path of the cell, and the cell's version when that node
+    /// was last known to exist.
+    pub(super) lease: Option<(String, u64)>,
+    /// Whether the server has forgotten it since a key was last read.
+    pub(super) was_lost: bool,
+}
+
+impl fmt::Debug for ZkSession {
+    /// Omits the password.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "session of {:?} for {:?}", self.asked, self.lease)
+    }
+}
+
+impl ZkSession {
+    /// Returns the length that the server has granted.
+    pub(super) fn length(&self) -> Duration {
+        millis(self.known.as_ref().map_or(0, |known| known.timeout.into()))
+    }
+
+    fn forget(&mut self) {
+        (self.known, self.open, self.lease) = (None, None, None);
+        self.was_lost = true;
+    }
+
+    /// Connects if necessary, and resumes the session unless it has expired. All sessions follow
+    /// the dialer's host, because a lease has no time to wait twice for one that hangs.
+    pub(super) fn connect(&mut self, dialer: &mut Dialer, root: &str) -> Result<()> {
+        let is_gone =
+            |open: &mut ZkConnection| open.host != dialer.host() || open.stream.is_closed();
+        self.open.take_if(is_gone);
+        if let Some(open) = &mut self.open {
+            open.has_event = false;
+            return Ok(());
+        }
+        let known = self.known.as_ref();
+        let (open, welcome) = dialer.connect(|dial| match self.greet(dial, root, known)? {
+            (_, expired) if expired.timeout <= 0 => self.greet(dial, root, None),
+            resumed => Ok(resumed),
+        })?;
+        if known.is_some_and(|known| known.session != welcome.session) {
+            self.forget();
+        }
+        (self.open, self.known) = (Some(open), Some(welcome));
+        Ok(())
+    }
+
+    fn greet(
+        &self,
+        dial: &Dial<'_>,
+        root: &str,
+        known: Option<&Welcome>,
+    ) -> Result<(ZkConnection, Welcome), Failure> {
+        let mut open = ZkConnection {
+            stream: dial.open()?,
+            host: dial.host,
+            read: Vec::new(),
+            last: 0,
+            has_event: false,
+        };
+        let failed = |was_sent| move |error| error::at_login(dial.server, &error, was_sent);
+        let timeout = i32::try_from(self.asked.as_millis()).unwrap_or(i32::MAX);
+        let mut hello = wire::hello(timeout, known);
+        // ZooKeeper refuses no password, and the nodes may still belong to the previous one.
+        let previous = dial.server.as_last_accepted();
+        let mut logins = Vec::from_iter(dial.server.login().into_iter().chain(previous.login()));
+        logins.dedup();
+        for (user, password) in &logins {
+            hello.extend(wire::login(user, password));
+        }
+        open.send(&hello).map_err(failed(false))?;
+        let welcome = open.welcome().map_err(failed(true))?;
+        for _ in logins.iter().filter(|_| welcome.timeout > 0) {
+            error::check(dial.server, root, open.reply().map_err(failed(true))?.code)?;
+        }
+        open.stream.set_logged_in();
+        Ok((open, welcome))
+    }
+
+    /// Sends requests on the existing connection, and returns an answer to each. An error code in
+    /// an answer only means that a node was not as expected.
+    pub(super) fn send(
+        &mut self,
+        dialer: &mut Dialer,
+        root: &str,
+        requests: &[Op],
+    ) -> Result<Vec<OpResult>> {
+        let closed = || net::lost(&dialer.server, &io::ErrorKind::NotConnected.into());
+        let mut open = self.open.take().ok_or_else(closed)?;
+        open.stream.set_deadline(dialer.deadline());
+        let replies = open.exchange(requests, dialer.server.login().is_some());
+        let replies = replies.map_err(|error| dialer.lost(&error))?;
+        for reply in &replies {
+            if let Err(error) = error::check(&dialer.server, root, reply.code) {
+                match reply.code {
+                    SESSION_EXPIRED => self.forget(),
+                    SESSION_MOVED => {}
+                    _ if error.may_pass() => dialer.leave(),
+                    _ => self.open = Some(open),
+                }
+                return Err(error);
+            }
+        }
+        self.open = Some(open);
+        Ok(replies)
+    }
+
+    /// Sleeps until a watch fires, or for `limit`.
+    pub(super) fn sleep(&mut self, dialer: &mut Dialer, limit: Duration) -> Result<()> {
+        let (end, heartbeat) = (clock::now() + limit, self.length() / 3);
+        if let Some(mut open) = self.open.take() {
+            let slept = dialer.sleep(&mut open, |open| open.sleep(end, heartbeat))?;
+            self.open = slept.map(|()| open);
+        }
+        Ok(())
+    }
+}
+
+impl Drop for ZkSession {
+    /// Closes the session, unless it owns a lease: that has to run its full time, even if no
+    /// process renews it.
+    fn drop(&mut self) {
+        if self.lease.is_none()
+            && let Some(open) = &mut self.open
+        {
+            open.stream.set_deadline(clock::now() + FAREWELL);
+            // Otherwise the server ends it later.
+            open.send(&wire::close()).ok();
+        }
+    }
+}
+
+/// A connection, and what was read of the next packet.
+struct ZkConnection {
+    stream: Stream,
+    /// The number of its host.
+    host: usize,
+    read: Vec<u8>,
+    /// The number of the last request.
+    last: i32,
+    /// Whether a watched event has come.
+    has_event: bool,
+}
+
+fn invalid() -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, "it sent an invalid response")
+}
+
+impl ZkConnection {
+    fn send(&mut self, packets: &[u8]) -> io::Result<()> {
+        self.stream.write_all(packets)?;
+        self.stream.flush()
+    }
+
+    fn receive(&mut self) -> io::Result<()> {
+        let mut buffer = [0; 16 * 1024];
+        match self.stream.read(&mut buffer)? {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            length => self.read.extend(&buffer[..length]),
+        }
+        Ok(())
+    }
+
+    /// Returns the next packet. A partial packet survives a timeout.
+    fn packet(&mut self) -> io::Result<Vec<u8>> {
+        loop {
+            if let Some(packet) = wire::take_packet(&mut self.read).map_err(|()| invalid())? {
+                return Ok(packet);
+            }
+            self.receive()?;
+        }
+    }
+
+    /// Reads the first packet, which is short. Another service's greeting looks like the
+    /// length of a long one, whose rest would never come.
+    fn welcome(&mut self) -> io::Result<Welcome> {
+        self.receive()?;
+        if self.read.iter().take(3).any(|byte| *byte != 0) {
+            return Err(invalid());
+        }
+        Welcome::read(&self.packet()?).ok_or_else(invalid)
+    }
+
+    fn reply(&mut self) -> io::Result<OpResult> {
+        let reply = OpResult::read(&self.packet()?).ok_or_else(invalid)?;
+        self.has_event |= reply.number == EVENT;
+        Ok(reply)
+    }
+
+    /// Sends requests, and returns an answer to each.
+    fn exchange(&mut self, requests: &[Op], has_login: bool) -> io::Result<Vec<OpResult>> {
+        let (mut packets, mut numbers) = (Vec::new(), Vec::new());
+        for request in requests {
+            // The negative numbers have other meanings.
+            self.last = self.last.checked_add(1).unwrap_or(1);
+            numbers.push(self.last);
+            packets.extend(request.packet(self.last, has_login));
+        }
+        self.send(&packets)?;
+        let mut replies = Vec::new();
+        while let Some(next) = numbers.get(replies.len()) {
+            match self.reply()? {
+                // Events and heartbeats come in between.
+                reply if reply.number < 0 => {}
+                reply if reply.number == *next => replies.push(reply),
+                _ => return Err(invalid()),
+            }
+        }
+        Ok(replies)
+    }
+
+    /// Returns after an event or a limit, and keeps the session alive.
+    fn sleep(&mut self, end: Tick, heartbeat: Duration) -> io::Result<()> {
+        while !self.has_event && clock::now() < end {
+            self.stream.set_deadline(end.min(clock::now() + heartbeat));
+            match self.reply() {
+                Err(error) if !is_timeout(&error) => return Err(error),
+                Ok(_) => {}
+                Err(_) => {
+                    self.stream.set_deadline(clock::now() + heartbeat);
+                    self.send(&wire::ping())?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl AsMut<Stream> for ZkConnection {
+    fn as_mut(&mut self) -> &mut Stream {
+        &mut self.stream
+    }
+}

@@ -1,0 +1,188 @@
+//! The structure of `src/`: a layer imports only from the layers below it, and no file
+//! imports from a file that depends on it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+
+/// The layers from the ground up.
+const LAYERS: &[&str] = &[
+    "allocator",
+    "system",
+    "fuzz",
+    "exit",
+    "lock",
+    "cli",
+    "crontab",
+    "store",
+    "lease",
+    "job",
+    "config",
+    "output",
+    "client",
+    "commands",
+    "simulation",
+];
+
+/// The code of each module, by its path, such as `crate::store::net`.
+#[derive(Default)]
+struct Modules(BTreeMap<String, String>);
+
+impl Modules {
+    fn of_dblock() -> Self {
+        let mut modules = Self::default();
+        modules.read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), "crate");
+        modules
+    }
+
+    fn read(&mut self, folder: &Path, parent: &str) {
+        for entry in fs::read_dir(folder).expect("a folder") {
+            let path = entry.expect("an entry").path();
+            let module = match &*path.file_stem().expect("a name").to_string_lossy() {
+                "lib" | "main" | "tests" | "fuzz" => continue,
+                "mod" => parent.to_owned(),
+                name => format!("{parent}::{name}"),
+            };
+            if path.is_dir() {
+                self.read(&path, &module);
+            } else if path.extension().is_some_and(|extension| extension == "rs") {
+                self.0
+                    .insert(module, code(&fs::read_to_string(path).expect("text")));
+            }
+        }
+    }
+
+    /// Returns the module that defines what `path` names in `module`, following re-exports.
+    fn resolve(&self, module: &str, path: &str) -> String {
+        let mut at = module.to_owned();
+        for (index, name) in path.split("::").enumerate() {
+            let child = format!("{at}::{name}");
+            at = match name {
+                "crate" => name.to_owned(),
+                "self" => at,
+                "super" => at.rsplit_once("::").expect("a parent").0.to_owned(),
+                _ if self.0.contains_key(&child) => child,
+                _ => {
+                    let code = self.0.get(&at).map_or("", String::as_str);
+                    let uses = code.split(';').filter_map(|part| part.split_once("use "));
+                    let source = uses.flat_map(|(_, tree)| paths(tree)).find(|source| {
+                        source.ends_with(&format!("::{name}"))
+                            && (index > 0 || !source.starts_with(&format!("{name}::")))
+                    });
+                    match source.map(|source| self.resolve(&at, &source)) {
+                        Some(found) if found.ends_with(&format!("::{name}")) => found,
+                        found => return found.unwrap_or(at),
+                    }
+                }
+            };
+        }
+        at
+    }
+
+    /// Returns each module with one that it uses. A re-export is no use, and neither is
+    /// the name of a module without one of its items.
+    fn imports(&self) -> BTreeSet<(String, String)> {
+        let mut imports = BTreeSet::new();
+        for (module, code) in &self.0 {
+            let is_export = |part: &&str| part.contains("pub use ") || part.contains(") use ");
+            for path in code
+                .split(';')
+                .filter(|part| !is_export(part))
+                .flat_map(paths)
+            {
+                let source = self.resolve(module, &path);
+                if source != *module && source.rsplit("::").next() != path.rsplit("::").next() {
+                    imports.insert((module.clone(), source));
+                }
+            }
+        }
+        imports
+    }
+
+    /// Returns the imports that lead back to their own module.
+    fn cycles(&self) -> Vec<String> {
+        let imports = self.imports();
+        let leads_back = |(from, to): &&(String, String)| {
+            let (mut seen, mut next) = (BTreeSet::new(), vec![to]);
+            while let Some(at) = next.pop() {
+                if seen.insert(at) {
+                    let onward = imports.range((at.clone(), String::new())..);
+                    next.extend(onward.map_while(|(user, used)| (user == at).then_some(used)));
+                }
+            }
+            seen.contains(from)
+        };
+        let cycles = imports.iter().filter(leads_back);
+        cycles
+            .map(|(from, to)| format!("{from} -> {to}").replace("crate::", ""))
+            .collect()
+    }
+}
+
+/// Returns a file without its tests and comments.
+fn code(text: &str) -> String {
+    let lines = text
+        .lines()
+        .take_while(|line| !line.ends_with("mod tests {"));
+    let lines = lines.filter(|line| !line.trim_start().starts_with("//"));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// Returns the paths in some code, with `a::{b, c}` spelled out.
+fn paths(code: &str) -> Vec<String> {
+    let is_separator = |c: char| !(c.is_alphanumeric() || c == '_' || c == ':');
+    let (mut found, mut prefixes) = (Vec::new(), Vec::<String>::new());
+    for piece in code.split_inclusive(is_separator) {
+        let word = piece.trim_end_matches(is_separator);
+        if piece.ends_with("::{") {
+            prefixes.push(word.to_owned());
+        } else if !word.is_empty() {
+            let path = prefixes.concat() + word;
+            found.extend(path.contains("::").then(|| path.replace("::self", "")));
+        }
+        if piece.ends_with('}') {
+            prefixes.pop();
+        }
+    }
+    found
+}
+
+fn floor(module: &str) -> usize {
+    let layer = module.split("::").nth(1).unwrap_or(module);
+    let floor = LAYERS.iter().position(|name| *name == layer);
+    floor.unwrap_or_else(|| panic!("{layer} is not a layer: add it to this test's list"))
+}
+
+#[test]
+fn layers_import_only_from_those_below_them() {
+    let imports = Modules::of_dblock().imports();
+    assert!(imports.len() > 500, "only {} imports", imports.len());
+    for (from, to) in imports {
+        assert!(floor(&to) <= floor(&from), "{from} imports from {to}");
+    }
+}
+
+#[test]
+fn imports_form_no_cycle() {
+    let cycles = Modules::of_dblock().cycles();
+    assert!(cycles.is_empty(), "these form cycles: {cycles:#?}");
+}
+
+#[test]
+fn a_cycle_through_a_re_export_is_found() {
+    let modules = [
+        ("crate::layer", "pub use a::A; pub use b::B;"),
+        ("crate::layer::a", "use super::{B, c::C};"),
+        ("crate::layer::b", "use crate::layer; fn f(a: layer::A) {}"),
+        ("crate::layer::c", "use std::fs;"),
+    ];
+    let modules = Modules(
+        modules
+            .map(|(name, code)| (name.into(), code.into()))
+            .into(),
+    );
+    assert_eq!(
+        modules.cycles(),
+        ["layer::a -> layer::b", "layer::b -> layer::a"]
+    );
+}
