@@ -17,18 +17,24 @@
 //! # }
 //! ```
 //!
-//! The other modules implement the command. They are public for programs and tests, and may
-//! change with any version, except for the types of [`lock`] and [`store`] that [`client`] uses.
-//! ARCHITECTURE.md follows a run through them.
+//! [`lock`] and [`store`] have the types that [`client`] uses. dblock runs only on Linux.
 
+#[cfg(not(target_os = "linux"))]
+compile_error!("dblock runs only on Linux, whose kernel lets it find and kill a whole job");
+
+// Modules that only implement the command are hidden. What a release has offered in them stays,
+// and `tests/compat` shows them with `--cfg whole_api` to check that.
+#[cfg_attr(not(whole_api), doc(hidden))]
 pub mod cli;
 pub mod client;
 mod commands;
 mod config;
 mod crontab;
+#[cfg_attr(not(whole_api), doc(hidden))]
 pub mod exit;
 #[cfg(test)]
 mod fuzz;
+#[cfg_attr(not(whole_api), doc(hidden))]
 pub mod job;
 mod lease;
 pub mod lock;
@@ -36,6 +42,7 @@ mod output;
 #[cfg(test)]
 mod simulation;
 pub mod store;
+#[cfg_attr(not(whole_api), doc(hidden))]
 pub mod system;
 
 #[doc(hidden)] // The tests compare it with my_print_defaults(1).
@@ -48,10 +55,10 @@ pub use {
 };
 
 use std::ffi::OsString;
-use std::{mem, panic};
+use std::panic;
 
 use clap::FromArgMatches as _;
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use cli::{Cli, Command, StoreArgs};
 use exit::{Exit, Status};
@@ -91,8 +98,6 @@ fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
             Err(error) => return Ok(commands::failed(&error.into())),
         }
     }
-    // Freeing it after the job would only delay the exit.
-    mem::forget(definition);
     commands::dispatch(&cli, &matches, sources)
 }
 
@@ -115,25 +120,39 @@ fn usage(error: clap::Error, args: &[OsString]) -> Exit {
     if command == "crontab " {
         commands::pass_through(args);
     }
-    let paragraphs: Vec<String> = error
-        .to_string()
-        .split("\n\n")
-        .map(|part| part.split_whitespace().collect::<Vec<_>>().join(" "))
-        .collect();
-    let wrong = paragraphs[0].trim_start_matches("error: ");
-    // The first tip is the likeliest. The one about passing an option as a value would
-    // mislead, because values are commands to run.
-    let tip = paragraphs
-        .iter()
-        .filter_map(|part| part.strip_prefix("tip: "))
-        .filter_map(|tips| tips.split(" tip: ").next())
-        .find(|tip| !tip.contains("as a value"))
-        .map(str::to_owned);
-    let tip = cli::advice(&error, command.trim_end()).or(tip);
+    let text = error.to_string();
+    let first = text.split("\n\n").next().unwrap_or_default();
+    let wrong = Vec::from_iter(first.trim_start_matches("error: ").split_whitespace()).join(" ");
+    let tip = cli::advice(&error, command.trim_end()).or_else(|| suggestion(&error));
     let tip = tip.map_or(String::new(), |tip| format!(" ({tip})"));
     let line = format!("{wrong}{tip}; see 'dblock {command}--help'");
     Console::default().warn(&redacted(&config::without_passwords(&line)));
     Status::Usage.into()
+}
+
+/// Returns clap's likeliest guess at what was meant.
+fn suggestion(error: &clap::Error) -> Option<String> {
+    let kinds = [
+        (ContextKind::SuggestedSubcommand, "subcommand"),
+        (ContextKind::SuggestedArg, "argument"),
+        (ContextKind::SuggestedValue, "value"),
+    ];
+    let similar = kinds.into_iter().find_map(|(kind, noun)| {
+        Some(match error.get(kind)? {
+            ContextValue::Strings(names) if names.len() > 1 => {
+                format!("some similar {noun}s exist: '{}'", names.join("', '"))
+            }
+            name => format!("a similar {noun} exists: '{name}'"),
+        })
+    });
+    similar.or_else(|| match error.get(ContextKind::Suggested)? {
+        // The tip about passing an option as a value would mislead: values are commands to run.
+        ContextValue::StyledStrs(tips) => {
+            let mut tips = tips.iter().map(ToString::to_string);
+            tips.find(|tip| !tip.contains("as a value"))
+        }
+        _ => None,
+    })
 }
 
 /// Returns the subcommand of a command line with a trailing space, or an empty string.

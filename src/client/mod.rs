@@ -139,7 +139,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::attempt::refused;
-use crate::cli::StoreArgs;
 pub use crate::config::ConfigError;
 use crate::config::{self, Settings};
 use crate::lease::Timeline;
@@ -212,7 +211,7 @@ impl Client {
     ///
     /// [`Error::Config`] if the configuration is missing or invalid.
     pub fn configured() -> Result<Self, Error> {
-        Ok(config::settings(&StoreArgs::default())?.into())
+        Ok(config::settings()?.into())
     }
 
     /// Sets the timeout for connecting, logging in and getting a first response while no lease

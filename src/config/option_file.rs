@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn what_everybody_may_write_is_left_out() {
+    fn world_writable_files_are_ignored() {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("a.cnf");
         fs::write(&file, "[client]\nuser=me\n").expect("a file");

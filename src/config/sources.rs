@@ -21,9 +21,9 @@ use crate::system::files::{expand_home, is_stream};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Reads all sources afresh, and requires a store.
-pub(crate) fn settings(args: &StoreArgs) -> Result<Settings, ConfigError> {
-    let settings = Sources::new(args).settings()?;
+/// Returns the settings of a program, which has no command line of dblock's. Requires a store.
+pub(crate) fn settings() -> Result<Settings, ConfigError> {
+    let settings = Sources::new(&StoreArgs::default()).settings()?;
     settings.ok_or_else(nothing_configured)
 }
 

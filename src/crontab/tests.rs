@@ -191,7 +191,7 @@ fn user_of_another_machine_is_pointed_out() {
 }
 
 #[test]
-fn what_cannot_be_converted_is_named() {
+fn names_lines_that_cannot_be_converted() {
     for (text, words) in [
         ("0 2 * * job\n", "no command"),
         ("0 0 2 * * * job\n", "five time fields"),

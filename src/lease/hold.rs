@@ -44,7 +44,7 @@ impl fmt::Display for Loss {
         match self {
             Self::Taken(rows) => match rows.iter().find(|row| row.state.is_live()) {
                 Some(row) => write!(f, "the lease is now held by {}", Who(row)),
-                None => f.write_str("the lease was removed from the table"),
+                None => f.write_str("the lease was removed from the store"),
             },
             Self::Revoked(revocation) => write!(f, "the lease was {revocation}"),
             Self::Late(Some(why)) => write!(f, "the lease was not renewed in time: {why}"),

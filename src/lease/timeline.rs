@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_refused_with_the_numbers() {
+    fn rejects_a_long_grace_period_with_the_numbers() {
         let refused = Timeline::new(ttl(Duration::from_secs(10)), Some(Duration::from_secs(5)));
         assert_eq!(
             refused.map_err(|e| e.to_string()),

@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cron_would_never_start_is_refused() {
+    fn rejects_schedules_that_are_never_due() {
         for text in [
             "",
             "0 2 * *",

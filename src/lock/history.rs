@@ -164,7 +164,8 @@ impl Entry {
         Some(Self::reported_by_others(row, ending, None))
     }
 
-    /// The `reason` recorded when a non-zero exit status counts as a success.
+    /// The `reason` recorded when a non-zero exit status counts as a success. It is a stored
+    /// format: other words would turn past successes into failures.
     pub(crate) const ACCEPTED: &str = "accepted by --success-exit";
 
     /// Returns whether the job exited with 0, or with another status that counts as a success.

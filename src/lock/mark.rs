@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn success_is_no_lease_and_lasts_until_it_is_retired() {
+    fn success_is_hidden_from_holders_and_lasts_until_retired() {
         let rows = &mut Rows::new();
         assert_eq!(check(rows, Condition::Once, true), None);
         assert_eq!(check(rows, Condition::Once, false), Some(Mark::Done));

@@ -29,7 +29,7 @@ pub use calendar::Calendar;
 pub(crate) use calendar::named_zone;
 pub use decision::SkipReason;
 #[deprecated = "use `SkipReason`"]
-#[doc(hidden)]
+#[cfg_attr(not(whole_api), doc(hidden))]
 pub use decision::SkipReason as Excuse;
 pub(crate) use due::default_grace;
 pub use due::{Due, Every};
@@ -45,7 +45,7 @@ pub use row::{Moments, Now, Row, millis};
 pub use schedule::Schedule;
 pub use schedule_state::ScheduleState;
 #[deprecated = "use `ScheduleState`"]
-#[doc(hidden)]
+#[cfg_attr(not(whole_api), doc(hidden))]
 pub use schedule_state::ScheduleState as Logbook;
 
 pub(crate) use decision::Decision;

@@ -209,7 +209,7 @@ mod tests {
         );
     }
 
-    /// A contested grant must be given back before it is used.
+    /// A contested grant must be released before it is used.
     #[test]
     fn all_who_share_a_key_agree_on_the_number_of_slots() {
         check(
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_revoked_lease_excludes_until_it_is_given_back() {
+    fn revoked_lease_excludes_until_it_is_released() {
         check(
             "0      A acquires --at-least 60      granted      held 10
              1      operator revokes A            yes          revoked 9

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 pub(crate) use self::deadlock::Deadlock;
 pub(crate) use self::past::{Past, RUNS, Success};
-pub(crate) use self::typed::{is_command, on_key, run_line, store_options, suggest_with};
+pub(crate) use self::typed::{on_key, run_line, store_options, suggest_with};
 use super::mismatch;
 use super::sentences::{at_host, missed_times, note, obstacle, successor};
 use super::text::{moment_in_zone, plain, rough};
@@ -73,14 +73,28 @@ impl fmt::Display for Trouble {
     }
 }
 
+/// What to do next.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// It is meant to be copied, and so must not be cut or wrapped.
+    Command(String),
+    Sentence(String),
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (Self::Command(text) | Self::Sentence(text)) = self;
+        f.write_str(text)
+    }
+}
+
 /// The trouble of one key. Its texts are safe to print.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Diagnosis {
     pub kind: Trouble,
     /// A summary of the problem, without the key and the kind.
     pub headline: String,
-    /// The next step: a command, or a sentence.
-    pub step: String,
+    pub step: Step,
     /// The effect of the step, or the host and user to run it as.
     pub effect: Option<String>,
     /// The command to run afterwards, if the step is a sentence.
@@ -94,10 +108,17 @@ impl Diagnosis {
         Self {
             kind,
             headline: plain(headline),
-            step: plain(step),
+            step: Step::Sentence(plain(step)),
             effect: None,
             then: None,
             retire: None,
+        }
+    }
+
+    fn of_command(kind: Trouble, headline: &str, command: &str) -> Self {
+        Self {
+            step: Step::Command(plain(command)),
+            ..Self::new(kind, headline, "")
         }
     }
 
@@ -117,7 +138,7 @@ impl Diagnosis {
         let retire =
             retire.map(|command| format!("if it was moved, renamed or removed: {command}"));
         match Vec::from_iter(self.effect.clone().into_iter().chain(retire)).join("; ") {
-            remarks if remarks.is_empty() => self.step.clone(),
+            remarks if remarks.is_empty() => self.step.to_string(),
             remarks => format!("{} ({remarks})", self.step),
         }
     }
@@ -254,11 +275,11 @@ impl Facts<'_> {
         if let next @ Some(_) = self.waiters.first() {
             return new(&format!("wait: {}", successor(self.key, self.rows, next)));
         }
-        let step = who.and_then(|who| self.rerun(who));
-        let step = step.as_deref().unwrap_or(match self.book {
-            Some(_) => "run its crontab line by hand",
-            None => "start the job again",
-        });
+        let found = match (who.and_then(|who| self.rerun(who)), self.book) {
+            (Some(command), _) => Diagnosis::of_command(kind, headline, &command),
+            (None, Some(_)) => new("run its crontab line by hand"),
+            (None, None) => new("start the job again"),
+        };
         let place = who.map(|who| match kind {
             Trouble::HostDied => format!("as {} on a host that is up", who.user),
             _ => format!("as {} on {}", who.user, who.host),
@@ -266,9 +287,9 @@ impl Facts<'_> {
         let time = (kind == Trouble::Failing).then(|| "once the cause is fixed".to_owned());
         let effect: Vec<_> = place.into_iter().chain(time).collect();
         if effect.is_empty() {
-            new(step)
+            found
         } else {
-            new(step).with_effect(&effect.join(", "))
+            found.with_effect(&effect.join(", "))
         }
     }
 
@@ -294,7 +315,7 @@ impl Facts<'_> {
         );
         let (command, effect) = self.force_release(holder);
         let effect = format!("{effect}; then make all jobs take their locks in one order");
-        Some(Diagnosis::new(Trouble::Stuck, &headline, &command).with_effect(&effect))
+        Some(Diagnosis::of_command(Trouble::Stuck, &headline, &command).with_effect(&effect))
     }
 
     fn stuck(&self) -> Option<Diagnosis> {
@@ -307,7 +328,7 @@ impl Facts<'_> {
         let mut headline = format!("held for {} by {}", rough(row.held), at_host(&row.claimant));
         headline.extend(usual.map(|usual| format!(", usually {}", rough(usual))));
         let (command, effect) = self.force_release(row);
-        Some(Diagnosis::new(Trouble::Stuck, &headline, &command).with_effect(&effect))
+        Some(Diagnosis::of_command(Trouble::Stuck, &headline, &command).with_effect(&effect))
     }
 
     fn blocked(&self) -> Option<Diagnosis> {

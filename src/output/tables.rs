@@ -72,7 +72,8 @@ pub(super) fn outcome(entry: &Entry) -> String {
     }
 }
 
-/// Returns why a lease ended, without the key, which is shown next to it.
+/// Returns why a lease ended, without the key, which is shown next to it. The reasons are stored
+/// sentences of all versions, so these phrases are part of their format.
 pub(super) fn reason(entry: &Entry) -> Option<String> {
     let key = format!("\"{}\"", entry.grant.key);
     let text = entry.reason.as_ref()?;

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use anstyle::Style;
 
-use super::diagnosis::is_command;
 use super::screen::{Screen, Tone, shortened, width, without_colors, wrapped};
 use super::status::{INDENT, KeyedLine};
 use super::text::{plain, rough};
@@ -193,6 +192,7 @@ pub(crate) fn redrawn(text: &str, screen: Screen) -> String {
 /// Breaks a line of a card. A command breaks where the terminal wraps it, because a copy
 /// with a newline in it would run half of the command.
 fn folded(line: &str, columns: usize) -> Vec<String> {
+    let is_command = |text: &str| text.starts_with("dblock ") || text.starts_with("cd ");
     if !line.get(INDENT..).is_some_and(is_command) {
         return wrapped(line, columns, INDENT);
     }

@@ -17,9 +17,9 @@ use crate::support::{PASSWORD, assert_promise, on_every_store, on_one_store, wai
 on_every_store!(
     programs_and_runs_exclude_each_other,
     a_lease_is_renewed_until_it_is_released,
-    a_deleted_row_is_told_at_the_next_renewal,
+    deleted_row_is_reported_at_the_next_renewal,
     a_lost_lease_changes_nothing_of_its_successors,
-    a_force_release_is_told,
+    force_release_is_reported,
     a_wait_ends_in_time,
     a_wait_is_cancelled,
     a_wait_is_won,
@@ -159,7 +159,7 @@ fn signals_do_not_reach_the_threads_of_a_lease() {
     });
 }
 
-fn a_deleted_row_is_told_at_the_next_renewal(store: &TestStore) {
+fn deleted_row_is_reported_at_the_next_renewal(store: &TestStore) {
     let lease = held(lock(store).ttl(6 * SECOND).acquire());
     let left = u64::try_from(store.left_ms("k")).expect("the lease is alive");
     let begin = Instant::now();
@@ -190,7 +190,7 @@ fn a_lost_lease_changes_nothing_of_its_successors(store: &TestStore) {
     assert_eq!(store.row("second"), successor);
 }
 
-fn a_force_release_is_told(store: &TestStore) {
+fn force_release_is_reported(store: &TestStore) {
     let lease = held(lock(store).ttl(3 * SECOND).acquire());
     let release = ["force-release", "k", "--yes", "--reason", "a ticket"];
     let release = store.dblock().args(release).start();
@@ -261,7 +261,7 @@ fn a_wait_is_cancelled(store: &TestStore) {
     assert!(matches!(answer, Ok(Attempt::Cancelled)), "{answer:?}");
     let waiters = client(store).store().waiters(None).expect("an answer");
     assert_eq!(waiters, [], "left behind");
-    // Once is for ever, and also for what is held by hand.
+    // Once is forever, and also for what is held by hand.
     assert!(handle.is_cancelled());
     assert!(matches!(again.acquire_by_hand(), Ok(Attempt::Cancelled)));
     assert_eq!(store.row("k").token, lease.token().0);
@@ -417,13 +417,13 @@ fn the_network_is_lost(store: &TestStore<'_>, lose: impl FnOnce(&Proxy)) {
 }
 
 #[test]
-fn a_loss_is_told_before_the_lease_ends_when_packets_vanish() {
+fn loss_is_reported_before_expiry_when_packets_are_dropped() {
     the_network_is_lost(&TestStore::on_server(), Proxy::hold);
     the_network_is_lost(&TestStore::postgres(), Proxy::hold);
 }
 
 #[test]
-fn a_loss_is_told_before_the_lease_ends_when_connections_are_refused() {
+fn loss_is_reported_before_expiry_when_connections_are_refused() {
     the_network_is_lost(&TestStore::on_server(), Proxy::refuse);
     the_network_is_lost(&TestStore::postgres(), Proxy::refuse);
 }
@@ -497,7 +497,7 @@ fn a_database_that_cannot_be_reached_is_an_error() {
 }
 
 #[test]
-fn what_makes_no_sense_is_refused_before_any_connection() {
+fn invalid_input_is_rejected_before_connecting() {
     let store = TestStore::embedded();
     let client = client(&store);
     assert!(matches!(Client::open("nothing"), Err(Error::Url(_))));
@@ -542,7 +542,7 @@ fn a_lease_that_is_granted_late_is_proven_before_it_is_given_out() {
 }
 
 #[test]
-fn a_lease_that_cannot_be_proven_is_given_back() {
+fn unconfirmed_lease_is_released() {
     let store = TestStore::embedded();
     let refused = Fault::Refuse(StoreError::ReadOnly("failover".into()));
     let answer = faulty(&store, vec![LATE, refused]).acquire();
@@ -571,7 +571,7 @@ fn an_unknown_outcome_is_found_out() {
 
 /// A thread that dies is a loss, and no silence.
 #[test]
-fn a_renewal_that_dies_is_told() {
+fn death_of_the_renewing_thread_is_reported() {
     let store = TestStore::embedded();
     let lock = faulty(&store, vec![Fault::Pass, Fault::Die]);
     let lease = held(lock.ttl(SECOND).acquire());

@@ -19,7 +19,7 @@ use crate::support::{PASSWORD, PASSWORD_VARIABLE, on_one_store};
 on_one_store!(
     death_by_a_signal_is_passed_on,
     a_shell_shows_128_and_the_signal,
-    what_cannot_be_started_leaves_no_row,
+    failed_start_leaves_no_row,
 );
 
 #[test]
@@ -115,7 +115,7 @@ fn script(path: &Path, text: &str, mode: u32) {
     fs::set_permissions(path, fs::Permissions::from_mode(mode)).expect("the mode can be set");
 }
 
-fn what_cannot_be_started_leaves_no_row(store: &TestStore) {
+fn failed_start_leaves_no_row(store: &TestStore) {
     let directory = store.file("bin");
     fs::create_dir(&directory).expect("a directory for scripts");
     script(&directory.join("not-executable"), "#!/bin/sh\n", 0o644);
@@ -231,7 +231,7 @@ fn likely_mistakes_are_answered_with_the_right_command() {
 }
 
 #[test]
-fn help_and_version_are_no_errors() {
+fn help_and_version_succeed() {
     for option in ["--help", "--version"] {
         let output = Dblock::unconfigured().arg(option).run().code(0).quiet();
         assert!(output.text().contains("dblock"), "{}", output.text());
@@ -370,14 +370,14 @@ fn nonsense() -> Vec<String> {
 }
 
 #[test]
-fn a_url_that_makes_no_sense_is_usage_on_the_command_line() {
+fn invalid_url_on_the_command_line_is_a_usage_error() {
     for url in nonsense() {
         refused(64, run().arg("--url").arg(&url).args(TRUE), &["--url"]);
     }
 }
 
 #[test]
-fn a_url_that_makes_no_sense_is_configuration_in_the_environment() {
+fn invalid_url_in_the_environment_is_a_configuration_error() {
     let empty = run().env("DBLOCK_URL", "").args(TRUE).run();
     empty.code(78).says(&["DBLOCK_URL", "empty"]);
     for url in nonsense().into_iter().filter(|url| !url.is_empty()) {
@@ -433,7 +433,7 @@ fn a_named_file_that_cannot_be_read_is_an_error() {
 }
 
 #[test]
-fn a_file_that_makes_no_sense_is_an_error() {
+fn invalid_file_is_an_error() {
     let store = TestStore::embedded();
     let file = store.file("config.toml");
     for text in [

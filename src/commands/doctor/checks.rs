@@ -121,12 +121,12 @@ pub(super) fn latency(trial: Trial, ttl: Ttl, line: &Timeline) -> Finding {
     let limit = line.call_limit();
     let slowest = trial.acquire.max(trial.renew).max(trial.release);
     let seen = format!(
-        "acquired in {}, renewed in {}, released in {}; with a TTL of {} each may take {}",
+        "acquired in {}, renewed in {}, released in {}; with a TTL of {} the limit per call is {}",
         millis(trial.acquire),
         millis(trial.renew),
         millis(trial.release),
         humantime::format_duration(ttl.get()),
-        millis(limit),
+        humantime::format_duration(limit),
     );
     let remedy = "use a longer --ttl: at least ten times the duration of a call";
     if slowest >= limit {
@@ -184,10 +184,10 @@ const LISTED: usize = 5;
 
 /// Reports keys in trouble. They are warnings, because the locks work.
 pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
-    let why = "the locks work, but a job does not get done";
+    let why = "the locks work, but a job is not completing";
     let mut findings = Vec::new();
     for (key, found) in troubles.iter().take(LISTED) {
-        let mut steps = vec![found.step.clone()];
+        let mut steps = vec![found.step.to_string()];
         steps.extend(found.effect.clone());
         let commands = found.further_commands();
         steps.extend(commands.map(|(label, command)| format!("{label}: {command}")));

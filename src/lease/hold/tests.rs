@@ -78,7 +78,7 @@ fn it_is_lost_in_time_without_any_answer_and_stays_lost() {
 }
 
 #[test]
-fn what_was_taken_has_no_time_left_and_is_not_touched() {
+fn taken_lease_has_no_time_left_and_is_not_released() {
     let mut lease = held();
     assert_eq!(lease.next_step(at(10_000)), Some(StoreRequest::Renew));
     lease.answer(
@@ -96,7 +96,7 @@ fn what_was_taken_has_no_time_left_and_is_not_touched() {
 }
 
 #[test]
-fn what_was_revoked_is_kept_until_the_program_has_stopped() {
+fn revoked_lease_is_kept_until_the_program_stops() {
     let plan = LeasePlan {
         delays_after_loss: true,
         ..plan()

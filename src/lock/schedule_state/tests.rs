@@ -57,7 +57,7 @@ fn empty() -> ScheduleState {
 }
 
 #[test]
-fn a_long_run_is_no_trouble_while_its_length_is_usual() {
+fn long_run_of_usual_length_is_healthy() {
     let mut rows = Rows::new();
     note_run(&mut rows, &ended(&run(1, 100), 0), &due(60), now(160));
     for (minute, excuse) in [
@@ -75,7 +75,7 @@ fn a_long_run_is_no_trouble_while_its_length_is_usual() {
 }
 
 #[test]
-fn a_silent_holder_is_no_excuse() {
+fn silent_holder_does_not_serve_a_due_time() {
     let mut dying = run(1, 30);
     dying.remaining = MINUTE / 10;
     assert_eq!(empty().excuse(&due(60), &[dying], 30 * MINUTE), None);

@@ -80,7 +80,7 @@ impl Change {
                 let at = moment_in_zone(run.at, facts.now);
                 format!("It succeeded at {at} on {}", run.host)
             }
-            None => "It no longer needs a look".to_owned(),
+            None => "It no longer needs attention".to_owned(),
         };
         let summary = format!("{}: RECOVERED from {was}. {how}", facts.key);
         Self {

@@ -233,7 +233,7 @@ fn each_trouble_has_its_word_and_its_step() {
 }
 
 #[test]
-fn what_is_well_has_no_diagnosis() {
+fn healthy_key_has_no_diagnosis() {
     for story in [
         "cron, ok 5h, done",
         "cron, ok 5h, blocked",

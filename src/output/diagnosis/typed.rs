@@ -102,11 +102,6 @@ pub(super) fn run_again(key: &Key, job: &str, directory: &str) -> Option<String>
     run_line(key, job, directory).filter(|_| is_exact(job))
 }
 
-/// Returns whether a step is meant to be copied, and so must not be cut or wrapped.
-pub(crate) fn is_command(step: &str) -> bool {
-    step.starts_with("dblock ") || step.starts_with("cd ")
-}
-
 /// Returns a short name for a job, for use in a sentence.
 pub(super) fn name(job: &str) -> &str {
     let is_short = job.len() <= 30 && is_exact(job);

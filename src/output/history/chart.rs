@@ -7,7 +7,7 @@ use jiff::{ToSpan, ZonedDateTime};
 use super::failures::Failures;
 use super::timeline::{HistoryChart, Lane, Mark};
 use crate::lock::{Grant, millis};
-use crate::output::diagnosis::is_command;
+use crate::output::diagnosis::Step;
 use crate::output::screen::{Screen, Tone, max_width, shortened, width, without_colors, wrapped};
 use crate::output::text::{dated, zone, zoned};
 use crate::output::{Overview, Trouble, plain, rough};
@@ -58,8 +58,8 @@ pub(crate) fn chart(
 }
 
 fn diagnoses(seen: &Overview, outputs: &HashMap<Grant, String>, screen: Option<Screen>) -> String {
-    let step = |label: &str, step: &str| {
-        let room = max_width(screen.filter(|_| !is_command(step)));
+    let step = |label: &str, step: &Step| {
+        let room = max_width(screen.filter(|_| matches!(step, Step::Sentence(_))));
         wrapped(&format!("  {label:8}{step}"), room, 10).join("\n") + "\n"
     };
     let mut text = String::new();
@@ -69,7 +69,8 @@ fn diagnoses(seen: &Overview, outputs: &HashMap<Grant, String>, screen: Option<S
         let mark = Mark::of_trouble(diagnosis.kind);
         text += &item(mark, &format!("{key}: {diagnosis}"), output, screen);
         text += &step("do now:", &diagnosis.step);
-        text.extend(diagnosis.effect.as_ref().map(|effect| step("", effect)));
+        let effect = diagnosis.effect.clone().map(Step::Sentence);
+        text.extend(effect.map(|effect| step("", &effect)));
     }
     text + &more(seen.diagnoses.len(), "dblock status")
 }
@@ -314,7 +315,7 @@ mod tests {
         let diagnosis = Diagnosis {
             kind: Trouble::Failing,
             headline: "again".to_owned(),
-            step: "dblock run".to_owned(),
+            step: Step::Command("dblock run".to_owned()),
             effect: Some("on web-1".to_owned()),
             then: None,
             retire: None,

@@ -11,7 +11,7 @@ use super::failures::Failures;
 use super::list::{cause_text, command, holder, remark};
 use super::timeline::{Bar, BarSource, HistoryChart, Lane, Mark, spread};
 use crate::lock::{Grant, Skips, State, millis};
-use crate::output::diagnosis::is_command;
+use crate::output::diagnosis::Step;
 use crate::output::screen::shortened;
 use crate::output::status::headline;
 use crate::output::tables::{outcome, reason};
@@ -303,7 +303,7 @@ fn right_now(seen: &Overview) -> Markup {
         seen.diagnoses.len().saturating_sub(LIST_MAX) + blocks.len().saturating_sub(LIST_MAX);
     html! {
         h2 { "Right now" }
-        @if seen.diagnoses.is_empty() { p { "No key needs a look." } }
+        @if seen.diagnoses.is_empty() { p { "No job needs attention." } }
         ul class="notes" {
             @for (key, diagnosis) in seen.troubles().into_iter().take(LIST_MAX) {
                 @let class = Mark::of_trouble(diagnosis.kind).style().class;
@@ -313,7 +313,7 @@ fn right_now(seen: &Overview) -> Markup {
                     p { "Do now: " (step(&diagnosis.step)) }
                     @if let Some(effect) = &diagnosis.effect { p class="faint" { (effect) } }
                     @for (label, command) in diagnosis.further_commands() {
-                        p { span class="label" { (label) } ": " (step(command)) }
+                        p { span class="label" { (label) } ": " code { (command) } }
                     }
                 }
             }
@@ -329,8 +329,11 @@ fn right_now(seen: &Overview) -> Markup {
 }
 
 /// Sets a command apart from advice in words.
-fn step(text: &str) -> Markup {
-    html! { @if is_command(text) { code { (text) } } @else { (text) } }
+fn step(step: &Step) -> Markup {
+    match step {
+        Step::Command(command) => html! { code { (command) } },
+        Step::Sentence(sentence) => html! { (sentence) },
+    }
 }
 
 fn what_went_wrong(timeline: &HistoryChart<'_>, outputs: &HashMap<Grant, String>) -> Markup {

@@ -2,7 +2,7 @@
 
 use super::Overview;
 use crate::lock::{Holder, Key, Kind, SHARED, State};
-use crate::output::diagnosis::{Diagnosis, Facts, Trouble, is_command, on_key};
+use crate::output::diagnosis::{Diagnosis, Facts, Step, Trouble, on_key};
 use crate::output::screen::{Screen, Tone, max_width, shortened, wrapped};
 use crate::output::sentences::{at_host, end_of, frequency, missed_times, successor};
 use crate::output::tables::{outcome, reason};
@@ -48,7 +48,7 @@ pub(crate) fn card(
     if let Some(diagnosis) = diagnosis {
         card.steps(diagnosis);
     } else if let Some((command, effect)) = way_out {
-        card.add("to end it", &command);
+        card.verbatim("to end it", &command);
         card.add("", &effect);
     }
     card.text
@@ -112,20 +112,19 @@ impl Card {
     }
 
     fn add(&mut self, label: &str, value: &str) {
-        if is_command(value) {
-            self.verbatim(label, value)
-        } else {
-            self.line(&format!("  {label:<9} {value}"))
-        }
+        self.line(&format!("  {label:<9} {value}"));
     }
 
     fn steps(&mut self, diagnosis: &Diagnosis) {
-        self.add("do now", &diagnosis.step);
+        match &diagnosis.step {
+            Step::Command(command) => self.verbatim("do now", command),
+            Step::Sentence(sentence) => self.add("do now", sentence),
+        }
         if let Some(effect) = &diagnosis.effect {
             self.add("", effect);
         }
         for (label, command) in diagnosis.further_commands() {
-            self.add(label, command);
+            self.verbatim(label, command);
         }
     }
 

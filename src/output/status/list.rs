@@ -94,8 +94,8 @@ fn nothing(seen: &Overview) -> &'static str {
 fn trouble_summary(seen: &Overview) -> Option<String> {
     match seen.diagnoses.len() {
         0 => None,
-        1 => Some("1 needs a look".to_owned()),
-        count => Some(format!("{count} need a look")),
+        1 => Some("1 job needs attention".to_owned()),
+        count => Some(format!("{count} jobs need attention")),
     }
 }
 
@@ -185,8 +185,8 @@ impl<'a> Sections<'a> {
         }
         match (rest.join(", "), self.seen.is_filtered) {
             (rest, _) if rest.is_empty() => text,
-            (rest, true) => format!("{text}Another {rest}: add --all\n"),
-            (rest, false) => format!("{text}Another {rest}: dblock status --all\n"),
+            (rest, true) => format!("{text}Not shown: {rest}; add --all\n"),
+            (rest, false) => format!("{text}Not shown: {rest}; see dblock status --all\n"),
         }
     }
 

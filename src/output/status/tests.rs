@@ -31,7 +31,7 @@ fn fleet(groups: &[(usize, &str)]) -> Overview {
 #[test]
 fn trouble_comes_first_and_what_is_well_is_folded() {
     let seen = fleet(&[(41, WELL), (1, "hand 7s"), (1, STUCK)]);
-    let expected = "1 needs a look: 1 STUCK.
+    let expected = "1 job needs attention: 1 STUCK.
 
 job-42: STUCK. Held for 2d by deploy@web-2, usually 50m
   do now    dblock force-release job-42
@@ -40,7 +40,7 @@ job-42: STUCK. Held for 2d by deploy@web-2, usually 50m
 KEY     STATE  FOR  ALIVE   HOLDER
 job-41  held   7s   manual  deploy@web-2
 
-Another 41 idle, all on time: dblock status --all
+Not shown: 41 idle, all on time; see dblock status --all
 ";
     assert_eq!(overview(&seen, screen(80), false), expected);
     for whole in [
@@ -69,7 +69,7 @@ fn a_healthy_morning_says_so() {
     assert!(text.starts_with("All 34 jobs are on time.\n"), "{text}");
     assert_eq!(text.matches("web-2  50m").count(), 17, "{text}");
     assert!(
-        text.ends_with("Another 17 idle, all on time: dblock status --all\n"),
+        text.ends_with("Not shown: 17 idle, all on time; see dblock status --all\n"),
         "{text}"
     );
 }

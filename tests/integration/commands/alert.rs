@@ -12,7 +12,7 @@ use crate::support::redis::Redis;
 use crate::support::wait;
 
 on_every_fleet!(
-    crowd_tells_each_change_once,
+    many_hosts_report_each_change_once,
     undelivered_message_is_told_again,
     host_that_dies_while_it_tells_loses_no_message,
     receivers_do_not_swallow_each_others_news,
@@ -43,7 +43,7 @@ impl Fleet<'_> {
     }
 }
 
-fn crowd_tells_each_change_once(fleet: &Fleet) {
+fn many_hosts_report_each_change_once(fleet: &Fleet) {
     let crowd = || {
         let hosts = [(); 5].map(|()| fleet.shell(&format!("dblock {ALERT}")).start());
         let printed = hosts.map(|host| host.wait().code(0).quiet().text().to_owned());

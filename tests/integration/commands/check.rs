@@ -238,7 +238,7 @@ fn asked_for_by_hand_the_store_answers(store: &TestStore) {
 }
 
 #[test]
-fn what_another_user_may_not_read_is_asked_of_the_store() {
+fn unreadable_lease_file_falls_back_to_the_store() {
     let store = TestStore::embedded();
     let gate = store.gate();
     let mut running = shown(&store, "60s", &gate.wait()).start();
@@ -302,7 +302,7 @@ fn in_another_pid_namespace_nothing_is_believed() {
 }
 
 #[test]
-fn a_variable_that_makes_no_sense_is_an_error() {
+fn invalid_variable_is_an_error() {
     let held = format!("k:{}:1:2:3:x", crate::support::store::THIEF);
     outside(&held).run().code(78).one_line(&["DBLOCK_HELD"]);
 }

@@ -93,7 +93,7 @@ fn the_embedded_store_has_no_complaints() {
 }
 
 #[test]
-fn what_a_crash_would_lose_is_found() {
+fn finds_settings_that_lose_commits() {
     let server = Server::start_with(&[
         "--innodb-flush-log-at-trx-commit=2",
         "--log-bin",
@@ -252,7 +252,7 @@ fn a_clock_that_is_off_is_a_warning() {
 
 /// Somebody keeps the rows of the table, and is named.
 #[track_caller]
-fn who_is_in_the_way_is_named(database: &Database<'_>, url: &str) {
+fn blocking_session_is_named(database: &Database<'_>, url: &str) {
     let mut other = database.connect();
     other.query_drop("BEGIN").expect("a transaction");
     let rows: Vec<mysql::Row> = other
@@ -297,17 +297,17 @@ fn as_administrator(database: &Database<'_>) -> String {
 }
 
 #[test]
-fn who_keeps_the_rows_is_named_on_mariadb() {
+fn row_locker_is_named_on_mariadb() {
     let database = Database::new(Server::alone());
-    who_is_in_the_way_is_named(&database, &as_administrator(&database));
+    blocking_session_is_named(&database, &as_administrator(&database));
 }
 
 #[test]
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
-fn who_keeps_the_rows_is_named_on_mysql() {
+fn row_locker_is_named_on_mysql() {
     let server = Server::start_mysql(&["--performance-schema=ON"]);
     let database = Database::new(&server);
-    who_is_in_the_way_is_named(&database, &as_administrator(&database));
+    blocking_session_is_named(&database, &as_administrator(&database));
 }
 
 /// An account without rights sees that something is in the way, and a slow
@@ -429,7 +429,7 @@ fn a_mariadb_that_is_locked_for_reading_has_a_finding() {
 
 #[test]
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
-fn who_locks_a_mysql_for_reading_is_named() {
+fn holder_of_a_global_read_lock_is_named() {
     let server = Server::start_mysql(&["--performance-schema=ON"]);
     let database = Database::new(&server);
     let mut backup = database.connect();

@@ -166,7 +166,7 @@ fn an_overdue_job_is_trouble_until_it_is_retired(store: &TestStore) {
     store.age_schedules(2 * 3600);
     let status = dblock("status").code(0);
     let first = status.text().lines().next();
-    assert_eq!(first, Some("1 overdue. 1 needs a look."));
+    assert_eq!(first, Some("1 overdue. 1 job needs attention."));
     let card = dblock("status k").code(77);
     assert!(card.text().contains("overdue for 1h"), "{}", card.text());
     let check = dblock("status --check").code(2);

@@ -17,12 +17,12 @@ use crate::support::{assert_promise, on_every_store, on_one_store, outcome, soak
 
 on_every_store!(
     a_revoked_holder_stops_before_anybody_else_is_granted_the_key,
-    now_frees_it_at_once_and_tells_what_may_run_on,
-    what_is_being_revoked_is_shown,
+    now_frees_the_key_and_warns_of_the_running_job,
+    pending_revocation_is_shown,
     a_holder_that_does_not_answer_keeps_the_key_until_its_lease_has_run_out,
     a_row_that_would_last_for_years_is_waited_for_no_longer_than_its_ttl,
     a_renewed_lease_is_not_revoked_twice,
-    what_is_revoked_keeps_nothing_shut,
+    revoked_lease_does_not_close_its_slot,
     all_that_a_host_holds_is_released,
     one_slot_is_revoked_beside_others,
 );
@@ -112,7 +112,7 @@ fn a_job_that_ends_first_keeps_its_status(store: &TestStore) {
     store.assert_free("k");
 }
 
-fn now_frees_it_at_once_and_tells_what_may_run_on(store: &TestStore) {
+fn now_frees_the_key_and_warns_of_the_running_job(store: &TestStore) {
     let gate = store.gate();
     let job = format!("echo $$; {}; exit 3", gate.wait());
     let first = hold(store, "k", &["--ttl", "1m"], &job);
@@ -131,7 +131,7 @@ fn now_frees_it_at_once_and_tells_what_may_run_on(store: &TestStore) {
     store.assert_free("k");
 }
 
-fn what_is_being_revoked_is_shown(store: &TestStore) {
+fn pending_revocation_is_shown(store: &TestStore) {
     let gate = store.gate();
     // The next renewal is far away.
     let job = format!("echo $$; {}; dblock check; echo $?", gate.wait());
@@ -229,7 +229,7 @@ fn a_renewed_lease_is_not_revoked_twice(store: &TestStore) {
 }
 
 /// The job has stopped, and an operator wants the key to be free.
-fn what_is_revoked_keeps_nothing_shut(store: &TestStore) {
+fn revoked_lease_does_not_close_its_slot(store: &TestStore) {
     let terms = ["--at-least", "1h", "--lock-delay", "1h", "--ttl", "3s"];
     let first = hold(store, "k", &terms, "echo $$; exec sleep 60");
     force(store).run().code(0);

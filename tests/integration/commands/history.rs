@@ -1,5 +1,7 @@
-//! What became of earlier leases: told by holders with their releases, by
-//! whoever takes over or cleans up, and shown by `history`.
+//! `dblock history`, and the entries that holders, their successors and `gc` record.
+
+mod gc;
+mod monitoring;
 
 use std::fs;
 
@@ -15,14 +17,11 @@ use crate::support::{assert_promise, on_every_store, on_one_store, wait};
 const OLD_MS: u64 = 91 * 86_400_000;
 
 on_every_store!(
-    each_end_of_a_run_is_told,
-    what_is_held_by_hand_is_told,
-    a_lost_lease_is_told_by_its_holder,
-    a_revoked_lease_is_told_with_its_reason,
-    a_holder_that_never_came_back_is_told_by_the_next,
-    gc_removes_what_is_over_and_tells_of_it,
-    gc_works_until_nothing_is_left,
-    gc_forgets_what_is_old,
+    every_outcome_is_recorded,
+    manual_leases_are_recorded,
+    holder_records_its_lost_lease,
+    revocation_is_recorded_with_its_reason,
+    next_holder_records_an_expired_lease,
     no_history_is_kept_where_none_is_wanted,
     init_makes_a_table_that_is_missing,
     skipped_attempts_are_counted,
@@ -32,10 +31,8 @@ on_one_store!(
     the_history_is_followed,
     the_table_is_read_at_a_glance,
     the_table_ends_with_what_keeps_a_key_busy,
-    what_ran_when_is_drawn,
-    what_ran_when_is_a_page,
-    an_alarm_tells_what_is_wrong,
-    figures_are_printed_for_prometheus,
+    draws_a_timeline,
+    writes_html_report,
 );
 
 fn history(store: &TestStore<'_>, options: &[&str]) -> Vec<Value> {
@@ -54,7 +51,7 @@ fn only(store: &TestStore<'_>, key: &str) -> Value {
     entries.remove(0)
 }
 
-fn each_end_of_a_run_is_told(store: &TestStore) {
+fn every_outcome_is_recorded(store: &TestStore) {
     assert_eq!(history(store, &[]), [0; 0].map(Value::from));
     let run = |key: &str| store.run(key).args(["--note", "a ticket"]);
     run("ok").job("sleep 0.1").run().code(0).quiet();
@@ -114,7 +111,7 @@ fn each_end_of_a_run_is_told(store: &TestStore) {
     assert_eq!(history(store, &["busy"]).len(), 0);
 }
 
-fn what_is_held_by_hand_is_told(store: &TestStore) {
+fn manual_leases_are_recorded(store: &TestStore) {
     let acquire = ["acquire", "--key", "k", "--note", "a script"];
     let owner = store.dblock().args(acquire).run().code(0);
     let owner = owner.text().trim_end();
@@ -127,7 +124,7 @@ fn what_is_held_by_hand_is_told(store: &TestStore) {
     assert_eq!(entry["note"], "a script");
     assert!(entry["status"].is_null() && entry["waited_ms"].is_null());
 
-    // One that had run out before it was given back was not held to its end.
+    // One that had run out before it was released was not held to its end.
     crash(store, "late");
     let owner = store.row("late").owner;
     let release = ["release", "--key", "late", "--owner", &owner];
@@ -149,7 +146,7 @@ fn what_is_held_by_hand_is_told(store: &TestStore) {
     assert_eq!(only(store, "shut"), told);
 }
 
-fn a_lost_lease_is_told_by_its_holder(store: &TestStore) {
+fn holder_records_its_lost_lease(store: &TestStore) {
     let mut run = store.run("k").args(["--ttl", "3s"]);
     run = run.args(["--lock-delay", "1s"]);
     let mut run = run.job("echo $$; exec sleep 60").start();
@@ -164,7 +161,7 @@ fn a_lost_lease_is_told_by_its_holder(store: &TestStore) {
     assert!(reason.contains("it died of SIGTERM"), "{reason}");
 }
 
-fn a_revoked_lease_is_told_with_its_reason(store: &TestStore) {
+fn revocation_is_recorded_with_its_reason(store: &TestStore) {
     let force = |key: &str| {
         let force = store.dblock().args(["force-release", key, "--yes"]);
         force.args(["--reason", "wrong branch"])
@@ -210,7 +207,7 @@ fn crash(store: &TestStore<'_>, key: &str) {
     });
 }
 
-fn a_holder_that_never_came_back_is_told_by_the_next(store: &TestStore) {
+fn next_holder_records_an_expired_lease(store: &TestStore) {
     crash(store, "k");
     store.run("k").job("true").run().code(0).quiet();
     let entries = history(store, &[]);
@@ -220,73 +217,6 @@ fn a_holder_that_never_came_back_is_told_by_the_next(store: &TestStore) {
     let expired = expired.expect("one that has expired");
     assert_eq!(expired["note"], "a crash");
     assert!(entries.iter().any(|entry| entry["outcome"] == "exited"));
-}
-
-fn gc_removes_what_is_over_and_tells_of_it(store: &TestStore) {
-    let gc = || store.dblock().arg("gc").run().code(0).quiet();
-    gc().stdout("");
-    crash(store, "crashed");
-    let held = ["acquire", "--ttl", "10m", "--key", "held"];
-    store.dblock().args(held).run().code(0);
-    let block = ["block", "blocked", "--for", "100ms"];
-    store.dblock().args(block).run().code(0);
-    store.dblock().args(["block", "kept"]).run().code(0);
-    for (key, option) in [("least", "--at-least"), ("once", "--once-per")] {
-        let run = store.run(key).args([option, "500ms"]);
-        run.job("true").run().code(0).quiet();
-    }
-    let long = store.run("long").args(["--once-per", "1h"]);
-    long.job("true").run().code(0).quiet();
-    // What is not shown any more has still a row.
-    let rows = || store.query("SELECT lock_key FROM dblock_lock ORDER BY lock_key");
-    wait::until("all to be over", || {
-        let status = store.dblock().args(["status", "--json"]).run().json();
-        let shown = status.as_array().map_or(0, Vec::len);
-        wait::check(shown == 4, status.to_string())
-    });
-    assert_eq!(rows().len(), 7);
-    let output = gc();
-    let text = output.text();
-    assert!(text.starts_with("expired: \"crashed\" of "), "{text}");
-    assert_eq!(text.lines().count(), 1, "{text}");
-    assert_eq!(rows().concat(), ["held", "kept", "long"]);
-    let entry = only(store, "crashed");
-    assert_eq!(entry["outcome"], "expired");
-    assert_eq!(entry["note"], "a crash");
-    gc().stdout("");
-    assert_eq!(history(store, &["crashed"]).len(), 1);
-}
-
-/// However many are removed at a time.
-fn gc_works_until_nothing_is_left(store: &TestStore) {
-    crash(store, "k");
-    store.copy_a_thousand_times();
-    let output = store.dblock().arg("gc").run().code(0).quiet();
-    assert_eq!(output.text().lines().count(), 1001);
-    assert_eq!(store.query("SELECT lock_key FROM dblock_lock").len(), 0);
-    // The copies are of one grant, of which the history tells once.
-    assert_eq!(history(store, &[]).len(), 1);
-    store.query("UPDATE dblock_history SET ended_at = 1");
-    store.dblock().arg("gc").run().code(0).quiet().stdout("");
-    assert_eq!(history(store, &[]).len(), 0);
-}
-
-fn gc_forgets_what_is_old(store: &TestStore) {
-    for key in ["old", "new"] {
-        store.run(key).job("true").run().code(0).quiet();
-    }
-    store.query(&format!(
-        "UPDATE dblock_history SET ended_at = ended_at - {OLD_MS} WHERE lock_key = 'old'"
-    ));
-    let verbose = store.dblock().args(["gc", "--verbose"]).run().code(0);
-    verbose.one_line(&["1 history entries"]);
-    assert_eq!(history(store, &[]).len(), 1);
-    wait::until("a millisecond to pass", || {
-        let gc = store.dblock().args(["gc", "--keep", "1ms"]).run();
-        gc.code(0).quiet().stdout("");
-        let left = history(store, &[]);
-        wait::check(left.is_empty(), format!("{left:?}"))
-    });
 }
 
 fn the_history_is_followed(store: &TestStore) {
@@ -406,7 +336,7 @@ fn make_history(store: &TestStore<'_>) {
     store.run("<b>held</b>").job("true").run().code(75);
 }
 
-fn what_ran_when_is_drawn(store: &TestStore) {
+fn draws_a_timeline(store: &TestStore) {
     let draw = |options: &[&str]| {
         let history = store.dblock().arg("history").args(options);
         history.run().code(0).quiet().text().to_owned()
@@ -447,7 +377,7 @@ fn what_ran_when_is_drawn(store: &TestStore) {
     assert!(!text.contains("\nfailed"), "{text}");
 }
 
-fn what_ran_when_is_a_page(store: &TestStore) {
+fn writes_html_report(store: &TestStore) {
     let file = store.file("page.html");
     let write = || {
         let history = store.dblock().args(["history", "--html"]).arg(&file);
@@ -549,153 +479,6 @@ fn no_history_is_kept_where_none_is_wanted(store: &TestStore) {
     store.dblock().args(release).args(config).run().code(0);
     assert_eq!(history(store, &[]).len(), 0);
     store.assert_free("k");
-}
-
-fn an_alarm_tells_what_is_wrong(store: &TestStore) {
-    let check = |options: &[&str]| {
-        let check = store.dblock().args(["status", "--check"]);
-        check.args(options).run().quiet()
-    };
-    check(&[])
-        .code(0)
-        .stdout("OK: no problems with the locks | held=0 expired=0 overdue=0\n");
-    let aged = ["report", "--max-age", "26h"];
-    let none =
-        "CRITICAL: \"report\" has no successful run on record | held=0 expired=0 overdue=0\n";
-    check(&aged).code(2).stdout(none);
-    store.run("report").job("exit 3").run().code(3);
-    check(&aged).code(2).stdout(none);
-    store.run("report").job("true").run().code(0);
-    let output = check(&aged).code(0);
-    assert!(
-        output
-            .text()
-            .starts_with("OK: \"report\" last succeeded 20"),
-        "{output:?}"
-    );
-    store.query("UPDATE dblock_history SET ended_at = ended_at - 27 * 3600000");
-    let output = check(&aged).code(2);
-    let old = "CRITICAL: \"report\" has not succeeded in the last 1d 2h, last success 20";
-    assert!(output.text().starts_with(old), "{output:?}");
-
-    crash(store, "crashed");
-    let output = check(&[]).code(1);
-    assert!(
-        output.text().starts_with("WARNING: \"crashed\" of "),
-        "{output:?}"
-    );
-    assert_eq!(output.text().lines().count(), 1);
-    check(&["report"]).code(0);
-    store.dblock().arg("gc").run().code(0);
-    let acquire = ["acquire", "--key", "held", "--ttl", "10m"];
-    store.dblock().args(acquire).run().code(0);
-    check(&["--max-held", "1h"]).code(0);
-    wait::until("some time to pass", || {
-        let output = store
-            .dblock()
-            .args(["status", "--check", "--max-held", "1ms"])
-            .run();
-        let text = output.text().to_owned();
-        let held = "WARNING: \"held\" has been held by ";
-        if text.starts_with(held) {
-            Ok(output.code(1))
-        } else {
-            Err(text)
-        }
-    });
-}
-
-fn figures_are_printed_for_prometheus(store: &TestStore) {
-    let figures = |options: &[&str]| {
-        let metrics = store.dblock().arg("metrics").args(options);
-        metrics.run().code(0).quiet().text().to_owned()
-    };
-    let has = |text: &str, line: &str| {
-        assert!(
-            text.lines().any(|one| one.starts_with(line)),
-            "{line} in {text}"
-        );
-    };
-    store.run("done").job("true").run().code(0);
-    store.run("done").job("exit 3").run().code(3);
-    let acquire = ["acquire", "--ttl", "10m", "--key", "a \"b\""];
-    store.dblock().args(acquire).run().code(0);
-    store.dblock().args(["block", "blocked"]).run().code(0);
-    crash(store, "crashed");
-    let text = figures(&[]);
-    for (state, count) in [("held", 1), ("revoked", 0), ("expired", 1), ("blocked", 1)] {
-        has(&text, &format!("dblock_locks{{state=\"{state}\"}} {count}"));
-    }
-    has(&text, "dblock_waiters 0");
-    // Only a key in trouble is named unasked.
-    assert_eq!(text.matches("key=").count(), 1, "{text}");
-    has(&text, "dblock_key_trouble{key=\"crashed\",");
-
-    let file = store.file("dblock.prom");
-    let path = file.to_str().expect("UTF-8");
-    let nothing = figures(&["done", "a \"b\"", "none", "--output", path]);
-    assert_eq!(nothing, "");
-    let text = fs::read_to_string(&file).expect("the file is there");
-    has(
-        &text,
-        r#"dblock_lease_held_seconds{key="a \"b\"",slot="0",host=""#,
-    );
-    has(
-        &text,
-        r#"dblock_lease_remaining_seconds{key="a \"b\"",slot="0",host=""#,
-    );
-    has(&text, r#"dblock_key_waiters{key="none"} 0"#);
-    let moment = |name: &str| -> f64 {
-        let begin = format!("{name}{{key=\"done\"}} ");
-        let value = text.lines().find_map(|line| line.strip_prefix(&begin));
-        let value = value.unwrap_or_else(|| panic!("{name} in {text}"));
-        value.parse().expect("a number")
-    };
-    let success = moment("dblock_last_success_timestamp_seconds");
-    assert!(
-        success < moment("dblock_last_end_timestamp_seconds"),
-        "{text}"
-    );
-    // Each name once, with its help and type before its samples.
-    let mut names: Vec<&str> = Vec::new();
-    for line in text.lines() {
-        if let Some(rest) = line.strip_prefix("# HELP ") {
-            let name = rest.split(' ').next().unwrap_or_default();
-            assert!(!names.contains(&name), "{name} twice in {text}");
-            names.push(name);
-        } else if !line.starts_with('#') {
-            let last = names.last().expect("a name comes first");
-            assert!(line.starts_with(last), "{line} in {text}");
-        }
-    }
-    // What is beside the file is gone.
-    let folder = fs::read_dir(file.parent().expect("a folder")).expect("a folder");
-    let left = folder.filter(|entry| {
-        let name = entry.as_ref().expect("an entry").file_name();
-        name.to_string_lossy().contains("dblock.prom.")
-    });
-    assert_eq!(left.count(), 0);
-    let wrong = store.dblock().args(["metrics", "--output", "/not/there/x"]);
-    wrong.run().code(78).stdout("").one_line(&["/not/there/x"]);
-}
-
-/// What cannot be found out is no alarm about the locks.
-#[test]
-fn an_alarm_without_a_server_is_unknown() {
-    let url = format!("mysql://user@127.0.0.1:{}/locks", free_port());
-    let check = ["status", "--check", "--max-age", "1h", "k"];
-    let output = Dblock::unconfigured()
-        .env("DBLOCK_URL", url)
-        .args(check)
-        .run();
-    let output = output.code(3).quiet();
-    assert!(output.text().starts_with("UNKNOWN: "), "{output:?}");
-    let output = Dblock::unconfigured().args(check).run().code(3).quiet();
-    assert!(output.text().starts_with("UNKNOWN: "), "{output:?}");
-    for wrong in [&["--max-age", "1h"][..], &["--check", "--max-age", "1h"]] {
-        let status = Dblock::unconfigured().arg("status").args(wrong).run();
-        status.code(64).stdout("");
-    }
 }
 
 /// Returns how often attempts at a key were given up for a cause.
@@ -867,69 +650,9 @@ fn init_makes_a_table_that_is_missing(store: &TestStore) {
     );
 }
 
-/// Cleaning up never disturbs those who work.
-#[test]
-fn gc_disturbs_no_renewal() {
-    let store = TestStore::on_server();
-    let insert = |first: u32, kind: &str, end: &str| {
-        let values: Vec<String> = (first..first + 1000)
-            .map(|number| {
-                format!(
-                    "('{kind}-{number}', UUID(), {number}, {end}, UTC_TIMESTAMP(3), 1000, 'run', \
-                     'a-host', 1, 'somebody', 'a command')"
-                )
-            })
-            .collect();
-        store.query(&format!(
-            "INSERT INTO dblock_lock (lock_key, owner_id, token, expire_at, acquired_at, ttl_ms, \
-             kind, host, pid, user_name, command) VALUES {}",
-            values.join(",")
-        ));
-    };
-    insert(1, "live", "4070908800000");
-    insert(2001, "dead", "1700000000000");
-    let gate = store.gate();
-    let holders: Vec<_> = (0..6)
-        .map(|number| {
-            let job = format!("echo $$; {}", gate.wait());
-            let key = format!("held-{number}");
-            let mut run = store.run(&key).args(["--ttl", "1s", "--verbose"]);
-            run = run.args(["--wait"]);
-            let mut run = run.job(&job).start();
-            run.job();
-            run
-        })
-        .collect();
-    let gc = |store: &TestStore<'_>| -> Dblock { store.dblock().arg("gc") };
-    let together = [gc(&store).start(), gc(&store).start(), gc(&store).start()];
-    let mut told = 0;
-    for one in together {
-        let output = one.wait().code(0).quiet();
-        told += output.text().lines().count();
-    }
-    assert_eq!(told, 1000, "each is told of once");
-    // They renew for a while yet.
-    insert(3001, "dead", "1700000000000");
-    for _ in 0..5 {
-        gc(&store).run().code(0).quiet();
-    }
-    gate.open();
-    for one in holders {
-        let output = one.wait().code(0).says(&["renewed in"]);
-        for word in ["failed", "cannot renew", "deadlock", "1213"] {
-            assert!(!output.stderr.contains(word), "{output:?}");
-        }
-    }
-    let live = store.query("SELECT lock_key FROM dblock_lock");
-    assert_eq!(live.len(), 1000);
-    let told = history(&store, &["--since", "1h", "--host", "a-host"]);
-    assert_eq!(told.len(), 2000);
-    assert!(told.iter().all(|entry| entry["outcome"] == "expired"));
-}
-
 /// Somebody works on the tables that only people read, or locks them.
 #[test]
-fn what_is_for_people_keeps_nobody_from_a_lock() {
+fn locked_history_does_not_block_acquire() {
     let store = TestStore::on_one_server();
     let database = store.database();
     store.run("first").job("true").run().code(0).quiet();

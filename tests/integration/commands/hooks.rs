@@ -12,16 +12,16 @@ use crate::support::store::TestStore;
 use crate::support::{assert_promise, on_one_store, wait};
 
 on_one_store!(
-    a_busy_key_is_told_to_a_command,
-    a_lost_lease_is_told_to_a_command,
-    a_revoked_lease_is_told_to_a_command,
-    a_failure_is_told_to_a_command,
+    busy_key_runs_the_hook,
+    lost_lease_runs_the_hook,
+    revoked_lease_runs_the_hook,
+    failure_runs_the_hook,
 );
 
 /// Prints what it is told, and what it must not be told.
 const TELL: &str = "cat; echo no output; env | grep ^DBLOCK_ | sort >&2; exit 9";
 
-fn a_busy_key_is_told_to_a_command(store: &TestStore) {
+fn busy_key_runs_the_hook(store: &TestStore) {
     let acquire = ["acquire", "--key", "k", "--note", "a ticket", "--ttl", "1m"];
     store.dblock().args(acquire).run().code(0);
     let run = || store.run("k").args(["--on-busy", TELL]);
@@ -62,7 +62,7 @@ fn a_busy_key_is_told_to_a_command(store: &TestStore) {
     outer.run().code(75).says(&["hook: outer\n"]);
 }
 
-fn a_lost_lease_is_told_to_a_command(store: &TestStore) {
+fn lost_lease_runs_the_hook(store: &TestStore) {
     let run = store.run("k").args(["--ttl", "3s", "--on-lost", TELL]);
     let mut run = run.job("echo $$; exec sleep 60").start();
     let job = run.job();
@@ -81,7 +81,7 @@ fn a_lost_lease_is_told_to_a_command(store: &TestStore) {
     assert!(!output.text().contains("no output"), "{output:?}");
 }
 
-fn a_revoked_lease_is_told_to_a_command(store: &TestStore) {
+fn revoked_lease_runs_the_hook(store: &TestStore) {
     let told = "echo \"$DBLOCK_OUTCOME: $DBLOCK_REASON\" >&2; dblock status -k k";
     let run = store.run("k").args(["--ttl", "3s", "--pass-credentials"]);
     let mut run = run
@@ -91,12 +91,12 @@ fn a_revoked_lease_is_told_to_a_command(store: &TestStore) {
     run.job();
     let force = ["force-release", "k", "--yes", "--reason", "wrong branch"];
     store.dblock().args(force).run().code(0);
-    // The lock has been given back by then.
+    // The lock has been released by then.
     let output = run.wait().code(76);
     output.says(&["revoked: \"k\" was revoked by ", "wrong branch", "k: free"]);
 }
 
-fn a_failure_is_told_to_a_command(store: &TestStore) {
+fn failure_runs_the_hook(store: &TestStore) {
     let hook = "echo \"$DBLOCK_KEY $DBLOCK_OUTCOME: $DBLOCK_REASON\" >&2; \
                 dblock status \"$DBLOCK_KEY\"";
     let run = || {
@@ -105,7 +105,7 @@ fn a_failure_is_told_to_a_command(store: &TestStore) {
             .args(["--pass-credentials", "--on-failure", hook]);
         run.args(["--on-busy", "echo busy >&2", "--on-lost", "echo lost >&2"])
     };
-    // The lock has been given back by then.
+    // The lock has been released by then.
     let free = " free\n";
     let failed = run().job("exit 3").run().code(3);
     failed.says(&[
@@ -137,7 +137,7 @@ fn a_failure_is_told_to_a_command(store: &TestStore) {
 }
 
 #[test]
-fn a_database_that_cannot_be_reached_is_told_to_a_command() {
+fn unreachable_database_runs_the_hook() {
     let url = format!("mysql://user@127.0.0.1:{}/locks", free_port());
     let run = Dblock::unconfigured().args(["run", "--key", "k", "--url", &url]);
     let run = run.args(["--on-failure", "echo \"$DBLOCK_OUTCOME\" >&2"]);

@@ -21,10 +21,10 @@ on_one_store!(
     a_card_counts_what_was_skipped_since_the_last_grant,
     acquire_prints_the_owner_and_nothing_else,
     a_busy_acquire_prints_nothing_on_standard_output,
-    an_owner_that_cannot_be_printed_is_given_back,
+    lease_is_released_if_its_owner_cannot_be_printed,
     acquire_as_json,
-    what_was_never_held_is_77,
-    what_another_owner_holds_is_77,
+    unheld_key_is_77,
+    lease_of_another_owner_is_77,
     check_by_hand,
     force_release_asks_first_and_hits_no_other,
 );
@@ -75,7 +75,7 @@ fn a_busy_acquire_prints_nothing_on_standard_output(store: &TestStore) {
         .one_line(&["held"]);
 }
 
-fn an_owner_that_cannot_be_printed_is_given_back(store: &TestStore) {
+fn lease_is_released_if_its_owner_cannot_be_printed(store: &TestStore) {
     for sink in [">/dev/full", ">&-"] {
         let acquire = store.shell(&format!("dblock acquire --key k {sink} || exit 9"));
         acquire.run().code(9);
@@ -158,7 +158,7 @@ fn an_expired_lease_is_not_revived(store: &TestStore) {
     store.run("k").args(["--", "true"]).run().code(0).quiet();
 }
 
-fn what_was_never_held_is_77(store: &TestStore) {
+fn unheld_key_is_77(store: &TestStore) {
     for command in ["renew", "release"] {
         by_hand(store, command, THIEF)
             .run()
@@ -169,7 +169,7 @@ fn what_was_never_held_is_77(store: &TestStore) {
     }
 }
 
-fn what_another_owner_holds_is_77(store: &TestStore) {
+fn lease_of_another_owner_is_77(store: &TestStore) {
     acquire(store, "k", "60s");
     let held = store.row("k");
     for command in ["renew", "release"] {

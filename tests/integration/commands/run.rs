@@ -25,12 +25,12 @@ on_every_store!(
 );
 on_one_store!(
     arguments_arrive_byte_for_byte,
-    what_follows_the_dashes_belongs_to_the_job,
+    arguments_after_the_dashes_go_to_the_job,
     a_key_that_looks_like_an_option,
-    bytes_that_are_no_utf8_arrive,
+    non_utf8_arguments_reach_the_job,
     standard_input_goes_to_the_job,
     a_surrounding_loop_keeps_its_lines,
-    a_closed_standard_input_is_no_problem,
+    works_with_closed_standard_input,
     sigpipe_is_as_without_dblock,
     the_job_sees_its_lease,
     the_job_sees_the_environment_else_unchanged,
@@ -59,7 +59,7 @@ fn arguments_arrive_byte_for_byte(store: &TestStore) {
     store.assert_free("k");
 }
 
-fn what_follows_the_dashes_belongs_to_the_job(store: &TestStore) {
+fn arguments_after_the_dashes_go_to_the_job(store: &TestStore) {
     let help = Dblock::program("cat").arg("--help").run().code(0);
     store
         .run("k")
@@ -112,7 +112,7 @@ fn a_key_that_looks_like_an_option(store: &TestStore) {
     }
 }
 
-fn bytes_that_are_no_utf8_arrive(store: &TestStore) {
+fn non_utf8_arguments_reach_the_job(store: &TestStore) {
     let bytes = OsStr::from_bytes(b"\xff\xfe");
     let directory = store.file("d").with_file_name(bytes);
     std::fs::create_dir(&directory).expect("the file system takes any bytes");
@@ -163,7 +163,7 @@ fn a_surrounding_loop_keeps_its_lines(store: &TestStore) {
     }
 }
 
-fn a_closed_standard_input_is_no_problem(store: &TestStore) {
+fn works_with_closed_standard_input(store: &TestStore) {
     let closed = store.shell("dblock run --key k -- echo ran <&-");
     closed.run().code(0).stdout("ran\n").quiet();
 }

@@ -14,7 +14,7 @@ use crate::support::wait;
 
 on_every_fleet!(
     each_due_time_has_one_run,
-    a_person_is_told_and_cancels_no_night,
+    manual_run_keeps_scheduled_run,
     any_success_ends_the_alarm,
     statuses_and_tries_limit_the_runs,
     the_run_follows_a_dead_host_and_a_block,
@@ -54,7 +54,7 @@ fn each_due_time_has_one_run(fleet: &Fleet) {
     }
 }
 
-fn a_person_is_told_and_cancels_no_night(fleet: &Fleet) {
+fn manual_run_keeps_scheduled_run(fleet: &Fleet) {
     assert_eq!(fleet.at("01-07 15:00").typed(NIGHTLY), "ran");
     assert!(fleet.at("01-08 02:00").runs(NIGHTLY));
     let told = fleet.at("01-08 09:00").typed(NIGHTLY);

@@ -216,7 +216,7 @@ fn the_first_that_is_given_says_where_the_lock_lives() {
 }
 
 #[test]
-fn a_line_end_behind_a_url_is_no_part_of_it() {
+fn trailing_newline_of_a_url_is_ignored() {
     let store = TestStore::embedded();
     for end in ["\n", "\r\n"] {
         let run = store.run("k").env("DBLOCK_URL", store.url() + end);
@@ -280,7 +280,7 @@ fn the_file_has_defaults_for_options() {
 }
 
 #[test]
-fn what_is_in_force_is_shown_with_its_origin_and_without_secrets() {
+fn shows_effective_settings_with_origins_and_without_secrets() {
     let store = TestStore::embedded();
     let config = store.file("config.toml");
     let (options, identity) = (store.file("my.cnf"), store.file("identity.pem"));
@@ -525,7 +525,7 @@ fn files_with_a_password_that_all_may_read_are_warned_of() {
 }
 
 #[test]
-fn another_user_is_told_who_may_read_the_files() {
+fn denied_user_learns_who_may_read_the_files() {
     use std::os::unix::fs::{PermissionsExt as _, chown};
 
     if !nix::unistd::geteuid().is_root() {

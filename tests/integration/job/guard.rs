@@ -26,7 +26,7 @@ use crate::support::{assert_promise, on_one_store, pty, wait};
 on_one_store!(
     the_job_dies_when_dblock_is_killed,
     the_job_dies_when_the_guard_is_killed,
-    a_stopped_dblock_whose_job_has_ended_tells_its_status,
+    stopped_dblock_reports_the_status_of_its_ended_job,
     a_run_leaves_nothing_but_a_daemon,
 );
 
@@ -413,7 +413,7 @@ fn gated(store: &TestStore, processes: &MarkedProcesses, ttl: &str) -> (Running,
     (running, gate)
 }
 
-fn a_stopped_dblock_whose_job_has_ended_tells_its_status(store: &TestStore) {
+fn stopped_dblock_reports_the_status_of_its_ended_job(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let (running, gate) = gated(store, &processes, "30s");
     running.signal(SIGSTOP);

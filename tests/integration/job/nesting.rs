@@ -18,8 +18,8 @@ on_one_store!(
     reentrant_runs_the_command_under_the_lease_that_is_there,
     reentrant_without_a_run_around_it_acquires,
     another_key_nests_and_the_chain_goes_on,
-    what_is_not_true_any_more_is_not_believed,
-    a_copy_of_the_environment_is_no_proof,
+    stale_lease_variables_are_ignored,
+    copied_environment_does_not_prove_a_lease,
     slots_must_agree_and_buckets_nest,
     the_command_under_the_lease_is_stopped_with_the_job,
 );
@@ -202,7 +202,7 @@ fn held_by_another(store: &TestStore, gate: &str) -> (crate::support::running::R
     (running, held)
 }
 
-fn what_is_not_true_any_more_is_not_believed(store: &TestStore) {
+fn stale_lease_variables_are_ignored(store: &TestStore) {
     let held = outer(store, "k", &[], "echo \"$DBLOCK_HELD\"")
         .run()
         .code(0)
@@ -238,7 +238,7 @@ fn what_is_not_true_any_more_is_not_believed(store: &TestStore) {
     assert_eq!(store.row("k"), thief);
 }
 
-fn a_copy_of_the_environment_is_no_proof(store: &TestStore) {
+fn copied_environment_does_not_prove_a_lease(store: &TestStore) {
     let gate = store.gate();
     let (running, held) = held_by_another(store, &gate.wait());
     // Not below that dblock: nobody would stop this command with its job.
@@ -322,7 +322,7 @@ fn the_command_under_the_lease_is_stopped_with_the_job(store: &TestStore) {
 }
 
 #[test]
-fn what_cannot_be_read_is_refused() {
+fn rejects_unreadable_input() {
     let store = TestStore::embedded();
     let gate = store.gate();
     let (running, held) = held_by_another(&store, &gate.wait());

@@ -18,8 +18,8 @@ use crate::support::users::{as_a_user, set_user_id_root, skipped};
 use crate::support::{assert_promise, on_one_store, wait};
 
 on_one_store!(
-    what_left_the_session_dies_on_a_loss,
-    what_left_the_session_hears_of_a_stop,
+    detached_process_is_killed_on_a_loss,
+    detached_process_gets_the_stop_signal,
     leftovers_are_waited_for_and_named,
     leftovers_are_killed,
     leftovers_are_left,
@@ -60,7 +60,7 @@ fn assert_all_dies_on_a_loss(store: &TestStore, running: Running, processes: &Ma
     store.assert_free("k");
 }
 
-fn what_left_the_session_dies_on_a_loss(store: &TestStore) {
+fn detached_process_is_killed_on_a_loss(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let job = "setsid sleep 61 & setsid sh -c 'setsid sleep 62 & exit' & exec sleep 60";
     let running = start(store, &processes, job);
@@ -68,7 +68,7 @@ fn what_left_the_session_dies_on_a_loss(store: &TestStore) {
     assert_all_dies_on_a_loss(store, running, &processes);
 }
 
-fn what_left_the_session_hears_of_a_stop(store: &TestStore) {
+fn detached_process_gets_the_stop_signal(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let heard = store.file("heard");
     let listener = format!(
@@ -675,7 +675,7 @@ fn a_member_that_is_born_during_a_look_keeps_the_lock() {
 /// A start script may have helpers of its own, and what these leave behind is none of
 /// the job's.
 #[test]
-fn what_the_script_before_has_left_behind_lives_on() {
+fn earlier_children_of_the_script_survive() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let (helper, gate) = (store.file("helper"), store.gate());
     let script = format!(

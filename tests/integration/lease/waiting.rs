@@ -1,10 +1,11 @@
 //! Waiting for a key: in a queue of the server's where there is one, without
 //! a statement of its own, in turn, and without a trace when it is over.
 //!
-//! `DBLOCK_TEST_SECONDS` makes the crowds as large, and the turns as long, as
-//! `tests/soak` wants them.
+//! `DBLOCK_TEST_SECONDS` scales the number of waiters and the length of the tests for
+//! `tests/soak`.
 
 mod far;
+mod load;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -25,13 +26,11 @@ use crate::support::{assert_promise, on_every_store, soak, wait};
 
 on_every_store!(
     a_waiter_is_shown_while_it_waits,
-    a_waiter_that_came_not_again_is_not_shown,
+    stale_waiter_is_hidden,
     a_wait_ends_in_time,
     a_signal_ends_a_wait_at_once,
     waiters_outlive_a_holder_that_is_killed,
-    a_waiter_that_is_killed_stands_in_nobodys_way,
-    five_slots_are_used_by_many,
-    a_slot_that_is_given_back_is_taken_soon,
+    killed_waiter_does_not_block_others,
 );
 
 /// Makes a test on each server with a queue out of each function that takes a store.
@@ -46,8 +45,8 @@ macro_rules! in_a_queue {
 }
 
 in_a_queue!(
-    who_comes_first_is_served_first,
-    who_comes_while_others_wait_is_served_after_them,
+    waiters_are_served_in_order,
+    newcomer_queues_behind_waiters,
     a_dead_waiters_row_costs_a_newcomer_no_time,
     a_waiter_whose_connection_is_cut_goes_on,
 );
@@ -62,7 +61,7 @@ fn hold(store: &TestStore<'_>, options: &[&str], gate: &Gate) -> Running {
     running
 }
 
-/// Returns dblock as it waits for ever.
+/// Returns dblock as it waits forever.
 fn waiting(store: &TestStore<'_>) -> Dblock {
     store.run("k").arg("--wait")
 }
@@ -150,7 +149,7 @@ fn status(store: &TestStore<'_>) -> Value {
 }
 
 #[test]
-fn a_long_wait_tells_who_holds_the_key() {
+fn long_wait_names_the_holder() {
     let store = TestStore::on_one_server();
     let gate = store.gate();
     let holder = hold(&store, &["--note", "the holder"], &gate);
@@ -227,7 +226,7 @@ fn a_waiter_is_shown_while_it_waits(store: &TestStore) {
 }
 
 /// A waiter that dies without a word is forgotten after a while.
-fn a_waiter_that_came_not_again_is_not_shown(store: &TestStore) {
+fn stale_waiter_is_hidden(store: &TestStore) {
     let gate = store.gate();
     let holder = hold(store, &[], &gate);
     let waiter = waiting(store).job("true").start();
@@ -313,7 +312,7 @@ const REFUSED: ServerError = ServerError {
 };
 
 #[test]
-fn a_waiter_whose_removal_is_refused_is_removed_all_the_same() {
+fn refused_removal_of_a_waiter_is_retried() {
     let store = TestStore::on_one_server();
     let proxy = MysqlProxy::start(Upstream::Server(store.database().server().port()));
     let url = store.database().url_at(proxy.port());
@@ -403,7 +402,7 @@ fn waiters_outlive_a_holder_that_is_killed(store: &TestStore) {
     store.assert_free("k");
 }
 
-fn a_waiter_that_is_killed_stands_in_nobodys_way(store: &TestStore) {
+fn killed_waiter_does_not_block_others(store: &TestStore) {
     let gate = store.gate();
     let holder = hold(store, &[], &gate);
     let first = waiting(store).job("echo ran").start();
@@ -423,7 +422,7 @@ fn a_waiter_that_is_killed_stands_in_nobodys_way(store: &TestStore) {
     assert_eq!(waiters(store), 1);
 }
 
-fn who_comes_first_is_served_first(store: &TestStore<'_>) {
+fn waiters_are_served_in_order(store: &TestStore<'_>) {
     const WAITERS: usize = 6;
     let (gate, order) = (store.gate(), store.file("order"));
     let holder = hold(store, &[], &gate);
@@ -447,7 +446,7 @@ fn who_comes_first_is_served_first(store: &TestStore<'_>) {
 
 /// A first attempt that comes between a release and that of the first waiter
 /// would leave the waiter with the queue lock and the holder without it.
-fn who_comes_while_others_wait_is_served_after_them(store: &TestStore<'_>) {
+fn newcomer_queues_behind_waiters(store: &TestStore<'_>) {
     const WAITERS: usize = 4;
     const NEWCOMERS: usize = 24;
     let (gate, order) = (store.gate(), store.file("order"));
@@ -500,7 +499,7 @@ fn a_dead_waiters_row_costs_a_newcomer_no_time(store: &TestStore<'_>) {
 
 /// A small server keeps half of its connections for other clients.
 #[test]
-fn a_crowd_leaves_a_small_server_connections() {
+fn waiters_leave_connections_free_on_a_small_server() {
     let server = Server::start_with(&["--max-connections=20"]);
     let store = TestStore::on(&server);
     let gate = store.gate();
@@ -586,7 +585,7 @@ fn a_waiter_outlives_a_restart_of_the_server() {
 }
 
 #[test]
-fn who_polls_does_not_use_the_servers_queue() {
+fn polling_waiter_does_not_use_the_server_queue() {
     let server = Server::start();
     server.execute("SET GLOBAL log_output = 'TABLE'");
     server.execute("SET GLOBAL general_log = ON");
@@ -636,60 +635,6 @@ fn an_account_that_may_not_show_itself_waits_unseen() {
     await_no_traces(&store);
 }
 
-// Numbers.
-
-/// Returns the numbers, one a line, that a file's jobs wrote.
-#[track_caller]
-fn numbers(path: &Path) -> Vec<u64> {
-    let text = fs::read_to_string(path).expect("the jobs wrote");
-    let parsed = text.lines().map(|line| line.parse().expect("a number"));
-    parsed.collect()
-}
-
-/// From the last word of one job to the first of the next. Who polls needs
-/// some hundred milliseconds, and seconds after it has waited for long; and
-/// who polls is not asleep for long.
-#[test]
-fn the_next_is_woken_at_once() {
-    const TURNS: usize = 9;
-    const ASLEEP: &str = "SELECT COUNT(*) FROM information_schema.processlist \
-                          WHERE db = DATABASE() AND state = 'User lock' AND time >= 2";
-    let store = TestStore::on_one_server();
-    let mut took = Vec::new();
-    for turn in 0..TURNS {
-        let (gate, stamps) = (store.gate(), store.file(&format!("stamps-{turn}")));
-        let stamp = format!("date +%s%N >> '{}'", stamps.display());
-        let job = format!("{}; {stamp}", gate.wait());
-        let holder = store.run("k").job(&job).start();
-        wait::until("the holder", || match store.rows("k").len() {
-            1 => Ok(()),
-            _ => Err(holder.facts()),
-        });
-        let waiter = waiting(&store).job(&stamp).start();
-        await_sleepers(&store, 1);
-        if turn == 0 {
-            wait::until("the waiter to sleep for long", || {
-                let asleep = store.query(ASLEEP);
-                wait::check(asleep == [["1"]], format!("{asleep:?}"))
-            });
-        }
-        gate.open();
-        holder.wait().code(0).quiet();
-        waiter.wait().code(0).quiet();
-        let stamps = numbers(&stamps);
-        took.push(Duration::from_nanos(stamps[1] - stamps[0]));
-    }
-    took.sort_unstable();
-    assert!(took[TURNS / 2] < Duration::from_millis(500), "{took:?}");
-    soak::tell(&format!("from job to job: {took:?}"));
-}
-
-/// Statements that the server has been sent so far. The question itself is one.
-#[track_caller]
-fn questions(server: &Server) -> u64 {
-    server.status("Questions").expect("the server answers")
-}
-
 /// Nobody could resume such a job, so the kernel must not stop it. The guard ensures that by
 /// leaving the session.
 #[test]
@@ -717,210 +662,4 @@ fn a_job_is_orphaned_if_its_shell_exits_during_the_wait() {
             .map_err(|why| why.to_string())
     });
     assert_eq!(report["status"], 0, "{report}");
-}
-
-/// The results of a crowd of waiters.
-struct Crowd {
-    /// From when the key was free until each job began, sorted.
-    waits: Vec<Duration>,
-    /// Statements a second while they waited.
-    rate: f64,
-}
-
-/// Has many wait for a key, counts what that costs the server for some time,
-/// and lets them all have it.
-fn crowd(server: &Server, count: usize, window: Duration) -> Crowd {
-    let store = TestStore::on(server);
-    let (gate, alone, stamps) = (store.gate(), store.file("alone"), store.file("stamps"));
-    let holder = hold(&store, &[], &gate);
-    let (alone, file) = (alone.display(), stamps.display());
-    let job = format!(
-        "mkdir '{alone}' || echo overlap; date +%s%N >> '{file}'; rmdir '{alone}' || echo overlap"
-    );
-    let running: Vec<_> = (0..count)
-        .map(|_| waiting(&store).arg("--quiet").job(&job).start())
-        .collect();
-    let shown = format!(
-        "SELECT COUNT(*) FROM {}.dblock_waiter",
-        store.database().name()
-    );
-    wait::within(LONG_LIMIT * 3, "all to wait", || {
-        // As long as all come at once, there may be no connection to be had.
-        match server.try_query(&shown) {
-            Ok(rows) if rows == [[count.to_string()]] => Ok(()),
-            other => Err(format!("{other:?} of {count}")),
-        }
-    });
-    let (before, begin) = (questions(server), Instant::now());
-    thread::sleep(window);
-    let asked = questions(server) - before - 1;
-    #[expect(clippy::cast_precision_loss, reason = "a rate for people")]
-    let rate = asked as f64 / begin.elapsed().as_secs_f64();
-    // Other clients can still connect.
-    store.run("other").job("true").run().code(0).quiet();
-
-    gate.open();
-    let limit = Instant::now() + LONG_LIMIT * 5;
-    holder.wait().code(0).quiet();
-    for one in running {
-        let left = limit.saturating_duration_since(Instant::now());
-        wait::within(left, "a waiter to be served", || {
-            wait::check(!one.process().is_alive(), one.facts())
-        });
-        one.wait().code(0).quiet().stdout("");
-    }
-    store.assert_free("k");
-    await_no_traces(&store);
-    let stamps = numbers(&stamps);
-    assert_eq!(stamps.len(), count, "each was served once");
-    let from_first = |stamp: &u64| Duration::from_nanos(stamp - stamps[0]);
-    Crowd {
-        waits: stamps.iter().map(from_first).collect(),
-        rate,
-    }
-}
-
-impl Crowd {
-    fn tell(&self, what: &str) {
-        let sum: Duration = self.waits.iter().sum();
-        let mean = sum / u32::try_from(self.waits.len()).expect("a crowd");
-        let last = self.waits.last().expect("a crowd");
-        soak::tell(&format!(
-            "{what}: {:.1} statements/s while waiting; served within {last:?}, {mean:?} on average",
-            self.rate
-        ));
-    }
-}
-
-#[test]
-fn a_crowd_costs_few_statements() {
-    let (count, window) = match soak::seconds() {
-        Some(_) => (100, Duration::from_secs(60)),
-        None => (40, Duration::from_secs(5)),
-    };
-    let server = Server::start();
-    let crowd = crowd(&server, count, window);
-    crowd.tell(&format!("{count} waiters"));
-    assert!(crowd.rate <= 20.0, "{} statements a second", crowd.rate);
-}
-
-/// More waiters than the server has connections: those in front keep one, half
-/// of what the server has and 64 at most, the others come now and then.
-#[test]
-fn a_crowd_may_be_larger_than_the_server_has_connections() {
-    let (count, connections, window) = match soak::seconds() {
-        Some(_) => (600, "--max-connections=151", Duration::from_secs(60)),
-        None => (72, "--max-connections=70", Duration::ZERO),
-    };
-    let server = Server::start_with(&[connections]);
-    crowd(&server, count, window).tell(&format!("{count} waiters, {connections}"));
-}
-
-/// Slots, and processes that go for them in turn.
-const SLOTS: usize = 5;
-const PROCESSES: usize = 40;
-
-/// The longest time for which a slot may be free although somebody wants it.
-/// In a test it is a matter of what else the machine does.
-const SLOT_FREE: Duration = Duration::from_secs(5);
-
-fn five_slots_are_used_by_many(store: &TestStore) {
-    let witness = store.file("witness");
-    let job = format!(
-        "echo $(date +%s%N) 1 >> '{0}'; sleep 0.$((2 + $$ % 6)); echo $(date +%s%N) -1 >> '{0}'",
-        witness.display()
-    );
-    let limit = Instant::now() + soak::seconds().unwrap_or(Duration::from_secs(6));
-    let in_turn = || {
-        let mut longest = Duration::ZERO;
-        while Instant::now() < limit {
-            let run = one_of_many(store);
-            let running = run.job(&job).start();
-            let left = limit.saturating_duration_since(Instant::now());
-            wait::within(left + LONG_LIMIT, "a slot", || {
-                wait::check(!running.process().is_alive(), running.facts())
-            });
-            longest = longest.max(running.wait().code(0).quiet().took);
-        }
-        longest
-    };
-    let (end, patience) = thread::scope(|scope| {
-        let loops: Vec<_> = (0..PROCESSES).map(|_| scope.spawn(in_turn)).collect();
-        thread::sleep(limit.saturating_duration_since(Instant::now()));
-        let end = now_ns();
-        let longest = loops
-            .into_iter()
-            .map(|one| one.join().expect("it ends well"));
-        (end, longest.max())
-    });
-    let (grants, longest) = assert_shared(&witness, end);
-    soak::tell(&format!(
-        "{PROCESSES} processes, {SLOTS} slots: {grants} grants, a slot free for {longest:?}, \
-         a call took {patience:?} at most"
-    ));
-    assert!(longest < SLOT_FREE, "a slot was free for {longest:?}");
-    store.assert_free("k");
-    await_waiters(store, 0);
-}
-
-/// Nobody comes anew: it is those who wait already that must notice.
-fn a_slot_that_is_given_back_is_taken_soon(store: &TestStore) {
-    let witness = store.file("witness");
-    let job = format!(
-        "echo $(date +%s%N) 1 >> '{0}'; sleep 0.$((2 + $$ % 6)); echo $(date +%s%N) -1 >> '{0}'",
-        witness.display()
-    );
-    let calls: Vec<_> = (0..PROCESSES)
-        .map(|_| {
-            let run = one_of_many(store);
-            run.job(&job).start()
-        })
-        .collect();
-    for one in calls {
-        one.wait().code(0).quiet();
-    }
-    let (grants, longest) = assert_shared(&witness, now_ns());
-    assert_eq!(grants, PROCESSES);
-    soak::tell(&format!(
-        "{PROCESSES} waiters, {SLOTS} slots: a slot free for {longest:?}"
-    ));
-    assert!(longest < SLOT_FREE, "a slot was free for {longest:?}");
-    store.assert_free("k");
-    await_waiters(store, 0);
-}
-
-fn now_ns() -> u64 {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-    u64::try_from(now.expect("it is after 1970").as_nanos()).expect("it is before 2500")
-}
-
-/// Checks that no more jobs ran at a time than there are slots; returns how
-/// many there were, and for how long at most fewer ran while all wanted to.
-#[track_caller]
-fn assert_shared(witness: &Path, end: u64) -> (usize, Duration) {
-    let text = fs::read_to_string(witness).expect("the jobs wrote");
-    let mut steps: BTreeMap<u64, i64> = BTreeMap::new();
-    for line in text.lines() {
-        let (moment, step) = line.split_once(' ').expect("two words");
-        let moment: u64 = moment.parse().expect("a time");
-        *steps.entry(moment).or_default() += step.parse::<i64>().expect("a number");
-    }
-    let slots = i64::try_from(SLOTS).expect("few");
-    let (mut running, mut longest, mut short_since) = (0, 0, None);
-    for (moment, step) in steps {
-        running += step;
-        assert!((0..=slots).contains(&running), "{running} at once");
-        if running == slots {
-            let since = short_since.take().unwrap_or(moment);
-            longest = longest.max(moment.min(end).saturating_sub(since));
-        } else if step < 0 && short_since.is_none() {
-            short_since = Some(moment);
-        }
-    }
-    (text.lines().count() / 2, Duration::from_nanos(longest))
-}
-
-/// Returns a run that waits for one of five slots. Forty logins at once take a busy machine seconds.
-fn one_of_many(store: &TestStore<'_>) -> Dblock {
-    waiting(store).args(["--slots", "5", "--quiet", "--connect-timeout", "20s"])
 }

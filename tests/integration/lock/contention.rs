@@ -58,7 +58,7 @@ const LOOPS: usize = 8;
 /// Time between two deaths of the server.
 const DEATHS: Duration = Duration::from_secs(5);
 
-/// Shortest time, in seconds, for which a lease would keep the key shut that
+/// Shortest time, in seconds, for which a lease would keep the key closed that
 /// nobody knows of, and some air.
 const NO_LEASE_LEFT: u64 = 25;
 

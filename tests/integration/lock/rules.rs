@@ -1,5 +1,5 @@
 //! What `run`, `acquire` and the operator's commands say beyond a key and a
-//! TTL: slots, times for which a key stays shut, and blocks.
+//! TTL: slots, times for which a key stays closed, and blocks.
 
 use std::time::{Duration, Instant};
 
@@ -17,14 +17,14 @@ use crate::support::{assert_promise, on_every_store, on_one_store, wait};
 on_every_store!(
     as_many_jobs_as_there_are_slots,
     another_number_of_slots_is_refused,
-    a_value_excludes_only_its_like,
+    slot_by_excludes_only_the_same_slot,
     at_least_keeps_the_key_closed,
     a_job_that_has_succeeded_is_skipped,
     a_success_is_cleared_by_force_release,
     terms_hold_for_what_is_held_by_hand,
-    a_crash_keeps_the_key_shut_for_the_lock_delay,
-    a_loss_keeps_the_key_shut_for_the_lock_delay,
-    a_clean_end_knows_no_lock_delay,
+    crash_closes_the_key_for_the_lock_delay,
+    loss_closes_the_key_for_the_lock_delay,
+    clean_end_has_no_lock_delay,
     a_blocked_key_is_busy_and_its_holder_goes_on,
     a_waiting_run_starts_after_unblock,
     a_block_ends_by_itself,
@@ -121,7 +121,7 @@ fn as_many_jobs_as_there_are_slots(store: &TestStore) {
         assert!(table.text().contains(slot), "{}", table.text());
     }
 
-    // A slot that was given back is the next one's.
+    // A slot that was released is the next one's.
     let (running, slot) = held.remove(1);
     running.signal(SIGTERM);
     running.wait().fails();
@@ -197,7 +197,7 @@ fn a_value_always_has_the_same_slot(store: &TestStore) {
 /// Two values and their slots among five.
 const VALUES: [(&str, &str); 2] = [("a", "2"), ("b", "1")];
 
-fn a_value_excludes_only_its_like(store: &TestStore) {
+fn slot_by_excludes_only_the_same_slot(store: &TestStore) {
     let by = |value: &'static str| ["--slots", "5", "--slot-by", value];
     let gate = store.gate();
     let (first, slot) = hold(store, &by(VALUES[0].0), &gate);
@@ -360,7 +360,7 @@ fn a_success_is_cleared_by_force_release(store: &TestStore) {
     .took_at_most(wait::LIMIT);
 }
 
-/// What is taken and given back by hand is under the same terms.
+/// What is taken and released by hand is under the same terms.
 fn terms_hold_for_what_is_held_by_hand(store: &TestStore) {
     let acquire = |options: &[&str]| {
         let acquire = store.dblock().args(["acquire", "--key", "k", "--json"]);
@@ -430,7 +430,7 @@ fn assert_shut(store: &TestStore<'_>) {
     busy.one_line(&["\"k\"", "closed"]);
 }
 
-fn a_crash_keeps_the_key_shut_for_the_lock_delay(store: &TestStore) {
+fn crash_closes_the_key_for_the_lock_delay(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let run = processes.mark(store.run("k"));
     let run = run.args(["--ttl", "2s", "--lock-delay", "3s"]);
@@ -449,7 +449,7 @@ fn a_crash_keeps_the_key_shut_for_the_lock_delay(store: &TestStore) {
 }
 
 /// dblock sleeps through its lease, and the guard kills the job in time.
-fn a_loss_keeps_the_key_shut_for_the_lock_delay(store: &TestStore) {
+fn loss_closes_the_key_for_the_lock_delay(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let run = processes.mark(store.run("k"));
     let run = run.args(["--ttl", "2s", "--lock-delay", "4s"]);
@@ -471,7 +471,7 @@ fn a_loss_keeps_the_key_shut_for_the_lock_delay(store: &TestStore) {
 /// The network is cut for good: dblock loses its lease by time, and cannot
 /// touch the row.
 #[test]
-fn a_cut_network_keeps_the_key_shut_for_the_lock_delay() {
+fn network_cut_closes_the_key_for_the_lock_delay() {
     let store = TestStore::on_server();
     let proxy = Proxy::start(store.database().server().port());
     let url = store.database().url_at(proxy.port());
@@ -489,7 +489,7 @@ fn a_cut_network_keeps_the_key_shut_for_the_lock_delay() {
     granted_not_before(&store, left.expire_at + 3000);
 }
 
-fn a_clean_end_knows_no_lock_delay(store: &TestStore) {
+fn clean_end_has_no_lock_delay(store: &TestStore) {
     for (job, code) in [("true", 0), ("exit 3", 3)] {
         let run = store.run("k").args(["--lock-delay", AN_HOUR]);
         run.job(job).run().code(code).quiet();

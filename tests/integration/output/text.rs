@@ -57,7 +57,7 @@ fn a_password_of_dblocks_own_is_not_stored() {
 }
 
 #[test]
-fn a_command_for_a_shell_is_told_from_a_missing_one() {
+fn shell_command_is_distinguished_from_a_missing_one() {
     let store = TestStore::embedded();
     for (words, advice) in [
         (&["cd /tmp && ./job"][..], "sh -c"),
@@ -88,7 +88,7 @@ fn a_file_is_not_written_through_a_link_in_its_place() {
 }
 
 #[test]
-fn who_waits_for_a_dead_host_is_told_of_a_shorter_way() {
+fn wait_for_a_dead_host_suggests_now() {
     let store = TestStore::embedded();
     let acquire = ["acquire", "--key", "k", "--ttl", "10m"];
     store.dblock().args(acquire).run().code(0);

@@ -128,7 +128,7 @@ fn that_all_hosts_are_read_only_is_said() {
 /// The primary that was gone is back before the others have chosen a new one:
 /// for a while none may be written to.
 #[test]
-fn who_waits_sees_the_end_of_a_failover() {
+fn waiter_outlasts_a_failover() {
     let server = Server::start();
     let store = TestStore::on(&server);
     let proxies = [(); 2].map(|()| Proxy::start(server.port()));
@@ -309,7 +309,7 @@ fn the_second_host_is_used_when_the_first_is_down() {
 }
 
 #[test]
-fn that_no_host_answers_is_told_in_time() {
+fn silence_of_all_hosts_is_reported_in_time() {
     let store = TestStore::on_server();
     let proxies = [(); 3].map(|()| Proxy::start(store.database().server().port()));
     for proxy in &proxies {
@@ -664,7 +664,7 @@ fn the_row_of_an_earlier_owner_is_left_alone() {
 }
 
 /// A member that has lost its group keeps the rows of what it cannot commit, so
-/// that whoever stays there waits for ever.
+/// that whoever stays there waits forever.
 #[test]
 fn a_host_that_keeps_the_row_is_left_for_another() {
     let stuck = Server::start();
@@ -689,7 +689,7 @@ fn a_host_that_keeps_the_row_is_left_for_another() {
 /// That the others are replicas is not why the one that may be written to does
 /// not do it.
 #[test]
-fn what_hinders_the_primary_is_told_and_not_that_others_are_replicas() {
+fn error_of_the_primary_outranks_those_of_replicas() {
     let store = TestStore::on_one_server();
     let database = store.database();
     let mut other = database.connect();

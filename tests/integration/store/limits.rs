@@ -135,7 +135,7 @@ fn a_small_server_has_room_for_many_jobs() {
 }
 
 #[test]
-fn who_waits_gets_a_connection_and_the_lock() {
+fn waiter_gets_a_connection_and_the_lock() {
     let server = Server::start_with(&["--max-connections=20"]);
     let store = TestStore::on(&server);
     let crowd = Crowd::start(&store, STARTERS, &["--wait", "60s", KEEPS]);
@@ -147,7 +147,7 @@ fn who_waits_gets_a_connection_and_the_lock() {
 }
 
 #[test]
-fn who_does_not_wait_is_told_what_is_short() {
+fn no_wait_reports_the_exhausted_resource() {
     let server = Server::start_with(&["--max-connections=20"]);
     let store = TestStore::on(&server);
     let crowd = Crowd::start(&store, STARTERS, &["--no-wait", KEEPS]);
@@ -235,7 +235,7 @@ fn server_that_greets_with(code: u16, text: &'static str) -> (u16, Arc<AtomicUsi
 }
 
 #[test]
-fn a_host_that_is_blocked_is_told_so_and_asks_once() {
+fn blocked_host_is_reported_and_connects_once() {
     let store = TestStore::on_one_server();
     let marker = store.file("started");
     let (port, count) = server_that_greets_with(
@@ -511,7 +511,7 @@ fn kill_connections(store: &TestStore<'_>) -> usize {
 }
 
 #[test]
-fn killed_connections_are_no_incident() {
+fn killed_connections_are_survived_silently() {
     let store = TestStore::on_one_server();
     let gate = store.gate();
     let job = format!("echo $$; {}; exit 5", gate.wait());
@@ -582,7 +582,7 @@ fn force(store: &TestStore<'_>, key: &str) -> Output {
 }
 
 #[test]
-fn rows_of_the_past_stand_in_nobodys_way() {
+fn obsolete_rows_do_not_block_a_grant() {
     let store = TestStore::on_one_server();
     let months_ago = "1700000000000";
     for (number, end) in [months_ago, "0", "-1", "-9223372036854775808"]

@@ -102,7 +102,7 @@ fn a_monitoring_account_reads_it_if_its_mode_allows() {
 }
 
 #[test]
-fn another_boot_id_is_no_reboot() {
+fn other_boot_id_alone_does_not_count_as_a_reboot() {
     let store = TestStore::embedded();
     let script = "cat /proc/sys/kernel/random/uuid >\"$0\" && \
                   mount --bind \"$0\" /proc/sys/kernel/random/boot_id && exec dblock \"$@\"";
@@ -250,7 +250,7 @@ fn a_full_disk_ends_no_job() {
 }
 
 #[test]
-fn a_service_without_the_boot_id_is_told_so() {
+fn missing_boot_id_is_reported() {
     let store = TestStore::embedded();
     let script = "mount -t proc -o subset=pid none /proc && exec dblock \"$0\" \"$@\"";
     let call = || in_namespaces(&store, "--mount", script);

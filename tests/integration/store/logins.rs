@@ -700,7 +700,7 @@ fn a_signal_ends_a_wait_over_tls() {
 
 /// Somebody has to change something, and nobody is to wait for it.
 #[test]
-fn an_account_that_is_shut_is_78() {
+fn locked_account_is_78() {
     let database = Database::new(Server::alone());
     let server = database.server();
     for (number, change) in ["PASSWORD EXPIRE", "ACCOUNT LOCK"].into_iter().enumerate() {

@@ -224,7 +224,7 @@ fn a_restart_without_data_loses_no_lock() {
 
 /// The replica has never heard of the lease, as after a failover that lost the last writes.
 #[test]
-fn a_replica_that_takes_over_knows_no_lease_and_grants_none() {
+fn promoted_replica_without_the_lease_does_not_grant() {
     let (first, files) = (Redis::start(&[]), cleanup::directory());
     let second = replica_of(&first);
     let () = second.ask("REPLICAOF NO ONE");

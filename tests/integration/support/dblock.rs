@@ -184,7 +184,7 @@ impl Dblock {
     }
 }
 
-/// Returns a `PATH` that is the same on every machine and for every user.
+/// Returns a `PATH` that is the same on every machine and forevery user.
 pub(crate) fn search_path() -> OsString {
     let directory = Path::new(PROGRAM).parent().expect("it is in a directory");
     let places = [directory, Path::new("/usr/bin"), Path::new("/bin")];

@@ -1,4 +1,4 @@
-//! The store of a test. Most of what dblock promises holds for every store, so
+//! The store of a test. Most of what dblock promises holds forevery store, so
 //! most tests run on each of them.
 
 use std::fs;

@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-/// The limit for everything that should happen at once. It is generous,
+/// The limit foreverything that should happen at once. It is generous,
 /// because machines that run tests are busy; it costs nothing when all is well.
 pub(crate) const LIMIT: Duration = Duration::from_secs(20);
 

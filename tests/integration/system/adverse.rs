@@ -272,7 +272,7 @@ fn a_loaded_host_loses_no_lease() {
 }
 
 #[test]
-fn no_process_to_be_had_is_no_job_and_no_row() {
+fn failed_fork_leaves_no_job_and_no_row() {
     let store = TestStore::embedded();
     let mut found = Vec::new();
     // From too few for anything to enough for all: each limit is met at

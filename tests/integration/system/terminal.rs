@@ -683,7 +683,7 @@ fn a_job_that_somebody_pauses_stops_nobody_else() {
 }
 
 #[test]
-fn what_was_stopped_for_the_job_goes_on_with_it() {
+fn stopped_group_continues_with_the_job() {
     let mut session = TerminalSession::new(BASH);
     let go = session.store.file("go");
     let run = session.run("--ttl 2s", &waiting(&[&go]));

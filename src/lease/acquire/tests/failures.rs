@@ -91,7 +91,7 @@ fn a_server_that_does_not_answer_is_given_up() {
     let step = machine.answer(at(0), lost_reply(), at(5100));
     assert!(matches!(step, Step::Ask(Call::Forget(_, owners)) if owners == [dropped.owner]));
 
-    // A grant that comes too late is given back.
+    // A grant that comes too late is released.
     let (mut machine, request) = begin(WaitLimit::None);
     assert!(matches!(machine.timer(at(5000)), Step::Cancel));
     let step = machine.answer(at(0), granted(&request), at(5100));
@@ -146,7 +146,7 @@ fn its_own_row_is_recognised() {
 }
 
 #[test]
-fn a_grant_that_cannot_be_given_back_is_removed_by_the_next_attempt() {
+fn next_attempt_removes_a_grant_whose_release_failed() {
     let (mut machine, first) = begin(WaitLimit::Forever);
     let Reply::Acquired(Ok(Acquired::Granted(grant))) = granted(&first) else {
         panic!("granted");
@@ -187,7 +187,7 @@ fn the_row_of_a_lost_answer_is_not_busy_at_the_deadline() {
 }
 
 #[test]
-fn a_signal_ends_the_waiting_and_gives_a_late_grant_back() {
+fn signal_ends_the_wait_and_releases_a_late_grant() {
     let (mut machine, _) = begin(WaitLimit::Forever);
     let step = machine.answer(at(0), busy(SECOND), at(0));
     assert!(matches!(queueless(&mut machine, step, at(0)), Step::Wait));
@@ -208,7 +208,7 @@ fn a_signal_ends_the_waiting_and_gives_a_late_grant_back() {
     );
     assert!(matches!(step, Step::End(Refusal::Interrupted(Sig::Int))));
 
-    // The connection may be dropped just when the lease is given back.
+    // The connection may be dropped just when the lease is released.
     let (mut machine, request) = begin(WaitLimit::Forever);
     assert!(matches!(machine.signal(Sig::Int, at(1)), Step::Cancel));
     let step = machine.answer(at(0), granted(&request), at(2));

@@ -196,7 +196,7 @@ fn runs_that_wait_for_each_other_are_diagnosed(host: &Host) {
     for line in ["status", "status a"] {
         wait::until("the diagnosis", || {
             let text = host.ok(line).text().replace('\n', " ");
-            let found = text.contains("deadlock") && text.contains("dblock force-release a");
+            let found = text.contains("Deadlock") && text.contains("dblock force-release a");
             wait::check(found, text)
         });
     }

@@ -269,7 +269,7 @@ fn commit_after_a_takeover_elsewhere(cluster: &Cluster) -> mysql::Result<()> {
 }
 
 /// What a call could not give back while nobody answered, the next one has
-/// taken over and given back.
+/// taken over and released.
 #[track_caller]
 fn assert_no_row_is_left(cluster: &Cluster, database: &Database<'_>) {
     wait::within(PATIENCE, "no row to be left", || {

@@ -1,4 +1,4 @@
-//! Ports behind which there is something else than the etcd or ZooKeeper of the URL.
+//! Ports that serve something other than the etcd or ZooKeeper of the URL.
 
 use std::io::{self, Write as _};
 use std::net::TcpListener;
@@ -21,7 +21,7 @@ fn answering(answer: String) -> u16 {
 }
 
 #[test]
-fn what_they_say_becomes_advice() {
+fn server_errors_become_advice() {
     let http = |status: u16, body: &str| {
         format!(
             "HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{body}",

@@ -22,7 +22,7 @@ const CROWD: usize = 64;
 
 #[test]
 #[ignore = "tests/matrix postgres"]
-fn a_crowd_is_served_in_order_although_some_are_killed() {
+fn many_waiters_keep_their_order_when_some_are_killed() {
     let server = Postgres::start_with(&["max_connections=200"]);
     let store = TestStore::on_postgres(&server);
     let (gate, alone) = (store.gate(), store.file("alone"));
@@ -102,7 +102,7 @@ fn far_away(port: u16) -> u16 {
 /// If each asker kept the row locked for a round trip, a renewal would take 64 times 20 ms.
 #[test]
 #[ignore = "tests/matrix postgres"]
-fn a_crowd_of_distant_askers_delays_no_renewal() {
+fn many_distant_clients_do_not_delay_a_renewal() {
     let server = Postgres::start_with(&["max_connections=200"]);
     let database = Database::new(&server);
     let open = || {

@@ -218,7 +218,7 @@ fn the_transactions_of_other_roles_are_found_too() {
 }
 
 #[test]
-fn whoever_blocks_a_row_or_a_migration_is_named() {
+fn blocker_of_a_row_or_a_migration_is_named() {
     let database = Database::new(Postgres::shared());
     let run = || database.dblock().args(["run", "--key", "k"]);
     run().job("true").run().code(0);

@@ -382,7 +382,7 @@ fn a_signal_cancels_a_blocked_statement_unless_a_pool_is_in_between() {
 }
 
 #[test]
-fn what_libpq_accepts_is_accepted() {
+fn accepts_the_same_input_as_libpq() {
     let server = Postgres::start();
     let database = Database::new(&server);
     let (url, user, name, port) = (

@@ -40,7 +40,7 @@ fn truncate_stops_the_job_and_tokens_still_rise() {
 }
 
 #[test]
-fn the_other_tables_are_no_reason_to_keep_a_lock() {
+fn failing_side_tables_do_not_prevent_a_release() {
     let store = TestStore::postgres();
     let mut admin = store.pg().connect();
     for sql in [
