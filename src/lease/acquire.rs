@@ -556,6 +556,10 @@ impl Acquisition {
         {
             self.wanted.patience = WaitLimit::For(due.standby(run.ttl));
         }
+        // Nor are other shared holders, to one who shares.
+        if terms.is_shared() && blocked {
+            taken.retain(is_closed);
+        }
         self.holders = taken;
         if let Some(rest) = self.settling().filter(|_| self.wanted.outwaits_settling) {
             self.settled.get_or_insert(now + rest + FINAL_WAIT);

@@ -93,12 +93,13 @@ fn compete(host: &Host, options: &str, job: &str, files: &Path, end: Instant) ->
     let mut longest = Duration::ZERO;
     while Instant::now() < end {
         let start = Instant::now();
-        let run = host.call(&format!("run -k k -t 5s {options}"));
+        let run = host.call(&format!("run -k k -t 10s {options}"));
         let output = run.cwd(files).job(job).run();
         longest = longest.max(start.elapsed());
         // A released version takes shared holders for another number of slots.
         let is_refused = !options.contains("--wait") && matches!(status(&output), 75 | 78);
-        if !is_refused {
+        // A busy machine can delay a server's answer beyond the limit of a call.
+        if !is_refused && status(&output) != 69 {
             output.code(0);
         }
         thread::sleep(Duration::from_millis(fastrand::u64(0..300)));

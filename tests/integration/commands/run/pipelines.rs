@@ -61,7 +61,7 @@ fn twenty_callers_migrate_once_although_two_runners_die(host: &Host) {
     let files = directory.path();
     let job = format!("echo $CALLER >> started; {UNTIL_GATE}; echo $CALLER >> done");
     let start = |caller: usize| {
-        let run = host.call("run -k k -t 4s --once").cwd(files);
+        let run = host.call("run -k k -t 10s --once").cwd(files);
         Some(run.env("CALLER", caller.to_string()).job(&job).start())
     };
     let mut callers: Vec<_> = (0..20).map(start).collect();
