@@ -225,7 +225,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand check" -s h -l help -d 'Pr
 complete -c dblock -n "__fish_dblock_using_subcommand status" -s k -l key -d 'Key to show; may be repeated' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l match -d 'Show only keys that match; * matches any text, and ? any character' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l host -d 'Show only locks held by this host' -r
-complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-age -d 'CRITICAL unless a run of each KEY has ended with status 0 in the last D' -r
+complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-age -d 'CRITICAL unless a run of each KEY has succeeded in the last D' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-skips -d 'WARNING if the last N attempts to acquire a KEY gave up because it was busy' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l max-held -d 'WARNING if a lease has been held for longer than D' -r
 complete -c dblock -n "__fish_dblock_using_subcommand status" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r

@@ -1,12 +1,19 @@
-//! Additions to clap's help: examples, and the `connection` topic.
+//! Additions to clap's help: examples, groups of commands, the two layers of `run`'s help, and
+//! the `connection` topic.
 
 use clap::{Arg, Args as _, Command};
 
 use super::StoreArgs;
+use crate::exit::{self, Status};
+
+const RUN_PAGE: &str = include_str!("../../man/sections/run.txt");
+
+/// The paragraph below the table of exit statuses, here and in the man pages.
+const OTHER_STATUSES: &str = include_str!("../../man/sections/other-statuses.txt");
 
 /// The man page source of each command. Its EXAMPLES section also appears in the help.
 const EXAMPLES: &[(&str, &str)] = &[
-    ("run", include_str!("../../man/sections/run.txt")),
+    ("run", RUN_PAGE),
     ("acquire", include_str!("../../man/sections/acquire.txt")),
     ("renew", include_str!("../../man/sections/acquire.txt")),
     ("release", include_str!("../../man/sections/acquire.txt")),
@@ -28,6 +35,48 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("doctor", include_str!("../../man/sections/doctor.txt")),
 ];
 
+/// The commands, by who uses them.
+const GROUPS: &[(&str, &[&str])] = &[
+    ("For cron and CI jobs", &["run", "crontab"]),
+    ("For scripts", &["acquire", "renew", "release", "check"]),
+    (
+        "For operators",
+        &[
+            "status",
+            "history",
+            "force-release",
+            "block",
+            "unblock",
+            "retire",
+        ],
+    ),
+    ("For monitoring", &["alert", "metrics"]),
+    (
+        "For administrators",
+        &["init", "doctor", "config", "gc", "completions"],
+    ),
+];
+
+/// The options that `dblock run -h` shows. With them it has to fit on a screen of 80 by 40.
+const COMMON_RUN_OPTIONS: &[&str] = &[
+    "key",
+    "ttl",
+    "wait",
+    "busy-exit",
+    "slots",
+    "every",
+    "once",
+    "timeout",
+    "on-failure",
+    "output-on-failure",
+];
+
+/// The number of lines of its examples that `dblock run -h` shows, with the heading.
+const SHORT_EXAMPLES: usize = 6;
+
+/// The width of the lists that are laid out here. clap wraps its own to fit the terminal.
+const LIST_WIDTH: usize = 80;
+
 /// Examples come first: most people need no more.
 const TEMPLATE: &str = "\
 {about-with-newline}
@@ -47,7 +96,7 @@ pub fn first_steps() -> String {
 }
 
 const FIRST_STEPS: &str = "  \
-  dblock run --key report -- ./report.sh   run a job, unless it is already running
+  dblock run --key report -- ./report.sh   run a job, unless it is running
   dblock status                            show who holds which lock
   dblock force-release report              stop a job and free its lock";
 
@@ -56,37 +105,122 @@ pub(crate) fn is_connection(option: &Arg) -> bool {
     matches!(option.get_help_heading(), Some("Store" | "MySQL" | "TLS"))
 }
 
-/// Adds examples to the help of all commands, and replaces the connection options with one
-/// line. The man pages list those options, so they use the plain definition.
+/// Adds what only the help shows: examples, groups of commands, and one line in place of the
+/// connection options. Man pages and completions list every option, so they use the plain
+/// definition.
 #[must_use]
 pub fn with_help(mut command: Command) -> Command {
     command.build();
-    for (name, text) in EXAMPLES {
+    for (name, page) in EXAMPLES {
         command = command.mut_subcommand(*name, |sub| {
+            let sub = sub.help_template(TEMPLATE);
+            if *name == "run" {
+                return in_two_layers(sub);
+            }
             let sub = sub.mut_args(|arg| {
                 let is_hidden = is_connection(&arg);
                 arg.hide_short_help(is_hidden).hide_long_help(is_hidden)
             });
-            sub.help_template(TEMPLATE)
-                .before_help(examples(text))
+            sub.before_help(examples(page).join("\n"))
                 .after_help(CONNECTION)
         });
     }
-    command.help_template(TEMPLATE).before_help(FIRST_STEPS)
+    let body = format!("{}Options:\n{{options}}", grouped_commands(&command));
+    command
+        .help_template(TEMPLATE.replace("{all-args}", &body))
+        .before_help(FIRST_STEPS)
+        .after_help("'dblock help COMMAND' describes a command.")
 }
 
-/// Returns the examples of a man page, as it is written in `man/sections`.
-fn examples(text: &str) -> String {
-    let lines = text
-        .lines()
-        .skip_while(|line| *line != "# EXAMPLES")
-        .skip(1);
-    let lines = lines.take_while(|line| !line.starts_with("# "));
-    let lines = lines.map(|line| match line.strip_prefix("$ ") {
-        Some(code) => format!("\n    {code}"),
-        None => format!("\n  {line}"),
+/// Makes `-h` show the common options of `run`, and `--help` everything that a job relies on.
+fn in_two_layers(run: Command) -> Command {
+    let examples = examples(RUN_PAGE);
+    let run = run.mut_args(|arg| {
+        let is_rare = arg
+            .get_long()
+            .is_some_and(|name| !COMMON_RUN_OPTIONS.contains(&name));
+        arg.hide_short_help(is_rare)
     });
-    "Examples:".to_owned() + &lines.collect::<String>()
+    run.before_help(examples[..SHORT_EXAMPLES].join("\n"))
+        .before_long_help(examples.join("\n"))
+        .after_help(format!(
+            "{CONNECTION}\nAll options, the job's variables and the exit statuses: 'dblock run --help'"
+        ))
+        .after_long_help(format!(
+            "Variables of the job:\n{}\nExit status:\n{}\n{OTHER_STATUSES}\n\
+             Hooks, signals and more: 'man dblock-run'",
+            job_variables(),
+            run_statuses(),
+        ))
+}
+
+fn grouped_commands(dblock: &Command) -> String {
+    let names = dblock.get_subcommands().map(Command::get_name);
+    let width = names.map(str::len).max().unwrap_or(0);
+    let group = |(title, names): &(&str, &[&str])| {
+        let commands = names.iter().filter_map(|name| dblock.find_subcommand(name));
+        let entries = commands.map(|command| {
+            let about = command.get_about().map(ToString::to_string);
+            entry(command.get_name(), width, &about.unwrap_or_default())
+        });
+        format!("{title}:\n{}\n", entries.collect::<String>())
+    };
+    GROUPS.iter().map(group).collect()
+}
+
+fn job_variables() -> String {
+    let variables = section(RUN_PAGE, "JOB ENVIRONMENT").filter_map(|line| line.split_once(":: "));
+    let variables = Vec::from_iter(variables);
+    let width = variables.iter().map(|(name, _)| name.len()).max();
+    // In a man page's source, asterisks mark bold text.
+    let plain =
+        |(name, text): &(&str, &str)| entry(name, width.unwrap_or(0), &text.replace('*', ""));
+    variables.iter().map(plain).collect()
+}
+
+fn run_statuses() -> String {
+    let of_other_commands = [
+        Status::Warning,
+        Status::Critical,
+        Status::Unknown,
+        Status::NotHeld,
+    ];
+    let rows = exit::TABLE.iter();
+    rows.filter(|row| !of_other_commands.contains(&row.status))
+        .map(|row| entry(&row.code.to_string(), "255".len(), row.meaning))
+        .collect()
+}
+
+/// Returns an entry of a list: a term padded to `width`, and its text wrapped beside it.
+fn entry(term: &str, width: usize, text: &str) -> String {
+    let mut lines = String::new();
+    let mut line = format!("  {term:width$} ");
+    let indent = line.len();
+    for word in text.split_whitespace() {
+        if line.len() + 1 + word.len() > LIST_WIDTH {
+            lines.extend([&line, "\n"]);
+            line = " ".repeat(indent);
+        }
+        line.extend([" ", word]);
+    }
+    lines + &line + "\n"
+}
+
+/// Returns the lines of a section of a man page, as it is written in `man/sections`.
+fn section<'a>(page: &'a str, title: &'a str) -> impl Iterator<Item = &'a str> {
+    page.lines()
+        .skip_while(move |line| line.strip_prefix("# ") != Some(title))
+        .skip(1)
+        .take_while(|line| !line.starts_with("# "))
+}
+
+/// Returns the lines of a man page's examples, with a heading.
+fn examples(page: &str) -> Vec<String> {
+    let lines = section(page, "EXAMPLES").map(|line| match line.strip_prefix("$ ") {
+        Some(code) => format!("    {code}"),
+        None => format!("  {line}"),
+    });
+    ["Examples:".to_owned()].into_iter().chain(lines).collect()
 }
 
 /// Returns the text of `dblock help connection`.
@@ -106,6 +240,58 @@ pub fn connection() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Returns what a command line prints on a terminal of 80 columns.
+    fn help(line: &str) -> String {
+        let dblock = with_help(crate::cli::command().term_width(80));
+        let help = dblock.try_get_matches_from(line.split(' '));
+        help.expect_err("help ends the parsing").to_string()
+    }
+
+    /// Returns whether the help has an entry for an option, and not only a mention.
+    fn lists(help: &str, option: &str) -> bool {
+        let mut starts = help.lines().filter_map(|line| line.get(6..));
+        starts.any(|line| line.split(' ').next() == Some(&format!("--{option}")))
+    }
+
+    #[test]
+    fn short_help_of_run_fits_on_one_screen() {
+        let help = help("dblock run -h");
+        // The prompt takes the fortieth line.
+        assert!(help.lines().count() < 40, "{help}");
+        assert!(help.lines().all(|line| line.len() <= 80), "{help}");
+        for option in COMMON_RUN_OPTIONS {
+            assert!(lists(&help, option), "--{option}: {help}");
+        }
+        assert!(help.contains("./deploy.sh\n\nUsage:"), "{help}");
+    }
+
+    #[test]
+    fn long_help_of_run_has_all_options_variables_and_statuses() {
+        let long = help("dblock run --help");
+        assert_eq!(long, help("dblock help run"));
+        let dblock = crate::cli::command();
+        let run = dblock.find_subcommand("run").expect("a command");
+        for option in run.get_arguments().filter_map(Arg::get_long) {
+            assert!(lists(&long, option), "--{option}: {long}");
+        }
+        let variables = include_str!("../../tests/integration/surface/variables.txt").lines();
+        let variables = variables.filter_map(|line| line.strip_prefix("job: "));
+        for term in variables.chain(["DBLOCK_TOKEN", "75", "76", "79", "124"]) {
+            assert!(long.contains(&format!("\n  {term} ")), "{term}: {long}");
+        }
+        assert!(!long.contains("status --check"), "{long}");
+    }
+
+    #[test]
+    fn main_help_lists_each_command_once() {
+        for help in ["dblock -h", "dblock --help"].map(help) {
+            for command in crate::cli::command().get_subcommands() {
+                let entries = help.matches(&format!("\n  {command}  ")).count();
+                assert_eq!(entries, 1, "{command}: {help}");
+            }
+        }
+    }
 
     #[test]
     fn every_option_is_in_the_help_of_its_command_or_in_the_connection_topic() {
@@ -129,7 +315,8 @@ mod tests {
             let text = EXAMPLES
                 .iter()
                 .find(|(name, _)| *name == command.get_name());
-            let shown = text.map(|(_, text)| examples(text)).unwrap_or_default();
+            let shown = text.map(|(_, text)| examples(text).join("\n"));
+            let shown = shown.unwrap_or_default();
             assert_eq!(shown.contains("\n    "), connects, "{command}: {shown}");
         }
     }

@@ -37,7 +37,7 @@ pub struct StatusArgs {
     /// Print one line for a monitoring system; status 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN
     #[arg(long, conflicts_with_all = ["json", "watch"])]
     pub check: bool,
-    /// CRITICAL unless a run of each KEY has ended with status 0 in the last D
+    /// CRITICAL unless a run of each KEY has succeeded in the last D
     #[arg(long, value_name = "D", value_parser = positive_duration, requires = "check", requires = "which")]
     pub max_age: Option<Duration>,
     /// WARNING if the last N attempts to acquire a KEY gave up because it was busy

@@ -88,10 +88,8 @@ fn exit_status(roff: &mut Roff) {
         roff.text([roman(row.meaning)]);
     }
     roff.control("PP", []);
-    roff.text([roman(
-        "Any other status of run is that of the job. If the job died of a signal, \
-         dblock dies of the same one, which a shell shows as 128 + n.",
-    )]);
+    let others = include_str!("../../man/sections/other-statuses.txt");
+    roff.text([roman(others.trim_end())]);
 }
 
 /// Renders the sections of a page that the command line does not tell:
