@@ -4,6 +4,7 @@
 mod alerts;
 mod ci;
 mod pipelines;
+mod readme;
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -22,7 +23,6 @@ use crate::support::{PASSWORD, cleanup};
 static HOUR: LazyLock<i64> = LazyLock::new(|| jiff::Timestamp::now().as_second() / 3600 % 24);
 
 const PAGE: &str = include_str!("../../docs/recipes.md");
-const README: &str = include_str!("../../README.md");
 const SETUP: &str = include_str!("../../docs/setup.md");
 
 /// Returns the blocks of code in a text, each with its language.
@@ -117,9 +117,9 @@ impl Host {
     }
 }
 
-/// Those that install something are run by `packaging/test`, and these tests by `tests/run`.
+/// `packaging/test` runs the commands that install something.
 #[test]
-fn the_commands_of_the_readme() {
+fn setup_commands_work_as_written() {
     let host = Host::with_crontab("@daily true\n");
     let database = Database::without_tables(Server::alone());
     let home = administrator();
@@ -128,7 +128,6 @@ fn the_commands_of_the_readme() {
     // The names of the example, and those here.
     let (server, name, user) = (Server::alone().host(), database.name(), database.user());
     let names = [
-        ("cargo run --release -- ", "dblock ".to_owned()),
         ("mysql --host db1 --user root -p", "mysql".to_owned()),
         ("'PASSWORD'", format!("'{PASSWORD}'")),
         ("ALTER USER jobs", format!("ALTER USER {user}")),
@@ -137,21 +136,21 @@ fn the_commands_of_the_readme() {
         ("/opt/", String::new()),
     ];
     let (mut commands, mut jobs) = (Vec::new(), Vec::new());
-    for (language, code) in [README, SETUP].into_iter().flat_map(blocks) {
+    for (language, code) in blocks(SETUP) {
         let names = names.iter();
         let code = names.fold(code.to_owned(), |code, (from, to)| code.replace(from, to));
         match language {
             "toml" => fs::write(&config, code).expect("a file"),
             "crontab" => jobs.push(cron_command(&code)),
             _ => commands.extend(code.lines().filter_map(|line| {
-                let elsewhere = ["tests/run", "sudo ", "cargo install "];
+                let elsewhere = ["sudo ", "cargo install "];
                 let command = line.strip_prefix("$ ")?;
                 let is_here = !elsewhere.iter().any(|begin| command.starts_with(begin));
                 is_here.then(|| command.to_owned())
             })),
         }
     }
-    assert_eq!((commands.len(), jobs.len()), (8, 2), "{commands:?}");
+    assert_eq!((commands.len(), jobs.len()), (6, 1), "{commands:?}");
     for command in commands.iter().chain(&jobs) {
         let call = host.call(command).env("HOME", home.path());
         let call = call.env("DBLOCK_CONFIG", &config);
@@ -163,21 +162,6 @@ fn the_commands_of_the_readme() {
         installed.text().contains(" run --every '@daily' "),
         "{installed:?}"
     );
-}
-
-#[test]
-fn the_conversion_in_the_readme() {
-    let lines = blocks(README)
-        .into_iter()
-        .find(|(language, _)| *language == "crontab");
-    let (before, after) = lines
-        .and_then(|(_, code)| code.split_once('\n'))
-        .expect("two lines");
-    let path = format!("PATH={}\n", search_path().display());
-    let call = Dblock::unconfigured()
-        .arg("crontab")
-        .stdin(&format!("{path}{before}\n"));
-    call.run().code(0).stdout(format!("{path}{after}\n"));
 }
 
 #[test]
