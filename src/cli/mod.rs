@@ -5,10 +5,6 @@
 //! or the environment.
 
 #![expect(
-    missing_docs,
-    reason = "a doc comment on a struct of arguments would replace its command's help"
-)]
-#![expect(
     rustdoc::broken_intra_doc_links,
     reason = "the comments are help texts, in which [:PORT] is not a link"
 )]

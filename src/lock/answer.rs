@@ -32,6 +32,17 @@ impl Acquired {
     }
 }
 
+impl Request {
+    /// Returns whether one of a key's rows forbids this request in any slot.
+    pub(crate) fn is_forbidden_by(&self, rows: &[Holder]) -> bool {
+        rows.iter().any(|row| {
+            row.grant.owner != self.owner
+                && row.excludes(&self.terms)
+                && (!row.state.takes_slot() || row.slots != self.terms.slots)
+        })
+    }
+}
+
 /// How a lease is released.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum End {

@@ -22,6 +22,7 @@ mod row;
 pub mod rules;
 pub mod schedule;
 pub(crate) mod schedule_state;
+mod slots;
 mod text_row;
 
 pub use answer::{Acquired, End, Released, Renewed, Revive};
@@ -38,15 +39,14 @@ pub use history::{Cause, Ending, Ends, Entry, HOUR, Query, Skip, Skips, skipped_
 pub(crate) use holder::Who;
 pub use holder::{Holder, Phase, Revocation, State, Waiter, foremost};
 pub use key::{KEY_MAX_BYTES, Key, KeyError};
-pub use request::{
-    BLOCK_SLOT, Claimant, Kind, Request, SCHEDULE_SLOT, SLOTS_MAX, TEXT_MAX_CHARS, Terms, slot_of,
-};
+pub use request::{Claimant, Kind, Request, TEXT_MAX_CHARS, Terms, slot_of};
 pub use row::{Moments, Now, Row, millis};
 pub use schedule::Schedule;
 pub use schedule_state::ScheduleState;
 #[deprecated = "use `ScheduleState`"]
 #[cfg_attr(not(whole_api), doc(hidden))]
 pub use schedule_state::ScheduleState as Logbook;
+pub use slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};
 
 pub(crate) use decision::Decision;
 pub(crate) use job::Job;
@@ -54,8 +54,9 @@ pub(crate) use journal::Missed;
 pub(crate) use ledger::{Ledger, Told};
 pub(crate) use mark::{Condition, Mark, MarkCheck};
 pub(crate) use mismatch::Mismatch;
-pub(crate) use request::{
-    INTENT_SLOT, JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, RETIRED_SLOTS, SHARED, SHARED_SLOTS, fit,
+pub(crate) use request::fit;
+pub(crate) use schedule_state::{CheckIn, Stage};
+pub(crate) use slots::{
+    INTENT_SLOT, JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, RETIRED_SLOTS, SHARED, SHARED_SLOTS,
     is_state_slot,
 };
-pub(crate) use schedule_state::{CheckIn, Stage};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::lock::{Holder, Key, Owner, Ttl};
+use crate::lock::{Key, Owner, SHARED, SHARED_SLOTS, Ttl};
 
 /// The kind of holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
@@ -87,7 +87,7 @@ pub(crate) fn fit(text: &str) -> String {
 /// The terms of a request, besides its key and TTL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Terms {
-    /// Number of slots under the key, 1 to [`SLOTS_MAX`]. All users of the key must
+    /// Number of slots under the key, 1 to [`SLOTS_MAX`](crate::lock::SLOTS_MAX). All users of the key must
     /// request the same number.
     pub slots: u16,
     /// The slot stays closed for at least this long after the grant.
@@ -132,43 +132,6 @@ impl Terms {
     }
 }
 
-/// The maximum number of slots per key.
-pub const SLOTS_MAX: u16 = 1000;
-
-/// The slot number reserved for a block.
-pub const BLOCK_SLOT: u16 = u16::MAX;
-
-/// The slot number reserved for a schedule.
-pub const SCHEDULE_SLOT: u16 = u16::MAX - 1;
-
-/// The slot of the row that holds a scheduled job's journal.
-pub(crate) const JOURNAL_SLOT: u16 = SCHEDULE_SLOT - 1;
-
-/// The slot of the row that remembers the success of `--once`.
-pub(crate) const ONCE_SLOT: u16 = JOURNAL_SLOT - 1;
-
-/// The slot of the row that remembers the highest `--order`.
-pub(crate) const ORDER_SLOT: u16 = JOURNAL_SLOT - 2;
-
-/// The slots that `dblock retire` clears.
-pub(crate) const RETIRED_SLOTS: [u16; 4] = [SCHEDULE_SLOT, JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT];
-
-/// The number of slots that a shared lock claims to have. No other lock can ask for it, and no
-/// version of dblock runs beside a holder with another number.
-pub(crate) const SHARED: u16 = SLOTS_MAX + 1;
-
-/// The slots of shared holders. They have their own, so that a grant shows its kind in the history.
-pub(crate) const SHARED_SLOTS: Range<u16> = 60_000..60_000 + SLOTS_MAX;
-
-/// The slot of a writer's intent: a lease that keeps new shared holders out while the writer waits
-/// for those that are there.
-pub(crate) const INTENT_SLOT: u16 = SHARED_SLOTS.end;
-
-/// Returns whether a slot holds the state of a job or of an alert, which never becomes obsolete.
-pub(crate) fn is_state_slot(slot: u16) -> bool {
-    (SLOTS_MAX..SHARED_SLOTS.start).contains(&slot) || RETIRED_SLOTS.contains(&slot)
-}
-
 /// Returns the slot for a value: the CRC-32 of its bytes (IEEE 802.3, as in zlib,
 /// gzip and MySQL's `CRC32()`) modulo the number of slots, so that every language can
 /// compute it.
@@ -200,17 +163,6 @@ pub struct Request {
     pub kind: Kind,
     /// The requesting process.
     pub claimant: Claimant,
-}
-
-impl Request {
-    /// Returns whether one of a key's rows forbids this request in any slot.
-    pub(crate) fn is_forbidden_by(&self, rows: &[Holder]) -> bool {
-        rows.iter().any(|row| {
-            row.grant.owner != self.owner
-                && row.excludes(&self.terms)
-                && (!row.state.takes_slot() || row.slots != self.terms.slots)
-        })
-    }
 }
 
 #[cfg(test)]

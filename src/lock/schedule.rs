@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::last_run::LastRun;
-pub use super::request::SCHEDULE_SLOT;
 use super::rules::Rows;
+pub use super::slots::SCHEDULE_SLOT;
 use super::{Claimant, Due, Entry, Grant, Key, Now, Owner, RETIRED_SLOTS, Row, Token, millis};
 
 /// A job that is due at regular intervals.

@@ -215,10 +215,14 @@ impl Facts<'_> {
     /// Returns the command that ends one lease, and its effect.
     pub(super) fn force_release(&self, row: &Holder) -> (String, String) {
         let mut command = on_key("force-release", self.key);
-        if row.slots > 1 {
+        let next = successor(self.key, self.rows, self.waiters.first());
+        // The key becomes free only when all of them have left.
+        if let shared @ 2.. = self.rows.iter().filter(|row| row.is_shared()).count() {
+            return (command, format!("ends all {shared} shared leases; {next}"));
+        }
+        if row.slots > 1 && !row.is_shared() {
             command += &format!(" --slot {}", row.grant.slot);
         }
-        let next = successor(self.key, self.rows, self.waiters.first());
         let (job, host) = (typed::name(&row.claimant.command), &row.claimant.host);
         let effect = match row.kind {
             Kind::Run => format!("stops {job} on {host}; {next}"),
@@ -310,11 +314,11 @@ impl Facts<'_> {
     fn deadlocked(&self) -> Option<Diagnosis> {
         let Deadlock { holder, awaits } = self.deadlock?;
         let headline = format!(
-            "deadlock: the job of {} waits for \"{awaits}\", whose holder waits for this key",
+            "deadlock with \"{awaits}\": the job of {} waits for that key",
             at_host(&holder.claimant)
         );
         let (command, effect) = self.force_release(holder);
-        let effect = format!("{effect}; then make all jobs take their locks in one order");
+        let effect = format!("{effect}; one key of a deadlock is enough");
         Some(Diagnosis::of_command(Trouble::Stuck, &headline, &command).with_effect(&effect))
     }
 

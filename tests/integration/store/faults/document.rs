@@ -10,7 +10,7 @@ const INTRODUCTION: &str = "\
 # Each fault in each phase of a run
 
 Generated from `table.rs` by `BLESS=1 tests/run faults`. The legend is in
-[docs/faults.md](../../../../docs/faults.md).
+[docs/testing.md](../../../../docs/testing.md#the-fault-matrix).
 ";
 
 /// Returns the whole document.
