@@ -53,7 +53,7 @@ fn no_stranger_is_sent_the_password() {
         (&[&[1, 4], b"\x01-----BEGIN PUBLIC KEY-----\n"], PROTECTED),
         (
             &[b"\xfemysql_clear_password\0"],
-            &["'mysql_clear_password'", "does not support"],
+            &["mysql_clear_password", "set ssl-ca"],
         ),
     ];
     for (demand, words) in DEMANDS {

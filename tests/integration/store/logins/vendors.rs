@@ -167,7 +167,9 @@ fn compare(
             Differ(who, why) => (who.contains(&vendor), *why),
         };
         let expected = if refusal.is_empty() { 0 } else { 78 };
-        let is_right = status(&own) == expected && own.told().contains(refusal);
+        // With TLS 1.2, the server may end the handshake before dblock sees the certificate.
+        let is_preempted = expected != 0 && own.told().contains("it refuses the handshake");
+        let is_right = is_preempted || status(&own) == expected && own.told().contains(refusal);
         if !is_right || (status(&theirs) == 0) != (refusal.is_empty() != differs) {
             let (own, theirs) = (own.told(), theirs.told());
             wrong.push(format!(

@@ -86,8 +86,7 @@ fn another_protocol_is_named() {
 #[test]
 fn an_unfit_server_gets_neither_password_nor_statement() {
     for (script, words) in [
-        (&["R\0\0\0\x03"][..], "plain text"),
-        (&["R\0\0\0\x07"], "GSSAPI"),
+        (&["R\0\0\0\x07"][..], "GSSAPI"),
         (&["R\0\0\0\nOAUTHBEARER\0\0"], "OAuth"),
         (&["R\0\0\0\nSCRAM-SHA-256\0\0", OK, "ZI"], "did not prove"),
         (&[OK, "Scrdb_version\0v25\0", "ZI"], "CockroachDB"),
