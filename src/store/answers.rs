@@ -54,6 +54,18 @@ pub struct Page {
     pub next: Option<(Key, u16)>,
 }
 
+impl Page {
+    /// Cuts a page out of all rows, for a store that cannot read only some.
+    pub(super) fn of(mut rows: Vec<Holder>, after: Option<&(Key, u16)>, limit: u32) -> Self {
+        let place = |row: &Holder| (row.grant.key.clone(), row.grant.slot);
+        rows.retain(|row| after.is_none_or(|after| place(row) > *after));
+        let is_last = rows.len() <= limit as usize;
+        rows.truncate(limit as usize);
+        let next = rows.last().filter(|_| !is_last).map(place);
+        Self { rows, next }
+    }
+}
+
 /// What [`Store::sweep`](super::Store::sweep) has removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Swept {

@@ -31,9 +31,10 @@ use crate::lock::{
 /// - **Answers are not errors.** Busy, lost and not held are answers. The variant of
 ///   an error says what is known about the outcome: after [`StoreError::Unavailable`]
 ///   the call may have been executed, after every other error it was not.
-/// - **No call retries by itself.** Each ends within the limits given to
-///   [`Endpoint::open`](super::Endpoint::open), even if the database blocks it. The
-///   callers retry.
+/// - **No retry after an unknown outcome.** A call may repeat a step that is known to have had
+///   no effect, such as a conditional write that lost a race. All other retries are the caller's.
+/// - **Calls end in time**: within the limits given to
+///   [`Endpoint::open`](super::Endpoint::open), even if the database blocks them.
 /// - **The store manages its connections.** It connects when a call needs it, and
 ///   drops a connection that may be out of sync. A caller that retries after an error
 ///   gets a new one.
@@ -71,13 +72,7 @@ pub trait Store: Debug + Send {
     /// [`holders`](Store::holders). A store that may have many rows does not keep
     /// more of them in memory.
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        let place = |row: &Holder| (row.grant.key.clone(), row.grant.slot);
-        let mut rows = self.holders(None)?;
-        rows.retain(|row| after.is_none_or(|after| place(row) > *after));
-        let is_last = rows.len() <= limit as usize;
-        rows.truncate(limit as usize);
-        let next = rows.last().filter(|_| !is_last).map(place);
-        Ok(Page { rows, next })
+        Ok(Page::of(self.holders(None)?, after, limit))
     }
 
     /// Registers a waiter for a key. Returns when the key may be free, when

@@ -6,8 +6,10 @@ use std::fmt::Debug;
 use std::ops::DerefMut;
 use std::time::Duration;
 
+use super::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
 use super::{
-    Acquired, End, Place, Released, Renewed, Result, Revive, Store, Turn, WAITER_FORGOTTEN, Waited,
+    Acquired, Canceller, Connected, End, Finding, Initialized, Page, Place, Released, Renewed,
+    Result, Revive, Swept, Turn, WAITER_FORGOTTEN, Waited,
 };
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
@@ -68,7 +70,13 @@ impl Memory {
     }
 }
 
-impl<A: Access> Store for MemoryStore<A> {
+impl<A: Access> Backend for MemoryStore<A> {
+    fn as_history(&mut self) -> Option<&mut dyn History> {
+        None
+    }
+}
+
+impl<A: Access> Locks for MemoryStore<A> {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         let (mut memory, key) = (self.0.lock(), &request.key);
         if request.yields && !memory.queue(Some(key)).is_empty() {
@@ -103,6 +111,24 @@ impl<A: Access> Store for MemoryStore<A> {
         Ok(self.0.lock().read(key, Row::holder))
     }
 
+    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
+        Ok(Page::of(self.holders(None)?, after, limit))
+    }
+
+    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
+        let mut memory = self.0.lock();
+        let token = memory.next_token();
+        memory.apply(key, |rows, now| {
+            rules::block(rows, key, length, claimant, token, now)
+        })
+    }
+
+    fn unblock(&mut self, key: &Key) -> Result<bool> {
+        self.0.lock().apply(key, rules::unblock)
+    }
+}
+
+impl<A: Access> Waiters for MemoryStore<A> {
     fn wait(&mut self, waiter: &Waiter, _limit: Duration) -> Result<Waited> {
         let mut memory = self.0.lock();
         let (now, waiters) = (memory.now.clock, &mut memory.waiters);
@@ -121,20 +147,10 @@ impl<A: Access> Store for MemoryStore<A> {
         waiters.sort_by(|a, b| a.key.cmp(&b.key));
         Ok(waiters)
     }
+}
 
-    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        let mut memory = self.0.lock();
-        let token = memory.next_token();
-        memory.apply(key, |rows, now| {
-            rules::block(rows, key, length, claimant, token, now)
-        })
-    }
-
-    fn unblock(&mut self, key: &Key) -> Result<bool> {
-        self.0.lock().apply(key, rules::unblock)
-    }
-
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+impl<A: Access> Schedules for MemoryStore<A> {
+    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         Ok(ScheduleState::all(
             self.0.lock().read(key, |row, now| Some((row, now))),
         ))
@@ -157,5 +173,49 @@ impl<A: Access> Store for MemoryStore<A> {
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
         self.0.lock().apply(key, |rows, _| schedule::retire(rows))
+    }
+}
+
+impl<A: Access> Admin for MemoryStore<A> {
+    fn sweep(&mut self, _keep: Duration) -> Result<Swept> {
+        Ok(Swept::default())
+    }
+
+    fn init(&mut self) -> Result<Initialized> {
+        Ok(Initialized::Unchanged)
+    }
+
+    fn examine(&mut self) -> Result<Vec<Finding>> {
+        Ok(Vec::new())
+    }
+
+    fn time(&mut self) -> Result<Option<i64>> {
+        Ok(None)
+    }
+
+    fn cluster_id(&mut self) -> Result<Option<String>> {
+        Ok(None)
+    }
+
+    fn blockers(&mut self) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+}
+
+impl<A: Access> Connection for MemoryStore<A> {
+    fn prepare(&mut self) {}
+
+    fn rest(&mut self) {}
+
+    fn take_connected(&mut self) -> Option<Connected> {
+        None
+    }
+
+    fn needs_disconnect(&self) -> bool {
+        true
+    }
+
+    fn canceller(&self) -> Option<Box<dyn Canceller>> {
+        None
     }
 }

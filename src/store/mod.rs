@@ -7,8 +7,9 @@
 //! | file | contents |
 //! |---|---|
 //! | `contract.rs` | [`Store`]: what every store does, and what it may offer |
+//! | `parts.rs` | the private traits that the built-in stores implement, and `Store` derived from them |
 //! | `answers.rs`, `error.rs` | the results of calls |
-//! | `endpoint.rs`, `offers.rs` | what is known about a store before a connection |
+//! | `endpoint.rs`, `capabilities.rs` | what is known about a store before a connection |
 //! | `backends.rs` | the table of stores |
 //! | `address.rs`, `keywords.rs`, `fields.rs`, `passwords.rs` | from a URL and other sources to an endpoint |
 //! | `sql/` | what the stores with tables share |
@@ -50,6 +51,7 @@ pub mod memory;
 mod mysql;
 #[cfg(feature = "net")]
 mod net;
+mod parts;
 mod passwords;
 #[cfg(feature = "postgres")]
 mod postgres;

@@ -22,9 +22,10 @@ use crate::lock::{
     ScheduleState, Terms, Ttl, Waiter,
 };
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
+use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
 use crate::store::{
-    Acquired, Canceller, Connected, End, Finding, Released, Renewed, Result, Revive, Store,
-    StoreError, Swept, Waited,
+    Acquired, Canceller, Connected, End, Finding, Initialized, Page, Released, Renewed, Result,
+    Revive, StoreError, Swept, Waited,
 };
 use crate::system::clock;
 
@@ -110,7 +111,7 @@ impl<C: KvBackend> Quorum<C> {
     /// Calls all servers, and returns the answers of at least a majority.
     fn ask<T: Send>(
         &mut self,
-        call: impl Fn(&mut dyn Store) -> Result<T> + Sync,
+        call: impl Fn(&mut KvStore<C>) -> Result<T> + Sync,
     ) -> Result<Vec<T>> {
         let answers = self.each(|_, server| call(server));
         self.agreed(answers)
@@ -219,7 +220,13 @@ fn common(mut rows: Vec<Holder>, needed: usize) -> Vec<Holder> {
     common.cloned().collect()
 }
 
-impl<C: KvBackend> Store for Quorum<C> {
+impl<C: KvBackend> Backend for Quorum<C> {
+    fn as_history(&mut self) -> Option<&mut dyn History> {
+        None
+    }
+}
+
+impl<C: KvBackend> Locks for Quorum<C> {
     /// All competitors ask the same server first, so that one of them gets the others.
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         let deadline = clock::now() + self.limit;
@@ -311,6 +318,20 @@ impl<C: KvBackend> Store for Quorum<C> {
         Ok(common(seen.concat(), self.majority_of(&seen)))
     }
 
+    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
+        Ok(Page::of(self.holders(None)?, after, limit))
+    }
+
+    fn block(&mut self, key: &Key, length: Option<Duration>, by: &Claimant) -> Result<()> {
+        self.ask(|server| server.block(key, length, by)).map(drop)
+    }
+
+    fn unblock(&mut self, key: &Key) -> Result<bool> {
+        Ok(self.ask(|server| server.unblock(key))?.contains(&true))
+    }
+}
+
+impl<C: KvBackend> Waiters for Quorum<C> {
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
         self.first(|server| {
             // A release may have reached this server before the majority, and will not wake
@@ -327,18 +348,12 @@ impl<C: KvBackend> Store for Quorum<C> {
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
         self.first(|server| server.waiters(key))
     }
+}
 
-    fn block(&mut self, key: &Key, length: Option<Duration>, by: &Claimant) -> Result<()> {
-        self.ask(|server| server.block(key, length, by)).map(drop)
-    }
-
-    fn unblock(&mut self, key: &Key) -> Result<bool> {
-        Ok(self.ask(|server| server.unblock(key))?.contains(&true))
-    }
-
+impl<C: KvBackend> Schedules for Quorum<C> {
     /// A server may have missed the last runs.
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
-        let mut all = self.ask(|server| server.logbooks(key))?.concat();
+    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+        let mut all = self.ask(|server| server.schedule_states(key))?.concat();
         all.sort_by_key(|book| (book.schedule.key.clone(), book.staleness()));
         all.dedup_by(|next, last| next.schedule.key == last.schedule.key);
         Ok(all)
@@ -361,11 +376,17 @@ impl<C: KvBackend> Store for Quorum<C> {
     fn retire(&mut self, key: &Key) -> Result<bool> {
         Ok(self.ask(|server| server.retire(key))?.contains(&true))
     }
+}
 
+impl<C: KvBackend> Admin for Quorum<C> {
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
         let swept = self.ask(|server| server.sweep(keep))?.into_iter();
         let most = swept.max_by_key(|swept| (swept.more, swept.expired.len()));
         Ok(most.unwrap_or_default())
+    }
+
+    fn init(&mut self) -> Result<Initialized> {
+        Ok(Initialized::Unchanged)
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>> {
@@ -385,19 +406,33 @@ impl<C: KvBackend> Store for Quorum<C> {
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        self.first(Store::time)
+        self.first(Admin::time)
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {
-        self.first(Store::cluster_id)
+        self.first(Admin::cluster_id)
     }
 
+    fn blockers(&mut self) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+}
+
+impl<C: KvBackend> Connection for Quorum<C> {
+    fn prepare(&mut self) {}
+
+    fn rest(&mut self) {}
+
     fn take_connected(&mut self) -> Option<Connected> {
-        self.servers.iter_mut().find_map(Store::take_connected)
+        self.servers.iter_mut().find_map(Connection::take_connected)
+    }
+
+    fn needs_disconnect(&self) -> bool {
+        true
     }
 
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
-        let each = self.servers.iter().filter_map(Store::canceller);
+        let each = self.servers.iter().filter_map(Connection::canceller);
         Some(Box::new(each.collect::<Vec<_>>()))
     }
 }

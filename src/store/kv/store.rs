@@ -9,9 +9,10 @@ use crate::lock::{
     CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row,
     ScheduleState, State, Token, Ttl, Waiter, is_state_slot, schedule, schedule_state, to_millis,
 };
+use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
 use crate::store::{
-    Acquired, Canceller, Connected, End, Finding, Page, Place, Released, Renewed, Result, Revive,
-    SWEEP, Store, StoreError, Swept, Turn, WAITER_FORGOTTEN, Waited,
+    Acquired, Canceller, Connected, End, Finding, Initialized, Page, Place, Released, Renewed,
+    Result, Revive, SWEEP, StoreError, Swept, Turn, WAITER_FORGOTTEN, Waited,
 };
 use crate::system::clock::{self, Tick};
 
@@ -199,7 +200,13 @@ fn is_over(row: &Row, now: Now) -> bool {
     !is_state_slot(row.grant.slot) && matches!(row.state(now), None | Some((State::Expired, _)))
 }
 
-impl<C: KvBackend> Store for KvStore<C> {
+impl<C: KvBackend> Backend for KvStore<C> {
+    fn as_history(&mut self) -> Option<&mut dyn History> {
+        None
+    }
+}
+
+impl<C: KvBackend> Locks for KvStore<C> {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         self.own = None;
         self.begin();
@@ -299,14 +306,28 @@ impl<C: KvBackend> Store for KvStore<C> {
         rows.retain(|row| after.is_none_or(|after| place(row) > *after));
         let is_cut = rows.len() > limit as usize;
         rows.truncate(limit as usize);
-        let next = match is_cut {
-            true => rows.last().map(place),
-            false if more.len() < limit as usize => None,
-            false => all().next_back().map(|seen| (seen.key.clone(), u16::MAX)),
+        let next = if is_cut {
+            rows.last().map(place)
+        } else if more.len() < limit as usize {
+            None
+        } else {
+            all().next_back().map(|seen| (seen.key.clone(), u16::MAX))
         };
         Ok(Page { rows, next })
     }
 
+    fn block(&mut self, key: &Key, length: Option<Duration>, by: &Claimant) -> Result<()> {
+        let block = |rows: &mut Rows, now| rules::block(rows, key, length, by, UNKNOWN, now);
+        self.begin().apply(key, block)
+    }
+
+    fn unblock(&mut self, key: &Key) -> Result<bool> {
+        self.begin().read(key)?;
+        self.apply(key, rules::unblock)
+    }
+}
+
+impl<C: KvBackend> Waiters for KvStore<C> {
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
         let before = self.begin().remembered(&waiter.key);
         let ((), mut seen) = self.decide(&waiter.key, |seen| ((), vec![seen.enqueue(waiter)]))?;
@@ -335,18 +356,10 @@ impl<C: KvBackend> Store for KvStore<C> {
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
         Ok(self.all(key)?.iter().flat_map(Snapshot::waiters).collect())
     }
+}
 
-    fn block(&mut self, key: &Key, length: Option<Duration>, by: &Claimant) -> Result<()> {
-        let block = |rows: &mut Rows, now| rules::block(rows, key, length, by, UNKNOWN, now);
-        self.begin().apply(key, block)
-    }
-
-    fn unblock(&mut self, key: &Key) -> Result<bool> {
-        self.begin().read(key)?;
-        self.apply(key, rules::unblock)
-    }
-
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+impl<C: KvBackend> Schedules for KvStore<C> {
+    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         let book = |seen: &Snapshot| ScheduleState::of(&seen.rows(), seen.moment());
         Ok(self.all(key)?.iter().filter_map(book).collect())
     }
@@ -373,7 +386,9 @@ impl<C: KvBackend> Store for KvStore<C> {
         self.begin().read(key)?;
         self.apply(key, |rows, _| schedule::retire(rows))
     }
+}
 
+impl<C: KvBackend> Admin for KvStore<C> {
     /// A server may also delete obsolete cells by itself.
     fn sweep(&mut self, _keep: Duration) -> Result<Swept> {
         let mut swept = Swept::default();
@@ -402,6 +417,10 @@ impl<C: KvBackend> Store for KvStore<C> {
         Ok(swept)
     }
 
+    fn init(&mut self) -> Result<Initialized> {
+        Ok(Initialized::Unchanged)
+    }
+
     fn examine(&mut self) -> Result<Vec<Finding>> {
         self.begin().cells.examine()
     }
@@ -414,8 +433,22 @@ impl<C: KvBackend> Store for KvStore<C> {
         self.begin().cells.cluster_id()
     }
 
+    fn blockers(&mut self) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+}
+
+impl<C: KvBackend> Connection for KvStore<C> {
+    fn prepare(&mut self) {}
+
+    fn rest(&mut self) {}
+
     fn take_connected(&mut self) -> Option<Connected> {
         self.cells.dialer_mut()?.take_connected()
+    }
+
+    fn needs_disconnect(&self) -> bool {
+        true
     }
 
     fn canceller(&self) -> Option<Box<dyn Canceller>> {

@@ -107,12 +107,6 @@ impl ReconnectingClient {
         }
     }
 
-    /// Closes the connection until the next statement.
-    pub(super) fn disconnect(&mut self) {
-        (self.open, self.has_queue_lock) = (None, false);
-        *lock(&self.live) = None;
-    }
-
     /// Sends a statement that may take up to `longer` more than usual.
     pub(super) fn ask_slowly(
         &mut self,
@@ -259,6 +253,11 @@ impl ReconnectingClient {
 }
 
 impl SqlLink for ReconnectingClient {
+    fn disconnect(&mut self) {
+        (self.open, self.has_queue_lock) = (None, false);
+        *lock(&self.live) = None;
+    }
+
     fn exchange(&mut self, packet: &Packet) -> Exchange {
         self.run(packet.statements(), Duration::ZERO)
     }

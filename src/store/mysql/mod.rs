@@ -21,8 +21,9 @@
 //! | `blockers.rs` | the sessions that block dblock's tables |
 //! | `protocol.rs` | the login and the exchange of packets |
 //!
-//! None of them prints a secret. None sleeps or retries, except when a busy server drops a new
-//! connection.
+//! None of them prints a secret. They retry when a busy server drops a new connection, when
+//! a conditional write loses a race, and without an optional table or column that made a packet
+//! fail, but never after an unknown outcome.
 
 mod blockers;
 mod client;

@@ -70,11 +70,6 @@ static TABLES: LazyLock<Vec<TableSchema>> = LazyLock::new(|| {
     statements(SCHEMA).iter().filter_map(parse).collect()
 });
 
-/// Parses `schema.sql` ahead of the first check, which stands between a grant and its job.
-pub(super) fn preload() {
-    LazyLock::force(&TABLES);
-}
-
 /// The definition of a table, from `schema.sql` or as a server shows it.
 #[derive(Debug)]
 struct TableSchema {

@@ -1,6 +1,5 @@
 //! The operations: which statements go to the server, and what its answers mean.
 
-use std::collections::HashMap;
 use std::time::Duration;
 
 use super::client::ReconnectingClient;
@@ -10,19 +9,18 @@ use super::row_lock::{self, RowLock};
 use super::schema::{self, Missing};
 use super::sql::{ASSERTION_FAILED, NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
-use crate::lock::rules::Rows;
 use crate::lock::{
-    BLOCK_SLOT, CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Now, Owner, Query,
-    Request, Revocation, Row, SCHEDULE_SLOT, ScheduleState, Skip, Skips, Ttl, Waiter,
-    schedule_state,
+    BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, Key, Owner, Request, Revocation,
+    SCHEDULE_SLOT, Ttl, Waiter,
 };
+use crate::store::parts::{Admin, Connection, Locks, Waiters};
 use crate::store::sql::{
-    self, Exchange, Handle, LockTable, Packet, Result, SqlLink, Tables, holders, read_as, read_row,
+    self, Exchange, Handle, LockTable, Packet, Result, SqlLink, SqlState, SqlStore, Tables,
+    holders, read_row,
 };
 use crate::store::{
-    Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
-    Released, Renewed, Retention, Revive, RunContext, SWEEP, Span, Store, StoreError, Swept,
-    Waited,
+    Acquired, Canceller, Connected, End, Finding, Initialized, Limits, Page, Released, Renewed,
+    Revive, SWEEP, StoreError, Swept, Waited,
 };
 
 /// The error number of ER_LOCK_DEADLOCK, after which the server has already rolled back.
@@ -39,11 +37,7 @@ pub(super) struct MysqlStore {
     checked: Checked,
     missing: Missing,
     history: History,
-    retention: Retention,
-    /// The history entry of an expired predecessor, until it is recorded.
-    predecessor: Option<Entry>,
-    /// Whether the key of the last grant has a schedule in which this run is not yet recorded.
-    is_scheduled: bool,
+    state: SqlState,
     queue: Queue,
     /// The user-level lock beside the lease, with `lock=row`.
     row_lock: Option<RowLock>,
@@ -81,9 +75,7 @@ impl MysqlStore {
             } else {
                 History::Off
             },
-            retention: Retention::default(),
-            predecessor: None,
-            is_scheduled: false,
+            state: SqlState::default(),
             queue: Queue::new(limits.queue),
         }
     }
@@ -99,10 +91,6 @@ impl MysqlStore {
             return !self.missing.is_empty();
         }
         false
-    }
-
-    fn record_of(&self, entry: &Entry) -> String {
-        history::record(entry, &self.missing)
     }
 
     /// Notes that the history made a release fail, which is no reason to keep a lock.
@@ -213,13 +201,7 @@ impl MysqlStore {
             return Ok(Acquired::Busy(found));
         };
         self.link.dialer.is_holding = true;
-        // The grant counts even if the rest cannot be read.
-        let schedules = exchange.get(rows);
-        let schedules = schedules.map(|it| read_as(it, Row::as_schedule));
-        self.is_scheduled = !matches!(schedules, Some(Ok(none)) if none.is_empty());
-        if let Some(row) = expired.and_then(|it| holders(exchange.get(it)?).ok()?.pop()) {
-            self.predecessor = Some(Entry::reported_by_others(&row, Ending::Expired, None));
-        }
+        self.state.note_grant(&exchange, rows, expired);
         Ok(Acquired::granted(grant, request, found))
     }
 
@@ -230,11 +212,16 @@ impl MysqlStore {
         // After everything that matters more. The release would do it too.
         let forgotten = self.queue.forget_shown();
         let forgotten = forgotten.map_or(rows, |statement| packet.push(statement));
-        packet.extend(self.predecessor.as_ref().map(|entry| self.record_of(entry)));
+        packet.extend(
+            self.state
+                .predecessor
+                .as_ref()
+                .map(|entry| self.insert_entry(entry)),
+        );
         let exchange = self.link.exchange(&packet);
         if exchange.get(forgotten).is_some() {
             self.queue.set_forgotten();
-            self.predecessor = None;
+            self.state.predecessor = None;
         }
         let extended = exchange.answer(renewal)?.affected > 0;
         match exchange.answer(rows).and_then(holders) {
@@ -255,15 +242,7 @@ impl MysqlStore {
     }
 }
 
-impl Store for MysqlStore {
-    fn prepare(&mut self) {
-        // The second lock connects first, and would repeat a failed login.
-        if self.row_lock.is_none() {
-            self.link.prepare();
-        }
-        schema::preload();
-    }
-
+impl Locks for MysqlStore {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         let Some(row_lock) = &mut self.row_lock else {
             return self.acquire_lease(request);
@@ -294,13 +273,13 @@ impl Store for MysqlStore {
         if let Some(row_lock) = &mut self.row_lock {
             row_lock.release();
         }
-        let entries = entry.into_iter().chain(&self.predecessor);
+        let entries = entry.into_iter().chain(&self.state.predecessor);
         let entries: Vec<_> = entries.filter(|_| self.history == History::On).collect();
         // One commit for all. The key's row comes last, so that a locked history does
         // not make others wait for this row as well.
         let (records, mut packet) = (!entries.is_empty(), Packet::default());
         packet.extend(records.then(|| BEGIN.to_owned()));
-        let record = |entry| packet.push(self.record_of(entry));
+        let record = |entry| packet.push(self.insert_entry(entry));
         let entries: Vec<_> = entries.into_iter().map(record).collect();
         let deletion = packet.push(SQL.delete_locks(&SQL.is_freed_by(grant, end)));
         let commit = records.then(|| packet.push(COMMIT));
@@ -309,7 +288,7 @@ impl Store for MysqlStore {
         }
         // A client that returns a lease that it must not use continues to wait.
         packet.extend(self.queue.forget_shown().filter(|_| end != End::Dropped));
-        let keep = sql::turn_to_trim(self.retention).filter(|_| records);
+        let keep = sql::turn_to_trim(self.state.retention).filter(|_| records);
         let old = keep.map(|keep| packet.push(SQL.oldest(&grant.key, keep)));
         let exchange = self.link.exchange(&packet);
 
@@ -328,23 +307,19 @@ impl Store for MysqlStore {
         if self.history == History::SkipOnce {
             self.history = History::On;
         }
-        self.predecessor = None;
+        self.state.predecessor = None;
         let mut released = exchange.answer(deletion)?.affected > 0;
         self.link.set_queue_lock(false);
         if !released && let End::Finished { succeeded } = end {
             released = self.link.execute(&SQL.close(grant, succeeded))? > 0;
         }
-        if let Some(entry) = entry.filter(|_| released)
-            && (self.is_scheduled || entry.every.is_some())
-        {
-            // The lease is released, even if this fails.
-            let rule = |rows: &mut _, now| schedule_state::note_unscheduled(rows, entry, now);
-            self.link.change_state(&grant.key, rule).ok();
+        if let Some(entry) = entry.filter(|_| released) {
+            self.note_release(&grant.key, entry);
         }
         if let Some((old, entry)) = old.and_then(|old| exchange.get(old)).zip(entry) {
             let old = old.read(|row| row.entry()).unwrap_or_default();
             // After a failure, a later release does it.
-            self.link.trim(old, entry, self.retention).ok();
+            self.link.trim(old, entry, self.state.retention).ok();
         }
         self.link.dialer.is_holding = false;
         Ok(if released {
@@ -355,7 +330,7 @@ impl Store for MysqlStore {
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
-        Ok(self.link.execute(&SQL.revoke(grant, revocation))? > 0)
+        self.link.revoke(grant, revocation)
     }
 
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
@@ -380,19 +355,7 @@ impl Store for MysqlStore {
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        let query = format!(
-            "{} LIMIT {limit}",
-            ReconnectingClient::select_locks(&SQL.is_after(after))
-        );
-        Ok(sql::page(self.link.select(&[query], read_row)?, limit))
-    }
-
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        self.queue.wait(&mut self.link, waiter, limit)
-    }
-
-    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        self.link.waiters(key)
+        self.link.page(after, limit)
     }
 
     fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
@@ -404,118 +367,19 @@ impl Store for MysqlStore {
         let in_force = format!("{any} AND expire_at>{NOW}");
         Ok(self.link.exchange_all(&[in_force, any])?[0].affected > 0)
     }
+}
 
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
-        self.link.logbooks(key)
+impl Waiters for MysqlStore {
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
+        self.queue.wait(&mut self.link, waiter, limit)
     }
 
-    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
-        let book = self
-            .link
-            .change_state(&start.key, |rows, now| start.apply(rows, now))?;
-        if book.polls() {
-            self.link.disconnect();
-        }
-        Ok(book)
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
+        self.link.waiters(key)
     }
+}
 
-    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
-        self.link.change_state(key, rule)
-    }
-
-    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let rule = |rows: &mut _, now| schedule_state::note_run(rows, entry, due, now);
-        self.link.change_state(&entry.grant.key, rule)?;
-        self.is_scheduled = false;
-        Ok(())
-    }
-
-    fn retire(&mut self, key: &Key) -> Result<bool> {
-        self.link.retire(key)
-    }
-
-    fn record(&mut self, entry: &Entry) -> Result<()> {
-        if self.history != History::Off {
-            self.link.ask(self.record_of(entry))?;
-        }
-        Ok(())
-    }
-
-    fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {
-        self.link.history(query, Span::ALL)
-    }
-
-    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
-        self.link.history_page(query, span)
-    }
-
-    fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>> {
-        self.link.recent(keys, per_key)
-    }
-
-    fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
-        let query = history::keys(after, limit);
-        self.link.select(&[query], |row| row.key())
-    }
-
-    fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<()> {
-        if self.history == History::Off {
-            return Ok(());
-        }
-        let mut packet = Packet::default();
-        let update = packet.push(SQL.keep_output(grant, text));
-        let exchange = self.link.exchange(&packet);
-        if exchange.failed_at(update) == Some(NO_COLUMN) {
-            let why =
-                "the tables lack dblock_history.output: run 'dblock init' as an administrator";
-            return Err(StoreError::Schema(why.to_owned()));
-        }
-        exchange.answer(update).map(drop)
-    }
-
-    fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>> {
-        self.link.outputs(grants)
-    }
-
-    fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
-        if self.history != History::Off {
-            self.link.ask(SQL.keep_context(grant, context))?;
-        }
-        Ok(())
-    }
-
-    fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
-        self.link.contexts(grants)
-    }
-
-    fn set_retention(&mut self, keep: Duration) {
-        self.retention = Retention::Limited(keep);
-    }
-
-    fn set_retention_if_enabled(&mut self, keep: Duration) {
-        self.retention = Retention::IfEnabled(keep);
-    }
-
-    fn enable_trimming(&mut self) -> Result<()> {
-        self.link.ask(schema::ENABLE_TRIMMING).map(drop)
-    }
-
-    fn skip(&mut self, skip: &Skip) -> Result<()> {
-        if self.history != History::Off {
-            self.link.ask(SQL.count_skip(skip))?;
-            if let Some(keep) = sql::turn_to_trim(self.retention)
-                && self.link.may_trim(self.retention)
-            {
-                self.link.ask(SQL.trim_skips(Some(&skip.key), keep)).ok();
-            }
-        }
-        Ok(())
-    }
-
-    fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {
-        self.link.skips(keys, since, limit)
-    }
-
+impl Admin for MysqlStore {
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
         let is_over = format!("slot<>{SCHEDULE_SLOT} AND {}", SQL.is_free(true));
         let query = format!(
@@ -536,7 +400,8 @@ impl Store for MysqlStore {
         let deleted = found.into_iter().zip(of_locks).filter(|(_, n)| **n > 0);
         let swept = Swept::of(others, of_locks.len(), deleted.map(|(row, _)| row));
         if self.history != History::Off && !swept.expired.is_empty() {
-            let end = |row| self.record_of(&Entry::reported_by_others(row, Ending::Expired, None));
+            let end =
+                |row| self.insert_entry(&Entry::reported_by_others(row, Ending::Expired, None));
             self.transact(swept.expired.iter().map(end).collect())?;
         }
         Ok(swept)
@@ -555,7 +420,7 @@ impl Store for MysqlStore {
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        Ok(self.link.ask(format!("SELECT {NOW}"))?.cell(0))
+        self.link.time()
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {
@@ -566,16 +431,82 @@ impl Store for MysqlStore {
     fn blockers(&mut self) -> Result<Vec<String>> {
         blockers::find(&mut self.link)
     }
+}
 
-    fn take_connected(&mut self) -> Option<Connected> {
-        self.link.dialer.take_connected()
+impl Connection for MysqlStore {
+    fn prepare(&mut self) {
+        // The second lock connects first, and would repeat a failed login.
+        if self.row_lock.is_none() {
+            self.link.prepare();
+        }
     }
 
     fn rest(&mut self) {
         self.link.rest();
     }
 
+    fn take_connected(&mut self) -> Option<Connected> {
+        self.link.dialer.take_connected()
+    }
+
+    fn needs_disconnect(&self) -> bool {
+        true
+    }
+
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
         Some(Box::new(self.link.canceller()))
+    }
+}
+
+impl SqlStore for MysqlStore {
+    type Client = ReconnectingClient;
+
+    fn client(&mut self) -> &mut ReconnectingClient {
+        &mut self.link
+    }
+
+    fn state(&mut self) -> &mut SqlState {
+        &mut self.state
+    }
+
+    fn writes_history(&self) -> bool {
+        self.history != History::Off
+    }
+
+    fn insert_entry(&self, entry: &Entry) -> String {
+        history::record(entry, &self.missing)
+    }
+
+    fn select_keys(after: Option<&Key>, limit: u32) -> String {
+        history::keys(after, limit)
+    }
+
+    fn mark_for_trimming() -> String {
+        schema::ENABLE_TRIMMING.to_owned()
+    }
+
+    fn may_use_contexts(&mut self) -> Result<bool> {
+        // Without the columns the statement fails, which costs less than a check.
+        Ok(true)
+    }
+
+    fn write_output(&mut self, update: String) -> Result<()> {
+        let mut packet = Packet::default();
+        let update = packet.push(update);
+        let exchange = self.link.exchange(&packet);
+        if exchange.failed_at(update) == Some(NO_COLUMN) {
+            let why =
+                "the tables lack dblock_history.output: run 'dblock init' as an administrator";
+            return Err(StoreError::Schema(why.to_owned()));
+        }
+        exchange.answer(update).map(drop)
+    }
+
+    fn count_skip(&mut self, upsert: String) -> Result<()> {
+        self.link.ask(upsert).map(drop)
+    }
+
+    fn trim_skips(&mut self, deletion: String) {
+        self.link.ask(deletion).ok();
     }
 }

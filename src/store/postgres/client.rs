@@ -140,11 +140,6 @@ impl ReconnectingClient {
         }
     }
 
-    /// Closes the connection until the next statement.
-    pub(super) fn disconnect(&mut self) {
-        self.open = None;
-    }
-
     /// Sends a query that the role may lack the privilege for, or the server may not support.
     pub(super) fn ask_if_possible(
         &mut self,
@@ -215,6 +210,10 @@ impl ReconnectingClient {
 }
 
 impl SqlLink for ReconnectingClient {
+    fn disconnect(&mut self) {
+        self.open = None;
+    }
+
     fn exchange(&mut self, packet: &Packet) -> Exchange {
         let mut open = match self.take_connection() {
             Ok(open) => open,

@@ -1,6 +1,5 @@
 //! The operations: which statements go to the server, and what its answers mean.
 
-use std::collections::HashMap;
 use std::slice;
 use std::time::Duration;
 
@@ -9,18 +8,18 @@ use super::database::Database;
 use super::queue::{self, Queue};
 use super::sql::{IMPATIENT, NOW, SQL, UNFLUSHED, begin_chores};
 use super::{examine, history, locks, schema, session_lock};
-use crate::lock::rules::Rows;
 use crate::lock::{
-    BLOCK_SLOT, CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Now, Owner, Query,
-    Request, Revocation, Row, ScheduleState, Skip, Skips, Ttl, Waiter, schedule_state,
+    BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, Key, Owner, Request, Revocation, Ttl,
+    Waiter,
 };
+use crate::store::parts::{Admin, Connection, Locks, Waiters};
 use crate::store::sql::{
-    self, Exchange, Handle, LockTable, Packet, Result, SqlLink, Tables, holders, read_as, read_row,
+    self, Exchange, Handle, LockTable, Packet, Result, SqlLink, SqlState, SqlStore, Tables,
+    holders, read_row,
 };
 use crate::store::{
-    Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Recent,
-    Released, Renewed, Retention, Revive, RunContext, SWEEP, Span, Store, StoreError, Swept,
-    Waited,
+    Acquired, Canceller, Connected, End, Finding, Initialized, Limits, Page, Released, Renewed,
+    Revive, SWEEP, StoreError, Swept, Waited,
 };
 
 /// The SQLSTATE of a lock timeout.
@@ -32,11 +31,7 @@ pub(super) struct PostgresStore {
     /// Whether the lock table has been checked.
     is_checked: bool,
     has_history: bool,
-    retention: Retention,
-    /// The history entry of an expired predecessor, until it is recorded.
-    predecessor: Option<Entry>,
-    /// Whether the key of the last grant has a schedule in which this run is not yet recorded.
-    is_scheduled: bool,
+    state: SqlState,
     queue: Queue,
     /// With `lock=session`, the server process that held the advisory lock at the last renewal.
     locked_by: Option<(i32, Ttl)>,
@@ -48,9 +43,7 @@ impl PostgresStore {
             link: ReconnectingClient::new(database, limits),
             is_checked: false,
             has_history: limits.history,
-            retention: Retention::default(),
-            predecessor: None,
-            is_scheduled: false,
+            state: SqlState::default(),
             queue: Queue::new(limits.queue),
             locked_by: None,
         }
@@ -88,7 +81,7 @@ impl PostgresStore {
             self.is_checked = true;
         }
         if queued.is_some_and(|it| exchange.failed_at(it).is_some()) {
-            // The table of waiters is no reason to go without a lock.
+            // An unreadable waiter table must not prevent a grant.
             self.queue.is_unreadable = true;
             if let Some(StoreError::Denied(_) | StoreError::Schema(_)) = exchange.error {
                 self.queue.is_ordered = false;
@@ -107,10 +100,7 @@ impl PostgresStore {
             });
         };
         self.link.dialer.is_holding = true;
-        self.is_scheduled = !read_as(exchange.answer(rows)?, Row::as_schedule)?.is_empty();
-        if let Some(row) = expired.and_then(|it| holders(exchange.get(it)?).ok()?.pop()) {
-            self.predecessor = Some(Entry::reported_by_others(&row, Ending::Expired, None));
-        }
+        self.state.note_grant(&exchange, rows, expired);
         Ok(Acquired::granted(grant, request, found))
     }
 
@@ -159,20 +149,17 @@ impl PostgresStore {
 
     /// Deletes old entries of a key, if it is this release's turn.
     fn trim(&mut self, latest: &Entry) -> Result<()> {
-        let Some(keep) = sql::turn_to_trim(self.retention).filter(|_| self.has_history) else {
+        let Some(keep) = sql::turn_to_trim(self.state.retention).filter(|_| self.has_history)
+        else {
             return Ok(());
         };
         let queries = [IMPATIENT.to_owned(), SQL.oldest(&latest.grant.key, keep)];
         let old = self.link.select(&queries, |row| row.entry())?;
-        self.link.trim(old, latest, self.retention)
+        self.link.trim(old, latest, self.state.retention)
     }
 }
 
-impl Store for PostgresStore {
-    fn prepare(&mut self) {
-        self.link.prepare();
-    }
-
+impl Locks for PostgresStore {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         if !self.link.database.locks_session {
             return self.acquire_lease(request);
@@ -197,7 +184,7 @@ impl Store for PostgresStore {
         let renewal = packet.push(SQL.renew(grant, ttl, revive));
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
         let left = self.queue.leave(key, &mut packet);
-        let recorded = self.predecessor.as_ref().map(|entry| {
+        let recorded = self.state.predecessor.as_ref().map(|entry| {
             begin_chores(&mut packet);
             packet.push(history::record(entry))
         });
@@ -205,7 +192,7 @@ impl Store for PostgresStore {
         self.note_left(&exchange, left);
         let is_hopeless = exchange.error.as_ref().is_some_and(|it| !it.may_pass());
         if recorded.is_some_and(|it| is_hopeless || exchange.get(it).is_some()) {
-            self.predecessor = None;
+            self.state.predecessor = None;
         }
         let extended = exchange.answer(renewal)?.affected > 0;
         let session = self.link.process.map(|process| (process, ttl));
@@ -221,15 +208,14 @@ impl Store for PostgresStore {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let entries = entry.into_iter().chain(&self.predecessor);
+        let entries = entry.into_iter().chain(&self.state.predecessor);
         let entries = Vec::from_iter(entries.filter(|_| self.has_history).map(history::record));
         let was_held = self.end_lease(grant, end, &entries)?;
-        self.predecessor = None;
+        self.state.predecessor = None;
         // The lease is released, even if the rest fails.
         if let Some(entry) = entry {
-            if was_held && (self.is_scheduled || entry.every.is_some()) {
-                let rule = |rows: &mut _, now| schedule_state::note_unscheduled(rows, entry, now);
-                self.link.change_state(&grant.key, rule).ok();
+            if was_held {
+                self.note_release(&grant.key, entry);
             }
             self.trim(entry).ok();
         }
@@ -242,7 +228,7 @@ impl Store for PostgresStore {
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
-        Ok(self.link.execute(&SQL.revoke(grant, revocation))? > 0)
+        self.link.revoke(grant, revocation)
     }
 
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
@@ -261,27 +247,12 @@ impl Store for PostgresStore {
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        holders(
-            &self
-                .link
-                .ask(ReconnectingClient::select_locks(&SQL.of_keys(key)))?,
-        )
+        let query = ReconnectingClient::select_locks(&SQL.of_keys(key));
+        holders(&self.link.ask(query)?)
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        let query = format!(
-            "{} LIMIT {limit}",
-            ReconnectingClient::select_locks(&SQL.is_after(after))
-        );
-        Ok(sql::page(self.link.select(&[query], read_row)?, limit))
-    }
-
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        self.queue.wait(&mut self.link, waiter, limit)
-    }
-
-    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        self.link.waiters(key)
+        self.link.page(after, limit)
     }
 
     fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
@@ -298,121 +269,19 @@ impl Store for PostgresStore {
         queue::ring(exchange.get(woken));
         Ok(exchange.answer(in_force)?.affected > 0)
     }
+}
 
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
-        self.link.logbooks(key)
+impl Waiters for PostgresStore {
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
+        self.queue.wait(&mut self.link, waiter, limit)
     }
 
-    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
-        let book = self
-            .link
-            .change_state(&start.key, |rows, now| start.apply(rows, now))?;
-        if book.polls() {
-            self.link.disconnect();
-        }
-        Ok(book)
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
+        self.link.waiters(key)
     }
+}
 
-    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
-        self.link.change_state(key, rule)
-    }
-
-    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let rule = |rows: &mut _, now| schedule_state::note_run(rows, entry, due, now);
-        self.link.change_state(&entry.grant.key, rule)?;
-        self.is_scheduled = false;
-        Ok(())
-    }
-
-    fn retire(&mut self, key: &Key) -> Result<bool> {
-        self.link.retire(key)
-    }
-
-    fn record(&mut self, entry: &Entry) -> Result<()> {
-        if self.has_history {
-            self.link.ask(history::record(entry))?;
-        }
-        Ok(())
-    }
-
-    fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {
-        self.link.history(query, Span::ALL)
-    }
-
-    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
-        self.link.history_page(query, span)
-    }
-
-    fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>> {
-        self.link.recent(keys, per_key)
-    }
-
-    fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
-        let query = history::keys(after, limit);
-        self.link.select(&[query], |row| row.key())
-    }
-
-    fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<()> {
-        if self.has_history {
-            self.link.ask(SQL.keep_output(grant, text))?;
-        }
-        Ok(())
-    }
-
-    fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>> {
-        self.link.outputs(grants)
-    }
-
-    fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
-        // The server would log an error for each run.
-        if self.has_history && schema::keeps_contexts(&mut self.link)? {
-            self.link.ask(SQL.keep_context(grant, context))?;
-        }
-        Ok(())
-    }
-
-    fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
-        if !schema::keeps_contexts(&mut self.link)? {
-            return Ok(HashMap::new());
-        }
-        self.link.contexts(grants)
-    }
-
-    fn set_retention(&mut self, keep: Duration) {
-        self.retention = Retention::Limited(keep);
-    }
-
-    fn set_retention_if_enabled(&mut self, keep: Duration) {
-        self.retention = Retention::IfEnabled(keep);
-    }
-
-    fn enable_trimming(&mut self) -> Result<()> {
-        self.link.ask(schema::enable_trimming()).map(drop)
-    }
-
-    fn skip(&mut self, skip: &Skip) -> Result<()> {
-        if self.has_history {
-            let mut packet = Packet::default();
-            // Many jobs that start on the minute would queue for this row, one disk flush each.
-            packet.push(UNFLUSHED);
-            let counted = packet.push(SQL.count_skip(skip));
-            self.link.exchange(&packet).answer(counted)?;
-            if let Some(keep) = sql::turn_to_trim(self.retention)
-                && self.link.may_trim(self.retention)
-            {
-                let mut packet = Packet::default();
-                begin_chores(&mut packet);
-                packet.push(SQL.trim_skips(Some(&skip.key), keep));
-                self.link.exchange(&packet);
-            }
-        }
-        Ok(())
-    }
-
-    fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {
-        self.link.skips(keys, since, limit)
-    }
-
+impl Admin for PostgresStore {
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
         // The lock table comes last, so that nobody waits for its rows as long as this takes.
         let statements = [&SQL.sweep(keep)[..], &locks::sweep()].concat();
@@ -439,7 +308,7 @@ impl Store for PostgresStore {
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        Ok(self.link.ask(format!("SELECT {NOW}"))?.cell(0))
+        self.link.time()
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {
@@ -449,9 +318,11 @@ impl Store for PostgresStore {
     fn blockers(&mut self) -> Result<Vec<String>> {
         examine::blockers(&mut self.link)
     }
+}
 
-    fn take_connected(&mut self) -> Option<Connected> {
-        self.link.dialer.take_connected()
+impl Connection for PostgresStore {
+    fn prepare(&mut self) {
+        self.link.prepare();
     }
 
     fn rest(&mut self) {
@@ -460,7 +331,67 @@ impl Store for PostgresStore {
         }
     }
 
+    fn take_connected(&mut self) -> Option<Connected> {
+        self.link.dialer.take_connected()
+    }
+
+    fn needs_disconnect(&self) -> bool {
+        true
+    }
+
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
         Some(self.link.canceller())
+    }
+}
+
+impl SqlStore for PostgresStore {
+    type Client = ReconnectingClient;
+
+    fn client(&mut self) -> &mut ReconnectingClient {
+        &mut self.link
+    }
+
+    fn state(&mut self) -> &mut SqlState {
+        &mut self.state
+    }
+
+    fn writes_history(&self) -> bool {
+        self.has_history
+    }
+
+    fn insert_entry(&self, entry: &Entry) -> String {
+        history::record(entry)
+    }
+
+    fn select_keys(after: Option<&Key>, limit: u32) -> String {
+        history::keys(after, limit)
+    }
+
+    fn mark_for_trimming() -> String {
+        schema::enable_trimming()
+    }
+
+    fn may_use_contexts(&mut self) -> Result<bool> {
+        // Without the columns, the server would log an error for each run.
+        schema::keeps_contexts(&mut self.link)
+    }
+
+    fn write_output(&mut self, update: String) -> Result<()> {
+        self.link.ask(update).map(drop)
+    }
+
+    fn count_skip(&mut self, upsert: String) -> Result<()> {
+        let mut packet = Packet::default();
+        // Many jobs that start on the minute would queue for this row, one disk flush each.
+        packet.push(UNFLUSHED);
+        let counted = packet.push(upsert);
+        self.link.exchange(&packet).answer(counted).map(drop)
+    }
+
+    fn trim_skips(&mut self, deletion: String) {
+        let mut packet = Packet::default();
+        begin_chores(&mut packet);
+        packet.push(deletion);
+        self.link.exchange(&packet);
     }
 }

@@ -9,7 +9,8 @@
 //! | `columns.rs` | the mapping between columns and the types of [`crate::lock`] |
 //! | `statements.rs` | statements about locks, waiters, skips and old history |
 //! | `packet.rs` | statements that go to a server together, and their results |
-//! | `server.rs` | what only the stores with a server need: schedules, the meaning of answers |
+//! | `server.rs` | the lock table on a server, and the meaning of answers |
+//! | `store.rs` | [`SqlStore`]: the schedules and the history of the stores with a server |
 //! | `tables.rs` | operations that are the same in every store, such as a page of history |
 
 mod columns;
@@ -17,6 +18,8 @@ mod dialect;
 mod packet;
 mod server;
 mod statements;
+#[cfg(any(feature = "mysql", feature = "postgres"))]
+mod store;
 mod tables;
 
 pub(super) use super::error::Result;
@@ -24,7 +27,8 @@ pub(super) use columns::{Columns, Datum};
 pub(super) use dialect::{Assignment, Dialect, into, join};
 pub(super) use packet::{Exchange, Handle, Packet, SqlLink, StatementResult, TextRow};
 pub(super) use server::{
-    LockTable, holders, read_as, read_row, renewed, schema_finding, statements, still_held,
-    turn_to_trim,
+    LockTable, holders, read_row, renewed, schema_finding, statements, still_held, turn_to_trim,
 };
+#[cfg(any(feature = "mysql", feature = "postgres"))]
+pub(super) use store::{SqlState, SqlStore};
 pub(super) use tables::{LATEST_FIRST, Tables, ended, page};

@@ -10,6 +10,9 @@ use crate::store::{Result, StoreError};
 pub(crate) trait SqlLink {
     fn exchange(&mut self, packet: &Packet) -> Exchange;
 
+    /// Closes the connection until the next statement.
+    fn disconnect(&mut self);
+
     /// Sends statements, and fails unless all are answered.
     fn exchange_all(&mut self, statements: &[String]) -> Result<Vec<StatementResult>> {
         let mut packet = Packet::default();

@@ -6,13 +6,12 @@ use std::time::Duration;
 use super::columns::Columns;
 use super::dialect::{Assignment, assign};
 use super::packet::{SqlLink, StatementResult};
-use super::tables::Tables;
+use super::tables::{Tables, page};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Grant, Holder, Key, Now, RETIRED_SLOTS, Renewed, Revive, Row, ScheduleState, State,
-    is_state_slot,
+    Grant, Holder, Key, Now, Renewed, Revive, Revocation, Row, State, is_state_slot,
 };
-use crate::store::{Finding, Result, Retention, StoreError};
+use crate::store::{Finding, Page, Result, Retention, StoreError};
 
 /// Access to the lock table.
 pub(crate) trait LockTable: Tables + SqlLink {
@@ -64,16 +63,18 @@ pub(crate) trait LockTable: Tables + SqlLink {
         )))
     }
 
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
-        let answer = self.ask(Self::select_locks(&Self::SQL.of_schedules(key)))?;
-        Ok(ScheduleState::all(answer.read(read_row)?))
+    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
+        Ok(self.execute(&Self::SQL.revoke(grant, revocation))? > 0)
     }
 
-    /// See [`Store::retire`](crate::store::Store::retire).
-    fn retire(&mut self, key: &Key) -> Result<bool> {
-        let delete = |slot| Self::SQL.delete_locks(&Self::SQL.of_slot(key, slot));
-        let results = self.exchange_all(&RETIRED_SLOTS.map(delete))?;
-        Ok(results.iter().any(|result| result.affected > 0))
+    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
+        let select = Self::select_locks(&Self::SQL.is_after(after));
+        let rows = self.select(&[format!("{select} LIMIT {limit}")], read_row)?;
+        Ok(page(rows, limit))
+    }
+
+    fn time(&mut self) -> Result<Option<i64>> {
+        Ok(self.ask(format!("SELECT {}", Self::SQL.clock))?.cell(0))
     }
 }
 

@@ -245,6 +245,7 @@ fn latest<T: Tables + ?Sized>(tables: &T, keys: &[Key], query: &Query, span: Spa
 
 /// Matches entries by their ending, like [`Query::asks_for`].
 pub(crate) fn ended(ends: Ends) -> String {
+    // A stored format: this text marks the successes in existing histories, so it cannot change.
     let accepted = Entry::ACCEPTED;
     let succeeded = format!("outcome='exited' AND (status=0 OR COALESCE(reason,'')='{accepted}')");
     match ends {

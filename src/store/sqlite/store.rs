@@ -18,10 +18,11 @@ use crate::lock::{
     CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Now, Owner, Query, Request,
     Revocation, Row, ScheduleState, Skip, Skips, Ttl, Waiter, rules, schedule, schedule_state,
 };
+use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
 use crate::store::sql::{Result, Tables};
 use crate::store::{
-    Acquired, Canceller, End, Finding, HistoryPage, Initialized, Limits, Page, Place, Recent,
-    Released, Renewed, Retention, Revive, RunContext, Span, Store, Swept, Turn, WAITER_FORGOTTEN,
+    Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Place,
+    Recent, Released, Renewed, Retention, Revive, RunContext, Span, Swept, Turn, WAITER_FORGOTTEN,
     WRITABLE, Waited,
 };
 use crate::system::clock::{self, Tick};
@@ -31,7 +32,7 @@ pub(super) struct SqliteStore {
     path: PathBuf,
     limits: Limits,
     retention: Retention,
-    /// An error of [`Store::prepare`] waits here for the first call.
+    /// An error of [`Connection::prepare`] waits here for the first call.
     open: Option<Result<OpenFile>>,
     /// The row of the last grant, as it was written.
     own: Option<Row>,
@@ -137,13 +138,13 @@ impl SqliteStore {
     }
 }
 
-impl Store for SqliteStore {
-    fn prepare(&mut self) {
-        if self.open.is_none() && !self.is_absent() {
-            self.open = Some(open(&self.path, self.limits.call).map(|(file, _)| file));
-        }
+impl Backend for SqliteStore {
+    fn as_history(&mut self) -> Option<&mut dyn History> {
+        Some(self)
     }
+}
 
+impl Locks for SqliteStore {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
         let history = self.limits.history;
         let (answer, own) = self.transact(Immediate, |tx| {
@@ -193,11 +194,6 @@ impl Store for SqliteStore {
         })
     }
 
-    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
-        let rule = |rows: &mut _, now| rules::revoke(rows, grant, revocation, now);
-        self.locked(false, |tx| tx.apply(&grant.key, rule))
-    }
-
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
         let (history, retention) = (self.limits.history, self.retention);
         self.locked(Released::NotHeld, |tx| {
@@ -209,7 +205,60 @@ impl Store for SqliteStore {
         })
     }
 
-    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
+        let rule = |rows: &mut _, now| rules::revoke(rows, grant, revocation, now);
+        self.locked(false, |tx| tx.apply(&grant.key, rule))
+    }
+
+    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
+        self.locked((), |tx| {
+            tx.write(&SQL.forget_waiters(owners))?;
+            tx.change(key, |rows| rules::forget(rows, owners))
+        })
+    }
+
+    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
+        self.locked(Vec::new(), |tx| tx.rows(key, Row::holder))
+    }
+
+    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
+        self.read(|tx| tx.page(after, limit))
+    }
+
+    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
+        self.transact(Immediate, |tx| {
+            let token = tx.take_token(tx.next_token()?)?;
+            tx.apply(key, |rows, now| {
+                rules::block(rows, key, length, claimant, token, now);
+            })
+        })
+    }
+
+    fn unblock(&mut self, key: &Key) -> Result<bool> {
+        self.locked(false, |tx| tx.apply(key, rules::unblock))
+    }
+}
+
+impl Waiters for SqliteStore {
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
+        let place = self.show(waiter)?;
+        if let Some(watch) = &self.watch {
+            watch.wait(limit.min(WAITER_FORGOTTEN / 3));
+        } else if let (Some(Ok(open)), Some(cancelled)) = (&self.open, &self.cancelled) {
+            // A new watch has missed earlier writes, so the caller checks the key first.
+            self.watch = LogWatch::new(&file::beside(&open.path, "-wal"), cancelled.clone());
+        }
+        let turn = self.watch.as_ref().map_or(Turn::NoQueue, |_| Turn::Look);
+        Ok(Waited { turn, place })
+    }
+
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
+        self.locked(Vec::new(), |tx| tx.waiters(key))
+    }
+}
+
+impl Schedules for SqliteStore {
+    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         self.read(|tx| tx.rows(key, |row, now| Some((row, now))))
             .map(ScheduleState::all)
     }
@@ -232,7 +281,9 @@ impl Store for SqliteStore {
     fn retire(&mut self, key: &Key) -> Result<bool> {
         self.locked(false, |tx| tx.change(key, schedule::retire))
     }
+}
 
+impl History for SqliteStore {
     fn record(&mut self, entry: &Entry) -> Result<()> {
         if !self.limits.history {
             return Ok(());
@@ -281,12 +332,8 @@ impl Store for SqliteStore {
         self.read(|tx| Ok(tx.contexts(grants).unwrap_or_default()))
     }
 
-    fn set_retention(&mut self, keep: Duration) {
-        self.retention = Retention::Limited(keep);
-    }
-
-    fn set_retention_if_enabled(&mut self, keep: Duration) {
-        self.retention = Retention::IfEnabled(keep);
+    fn set_retention(&mut self, retention: Retention) {
+        self.retention = retention;
     }
 
     fn enable_trimming(&mut self) -> Result<()> {
@@ -309,59 +356,9 @@ impl Store for SqliteStore {
     fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {
         self.read(|tx| tx.skips(keys, since, limit))
     }
+}
 
-    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        let place = self.show(waiter)?;
-        if let Some(watch) = &self.watch {
-            watch.wait(limit.min(WAITER_FORGOTTEN / 3));
-        } else if let (Some(Ok(open)), Some(cancelled)) = (&self.open, &self.cancelled) {
-            // A new watch has missed earlier writes, so the caller checks the key first.
-            self.watch = LogWatch::new(&file::beside(&open.path, "-wal"), cancelled.clone());
-        }
-        let turn = self.watch.as_ref().map_or(Turn::NoQueue, |_| Turn::Look);
-        Ok(Waited { turn, place })
-    }
-
-    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        self.locked(Vec::new(), |tx| tx.waiters(key))
-    }
-
-    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        self.transact(Immediate, |tx| {
-            let token = tx.take_token(tx.next_token()?)?;
-            tx.apply(key, |rows, now| {
-                rules::block(rows, key, length, claimant, token, now);
-            })
-        })
-    }
-
-    fn unblock(&mut self, key: &Key) -> Result<bool> {
-        self.locked(false, |tx| tx.apply(key, rules::unblock))
-    }
-
-    fn needs_disconnect(&self) -> bool {
-        false
-    }
-
-    fn canceller(&self) -> Option<Box<dyn Canceller>> {
-        Some(Box::new(WaitCanceller(self.cancelled.clone()?)))
-    }
-
-    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
-        self.locked((), |tx| {
-            tx.write(&SQL.forget_waiters(owners))?;
-            tx.change(key, |rows| rules::forget(rows, owners))
-        })
-    }
-
-    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        self.locked(Vec::new(), |tx| tx.rows(key, Row::holder))
-    }
-
-    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        self.read(|tx| tx.page(after, limit))
-    }
-
+impl Admin for SqliteStore {
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
         let history = self.limits.history;
         self.locked(Swept::default(), |tx| {
@@ -371,6 +368,20 @@ impl Store for SqliteStore {
             }
             Ok(swept)
         })
+    }
+
+    fn init(&mut self) -> Result<Initialized> {
+        let (mut open, mut state) = open(&self.path, self.limits.call)?;
+        // Indexing a large file takes longer than a lease may have left. Locks work without
+        // the index, and `doctor` reports that it is missing.
+        if !open.is_indexed
+            && !self.holders(None)?.iter().any(Holder::is_running)
+            && schema::index(&mut open.connection).is_ok()
+        {
+            (open.is_indexed, state) = (true, Initialized::Upgraded);
+        }
+        self.open = Some(Ok(open));
+        Ok(state)
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>> {
@@ -394,18 +405,38 @@ impl Store for SqliteStore {
         }
     }
 
-    fn init(&mut self) -> Result<Initialized> {
-        let (mut open, mut state) = open(&self.path, self.limits.call)?;
-        // Indexing a large file takes longer than a lease may have left. Locks work without
-        // the index, and `doctor` reports that it is missing.
-        if !open.is_indexed
-            && !self.holders(None)?.iter().any(Holder::is_running)
-            && schema::index(&mut open.connection).is_ok()
-        {
-            (open.is_indexed, state) = (true, Initialized::Upgraded);
+    fn time(&mut self) -> Result<Option<i64>> {
+        Ok(None)
+    }
+
+    fn cluster_id(&mut self) -> Result<Option<String>> {
+        Ok(None)
+    }
+
+    fn blockers(&mut self) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+}
+
+impl Connection for SqliteStore {
+    fn prepare(&mut self) {
+        if self.open.is_none() && !self.is_absent() {
+            self.open = Some(open(&self.path, self.limits.call).map(|(file, _)| file));
         }
-        self.open = Some(Ok(open));
-        Ok(state)
+    }
+
+    fn rest(&mut self) {}
+
+    fn take_connected(&mut self) -> Option<Connected> {
+        None
+    }
+
+    fn needs_disconnect(&self) -> bool {
+        false
+    }
+
+    fn canceller(&self) -> Option<Box<dyn Canceller>> {
+        Some(Box::new(WaitCanceller(self.cancelled.clone()?)))
     }
 }
 

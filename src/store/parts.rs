@@ -1,0 +1,279 @@
+//! The parts that a built-in store implements, and the [`Store`] that is derived from them.
+//!
+//! [`Store`] has defaults, because implementations outside this crate must keep compiling when
+//! it grows. These traits have none, so a built-in store that forgets a method does not compile.
+//! Each method has the contract of the method of [`Store`] with the same name.
+
+use std::collections::HashMap;
+use std::fmt::Debug;
+use std::time::Duration;
+
+use super::answers::{Connected, Initialized, Page, Swept, Waited};
+use super::contract::{Canceller, Store};
+use super::error::{Result, StoreError};
+use super::finding::Finding;
+use super::history::{HistoryPage, Recent, Retention, RunContext, Span};
+use crate::lock::rules::Rows;
+use crate::lock::{
+    Acquired, CheckIn, Claimant, Due, End, Entry, Grant, Holder, Key, Now, Owner, Query, Released,
+    Renewed, Request, Revive, Revocation, ScheduleState, Skip, Skips, Ttl, Waiter,
+};
+
+/// A built-in store.
+pub(super) trait Backend:
+    Locks + Waiters + Schedules + Admin + Connection + Debug + Send
+{
+    /// Returns `None` if this kind of store has no history.
+    fn as_history(&mut self) -> Option<&mut dyn History>;
+}
+
+/// Leases and blocks.
+pub(super) trait Locks {
+    fn acquire(&mut self, request: &Request) -> Result<Acquired>;
+    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed>;
+    fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released>;
+    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool>;
+    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()>;
+    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>>;
+    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page>;
+    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()>;
+    fn unblock(&mut self, key: &Key) -> Result<bool>;
+}
+
+/// The queue of each key.
+pub(super) trait Waiters {
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited>;
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>>;
+}
+
+/// The state rows of each key: schedules, and what `--once`, `--order` and alerts remember.
+pub(super) trait Schedules {
+    /// See [`Store::logbooks`].
+    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>>;
+    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState>;
+    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()>;
+    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()>;
+    fn retire(&mut self, key: &Key) -> Result<bool>;
+}
+
+/// Ended leases and skipped starts.
+pub(super) trait History {
+    fn record(&mut self, entry: &Entry) -> Result<()>;
+    fn history(&mut self, query: &Query) -> Result<Vec<Entry>>;
+    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage>;
+    fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>>;
+    fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>>;
+    fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<()>;
+    fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>>;
+    fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()>;
+    fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>>;
+    /// See [`Store::set_retention`] and [`Store::set_retention_if_enabled`].
+    fn set_retention(&mut self, retention: Retention);
+    fn enable_trimming(&mut self) -> Result<()>;
+    fn skip(&mut self, skip: &Skip) -> Result<()>;
+    fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>>;
+}
+
+/// What `gc`, `init` and `doctor` need.
+pub(super) trait Admin {
+    fn sweep(&mut self, keep: Duration) -> Result<Swept>;
+    fn init(&mut self) -> Result<Initialized>;
+    fn examine(&mut self) -> Result<Vec<Finding>>;
+    fn time(&mut self) -> Result<Option<i64>>;
+    fn cluster_id(&mut self) -> Result<Option<String>>;
+    fn blockers(&mut self) -> Result<Vec<String>>;
+}
+
+/// The connection to the server, or the open file.
+pub(super) trait Connection {
+    fn prepare(&mut self);
+    fn rest(&mut self);
+    fn take_connected(&mut self) -> Option<Connected>;
+    fn needs_disconnect(&self) -> bool;
+    fn canceller(&self) -> Option<Box<dyn Canceller>>;
+}
+
+/// Runs `call` on the history, or does nothing if there is none: a job must run without one.
+fn if_history<T: Default>(
+    store: &mut impl Backend,
+    call: impl FnOnce(&mut dyn History) -> Result<T>,
+) -> Result<T> {
+    store.as_history().map_or_else(|| Ok(T::default()), call)
+}
+
+/// Returns the history for a call that has no meaning without one.
+fn require_history(store: &mut impl Backend) -> Result<&mut dyn History> {
+    store
+        .as_history()
+        .ok_or_else(|| StoreError::not_offered("a history"))
+}
+
+impl<B: Backend> Store for B {
+    fn acquire(&mut self, request: &Request) -> Result<Acquired> {
+        Locks::acquire(self, request)
+    }
+
+    fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
+        Locks::renew(self, grant, ttl, revive)
+    }
+
+    fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
+        Locks::release(self, grant, end, entry)
+    }
+
+    fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
+        Locks::revoke(self, grant, revocation)
+    }
+
+    fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
+        Locks::forget(self, key, owners)
+    }
+
+    fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
+        Locks::holders(self, key)
+    }
+
+    fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
+        Locks::page(self, after, limit)
+    }
+
+    fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
+        Locks::block(self, key, length, claimant)
+    }
+
+    fn unblock(&mut self, key: &Key) -> Result<bool> {
+        Locks::unblock(self, key)
+    }
+
+    fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
+        Waiters::wait(self, waiter, limit)
+    }
+
+    fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
+        Waiters::waiters(self, key)
+    }
+
+    fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+        self.schedule_states(key)
+    }
+
+    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
+        Schedules::check_in(self, start)
+    }
+
+    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
+        Schedules::amend(self, key, rule)
+    }
+
+    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
+        Schedules::note_run(self, entry, due)
+    }
+
+    fn retire(&mut self, key: &Key) -> Result<bool> {
+        Schedules::retire(self, key)
+    }
+
+    fn record(&mut self, entry: &Entry) -> Result<()> {
+        if_history(self, |history| history.record(entry))
+    }
+
+    fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {
+        require_history(self)?.history(query)
+    }
+
+    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
+        require_history(self)?.history_page(query, span)
+    }
+
+    fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>> {
+        if_history(self, |history| history.recent(keys, per_key))
+    }
+
+    fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
+        if_history(self, |history| history.known_keys(after, limit))
+    }
+
+    fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<()> {
+        if_history(self, |history| history.keep_output(grant, text))
+    }
+
+    fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>> {
+        if_history(self, |history| history.outputs(grants))
+    }
+
+    fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
+        if_history(self, |history| history.keep_context(grant, context))
+    }
+
+    fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
+        if_history(self, |history| history.contexts(grants))
+    }
+
+    fn set_retention(&mut self, keep: Duration) {
+        if let Some(history) = self.as_history() {
+            history.set_retention(Retention::Limited(keep));
+        }
+    }
+
+    fn set_retention_if_enabled(&mut self, keep: Duration) {
+        if let Some(history) = self.as_history() {
+            history.set_retention(Retention::IfEnabled(keep));
+        }
+    }
+
+    fn enable_trimming(&mut self) -> Result<()> {
+        require_history(self)?.enable_trimming()
+    }
+
+    fn skip(&mut self, skip: &Skip) -> Result<()> {
+        if_history(self, |history| history.skip(skip))
+    }
+
+    fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {
+        if_history(self, |history| history.skips(keys, since, limit))
+    }
+
+    fn sweep(&mut self, keep: Duration) -> Result<Swept> {
+        Admin::sweep(self, keep)
+    }
+
+    fn init(&mut self) -> Result<Initialized> {
+        Admin::init(self)
+    }
+
+    fn examine(&mut self) -> Result<Vec<Finding>> {
+        Admin::examine(self)
+    }
+
+    fn time(&mut self) -> Result<Option<i64>> {
+        Admin::time(self)
+    }
+
+    fn cluster_id(&mut self) -> Result<Option<String>> {
+        Admin::cluster_id(self)
+    }
+
+    fn blockers(&mut self) -> Result<Vec<String>> {
+        Admin::blockers(self)
+    }
+
+    fn prepare(&mut self) {
+        Connection::prepare(self);
+    }
+
+    fn rest(&mut self) {
+        Connection::rest(self);
+    }
+
+    fn take_connected(&mut self) -> Option<Connected> {
+        Connection::take_connected(self)
+    }
+
+    fn needs_disconnect(&self) -> bool {
+        Connection::needs_disconnect(self)
+    }
+
+    fn canceller(&self) -> Option<Box<dyn Canceller>> {
+        Connection::canceller(self)
+    }
+}

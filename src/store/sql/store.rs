@@ -1,0 +1,208 @@
+//! The schedules and the history of MySQL's and PostgreSQL's stores.
+
+use std::collections::HashMap;
+use std::fmt::Debug;
+use std::time::Duration;
+
+use super::packet::{Exchange, Handle, SqlLink};
+use super::server::{LockTable, holders, read_as, read_row, turn_to_trim};
+use super::tables::Tables;
+use crate::lock::rules::Rows;
+use crate::lock::{
+    CheckIn, Due, Ending, Entry, Grant, Key, Now, Query, RETIRED_SLOTS, Row, ScheduleState, Skip,
+    Skips, schedule_state,
+};
+use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
+use crate::store::{HistoryPage, Recent, Result, Retention, RunContext, Span};
+
+/// What a [`SqlStore`] remembers between calls.
+#[derive(Debug, Default)]
+pub(crate) struct SqlState {
+    pub(crate) retention: Retention,
+    /// The history entry of an expired predecessor, until it is recorded.
+    pub(crate) predecessor: Option<Entry>,
+    /// Whether the key of the last grant has a schedule in which this run is not yet recorded.
+    is_scheduled: bool,
+}
+
+impl SqlState {
+    /// Reads the key's `rows` after a grant, and the `expired` row that it has replaced. The
+    /// grant counts even if they cannot be read.
+    pub(crate) fn note_grant(
+        &mut self,
+        exchange: &Exchange,
+        rows: Handle,
+        expired: Option<Handle>,
+    ) {
+        let schedules = exchange.get(rows).map(|it| read_as(it, Row::as_schedule));
+        self.is_scheduled = !matches!(schedules, Some(Ok(none)) if none.is_empty());
+        if let Some(row) = expired.and_then(|it| holders(exchange.get(it)?).ok()?.pop()) {
+            self.predecessor = Some(Entry::reported_by_others(&row, Ending::Expired, None));
+        }
+    }
+}
+
+/// A store on a SQL server. It gets [`Schedules`], [`History`] and [`Backend`] from this trait.
+pub(in crate::store) trait SqlStore:
+    Locks + Waiters + Admin + Connection + Debug + Send
+{
+    type Client: LockTable;
+
+    fn client(&mut self) -> &mut Self::Client;
+
+    fn state(&mut self) -> &mut SqlState;
+
+    /// Returns whether this client adds to the history. It may read it either way.
+    fn writes_history(&self) -> bool;
+
+    /// Returns the statement that records the end of a lease.
+    fn insert_entry(&self, entry: &Entry) -> String;
+
+    /// Returns the query for [`History::known_keys`].
+    fn select_keys(after: Option<&Key>, limit: u32) -> String;
+
+    /// Returns the statement for [`History::enable_trimming`].
+    fn mark_for_trimming() -> String;
+
+    /// Returns whether to send statements about the columns of a [`RunContext`], which the
+    /// tables of an earlier version lack.
+    fn may_use_contexts(&mut self) -> Result<bool>;
+
+    /// Executes the statement that adds a job's output to its entry.
+    fn write_output(&mut self, update: String) -> Result<()>;
+
+    /// Executes the statement that counts a skip.
+    fn count_skip(&mut self, upsert: String) -> Result<()>;
+
+    /// Executes the statement that deletes old skip counters. After a failure, a later skip does it.
+    fn trim_skips(&mut self, deletion: String);
+
+    /// Notes a released run in its key's schedule, unless [`Schedules::note_run`] has done so.
+    /// The lease is released, even if this fails.
+    fn note_release(&mut self, key: &Key, entry: &Entry) {
+        if self.state().is_scheduled || entry.every.is_some() {
+            let rule = |rows: &mut _, now| schedule_state::note_unscheduled(rows, entry, now);
+            self.client().change_state(key, rule).ok();
+        }
+    }
+}
+
+impl<S: SqlStore> Backend for S {
+    fn as_history(&mut self) -> Option<&mut dyn History> {
+        Some(self)
+    }
+}
+
+impl<S: SqlStore> Schedules for S {
+    fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
+        let query = S::Client::select_locks(&S::Client::SQL.of_schedules(key));
+        let answer = self.client().ask(query)?;
+        Ok(ScheduleState::all(answer.read(read_row)?))
+    }
+
+    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
+        let client = self.client();
+        let state = client.change_state(&start.key, |rows, now| start.apply(rows, now))?;
+        if state.polls() {
+            client.disconnect();
+        }
+        Ok(state)
+    }
+
+    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
+        self.client().change_state(key, rule)
+    }
+
+    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
+        let rule = |rows: &mut _, now| schedule_state::note_run(rows, entry, due, now);
+        self.client().change_state(&entry.grant.key, rule)?;
+        self.state().is_scheduled = false;
+        Ok(())
+    }
+
+    fn retire(&mut self, key: &Key) -> Result<bool> {
+        let sql = S::Client::SQL;
+        let deletions = RETIRED_SLOTS.map(|slot| sql.delete_locks(&sql.of_slot(key, slot)));
+        let results = self.client().exchange_all(&deletions)?;
+        Ok(results.iter().any(|result| result.affected > 0))
+    }
+}
+
+impl<S: SqlStore> History for S {
+    fn record(&mut self, entry: &Entry) -> Result<()> {
+        if self.writes_history() {
+            let insert = self.insert_entry(entry);
+            self.client().ask(insert)?;
+        }
+        Ok(())
+    }
+
+    fn history(&mut self, query: &Query) -> Result<Vec<Entry>> {
+        self.client().history(query, Span::ALL)
+    }
+
+    fn history_page(&mut self, query: &Query, span: Span) -> Result<HistoryPage> {
+        self.client().history_page(query, span)
+    }
+
+    fn recent(&mut self, keys: &[Key], per_key: u32) -> Result<HashMap<Key, Recent>> {
+        self.client().recent(keys, per_key)
+    }
+
+    fn known_keys(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Key>> {
+        let query = S::select_keys(after, limit);
+        self.client().select(&[query], |row| row.key())
+    }
+
+    fn keep_output(&mut self, grant: &Grant, text: &str) -> Result<()> {
+        if self.writes_history() {
+            self.write_output(S::Client::SQL.keep_output(grant, text))?;
+        }
+        Ok(())
+    }
+
+    fn outputs(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, String>> {
+        self.client().outputs(grants)
+    }
+
+    fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
+        if self.writes_history() && self.may_use_contexts()? {
+            let update = S::Client::SQL.keep_context(grant, context);
+            self.client().ask(update)?;
+        }
+        Ok(())
+    }
+
+    fn contexts(&mut self, grants: &[Grant]) -> Result<HashMap<Grant, RunContext>> {
+        if !self.may_use_contexts()? {
+            return Ok(HashMap::new());
+        }
+        self.client().contexts(grants)
+    }
+
+    fn set_retention(&mut self, retention: Retention) {
+        self.state().retention = retention;
+    }
+
+    fn enable_trimming(&mut self) -> Result<()> {
+        self.client().ask(S::mark_for_trimming()).map(drop)
+    }
+
+    fn skip(&mut self, skip: &Skip) -> Result<()> {
+        if !self.writes_history() {
+            return Ok(());
+        }
+        self.count_skip(S::Client::SQL.count_skip(skip))?;
+        let retention = self.state().retention;
+        if let Some(keep) = turn_to_trim(retention)
+            && self.client().may_trim(retention)
+        {
+            self.trim_skips(S::Client::SQL.trim_skips(Some(&skip.key), keep));
+        }
+        Ok(())
+    }
+
+    fn skips(&mut self, keys: &[Key], since: Option<Duration>, limit: u32) -> Result<Vec<Skips>> {
+        self.client().skips(keys, since, limit)
+    }
+}
