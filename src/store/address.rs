@@ -175,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_others_put_around_a_url_is_no_part_of_it() {
+    fn trims_newlines_and_rejects_quotes() {
         for end in ["", "\n", "\r\n"] {
             let url = format!("mysql://u@h/d?ssl-mode=disabled{end}");
             let address = Address::read(&url, "test").expect("a URL");

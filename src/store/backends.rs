@@ -122,7 +122,7 @@ impl Backend {
     }
 }
 
-/// Returns the offers of all stores in this build.
+/// Returns the capabilities of all stores in this build.
 #[must_use]
 pub fn offers() -> Vec<Capabilities> {
     let drivers = BACKENDS.iter().flat_map(|backend| &backend.driver);

@@ -79,7 +79,7 @@ pub(crate) enum Task {
     Call(Call),
     /// Its answer is a [`Reply::Logbook`].
     CheckIn(Box<CheckIn>),
-    /// Its answer is a [`Reply::Looked`], with the mark that turns the run away.
+    /// Its answer is a [`Reply::Looked`], with the mark that makes the run skip.
     CheckMark(Box<MarkCheck>),
     /// Remembers the success of `--once`, then releases the lease. Its answer is a
     /// [`Reply::Released`].
@@ -99,7 +99,7 @@ impl Task {
         match self {
             Self::Call(call) => call.make(store),
             Self::CheckIn(start) => {
-                Reply::Logbook(store.check_in(&start).map(|book| Some(Box::new(book))))
+                Reply::Logbook(store.check_in(&start).map(|state| Some(Box::new(state))))
             }
             Self::CheckMark(check) => Reply::Looked(check_mark(store, &check)),
             Self::FinishOnce(entry) => {
@@ -122,7 +122,7 @@ impl Task {
     }
 }
 
-/// Returns the mark that turns a run away. A server of a quorum may have missed the latest one.
+/// Returns the mark that makes a run skip. A server of a quorum may have missed the latest one.
 fn check_mark(store: &mut dyn Store, check: &MarkCheck) -> Result<Vec<Holder>> {
     let (sender, found) = mpsc::channel();
     store.amend(&check.key, &|rows, now| {

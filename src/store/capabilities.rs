@@ -44,7 +44,7 @@ pub struct Capabilities {
 }
 
 impl Capabilities {
-    /// Returns the offers of a store with all features.
+    /// Returns the capabilities of a store with all features.
     #[must_use]
     pub const fn everything(names: &'static [&'static str]) -> Self {
         Self {
@@ -56,7 +56,7 @@ impl Capabilities {
     }
 
     /// Returns why the store does not support an option or a command, if so. `others`
-    /// are the offers of all stores.
+    /// are the capabilities of all stores.
     pub(super) fn refusal(
         &self,
         option: &str,
@@ -82,8 +82,7 @@ impl Capabilities {
 }
 
 impl Requirement {
-    /// Returns the needs of a lock with these terms, each with the name of its
-    /// option.
+    /// Returns the requirements of a lock with these terms, each with the name of its option.
     #[must_use]
     pub fn of_lock(ttl: Ttl, terms: &Terms) -> Vec<(&'static str, Self)> {
         let closing = [
@@ -127,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_store_lacks_is_refused_with_those_that_have_it() {
+    fn missing_feature_names_stores_that_have_it() {
         let plain = Capabilities {
             lacks: &[Feature::History, Feature::Closing],
             ttl: [4, 40].map(Duration::from_secs),

@@ -126,8 +126,8 @@ pub trait Store: Debug + Send {
 
     /// Returns the schedule in each of [`logbooks`](Store::logbooks).
     fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Schedule>> {
-        let books = self.logbooks(key)?.into_iter();
-        Ok(books.map(|book| book.schedule).collect())
+        let states = self.logbooks(key)?.into_iter();
+        Ok(states.map(|state| state.schedule).collect())
     }
 
     /// Removes the schedule of a key, and what `--once` and `--order` remember. Returns whether
@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_come_in_pages_from_every_store() {
+    fn default_paging_returns_each_row_once() {
         let rows = [row("a", 0), row("a", 1), row("b", 0), row("b", 1)];
         let mut store = Plain(rows.to_vec());
         let mut seen = Vec::new();

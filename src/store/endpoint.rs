@@ -67,7 +67,7 @@ pub trait Endpoint: Debug + Send + Sync {
         Some(asked + patience)
     }
 
-    /// Returns what the store offers, without a connection.
+    /// Returns the store's capabilities, without a connection.
     fn offers(&self) -> Capabilities {
         Capabilities::everything(&["this store"])
     }

@@ -413,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_seen_of_a_password_is_named() {
+    fn reports_invisible_characters_in_a_password() {
         let oddity = |text: &str| Secret::oddity(&Secret::new(text.to_owned())).unwrap_or_default();
         for plain in ["", "p", "p w", "'", "\"p'", "'p"] {
             assert_eq!(oddity(plain), "", "{plain}");
@@ -443,7 +443,7 @@ mod tests {
     }
 
     #[test]
-    fn each_field_has_a_name_of_its_own() {
+    fn field_names_are_unique() {
         for field in Field::ALL {
             assert_eq!(Field::named(field.name()), Some(field));
         }
@@ -452,7 +452,7 @@ mod tests {
     }
 
     #[test]
-    fn the_place_comes_from_one_source() {
+    fn address_comes_from_one_source() {
         let weaker = fields(&[
             (Field::Host, "weak"),
             (Field::Port, "3307"),
@@ -477,7 +477,7 @@ mod tests {
     }
 
     #[test]
-    fn a_debug_text_has_no_value() {
+    fn debug_output_hides_values() {
         let fields = fields(&[(Field::Password, "s3cret"), (Field::User, "me")]);
         assert_eq!(format!("{fields:?}"), r#"{"user", "password"}"#);
     }

@@ -1,6 +1,6 @@
 //! The settings of etcd.
 
-use super::server::EtcdCells;
+use super::server::EtcdBackend;
 use crate::store::endpoint::Driver;
 use crate::store::kv::KvStore;
 use crate::store::net::{Server, ServerEndpoint, TLS_PARAMETERS, UrlSyntax};
@@ -33,7 +33,7 @@ fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
 fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let server = Server::new(fields, &URL, false)?;
     let endpoint = ServerEndpoint::new("etcd", server, DRIVER.offers, |server, limits| {
-        Box::new(KvStore::new(EtcdCells::new(server, limits)))
+        Box::new(KvStore::new(EtcdBackend::new(server, limits)))
     });
     Ok(endpoint)
 }

@@ -188,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_is_found_wherever_the_gateway_puts_it() {
+    fn finds_error_in_each_response_format() {
         for (status, body) in [
             (
                 503,

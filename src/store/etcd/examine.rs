@@ -40,7 +40,7 @@ mod tests {
     use crate::store::Severity;
 
     #[test]
-    fn a_full_server_is_no_store() {
+    fn full_server_fails_the_check() {
         let mut status = Body {
             version: "3.5.9".into(),
             errors: vec!["memberID:7 alarm:NOSPACE ".into()],
@@ -53,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn an_odd_number_of_three_or_more_has_to_vote() {
+    fn expects_an_odd_number_of_three_or_more_voters() {
         let is_fine = |voters: &usize| {
             let mut all = vec![json!({"name": "m"}); *voters];
             all.push(json!({"isLearner": true}));

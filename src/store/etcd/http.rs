@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn each_form_of_an_answer_is_read() {
+    fn reads_each_response_format() {
         let sized = ask("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}");
         assert_eq!(sized.expect("an answer"), (200, "{}".into(), true));
         let in_chunks = ask(
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn half_an_answer_is_none() {
+    fn rejects_truncated_response() {
         for half in [
             "",
             "HTTP/1.1 200 OK\r\nContent-",

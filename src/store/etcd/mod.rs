@@ -1,7 +1,7 @@
 //! Locks in etcd.
 //!
 //! etcd makes several changes at once, or none if a cell is not as expected, and answers
-//! with all cells of the key. [`crate::store::cells`] builds the locks on that.
+//! with all cells of the key. [`crate::store::kv`] builds the locks on that.
 //!
 //! A lock has two records. The cell of its slot holds all its data, including the lease's length.
 //! Beside it, a key is attached to an etcd lease. While that key exists, the lock is held,

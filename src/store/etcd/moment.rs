@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_server_decides_about_the_second() {
+    fn server_clock_decides_the_second() {
         let took = Duration::from_millis(20);
         for (host, expected) in [
             (5_000, 5_000),

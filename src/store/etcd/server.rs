@@ -22,9 +22,9 @@ const CHANGES: usize = 60;
 
 /// The cells in an etcd cluster.
 #[derive(Debug)]
-pub(super) struct EtcdCells(Gateway);
+pub(super) struct EtcdBackend(Gateway);
 
-impl EtcdCells {
+impl EtcdBackend {
     pub(super) fn new(server: Server, limits: Limits) -> Self {
         Self(Gateway::new(server, limits))
     }
@@ -72,7 +72,7 @@ impl EtcdCells {
     }
 }
 
-impl KvBackend for EtcdCells {
+impl KvBackend for EtcdBackend {
     fn dialer(&self) -> Option<&Dialer> {
         Some(&self.0.dialer)
     }
@@ -82,7 +82,7 @@ impl KvBackend for EtcdCells {
     }
 
     fn change(&mut self, seen: &Snapshot, changes: &[Change]) -> Result<Changed> {
-        // A new lease costs the server more than a read, so none is requested in vain.
+        // A new lease costs the server more than a read, so none is requested needlessly.
         let needed = if changes.iter().any(Change::grants) {
             Basis::Current
         } else {

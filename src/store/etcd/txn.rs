@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cell_that_was_not_seen_does_not_fit() {
+    fn unseen_cell_fails_the_comparison() {
         let mut new = change(Mutation::Granted(String::new()), Some(1));
         new.expected = None;
         let key = Key::new("k").expect("a key");

@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_may_free_the_key_wakes() {
+    fn wakes_only_for_events_that_may_free_the_key() {
         let [live, slot, waiter] = ["dblock/k\0live:0", "dblock/k\0slot:0", "dblock/k\0waiter:x"];
         assert!(!wakes(&[]));
         assert!(!wakes(&[event("PUT", live, 7), event("PUT", slot, 7)]));
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn a_watch_that_ends_is_no_silence() {
+    fn ended_watch_is_a_failure() {
         let read = |line: &str| super::wakes(line.as_bytes());
         let compacted = r#"{"result":{"canceled":true,"compact_revision":"9"}}"#;
         assert!(read(compacted).expect("a message"));

@@ -1,4 +1,4 @@
-//! The contract of servers with cells.
+//! The interface to a key-value server.
 
 use std::fmt::{self, Debug, Display};
 use std::str::FromStr;

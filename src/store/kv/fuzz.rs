@@ -71,6 +71,6 @@ fn check(mut seen: Snapshot) -> bool {
     let ttl = Ttl::new(Duration::from_secs(30)).expect("a TTL");
     let _renewed = rules::renew(&mut rows, &row.grant, ttl, Revive::Allowed, now);
     let _due =
-        ScheduleState::of(&rows, now).map(|book| (book.due_at(), book.late(), book.mismatch()));
+        ScheduleState::of(&rows, now).map(|state| (state.due_at(), state.late(), state.mismatch()));
     !row.claimant.host.is_empty()
 }

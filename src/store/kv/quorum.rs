@@ -354,14 +354,14 @@ impl<C: KvBackend> Schedules for Quorum<C> {
     /// A server may have missed the last runs.
     fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         let mut all = self.ask(|server| server.schedule_states(key))?.concat();
-        all.sort_by_key(|book| (book.schedule.key.clone(), book.staleness()));
+        all.sort_by_key(|state| (state.schedule.key.clone(), state.staleness()));
         all.dedup_by(|next, last| next.schedule.key == last.schedule.key);
         Ok(all)
     }
 
     fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
-        let books = self.ask(|server| server.check_in(start))?.into_iter();
-        let newest = books.min_by_key(ScheduleState::staleness);
+        let states = self.ask(|server| server.check_in(start))?.into_iter();
+        let newest = states.min_by_key(ScheduleState::staleness);
         newest.ok_or_else(|| Unreachable("there is no server".to_owned()))
     }
 

@@ -12,7 +12,7 @@ use crate::lock::{
 };
 use crate::store::WAITER_FORGOTTEN;
 
-/// How long a cell stays after its end, so that people see expired leases, and holders
+/// How long a cell stays after its end, so that `status` shows expired leases, and holders
 /// that were late can renew them.
 const LEFTOVER: Duration = Duration::from_secs(24 * 3600);
 

@@ -1,4 +1,4 @@
-//! The operations of a store with cells.
+//! The operations of a store on a key-value server.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ const ATTEMPTS: u32 = 20;
 /// would be lost.
 const PER_PLACE: Duration = Duration::from_secs(2);
 
-/// A store made of cells.
+/// A store on a key-value server.
 #[derive(Debug)]
 pub(crate) struct KvStore<C> {
     pub(super) cells: C,
@@ -360,8 +360,8 @@ impl<C: KvBackend> Waiters for KvStore<C> {
 
 impl<C: KvBackend> Schedules for KvStore<C> {
     fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
-        let book = |seen: &Snapshot| ScheduleState::of(&seen.rows(), seen.moment());
-        Ok(self.all(key)?.iter().filter_map(book).collect())
+        let state = |seen: &Snapshot| ScheduleState::of(&seen.rows(), seen.moment());
+        Ok(self.all(key)?.iter().filter_map(state).collect())
     }
 
     fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {

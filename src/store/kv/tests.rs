@@ -38,9 +38,9 @@ struct FakeServer {
 }
 
 #[derive(Clone, Debug, Default)]
-struct FakeCells(Arc<Mutex<FakeServer>>);
+struct FakeBackend(Arc<Mutex<FakeServer>>);
 
-impl FakeCells {
+impl FakeBackend {
     fn server(&self) -> MutexGuard<'_, FakeServer> {
         self.0.lock().expect("no panic")
     }
@@ -128,7 +128,7 @@ impl FakeServer {
     }
 }
 
-impl KvBackend for FakeCells {
+impl KvBackend for FakeBackend {
     fn dialer(&self) -> Option<&Dialer> {
         None
     }
@@ -219,8 +219,8 @@ fn is_busy(store: &mut dyn Store) -> bool {
 const DONE: End = End::Finished { succeeded: true };
 
 #[test]
-fn a_lease_costs_one_exchange_a_step() {
-    let memory = FakeCells::default();
+fn each_lease_step_takes_one_exchange() {
+    let memory = FakeBackend::default();
     let (mut store, mut other) = (memory.open(), memory.open());
     let grant = acquire(&mut store);
     assert_eq!(memory.exchanges(), 1, "a grant");
@@ -237,7 +237,7 @@ fn a_lease_costs_one_exchange_a_step() {
 
 #[test]
 fn an_attempt_of_unknown_outcome_is_removed_by_the_next() {
-    let memory = FakeCells::default();
+    let memory = FakeBackend::default();
     let mut store = memory.open();
     memory.fail(&[Some(InjectedFault::Unanswered)]);
     let first = request(Terms::default());
@@ -254,7 +254,7 @@ fn an_attempt_of_unknown_outcome_is_removed_by_the_next() {
 
 #[test]
 fn a_renewal_of_unknown_outcome_can_be_repeated() {
-    let memory = FakeCells::default();
+    let memory = FakeBackend::default();
     let mut store = memory.open();
     let grant = acquire(&mut store);
     for fault in [InjectedFault::Unanswered, InjectedFault::Unheard] {
@@ -268,8 +268,8 @@ fn a_renewal_of_unknown_outcome_can_be_repeated() {
 /// A server that comes back empty grants nothing until all that it has granted is over,
 /// and lets holders restore live leases.
 #[test]
-fn a_holder_restores_what_the_server_has_lost() {
-    let memory = FakeCells::default();
+fn holder_restores_lease_that_the_server_lost() {
+    let memory = FakeBackend::default();
     let (mut store, mut other) = (memory.open(), memory.open());
     let grant = acquire(&mut store);
     let lose = |closed: i64| {
@@ -299,7 +299,7 @@ fn a_holder_restores_what_the_server_has_lost() {
 
 #[test]
 fn a_lease_replaces_an_earlier_one_whose_release_was_lost() {
-    let memory = FakeCells::default();
+    let memory = FakeBackend::default();
     let (mut first, mut second) = (memory.open(), memory.open());
     let earlier = acquire(&mut first);
     let replica = memory.server().keys.clone();
@@ -315,8 +315,8 @@ fn a_lease_replaces_an_earlier_one_whose_release_was_lost() {
 
 /// Comparing clocks is unreliable: they jump, and differ between hosts.
 #[test]
-fn a_clock_ends_no_lease_that_the_server_counts() {
-    let memory = FakeCells::default();
+fn clock_jump_does_not_end_server_timed_lease() {
+    let memory = FakeBackend::default();
     let (mut store, mut other) = (memory.open(), memory.open());
     let grant = acquire(&mut store);
     memory.server().live = true;
@@ -330,8 +330,8 @@ fn a_clock_ends_no_lease_that_the_server_counts() {
 }
 
 #[test]
-fn a_closed_server_still_takes_notes() {
-    let memory = FakeCells::default();
+fn closed_server_still_records_schedules() {
+    let memory = FakeBackend::default();
     let mut store = memory.open();
     let grant = acquire(&mut store);
     memory.server().closed_until = 60_000;
@@ -351,8 +351,8 @@ fn a_closed_server_still_takes_notes() {
 }
 
 #[test]
-fn an_expired_lease_is_swept_and_told_once() {
-    let memory = FakeCells::default();
+fn expired_lease_is_swept_and_reported_once() {
+    let memory = FakeBackend::default();
     let mut store = memory.open();
     let grant = acquire(&mut store);
     let mut sweep = || store.sweep(Duration::ZERO).expect("an answer").expired;
@@ -367,8 +367,8 @@ fn an_expired_lease_is_swept_and_told_once() {
 }
 
 #[test]
-fn waiters_are_known_until_they_stay_away() {
-    let memory = FakeCells::default();
+fn waiters_are_listed_until_stale() {
+    let memory = FakeBackend::default();
     let mut store = memory.open();
     acquire(&mut store);
     let waiter = |pid| Waiter {
@@ -400,8 +400,8 @@ fn waiters_are_known_until_they_stay_away() {
 }
 
 #[test]
-fn a_text_of_another_program_is_a_lease_without_an_end() {
-    let memory = FakeCells::default();
+fn foreign_value_is_a_lease_without_expiry() {
+    let memory = FakeBackend::default();
     let mut store = memory.open();
     acquire(&mut store);
     for text in ["", "{}", "[1]", "mine"] {
@@ -423,17 +423,17 @@ fn a_text_of_another_program_is_a_lease_without_an_end() {
 }
 
 /// Three servers, and a store of all of them for each client.
-fn three() -> [FakeCells; 3] {
-    [(); 3].map(|()| FakeCells::default())
+fn three() -> [FakeBackend; 3] {
+    [(); 3].map(|()| FakeBackend::default())
 }
 
-fn quorum(servers: &[FakeCells; 3]) -> Quorum<FakeCells> {
-    let servers = servers.iter().map(FakeCells::open);
+fn quorum(servers: &[FakeBackend; 3]) -> Quorum<FakeBackend> {
+    let servers = servers.iter().map(FakeBackend::open);
     Quorum::new(servers.collect(), Duration::from_secs(1))
 }
 
 #[test]
-fn most_of_the_servers_grant_a_lease() {
+fn majority_grants_a_lease() {
     let servers = three();
     let (mut store, mut other) = (quorum(&servers), quorum(&servers));
     let grant = acquire(&mut store);
@@ -454,7 +454,7 @@ fn most_of_the_servers_grant_a_lease() {
 
 /// Returns servers, a holder, and its lease, which the last server has missed until it was
 /// renewed.
-fn missed_by_one() -> ([FakeCells; 3], Quorum<FakeCells>, Grant) {
+fn missed_by_one() -> ([FakeBackend; 3], Quorum<FakeBackend>, Grant) {
     let servers = three();
     let mut store = quorum(&servers);
     servers[2].fail(&[Some(InjectedFault::Unheard); 50]);
@@ -464,13 +464,13 @@ fn missed_by_one() -> ([FakeCells; 3], Quorum<FakeCells>, Grant) {
     (servers, store, grant)
 }
 
-fn extend(store: &mut Quorum<FakeCells>, grant: &Grant) {
+fn extend(store: &mut Quorum<FakeBackend>, grant: &Grant) {
     let renewed = store.renew(grant, ttl(10), Revive::Allowed);
     assert_eq!(renewed.expect("an answer"), Renewed::Extended);
 }
 
 #[test]
-fn a_server_that_was_away_gets_the_lease_with_a_renewal() {
+fn renewal_copies_lease_to_recovered_server() {
     let (servers, _store, grant) = missed_by_one();
     let mut other = quorum(&servers);
     for server in &servers {
@@ -490,7 +490,7 @@ fn a_server_that_was_away_gets_the_lease_with_a_renewal() {
 }
 
 #[test]
-fn a_lease_goes_on_with_other_servers_than_have_granted_it() {
+fn lease_survives_a_change_of_majority() {
     let (servers, mut store, grant) = missed_by_one();
     servers[1].fail(&[Some(InjectedFault::Unheard); 50]);
     extend(&mut store, &grant);
@@ -498,7 +498,7 @@ fn a_lease_goes_on_with_other_servers_than_have_granted_it() {
 }
 
 #[test]
-fn what_one_server_may_have_done_is_not_known() {
+fn unknown_outcome_on_one_server_is_reported() {
     let servers = three();
     let mut store = quorum(&servers);
     let grant = acquire(&mut store);
@@ -536,7 +536,7 @@ fn tokens_rise_whichever_servers_have_granted_the_lease() {
 }
 
 #[test]
-fn too_few_grants_are_given_back() {
+fn minority_grant_is_rolled_back() {
     let servers = three();
     let holders = servers.each_ref().map(|server| acquire(&mut server.open()));
     let mut store = quorum(&servers);
@@ -553,8 +553,8 @@ fn too_few_grants_are_given_back() {
 
 /// Hosts of other versions read and write the same text.
 #[test]
-fn the_stored_text_stays_the_same() {
-    let memory = FakeCells::default();
+fn stored_format_is_stable() {
+    let memory = FakeBackend::default();
     let mut request = request(Terms::default());
     request.owner = Owner::from_store("o".into());
     request.claimant = Claimant {

@@ -11,7 +11,7 @@ use super::protocol::Connection;
 use super::session::{self, HAS_GALERA, Lacks, Node, PRESET_CLOCK, SESSION, Wsrep};
 use crate::store::StoreError::{self, Denied, Schema, Transient, Unavailable};
 use crate::store::net::{self, Dial, Dialer, Peer};
-use crate::store::sql::{Exchange, Handle, Packet, Result, SqlLink, StatementResult};
+use crate::store::sql::{Exchange, Handle, Packet, Result, SqlClient, StatementResult};
 use crate::store::{Canceller, Limits};
 use crate::system::clock::{self, Tick};
 
@@ -51,8 +51,8 @@ impl ReconnectingClient {
         }
     }
 
-    pub(super) fn canceller(&self) -> LinkCanceller {
-        LinkCanceller {
+    pub(super) fn canceller(&self) -> ClientCanceller {
+        ClientCanceller {
             database: self.database.clone(),
             limit: self.dialer.limits.connect,
             live: Arc::clone(&self.live),
@@ -252,7 +252,7 @@ impl ReconnectingClient {
     }
 }
 
-impl SqlLink for ReconnectingClient {
+impl SqlClient for ReconnectingClient {
     fn disconnect(&mut self) {
         (self.open, self.has_queue_lock) = (None, false);
         *lock(&self.live) = None;
@@ -290,16 +290,16 @@ impl ServerSession {
     }
 }
 
-/// Ends a link's connection through a second one to the same peer, because on another
+/// Ends a client's connection through a second one to the same peer, because on another
 /// server the number belongs to somebody else.
 #[derive(Debug)]
-pub(super) struct LinkCanceller {
+pub(super) struct ClientCanceller {
     database: Database,
     limit: Duration,
     live: SharedSession,
 }
 
-/// How long the link waits for a statement that continues after the KILL: most of the
+/// How long the client waits for a statement that continues after the KILL: most of the
 /// second that the caller has left.
 const KILL_TIMEOUT: Duration = Duration::from_millis(800);
 
@@ -307,13 +307,13 @@ fn lock(live: &SharedSession) -> MutexGuard<'_, Option<ServerSession>> {
     live.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Canceller for LinkCanceller {
+impl Canceller for ClientCanceller {
     fn cancel(&self) {
         self.kill();
     }
 }
 
-impl LinkCanceller {
+impl ClientCanceller {
     /// Returns `None` as soon as the session is gone or out of reach.
     fn kill(&self) -> Option<()> {
         let ServerSession { peer, number, .. } = lock(&self.live).clone()?;
@@ -326,8 +326,8 @@ impl LinkCanceller {
         };
         let mut second = connect::log_in(&self.database, &dial).ok()?;
         // A server closes a connection as soon as it receives the KILL, but may still
-        // execute the statement. The link's next step, such as removing what the
-        // statement left, must come after that: the link cannot give up the
+        // execute the statement. The client's next step, such as removing what the
+        // statement left, must come after that: the client cannot give up the
         // connection until this lock is released.
         let live = lock(&self.live);
         let is_same = |live: &&ServerSession| live.number == number && live.peer == dial.peer;
@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_alone_is_no_session_of_ours() {
+    fn connection_id_alone_does_not_identify_a_session() {
         let mut session = ServerSession {
             peer: Peer::Socket("/s".to_owned()),
             number: 7,

@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_knows_is_unknown() {
+    fn unknown_code_means_unknown_outcome() {
         for code in [
             1021, 1030, 1047, 1053, 1114, 1180, 1317, 1927, 1969, 3024, 9001,
         ] {

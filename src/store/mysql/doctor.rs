@@ -427,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn members_of_a_cluster_share_what_they_write() {
+    fn cluster_members_share_one_id() {
         let named = |values: &[(&str, &str)]| cluster_id(&facts(values).values);
         let node = |port| {
             named(&[
@@ -510,7 +510,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_that_may_lose_something() {
+    fn replicas_that_may_lose_commits() {
         let with = |replicas, values: &[(&str, &str)]| ServerFacts {
             replicas,
             ..facts(values)

@@ -3,7 +3,7 @@
 use super::client::ReconnectingClient;
 use super::doctor::{self, Member, NEEDED, ServerFacts, Unusable, Values};
 use super::schema::{self, HISTORY, LOCKS};
-use crate::store::sql::{self, SqlLink, StatementResult, Tables as _, TextRow};
+use crate::store::sql::{self, SqlClient, StatementResult, Tables as _, TextRow};
 use crate::store::{Finding, Result, StoreError};
 
 /// The table of sessions that every server has. MySQL cannot read it (error 3854)

@@ -21,7 +21,7 @@ const RESULTS: &[u8] = b"\x01\0\x01\0\x0a\0\0\0|\x02\x01|\
                          \x03\x03def\x01d\x01t\x01t\x01c\x01c\x0c\x2d\0\x09\0\0\0\xfd\0\0\0\0\0|\
                          \x04\xfe\0\0\x02\0|\x05\x0242|\x06\xfb|\x07\xfe\0\0\x02\0|";
 
-/// Returns a function that plays a script, and tells whether the client has read rows.
+/// Returns a function that plays a script, and returns whether the client has read rows.
 fn player(mode: &str) -> impl Fn(&[u8]) -> bool + use<> {
     let folder = tempfile::tempdir().expect("a folder");
     let listener = UnixListener::bind(folder.path().join("s")).expect("a socket");

@@ -1,4 +1,4 @@
-//! Waiting for a key: the table of waiters, for people, and the queue on the server
+//! Waiting for a key: the table of waiters, which `status` shows, and the queue on the server
 //! in which they sleep.
 //!
 //! `GET_LOCK` wakes waiters and decides nothing. The holder of a key's only slot has
@@ -14,7 +14,7 @@ use super::client::{CONNECTIONS, ReconnectingClient};
 use super::session::{Lacks, unless_galera};
 use super::sql::{NOW, SQL, assertion, lock_name};
 use crate::lock::{BLOCK_SLOT, Key, Kind, Owner, Request, SLOTS_MAX, Waiter};
-use crate::store::sql::{Packet, Result, SqlLink, StatementResult, Tables};
+use crate::store::sql::{Packet, Result, SqlClient, StatementResult, Tables};
 use crate::store::{Place, StoreError, Turn, WAITER_FORGOTTEN, Waited, net};
 use crate::system::clock::{self, Tick};
 use crate::system::wake_socket::WakeSocket;
@@ -174,7 +174,8 @@ impl Queue {
         }
         let first_polls = self.wake == Wake::FirstPolls;
         let far = view.filter(|at| at.is_far() || (first_polls && at.place.ahead > 0));
-        // The waiters ahead may all be far as well, or gone, so whoever finds a slot free
+        // The waiters ahead may all be disconnected as well, or gone, so a waiter that finds a
+        // slot free
         // twice takes it. In between, the first one had time to do so.
         let is_free = far.is_some_and(|far| far.taken < self.slots.into());
         let is_first = view.is_some_and(|at| at.place.ahead == 0);
@@ -259,7 +260,7 @@ impl Queue {
             && far.has_room
             && age(at) < WAITER_FORGOTTEN / 2
         {
-            // Most of a crowd is far back, and one query shows that it still is.
+            // Most waiters are far from the front, and one query confirms that.
             match link.ask(position(waiter)).and_then(|it| read_view(&it)) {
                 Ok(Some(view)) if view.is_far() && view.taken >= self.slots.into() => {
                     self.shown = Some((at, view));

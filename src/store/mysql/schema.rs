@@ -13,7 +13,7 @@
 use std::sync::LazyLock;
 
 use super::client::ReconnectingClient;
-use crate::store::sql::{Assignment, Exchange, Handle, Packet, SqlLink, statements};
+use crate::store::sql::{Assignment, Exchange, Handle, Packet, SqlClient, statements};
 use crate::store::{Initialized, Result, StoreError};
 
 /// The statements that create the tables.
@@ -58,7 +58,7 @@ pub(super) const HISTORY: &str = "dblock_history";
 pub(super) const ENABLE_TRIMMING: &str = "INSERT INTO dblock_meta (name, value) \
      VALUES ('trim_history', '1') ON DUPLICATE KEY UPDATE value='1'";
 
-/// The columns of the history that a separate statement fills. All else works without them.
+/// The columns of the history that a separate statement fills. They are optional.
 const DETAILS: [&str; 3] = ["output", "due", "directory"];
 
 /// The schema version. A dblock refuses a newer one: raise it with a change that
@@ -445,7 +445,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_schema_file_says_what_columns_are() {
+    fn parses_columns_from_the_schema_file() {
         assert!(statements(SCHEMA).iter().all(|s| !s.contains("--")));
         let column = |name: &str| {
             let mut columns = TABLES[0].columns.iter();
@@ -465,8 +465,8 @@ mod tests {
 
     /// A dblock of an earlier version does not write them.
     #[test]
-    fn new_columns_do_without_a_value() {
-        // Those of version 1.
+    fn new_columns_need_no_value() {
+        // The columns of version 1.
         const FIRST: [usize; 5] = [21, 8, 20, 7, 2];
         assert_eq!(TABLES.len(), FIRST.len());
         for (table, first) in TABLES.iter().zip(FIRST) {

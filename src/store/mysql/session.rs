@@ -58,7 +58,7 @@ pub(super) fn session(
     [undo.to_owned(), settings]
 }
 
-/// Ends whatever transaction a session has brought along.
+/// Ends any transaction that the session already has.
 pub(super) const ROLLBACK: &str = "/* dblock */ ROLLBACK AND NO CHAIN NO RELEASE";
 
 /// Whether a server executes more than SET and SHOW.
@@ -123,7 +123,7 @@ pub(super) fn unless_galera(call: &str, lacks: Lacks) -> String {
 /// Shows the server's sessions and their statements. An account always sees its own.
 pub(super) const SHOW_SESSIONS: &str = "SHOW FULL PROCESSLIST";
 
-/// The same again, a moment later.
+/// Shows the sessions again, a moment later.
 pub(super) fn show_sessions_again() -> String {
     format!("DO SLEEP(0.002);\n{SHOW_SESSIONS}")
 }

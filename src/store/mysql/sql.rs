@@ -2,7 +2,7 @@
 
 use super::client::ReconnectingClient;
 use crate::lock::Key;
-use crate::store::sql::{Columns, Dialect, Result, SqlLink, Tables};
+use crate::store::sql::{Columns, Dialect, Result, SqlClient, Tables};
 
 /// The server's clock: milliseconds since 1970 UTC. It is the same in every session
 /// time zone, unaffected by DST, and constant within a statement.

@@ -15,7 +15,7 @@ use crate::lock::{
 };
 use crate::store::parts::{Admin, Connection, Locks, Waiters};
 use crate::store::sql::{
-    self, Exchange, Handle, LockTable, Packet, Result, SqlLink, SqlState, SqlStore, Tables,
+    self, Exchange, Handle, LockTable, Packet, Result, SqlClient, SqlState, SqlStore, Tables,
     holders, read_row,
 };
 use crate::store::{
@@ -93,7 +93,7 @@ impl MysqlStore {
         false
     }
 
-    /// Notes that the history made a release fail, which is no reason to keep a lock.
+    /// Notes that the history made a release fail, which must not keep the lock held.
     /// Returns whether to retry at once.
     fn leave_history_out(&mut self, error: &StoreError) -> bool {
         let is_permanent = matches!(error, StoreError::Denied(_) | StoreError::Schema(_));

@@ -1,8 +1,8 @@
 //! The chain from a server's certificate to the authorities in `ssl-ca`. Pure.
 //!
-//! rustls takes a trusted certificate on faith, and reads neither certificates nor revocation
+//! rustls does not check a trusted certificate, and reads neither certificates nor revocation
 //! lists of version 1. The vendors' clients check every link, so this module finds the chain and
-//! checks that, too. rustls has the last word on every chain that it can read.
+//! checks that, too. rustls makes the final decision on every chain that it can read.
 
 use std::cell::Cell;
 
@@ -61,7 +61,7 @@ impl<'a> ChainSearch<'a> {
         self.trusted.iter().any(|it| it.der == certificate.der)
     }
 
-    /// Returns the verdict on the chains that begin like this, or `None` if none of them reaches
+    /// Returns the result for the chains that begin like this, or `None` if none of them reaches
     /// a trusted certificate. A chain goes on as far as it can, because an authority's
     /// constraints also bind the trusted certificates below it.
     fn extend(&self, chain: Chain<'a>) -> Option<Result<Chain<'a>, Error>> {

@@ -252,7 +252,7 @@ impl Dialer {
     }
 
     /// Tries credentials until the server does not refuse them, and returns the first refusal
-    /// otherwise. A passing error must not turn into a refusal, which nobody retries.
+    /// otherwise. A transient error must not turn into a refusal, which nobody retries.
     fn try_candidates<T>(
         &self,
         candidates: &Candidates,
@@ -273,7 +273,7 @@ impl Dialer {
     }
 
     /// Tries each address of each host once. `log_in` gets the fields of a [`Dial`]. One host's
-    /// refusal is no verdict on the others: a standby may not know this client.
+    /// refusal says nothing about the others: a standby may not know this client.
     fn try_hosts<T>(
         &self,
         limit: Duration,
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mismatch_lasts_only_if_all_hosts_have_it() {
+    fn mismatch_is_permanent_only_if_all_hosts_have_it() {
         let may_pass = |hosts: [&str; 2]| {
             let reached = two_hosts().connect(|dial| match hosts[dial.host] {
                 "plain" => Err(Failure {
@@ -400,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn refusal_of_one_host_is_no_verdict_on_the_others() {
+    fn refusal_by_one_host_does_not_rule_out_others() {
         let mut dialer = two_hosts();
         let mut may_pass = |hosts: [&str; 2]| {
             let reached = dialer.connect(|dial| match hosts[dial.host] {

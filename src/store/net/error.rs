@@ -291,7 +291,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_say_what_to_do_and_whether_they_last() {
+    fn errors_give_advice_and_are_classified() {
         let socket =
             |number: Errno| at_connect(&ServerAddress::Socket("/s".into()), &number.into());
         let tls = |error: Error| at_login(&"h", &io::Error::new(ErrorKind::InvalidData, error));

@@ -3,7 +3,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `url.rs`, `site.rs` | a server's URL, and its hosts or Unix socket |
+//! | `url.rs`, `server_address.rs` | a server's URL, and its hosts or Unix socket |
 //! | `server.rs` | hosts, TLS and login together, and their endpoint |
 //! | `dialer.rs` | choosing a host, connecting, failing over |
 //! | `stream.rs`, `sleeper.rs` | a socket with a deadline, and cancelling a wait on it |

@@ -22,7 +22,7 @@ pub(crate) struct Server {
     pub(crate) tls: Tls,
     pub(crate) user: Option<String>,
     pub(crate) password: Option<Secret>,
-    /// The passwords to use without that one.
+    /// The passwords to use if none is given.
     pub(crate) per_host: Passwords,
     pub(super) keyring: Keyring,
     /// Whether `doctor` has picked this host. It also examines those that cannot keep locks.

@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn localhost_is_what_mysql_users_mean() {
+    fn localhost_follows_mysql_conventions() {
         use Field::{Host, Port, Protocol, Socket};
         let socket = (Socket, "/s");
         let cases: &[(&[(Field, &str)], &str)] = &[

@@ -35,7 +35,7 @@ impl Sleeper {
 }
 
 impl Canceller for Sleeper {
-    /// Ends only a sleep: no server with cells blocks any other request.
+    /// Ends only a sleep: no key-value server blocks any other request.
     fn cancel(&self) {
         let mut state = self.state();
         state.is_cancelled = true;
@@ -57,7 +57,7 @@ mod tests {
     use crate::system::clock;
 
     #[test]
-    fn a_cancelled_waiter_sleeps_no_more() {
+    fn cancelled_waiter_stops_sleeping() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let address = listener.local_addr().expect("an address");
         let peer = Peer::Address("localhost".into(), address);

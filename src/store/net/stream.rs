@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn an_endless_answer_ends() {
+    fn endless_response_is_cut_off() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let address = listener.local_addr().expect("an address");
         let talk = move || {

@@ -70,7 +70,7 @@ impl Tls {
                 config: None,
             })),
         };
-        // Mistakes show before the first connection.
+        // Report invalid settings before the first connection.
         tls.build(mode, files).map(|_| tls)
     }
 
@@ -215,7 +215,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn modes_are_written_in_several_ways() {
+    fn accepts_each_spelling_of_a_mode() {
         for name in ["verify-ca", "VERIFY_CA", "Verify-CA"] {
             assert_eq!(TlsMode::named(name), Ok(TlsMode::VerifyCa), "{name}");
         }
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn an_authority_asks_for_the_identity() {
+    fn ca_implies_identity_check() {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("ca.pem");
         let authority = rcgen::generate_simple_self_signed([]).expect("a certificate");
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn a_renewed_certificate_is_used_and_half_a_file_is_not() {
+    fn reloads_renewed_certificate_but_not_partial_file() {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("client.pem");
         let renew = || {

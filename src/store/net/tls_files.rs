@@ -51,7 +51,7 @@ impl KeyFile {
 /// The contents of all files that the TLS settings name.
 #[derive(PartialEq, Eq)]
 pub(super) struct TlsFiles {
-    /// From `ssl-ca` and `ssl-capath`. Empty if the authorities of browsers count.
+    /// From `ssl-ca` and `ssl-capath`. Empty if the public CAs are trusted.
     pub(super) authorities: Vec<CertificateDer<'static>>,
     /// From `ssl-crl` and `ssl-crlpath`, if revocation is checked.
     pub(super) lists: Option<Vec<Vec<u8>>>,

@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_hint_and_hide() {
+    fn errors_give_hints_and_hide_passwords() {
         for rest in [
             "//u:s3cr#et@h/d",
             "//u:s3cr?et@h/d",
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn what_could_mean_two_things_is_refused() {
+    fn rejects_ambiguous_urls() {
         for (rest, advice) in [
             ("//a/prod,b/prod", "the path once"),
             ("//a/prod,b:7", "the path once"),
@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn accepts_what_a_release_accepted() {
+    fn accepts_urls_of_released_versions() {
         for rest in [
             "//a,b/x%2Cy%3Bz",
             "//u@realm:p@s,s:w@h/r&d",

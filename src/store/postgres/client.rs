@@ -11,7 +11,7 @@ use super::login;
 use super::protocol::{Connection, SessionKey};
 use crate::store::StoreError::{self, Denied, ReadOnly, Schema, Transient, Unavailable};
 use crate::store::net::{self, Dial, Dialer, Peer};
-use crate::store::sql::{Exchange, Packet, Result, SqlLink, StatementResult};
+use crate::store::sql::{Exchange, Packet, Result, SqlClient, StatementResult};
 use crate::store::{Canceller, Limits};
 use crate::system::clock;
 
@@ -72,7 +72,7 @@ impl ReconnectingClient {
     }
 
     pub(super) fn canceller(&self) -> Box<dyn Canceller> {
-        Box::new(LinkCanceller {
+        Box::new(ClientCanceller {
             database: self.database.clone(),
             limit: self.dialer.limits.connect,
             sleep: self.dialer.canceller(),
@@ -152,7 +152,7 @@ impl ReconnectingClient {
     }
 
     /// Waits for a notification, which may have come during an earlier exchange. Without a
-    /// session of its own, the link merely pauses.
+    /// session of its own, the client merely pauses.
     pub(super) fn sleep(&mut self, limit: Duration) -> Result<Woken> {
         let Some(mut open) = self.open.take_if(|_| self.is_pooled == Some(false)) else {
             return Ok(self.shared.pause(limit));
@@ -209,7 +209,7 @@ impl ReconnectingClient {
     }
 }
 
-impl SqlLink for ReconnectingClient {
+impl SqlClient for ReconnectingClient {
     fn disconnect(&mut self) {
         self.open = None;
     }
@@ -244,7 +244,7 @@ impl SqlLink for ReconnectingClient {
     }
 }
 
-/// The state that a link shares with its cancellers.
+/// The state that a client shares with its cancellers.
 #[derive(Debug, Default)]
 struct SharedActivity {
     activity: Mutex<Activity>,
@@ -275,14 +275,14 @@ impl SharedActivity {
 }
 
 #[derive(Debug)]
-struct LinkCanceller {
+struct ClientCanceller {
     database: Database,
     limit: Duration,
     sleep: Box<dyn Canceller>,
     shared: Arc<SharedActivity>,
 }
 
-impl Canceller for LinkCanceller {
+impl Canceller for ClientCanceller {
     fn cancel(&self) {
         let running = self.shared.lock().running.clone();
         self.shared.lock().is_cancelled = true;
@@ -292,8 +292,8 @@ impl Canceller for LinkCanceller {
     }
 }
 
-impl LinkCanceller {
-    /// Asks on a separate connection, because the link knows only after its first packet.
+impl ClientCanceller {
+    /// Asks on a separate connection, because the client knows only after its first packet.
     fn is_pooled(&self, dial: &Dial<'_>) -> Option<bool> {
         let mut open = login::connect(&self.database, dial).ok()?;
         let (query, mut results) = ("SELECT pg_catalog.pg_backend_pid()", Vec::new());
@@ -324,7 +324,8 @@ impl LinkCanceller {
             {
                 return None;
             }
-            // While this is held, the link cannot send a next packet for the request to hit.
+            // While this is held, the client cannot send another packet, which the request would
+            // hit.
             let held = running()?;
             let deadline = clock::now() + Duration::from_millis(800);
             second.stream.set_deadline(deadline);

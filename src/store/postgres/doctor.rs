@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn old_servers_and_imitations_are_named() {
+    fn reports_old_and_merely_compatible_servers() {
         for (imitation, version, expected) in [
             (None, "9.6.24", Severity::Warning),
             (None, "14.2 (Debian 14.2-1)", Severity::Warning),

@@ -5,7 +5,7 @@ use super::client::ReconnectingClient;
 use super::doctor::{self, MissingRights, OpenTransaction, Quota, ServerFacts};
 use super::schema;
 use crate::store::net::quote;
-use crate::store::sql::{Columns, Result, SqlLink, Tables as _, schema_finding};
+use crate::store::sql::{Columns, Result, SqlClient, Tables as _, schema_finding};
 use crate::store::{Finding, ORIGIN, Severity};
 
 const SETTINGS: &str = "SELECT current_setting('server_version') AS version, \

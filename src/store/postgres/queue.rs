@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::client::{ReconnectingClient, Woken};
 use super::sql::{NOW, SQL, UNFLUSHED, begin_chores, identifier};
 use crate::lock::{Holder, Key, Owner, Request, State, Terms, Waiter};
-use crate::store::sql::{Handle, LockTable, Packet, Result, SqlLink, StatementResult, holders};
+use crate::store::sql::{Handle, LockTable, Packet, Result, SqlClient, StatementResult, holders};
 use crate::store::{Place, StoreError, Turn, Waited};
 use crate::system::clock::{self, Tick};
 use crate::system::wake_socket::WakeSocket;
@@ -51,7 +51,7 @@ pub(super) struct Queue {
     offered: Option<Opening>,
 }
 
-/// A chance of a grant. Its fields distinguish it from the next one.
+/// A free slot as one waiter saw it. Its fields distinguish it from the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Opening {
     /// The key's latest token.
@@ -121,7 +121,7 @@ impl Queue {
         self.terms = request.terms;
         let yields = std::mem::take(&mut self.is_out_of_turn) || request.yields;
         (!std::mem::take(&mut self.is_unreadable) && yields && self.is_ordered).then(|| {
-            // Everybody is ahead of a client without a row.
+            // All waiters are ahead of a client without a row.
             let is_ahead = self.shown_as.as_ref().map_or("TRUE".into(), is_ahead_of);
             let others = present(&request.key);
             format!("EXISTS (SELECT {others} AND ({is_ahead}) IS NOT FALSE)")
@@ -135,7 +135,7 @@ impl Queue {
         begin_chores(packet);
         packet.push(SQL.forget_waiters(self.shown_as.as_slice()));
         packet.push(format!("UNLISTEN {}", channel(id)));
-        // The next one has to watch the lease, and the one after it has to watch the next.
+        // The first waiter has to watch the lease, and the second has to watch the first.
         Some(wake(key, 2, packet))
     }
 
@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_queue_that_stands_still_is_passed() {
+    fn only_a_stalled_queue_is_overtaken() {
         let queue = &mut Queue::new(true);
         assert_eq!(decide(queue, 1, 2, 0), WaitStep::Sleep);
         assert_eq!(decide(queue, 2, 2, 5), WaitStep::Sleep, "another grant");

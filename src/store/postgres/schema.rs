@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use super::client::ReconnectingClient;
 use super::database::user;
 use super::sql::{IMPATIENT, SQL, TRIMMED, identifier};
-use crate::store::sql::{Packet, Result, SqlLink, StatementResult, TextRow, join, statements};
+use crate::store::sql::{Packet, Result, SqlClient, StatementResult, TextRow, join, statements};
 use crate::store::{Initialized, StoreError};
 
 /// The statements that create the tables.
@@ -272,7 +272,7 @@ fn missing(link: &mut ReconnectingClient) -> Result<Missing> {
     })
 }
 
-/// The columns that all else works without, in the order in which they are added.
+/// The optional columns, in the order in which they are added.
 const CONTEXT: [&str; 2] = ["dblock.history.due", "dblock.history.directory"];
 
 pub(super) fn keeps_contexts(link: &mut ReconnectingClient) -> Result<bool> {

@@ -8,7 +8,7 @@ use ring::digest::{SHA256, digest};
 
 use super::client::ReconnectingClient;
 use crate::lock::{Key, Ttl};
-use crate::store::sql::SqlLink;
+use crate::store::sql::SqlClient;
 use crate::store::{Result, StoreError};
 
 /// Tries to lock a slot, and returns whether this session has the lock. The server then ends the

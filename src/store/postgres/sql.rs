@@ -1,7 +1,7 @@
 //! PostgreSQL's dialect.
 
 use super::client::ReconnectingClient;
-use crate::store::sql::{Columns, Dialect, Packet, Result, SqlLink, Tables};
+use crate::store::sql::{Columns, Dialect, Packet, Result, SqlClient, Tables};
 
 /// The server's clock: milliseconds since 1970 UTC. Unlike `now()`, it advances while a
 /// transaction waits.

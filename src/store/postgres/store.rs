@@ -14,7 +14,7 @@ use crate::lock::{
 };
 use crate::store::parts::{Admin, Connection, Locks, Waiters};
 use crate::store::sql::{
-    self, Exchange, Handle, LockTable, Packet, Result, SqlLink, SqlState, SqlStore, Tables,
+    self, Exchange, Handle, LockTable, Packet, Result, SqlClient, SqlState, SqlStore, Tables,
     holders, read_row,
 };
 use crate::store::{
@@ -131,7 +131,7 @@ impl PostgresStore {
             exchange.get(vacated).is_none() && exchange.code.as_deref() == Some(LOCKED);
         let has_failed = |entry| was_impatient || exchange.failed_at(entry).is_some();
         if recorded.into_iter().any(has_failed) {
-            // The history is no reason to keep a lock, or to report that the release failed.
+            // A failing history must neither keep the lock held nor fail the release.
             let was_held = self.end_lease(grant, end, &[])?;
             self.link.exchange_all(entries).ok();
             return Ok(was_held);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::health::RedisOptions;
-use super::server::RedisCells;
+use super::server::RedisBackend;
 use crate::lock::Ttl;
 use crate::store::Field::{Database, Replicas, Settle, Socket, SslCa, SslCert, SslKey, SslMode};
 use crate::store::endpoint::Driver;
@@ -40,7 +40,7 @@ const URL: UrlSyntax = UrlSyntax {
 const SETTLE: Duration = Duration::from_secs(60);
 
 /// The time limit for each server of a quorum, so that a silent one hardly delays the others.
-const PATIENCE: Duration = Duration::from_secs(1);
+const QUORUM_LIMIT: Duration = Duration::from_secs(1);
 
 fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let (server, options) = (Server::new(fields, &URL, false)?, options(fields)?);
@@ -75,13 +75,13 @@ fn options(fields: &Fields) -> Result<RedisOptions, UrlError> {
 }
 
 fn open(server: Server, options: RedisOptions, is_quorum: bool, limits: Limits) -> Box<dyn Store> {
-    let open = |server, limits| KvStore::new(RedisCells::new(server, options, limits));
+    let open = |server, limits| KvStore::new(RedisBackend::new(server, options, limits));
     if !is_quorum {
         return Box::new(open(server, limits));
     }
     let each = Limits {
-        connect: limits.connect.min(PATIENCE),
-        call: limits.call.min(PATIENCE),
+        connect: limits.connect.min(QUORUM_LIMIT),
+        call: limits.call.min(QUORUM_LIMIT),
         ..limits
     };
     let stores = (0..server.site.count()).map(|host| open(server.only(host), each));

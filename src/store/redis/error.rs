@@ -92,7 +92,7 @@ mod tests {
 
     /// Redis 6 wraps what stopped a script.
     #[test]
-    fn a_replica_is_known_by_its_refusal() {
+    fn recognizes_replica_by_its_error() {
         for text in [
             "READONLY You can't write against a read only replica.",
             "ERR Error running script (call to f_1): @user_script:7: @user_script: 7: -READONLY \

@@ -1,7 +1,7 @@
 //! Locks in Redis.
 //!
 //! Redis runs a script without any other command in between, so that one exchange checks
-//! the cells of a key and changes them. [`crate::store::cells`] builds the locks on that.
+//! the cells of a key and changes them. [`crate::store::kv`] builds the locks on that.
 //!
 //! Redis may lose what it has confirmed. The script keeps the server's identity beside the
 //! data, and after any difference grants nothing until every lease that may be lost has

@@ -30,7 +30,7 @@ type Hash = BTreeMap<String, Vec<u8>>;
 
 /// The cells in a Redis server.
 #[derive(Debug)]
-pub(super) struct RedisCells {
+pub(super) struct RedisBackend {
     dialer: Dialer,
     options: RedisOptions,
     open: Option<Stream>,
@@ -38,7 +38,7 @@ pub(super) struct RedisCells {
     process: Option<String>,
 }
 
-impl RedisCells {
+impl RedisBackend {
     pub(super) fn new(server: Server, options: RedisOptions, limits: Limits) -> Self {
         Self {
             dialer: Dialer::new(server, limits),
@@ -156,7 +156,7 @@ pub(super) fn cell(name: &str, value: &[u8]) -> Option<Cell> {
     })
 }
 
-impl KvBackend for RedisCells {
+impl KvBackend for RedisBackend {
     fn dialer(&self) -> Option<&Dialer> {
         Some(&self.dialer)
     }

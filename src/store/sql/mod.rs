@@ -25,7 +25,7 @@ mod tables;
 pub(super) use super::error::Result;
 pub(super) use columns::{Columns, Datum};
 pub(super) use dialect::{Assignment, Dialect, into, join};
-pub(super) use packet::{Exchange, Handle, Packet, SqlLink, StatementResult, TextRow};
+pub(super) use packet::{Exchange, Handle, Packet, SqlClient, StatementResult, TextRow};
 pub(super) use server::{
     LockTable, holders, read_row, renewed, schema_finding, statements, still_held, turn_to_trim,
 };

@@ -7,7 +7,7 @@ use super::columns::{Columns, Datum};
 use crate::store::{Result, StoreError};
 
 /// A connection to a server that reconnects by itself.
-pub(crate) trait SqlLink {
+pub(crate) trait SqlClient {
     fn exchange(&mut self, packet: &Packet) -> Exchange;
 
     /// Closes the connection until the next statement.
@@ -48,7 +48,7 @@ impl Packet {
         self.statements.extend(statements);
     }
 
-    /// Ends a transaction, for a link that adds BEGIN and COMMIT itself, as PostgreSQL's does.
+    /// Ends a transaction, for a client that adds BEGIN and COMMIT itself, as PostgreSQL's does.
     /// The last one of a packet needs no such call.
     pub(crate) fn commit(&mut self) {
         self.commits.push(self.statements.len());

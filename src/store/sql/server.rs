@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::columns::Columns;
 use super::dialect::{Assignment, assign};
-use super::packet::{SqlLink, StatementResult};
+use super::packet::{SqlClient, StatementResult};
 use super::tables::{Tables, page};
 use crate::lock::rules::Rows;
 use crate::lock::{
@@ -14,7 +14,7 @@ use crate::lock::{
 use crate::store::{Finding, Page, Result, Retention, StoreError};
 
 /// Access to the lock table.
-pub(crate) trait LockTable: Tables + SqlLink {
+pub(crate) trait LockTable: Tables + SqlClient {
     /// The current time as a value of `acquired_at`.
     const ACQUIRED_NOW: &str;
 

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::fmt::Debug;
 use std::time::Duration;
 
-use super::packet::{Exchange, Handle, SqlLink};
+use super::packet::{Exchange, Handle, SqlClient};
 use super::server::{LockTable, holders, read_as, read_row, turn_to_trim};
 use super::tables::Tables;
 use crate::lock::rules::Rows;

@@ -55,7 +55,7 @@ impl Transaction<'_> {
                 Some((old, _)) if old == *row => continue,
                 // A block without an end belongs to no boot.
                 _ if row.expires_at == i64::MAX => SQL.text(""),
-                // A lease stays in its boot, whoever changes it.
+                // A lease keeps its boot id, whichever process changes it.
                 Some((old, boot_id)) if old.grant == row.grant => SQL.text(&boot_id),
                 _ => SQL.text(&self.file.boot_id),
             };
@@ -192,7 +192,7 @@ mod tests {
     use crate::lock::{Claimant, End, Kind, Owner, Request, Terms, Ttl, rules};
     use crate::store::sqlite::open::open;
 
-    /// Does something in a transaction, and returns whether that has to reach the disk.
+    /// Runs a change in a transaction, and returns whether that has to reach the disk.
     fn lasts(path: &Path, work: impl FnOnce(&mut Transaction<'_>) -> Result<()>) -> bool {
         let open = open(path, Duration::from_secs(5)).expect("a file").0;
         Transaction::run(&open, path, Immediate, |file| {
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_outlives_a_reboot_waits_for_the_disk() {
+    fn syncs_only_rows_that_outlive_a_reboot() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("locks.db");
         let key = |name: &str| Key::new(name).expect("a key");
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_rise_above_what_a_crash_has_lost() {
+    fn tokens_exceed_those_lost_in_a_crash() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("locks.db");
         let next = |boot_id: &str| {

@@ -215,7 +215,7 @@ mod tests {
     const LIMIT: Duration = Duration::from_secs(5);
 
     #[test]
-    fn names_that_are_no_files_to_sqlite_are_files_here() {
+    fn special_sqlite_names_are_plain_files() {
         let folder = tempfile::tempdir().expect("a folder");
         for name in [":memory:", "file:x?mode=memory"] {
             let path = folder.path().join(name);

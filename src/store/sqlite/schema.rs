@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_gets_what_later_versions_add() {
+    fn upgrades_file_of_an_earlier_version() {
         let mut file = Connection::open_in_memory().expect("a database");
         assert_eq!(complete(&mut file), Ok(Initialized::Created));
         assert_eq!(complete(&mut file), Ok(Initialized::Unchanged));

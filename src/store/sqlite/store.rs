@@ -187,7 +187,7 @@ impl Locks for SqliteStore {
             let now = Now { clock, day };
             let rule = |rows: &mut _| rules::renew(rows, grant, ttl, revive, now);
             Ok(match tx.change(&grant.key, rule)? {
-                // The rows that people see also depend on the time of day.
+                // The rows that are shown to users also depend on the time of day.
                 Renewed::Lost(_) => Renewed::Lost(tx.rows(Some(&grant.key), Row::holder)?),
                 answer => answer,
             })

@@ -1,6 +1,6 @@
 //! The settings of ZooKeeper.
 
-use super::server::ZooKeeperCells;
+use super::server::ZooKeeperBackend;
 use crate::store::endpoint::Driver;
 use crate::store::kv::KvStore;
 use crate::store::net::{Server, ServerEndpoint, TLS_PARAMETERS, UrlSyntax};
@@ -37,7 +37,7 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let (server, root) = (Server::new(fields, &URL, false)?, root(fields)?);
     let endpoint =
         ServerEndpoint::new("ZooKeeper", server, DRIVER.offers, move |server, limits| {
-            let cells = ZooKeeperCells::new(server, root.clone(), limits);
+            let cells = ZooKeeperBackend::new(server, root.clone(), limits);
             Box::new(KvStore::new(cells))
         });
     Ok(endpoint)

@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_leaders_time_is_not_before_what_it_has_stamped() {
+    fn leader_time_is_not_before_its_latest_timestamp() {
         let tick = |ms| Tick::from_boot(Duration::from_millis(ms));
         let clock = LeaderClock {
             stamp: 1000,

@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn names_hold_any_key() {
+    fn node_names_encode_any_key() {
         for text in ["a", "a/b@slot:0", "ä 100%", ".", "\u{feff}"] {
             for name in [SLOT, Name::Waiter(Owner::generate())] {
                 let key = Key::new(text).expect("a key");
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_has_a_node_of_its_session() {
+    fn lease_has_an_ephemeral_node() {
         let old = cell(SLOT, "5 6 x", &stat(3, 9, 1));
         let one =
             |old, to, is_lease, keeps| told(&requests("/c", old, &change(to, is_lease), keeps));
@@ -228,7 +228,7 @@ mod tests {
 
     /// What a client expects after its change is what others read.
     #[test]
-    fn a_change_can_be_foreseen() {
+    fn predicts_the_result_of_a_change() {
         let old = cell(SLOT, "5 6 x", &stat(3, 9, 1));
         let text = || "y".to_owned();
         for (to, is_lease) in [
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn what_others_wrote_is_all_text() {
+    fn foreign_data_is_read_as_text() {
         for text in ["", "mine", "1 2", "a b c"] {
             let cell = cell(SLOT, text, &stat(3, 9, 0));
             assert_eq!(

@@ -27,7 +27,7 @@ type NodesByKey = BTreeMap<Key, Vec<(String, Name)>>;
 
 /// The cells in a ZooKeeper ensemble.
 #[derive(Debug)]
-pub(super) struct ZooKeeperCells {
+pub(super) struct ZooKeeperBackend {
     dialer: Dialer,
     /// The path in the URL: empty, or with a leading `/`.
     root: String,
@@ -47,7 +47,7 @@ fn lease(change: &Change) -> Option<Duration> {
     starts.then_some(change.lease?.min(LONGEST))
 }
 
-impl ZooKeeperCells {
+impl ZooKeeperBackend {
     pub(super) fn new(server: Server, root: String, limits: Limits) -> Self {
         Self {
             dialer: Dialer::new(server, limits),
@@ -194,7 +194,8 @@ impl ZooKeeperCells {
         Ok(())
     }
 
-    /// Makes all changes if nobody has changed the key's group since it was read. Returns the
+    /// Makes all changes if no other client has changed the key's group since it was read.
+    /// Returns the
     /// group afterwards.
     fn commit(&mut self, seen: &Snapshot, changes: &[Change]) -> Result<Option<NodeStat>> {
         let (dialer, root, session) = (&mut self.dialer, &self.root, &mut self.session);
@@ -234,7 +235,7 @@ impl ZooKeeperCells {
     }
 }
 
-impl KvBackend for ZooKeeperCells {
+impl KvBackend for ZooKeeperBackend {
     fn dialer(&self) -> Option<&Dialer> {
         Some(&self.dialer)
     }

@@ -100,7 +100,7 @@ impl Encoder {
     fn request(self, request: &Op, has_login: bool) -> Self {
         match request {
             Op::Create(path, text, mode) => {
-                // All rights for whoever has logged in, or for everybody.
+                // All permissions, for the authenticated user or else for everybody.
                 let (scheme, id) = if has_login {
                     ("auth", "")
                 } else {
@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn half_an_answer_is_none() {
+    fn rejects_truncated_response() {
         let packet = Encoder::default()
             .int(7)
             .long(9)
