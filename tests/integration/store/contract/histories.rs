@@ -11,8 +11,9 @@ use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use proptest::test_runner::{Config, TestRunner};
 
+use super::fixtures::StoreFixture;
+use super::helpers::{key, request};
 use super::rules::{SHARED, SHARED_SLOT};
-use super::{StoreFixture, key, request};
 
 /// All lengths are multiples of this one, so that the time which a test takes
 /// changes no answer.
@@ -211,7 +212,7 @@ impl Twins<'_> {
     }
 }
 
-pub(super) fn every_history_follows_the_rules(fixture: &dyn StoreFixture) {
+pub(super) fn random_call_sequences_follow_the_rules(fixture: &dyn StoreFixture) {
     let config = Config {
         cases: 64,
         failure_persistence: None,

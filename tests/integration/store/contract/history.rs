@@ -1,4 +1,4 @@
-//! The part of the contract about what became of earlier leases.
+//! The part of the contract about the history.
 
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use dblock::store::{End, Released, Revive, Store, Swept};
 
 use crate::support::wait;
 
-use super::{
-    DONE, StoreFixture, acquire, await_expiry, extend, key, long, only, release, request, rows,
-    seconds,
+use super::fixtures::StoreFixture;
+use super::helpers::{
+    DONE, acquire, await_expiry, extend, key, long, only, release, request, rows, seconds,
 };
 
 const ALL: Query = Query {
@@ -28,7 +28,7 @@ fn all(store: &mut dyn Store) -> Vec<Entry> {
     store.history(&ALL).expect("an answer")
 }
 
-/// What a holder tells.
+/// The entry that a holder reports.
 fn entry(grant: &Grant, ending: Ending, status: Option<u8>) -> Entry {
     Entry {
         grant: grant.clone(),
@@ -69,7 +69,7 @@ fn finish(store: &mut dyn Store, entry: &Entry) {
     assert_eq!(answer.expect("an answer"), Released::Released);
 }
 
-pub(super) fn what_became_of_a_lease_is_entered_with_its_release(fixture: &dyn StoreFixture) {
+pub(super) fn release_records_a_history_entry(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     assert_eq!(all(store.as_mut()), []);
     let grant = acquire(store.as_mut(), &request("k", long()));
@@ -99,7 +99,7 @@ pub(super) fn what_became_of_a_lease_is_entered_with_its_release(fixture: &dyn S
     assert_eq!(answer.expect("an answer"), Released::NotHeld);
     assert_eq!(all(store.as_mut()).len(), 1);
 
-    // Little is known, and nothing is told of a lease that was dropped.
+    // An entry may be sparse, and a dropped lease has none.
     let grant = acquire(store.as_mut(), &request("k", long()));
     let second = Entry {
         claimant: Claimant::default(),
@@ -114,7 +114,7 @@ pub(super) fn what_became_of_a_lease_is_entered_with_its_release(fixture: &dyn S
     assert_eq!(shown, [first, second], "by their ends");
 }
 
-pub(super) fn whoever_takes_over_tells_of_the_one_before(fixture: &dyn StoreFixture) {
+pub(super) fn takeover_records_the_predecessor(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     for renews in [false, true] {
         let name = if renews { "renewed" } else { "released" };
@@ -143,7 +143,7 @@ pub(super) fn whoever_takes_over_tells_of_the_one_before(fixture: &dyn StoreFixt
     }
 }
 
-pub(super) fn the_holders_own_word_counts_more(fixture: &dyn StoreFixture) {
+pub(super) fn holder_entry_overrides_takeover_entry(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("k", long()));
     let row = only(rows(store.as_mut(), "k"));
@@ -164,7 +164,7 @@ pub(super) fn the_holders_own_word_counts_more(fixture: &dyn StoreFixture) {
     }
 }
 
-pub(super) fn the_history_is_searched(fixture: &dyn StoreFixture) {
+pub(super) fn history_is_filtered_by_query(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let hosts = ["web-1", "web-2"];
     for (number, (ending, status)) in [
@@ -227,7 +227,7 @@ pub(super) fn the_history_is_searched(fixture: &dyn StoreFixture) {
     });
 }
 
-pub(super) fn what_is_over_is_swept(fixture: &dyn StoreFixture) {
+pub(super) fn sweep_deletes_obsolete_rows(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let keep = Duration::from_secs(3600);
     assert_eq!(store.sweep(keep).expect("an answer"), Swept::default());
@@ -279,7 +279,7 @@ pub(super) fn a_schedule_keeps_the_last_success(fixture: &dyn StoreFixture) {
     );
     assert_eq!((failed.host, failed.every), (host, 2 * day));
 
-    // It is no lock, and nothing but its retirement removes it.
+    // A schedule is not a lock, and only `retire` removes it.
     assert_eq!(rows(store.as_mut(), "k"), []);
     assert_eq!(store.sweep(day).expect("an answer"), Swept::default());
     let name = key("k");
@@ -304,7 +304,7 @@ fn skip(name: &str, cause: Cause, token: u64) -> Skip {
     }
 }
 
-/// Returns the counters of a key, joined if the hour has struck meanwhile.
+/// Returns the counters of a key, merged if a new hour has begun meanwhile.
 fn skipped(store: &mut dyn Store, name: &str, cause: Cause) -> (u64, u64) {
     let counters = store.skips(&[key(name)], None, 1000).expect("an answer");
     let of_cause = |skips: &&Skips| skips.cause == cause;
@@ -317,7 +317,7 @@ fn skipped(store: &mut dyn Store, name: &str, cause: Cause) -> (u64, u64) {
     )
 }
 
-pub(super) fn what_was_skipped_is_counted(fixture: &dyn StoreFixture) {
+pub(super) fn skips_are_counted(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     assert_eq!(store.skips(&[], None, 10).expect("an answer"), []);
     for (name, cause, token) in [
@@ -360,7 +360,7 @@ pub(super) fn what_was_skipped_is_counted(fixture: &dyn StoreFixture) {
     assert_eq!(swept.entries, 0);
 }
 
-pub(super) fn skips_at_once_are_all_counted(fixture: &dyn StoreFixture) {
+pub(super) fn concurrent_skips_are_all_counted(fixture: &dyn StoreFixture) {
     std::thread::scope(|scope| {
         for _ in 0..8 {
             scope.spawn(|| {

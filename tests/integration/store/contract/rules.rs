@@ -1,5 +1,5 @@
-//! The part of the contract about what can be asked for beyond a key and a
-//! TTL: slots, times for which a key stays shut, blocks, and waiters.
+//! The part of the contract about the options beyond a key and a TTL: slots, times for which a
+//! key stays closed, blocks, and waiters.
 
 use std::time::Duration;
 
@@ -10,10 +10,12 @@ use dblock::lock::{
 use dblock::store::{Acquired, End, Place, Released, Renewed, Revive, Store, WAITER_FORGOTTEN};
 use dblock::system::clock;
 
-use super::{
-    DONE, ROUNDING, StoreFixture, acquire, assert_powerless, assert_untouched, await_expiry, busy,
-    extend, key, long, only, release, request, rows, seconds,
+use super::fixtures::StoreFixture;
+use super::helpers::{
+    DONE, ROUNDING, acquire, assert_untouched, await_expiry, busy, extend, key, long, only,
+    release, request, rows, seconds,
 };
+use super::leases::assert_changes_nothing;
 use crate::support::{assert_promise, wait};
 
 /// How a job that has failed gives its lease back.
@@ -60,8 +62,8 @@ fn lock_delay(length: Duration) -> Terms {
     }
 }
 
-/// Asks for what is granted only to be given back, gives it back, and returns
-/// it and the rows of others that stand beside it.
+/// Asserts that a request is contested, and releases its grant. Returns the grant and the key's
+/// other rows.
 fn contested(store: &mut dyn Store, request: &Request) -> (Grant, Vec<Holder>) {
     let (grant, rows) = match store.acquire(request) {
         Ok(Acquired::Contested(grant, rows)) => (grant, rows),
@@ -78,14 +80,13 @@ fn contested(store: &mut dyn Store, request: &Request) -> (Grant, Vec<Holder>) {
     (grant, rows)
 }
 
-/// Gives back what is held.
+/// Releases a held lease.
 fn finish(store: &mut dyn Store, grant: &Grant, end: End) {
     let answer = store.release(grant, end, None).expect("an answer");
     assert_eq!(answer, Released::Released);
 }
 
-/// Asserts that of `length`, which began between the grant and now, the right
-/// rest is left.
+/// Asserts that the right part of `length` is left, which began between the grant and now.
 fn assert_rest(row: &Holder, length: Duration) {
     let passed = row.held + ROUNDING;
     assert!(
@@ -96,7 +97,7 @@ fn assert_rest(row: &Holder, length: Duration) {
 
 // Slots.
 
-pub(super) fn slots_are_rows_of_their_own(fixture: &dyn StoreFixture) {
+pub(super) fn slots_are_independent(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let ask = |slot| in_slot(slot, 3, request("k", long()));
     let mut grants: Vec<Grant> = Vec::new();
@@ -132,7 +133,7 @@ pub(super) fn slots_are_rows_of_their_own(fixture: &dyn StoreFixture) {
     );
 }
 
-pub(super) fn another_number_of_slots_is_contested(fixture: &dyn StoreFixture) {
+pub(super) fn different_slot_count_is_contested(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let mut last = Token(0);
     for (slot, slots, other_slot, other_slots) in [(0, 1, 1, 2), (1, 2, 0, 1), (2, 3, 0, 4)] {
@@ -146,7 +147,7 @@ pub(super) fn another_number_of_slots_is_contested(fixture: &dyn StoreFixture) {
         last = refused.token;
         assert_untouched(&before, &beside);
         assert_untouched(&before, &rows(store.as_mut(), "k"));
-        // The place itself is taken, whatever the number is.
+        // The slot itself is busy, whatever the slot count.
         let ask = in_slot(slot, slots + 1, request("k", long()));
         assert_untouched(&before, &busy(other.as_mut(), &ask));
         // It concerns nobody else.
@@ -156,7 +157,7 @@ pub(super) fn another_number_of_slots_is_contested(fixture: &dyn StoreFixture) {
         release(store.as_mut(), &held);
     }
 
-    // What is kept shut has a say like a holder.
+    // The slot count of a closed row matters like that of a holder.
     let terms = at_least(AN_HOUR);
     let closed = acquire(store.as_mut(), &under(terms, request("k", long())));
     finish(store.as_mut(), &closed, DONE);
@@ -164,7 +165,7 @@ pub(super) fn another_number_of_slots_is_contested(fixture: &dyn StoreFixture) {
     assert_eq!(only(beside).grant, closed);
 }
 
-pub(super) fn an_expired_row_has_no_say_about_slots(fixture: &dyn StoreFixture) {
+pub(super) fn slot_count_of_an_expired_row_is_ignored(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     acquire(store.as_mut(), &in_slot(1, 2, request("k", seconds(1))));
     await_expiry(store.as_mut(), "k");
@@ -232,7 +233,7 @@ pub(super) fn a_block_refuses_new_grants_and_leaves_holders(fixture: &dyn StoreF
     assert!(row.remaining > 1000 * A_DAY, "{row:?}");
     assert!(row.held < wait::LIMIT, "{row:?}");
 
-    // A free slot is none, the other is taken, and its holder goes on.
+    // The free slot is blocked, the other is taken, and its holder continues.
     let (_, beside) = contested(fixture.open().as_mut(), &ask(1));
     assert!(
         beside.iter().any(|row| row.state == State::Blocked),
@@ -243,7 +244,7 @@ pub(super) fn a_block_refuses_new_grants_and_leaves_holders(fixture: &dyn StoreF
     extend(store.as_mut(), &held, seconds(60), Revive::Refused);
     acquire(fixture.open().as_mut(), &request("other", long()));
 
-    // It outlives the holder, and nobody forgets it who does not mean it.
+    // The block outlives the holder, and is not removed by accident.
     release(store.as_mut(), &held);
     assert_eq!(only(rows(store.as_mut(), "k")).state, State::Blocked);
     contested(store.as_mut(), &ask(0));
@@ -251,7 +252,7 @@ pub(super) fn a_block_refuses_new_grants_and_leaves_holders(fixture: &dyn StoreF
     assert_eq!(only(rows(store.as_mut(), "k")).state, State::Blocked);
 }
 
-pub(super) fn a_block_can_be_changed_and_taken_away(fixture: &dyn StoreFixture) {
+pub(super) fn block_can_be_changed_and_removed(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let k = key("k");
     assert!(!store.unblock(&k).expect("an answer"), "it was not blocked");
@@ -286,7 +287,7 @@ pub(super) fn a_block_can_be_changed_and_taken_away(fixture: &dyn StoreFixture) 
     acquire(store.as_mut(), &request("k", long()));
 }
 
-pub(super) fn a_block_ends_by_itself(fixture: &dyn StoreFixture) {
+pub(super) fn block_expires(fixture: &dyn StoreFixture) {
     const LENGTH: Duration = Duration::from_millis(700);
     let mut store = fixture.open();
     let sent = clock::now();
@@ -315,7 +316,7 @@ pub(super) fn a_block_ends_by_itself(fixture: &dyn StoreFixture) {
 
 // What a release leaves.
 
-pub(super) fn a_success_concerns_those_who_ask_for_once_per(fixture: &dyn StoreFixture) {
+pub(super) fn success_excludes_only_once_per_requests(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let ask = || under(once_per(A_DAY), request("k", long()));
     let failed = acquire(store.as_mut(), &ask());
@@ -336,7 +337,7 @@ pub(super) fn a_success_concerns_those_who_ask_for_once_per(fixture: &dyn StoreF
     assert_eq!(only(rows(store.as_mut(), "k")).state, State::Held);
 }
 
-pub(super) fn a_success_beside_contests_a_free_slot(fixture: &dyn StoreFixture) {
+pub(super) fn success_in_another_slot_contests_a_free_slot(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let ask = |slot| in_slot(slot, 2, under(once_per(A_DAY), request("k", long())));
     let done = acquire(store.as_mut(), &ask(0));
@@ -346,12 +347,12 @@ pub(super) fn a_success_beside_contests_a_free_slot(fixture: &dyn StoreFixture) 
     assert_eq!((row.state, row.grant), (State::Done, done));
     let plain = in_slot(1, 2, request("k", long()));
     acquire(store.as_mut(), &plain);
-    // Nor is another number of slots anything to those who do not ask.
+    // Its slot count does not matter to requests without `once_per` either.
     busy(store.as_mut(), &in_slot(1, 2, request("k", long())));
     acquire(store.as_mut(), &in_slot(0, 2, request("k", long())));
 }
 
-pub(super) fn a_release_leaves_what_its_terms_ask_for(fixture: &dyn StoreFixture) {
+pub(super) fn release_keeps_the_slot_closed_as_its_terms_require(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let mut last = Token(0);
     for (terms, end, left) in outcomes() {
@@ -409,14 +410,14 @@ pub(super) fn a_dropped_lease_leaves_nothing(fixture: &dyn StoreFixture) {
     let grant = acquire(store.as_mut(), &under(terms, request("k", long())));
     finish(store.as_mut(), &grant, End::Dropped);
     assert_eq!(rows(store.as_mut(), "k"), []);
-    // And what stays shut is removed by whoever means it.
+    // A closed row can still be removed on purpose.
     let grant = acquire(store.as_mut(), &under(terms, request("k", long())));
     finish(store.as_mut(), &grant, DONE);
     finish(fixture.open().as_mut(), &grant, End::Dropped);
     assert_eq!(rows(store.as_mut(), "k"), []);
 }
 
-pub(super) fn a_closed_row_is_no_lease_any_more(fixture: &dyn StoreFixture) {
+pub(super) fn closed_row_is_not_a_lease(fixture: &dyn StoreFixture) {
     for (terms, end) in [
         (at_least(AN_HOUR), DONE),
         (at_least(AN_HOUR), FAILED),
@@ -426,7 +427,7 @@ pub(super) fn a_closed_row_is_no_lease_any_more(fixture: &dyn StoreFixture) {
         let grant = acquire(store.as_mut(), &under(terms, request("k", long())));
         finish(store.as_mut(), &grant, end);
         // Neither renewed nor released again by its owner.
-        assert_powerless(store.as_mut(), &grant);
+        assert_changes_nothing(store.as_mut(), &grant);
         let again = store.release(&grant, end, None).expect("an answer");
         assert_eq!(again, Released::NotHeld, "{terms:?} {end:?}");
         assert_eq!(only(rows(store.as_mut(), "k")).grant, grant);
@@ -489,7 +490,7 @@ pub(super) fn a_crashed_run_has_not_succeeded(fixture: &dyn StoreFixture) {
     acquire(store.as_mut(), &ask(long()));
 }
 
-pub(super) fn a_delay_keeps_an_expired_lease_shut(fixture: &dyn StoreFixture) {
+pub(super) fn delay_keeps_an_expired_slot_closed(fixture: &dyn StoreFixture) {
     const DELAY: Duration = Duration::from_millis(700);
     let mut store = fixture.open();
     let sent = clock::now();
@@ -517,7 +518,7 @@ pub(super) fn a_delay_keeps_an_expired_lease_shut(fixture: &dyn StoreFixture) {
     assert_promise!(next.token > held.token, "a token does not rise");
 }
 
-pub(super) fn a_delay_is_not_for_a_clean_release(fixture: &dyn StoreFixture) {
+pub(super) fn delay_does_not_apply_after_a_release(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     for end in [DONE, FAILED] {
         let ask = under(lock_delay(A_DAY), request("k", long()));
@@ -525,7 +526,7 @@ pub(super) fn a_delay_is_not_for_a_clean_release(fixture: &dyn StoreFixture) {
         finish(store.as_mut(), &held, end);
         assert_eq!(rows(store.as_mut(), "k"), []);
     }
-    // Neither where something else keeps it shut.
+    // Nor if another term keeps the slot closed.
     let terms = Terms {
         at_least: AN_HOUR,
         ..lock_delay(A_DAY)
@@ -535,7 +536,7 @@ pub(super) fn a_delay_is_not_for_a_clean_release(fixture: &dyn StoreFixture) {
     assert_rest(&only(rows(store.as_mut(), "k")), AN_HOUR);
 }
 
-pub(super) fn a_takeover_forgets_the_terms_before(fixture: &dyn StoreFixture) {
+pub(super) fn takeover_discards_the_previous_terms(fixture: &dyn StoreFixture) {
     let short = Duration::from_millis(300);
     let mut store = fixture.open();
     let terms = Terms {
@@ -569,7 +570,7 @@ fn waiter(name: &str, pid: u32) -> Waiter {
     }
 }
 
-/// Returns who waits, without the times.
+/// Returns the waiters, without the times.
 fn shown(store: &mut dyn Store, name: Option<&str>) -> Vec<Owner> {
     let waiters = store.waiters(name.map(key).as_ref()).expect("an answer");
     waiters.into_iter().map(|waiter| waiter.id).collect()
@@ -610,7 +611,7 @@ pub(super) fn waiters_are_shown_in_the_order_of_their_arrival(fixture: &dyn Stor
     };
     assert_eq!(timeless, all[0]);
 
-    // Who comes again keeps its place; who is forgotten is gone.
+    // A waiter that calls again keeps its place, and a forgotten one is gone.
     clients[0].wait(&all[0], AT_ONCE).expect("an answer");
     assert_eq!(shown(store.as_mut(), Some("k")), ids(&[0, 1, 3]));
     let gone = std::slice::from_ref(&all[1].id);
@@ -635,7 +636,7 @@ pub(super) fn a_wait_ends_within_its_limit(fixture: &dyn StoreFixture) {
     assert_eq!(shown(store.as_mut(), Some("k")), [waiter.id]);
 }
 
-pub(super) fn who_does_not_come_again_is_forgotten(fixture: &dyn StoreFixture) {
+pub(super) fn stale_waiter_is_forgotten(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let gone = waiter("k", 1);
     store.wait(&gone, Duration::ZERO).expect("an answer");
@@ -684,7 +685,7 @@ pub(super) fn a_revoked_lease_excludes_and_is_not_renewed(fixture: &dyn StoreFix
     let shown = only(busy(operator.as_mut(), &request("k", long())));
     assert_eq!(shown.revocation, Some(revocation()));
 
-    // The first word counts.
+    // The first revocation stands.
     let again = Revocation {
         by: "another".to_owned(),
         reason: None,
@@ -699,14 +700,14 @@ pub(super) fn a_revoked_lease_excludes_and_is_not_renewed(fixture: &dyn StoreFix
 
     release(store.as_mut(), &grant);
     assert_eq!(rows(store.as_mut(), "k"), []);
-    // The successor has nothing of it.
+    // The successor does not inherit it.
     acquire(store.as_mut(), &request("k", long()));
     let row = only(rows(store.as_mut(), "k"));
     assert_eq!((row.state, row.revocation), (State::Held, None));
 }
 
 /// Also if its job has ended by itself.
-pub(super) fn what_was_revoked_is_not_kept_shut(fixture: &dyn StoreFixture) {
+pub(super) fn revoked_lease_does_not_keep_its_slot_closed(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let terms = Terms {
         once_per: Some(AN_HOUR),
@@ -720,7 +721,7 @@ pub(super) fn what_was_revoked_is_not_kept_shut(fixture: &dyn StoreFixture) {
     }
 }
 
-pub(super) fn a_revoked_lease_runs_out_and_is_taken_over(fixture: &dyn StoreFixture) {
+pub(super) fn revoked_lease_expires_and_is_taken_over(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("k", seconds(1)));
     assert!(store.revoke(&grant, &revocation()).expect("an answer"));
@@ -742,7 +743,7 @@ pub(super) fn a_revoked_lease_runs_out_and_is_taken_over(fixture: &dyn StoreFixt
 
 pub(super) fn only_a_lease_that_is_held_is_revoked(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
-    // In one part wrong.
+    // Grants with one wrong field.
     let grant = acquire(store.as_mut(), &request("k", long()));
     let wrong = [
         Grant {
