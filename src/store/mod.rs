@@ -71,10 +71,10 @@ pub use answers::{Connected, Initialized, Page, Place, Swept, Turn, Waited};
 pub use backends::{Login, fence, offers, refusal};
 pub use call::{Answer, Call, Reply};
 #[deprecated = "use `Capabilities`"]
-#[doc(hidden)]
+#[cfg_attr(not(whole_api), doc(hidden))]
 pub use capabilities::Capabilities as Offers;
 #[deprecated = "use `Requirement`"]
-#[doc(hidden)]
+#[cfg_attr(not(whole_api), doc(hidden))]
 pub use capabilities::Requirement as Need;
 pub use capabilities::{Capabilities, Feature, Requirement};
 pub use contract::{Canceller, Store, WAITER_FORGOTTEN};

@@ -99,9 +99,10 @@ impl ReconnectingClient {
     }
 
     /// Returns whether Pgpool-II is in between. It gives each client a real session, but has few.
-    /// Only a statement that PostgreSQL would log as an error shows it, so call this sparingly.
+    /// Only a statement that PostgreSQL would log as an error shows it, so that is sent only through
+    /// something that is no other kind of pool.
     pub(super) fn is_pgpool(&mut self) -> Result<bool> {
-        if self.is_pgpool.is_none() {
+        if self.is_pgpool.is_none() && !self.is_pooled()? {
             let seen = self.ask("SELECT inet_client_port(), current_setting('port')")?;
             if let Some(mut open) = self.open.take() {
                 let is_direct = match &open.key.peer {
