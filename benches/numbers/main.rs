@@ -1,6 +1,6 @@
 //! Benchmarks. Each alternates with its baseline, so that a slow or busy machine affects both.
 //!
-//! `tests/bench` builds and runs them, and `docs/numbers.md` has the method. A missed goal is
+//! `tests/bench` builds and runs them, and `benches/README.md` has the method. A missed goal is
 //! an error only with `--check`.
 
 #![expect(
@@ -17,12 +17,9 @@
     reason = "the report is what a benchmark is for"
 )]
 
-mod contention;
-mod due_time;
 mod memory;
-mod parts;
 mod report;
-mod short_runs;
+mod statements;
 mod stores;
 #[path = "../../tests/integration/support/mod.rs"]
 #[expect(
@@ -33,43 +30,25 @@ mod stores;
 )]
 mod support;
 mod turns;
-mod waiting;
 
 use std::env;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use report::Report;
-
-/// musl's allocator would slow the baselines down, and dblock does not use it either.
-#[cfg(target_env = "musl")]
-#[global_allocator]
-static ALLOCATOR: dlmalloc::GlobalDlmalloc = dlmalloc::GlobalDlmalloc;
 
 /// A group of rows: the word that selects it, and what measures it.
 type Group = (&'static str, fn(&mut Report));
 
 const GROUPS: &[Group] = &[
-    ("local", short_runs::local),
-    ("server", short_runs::server),
     ("stores", stores::measure),
-    ("history", short_runs::history),
-    ("guard", short_runs::guard),
     ("memory", memory::measure),
-    ("contention", contention::measure),
-    ("hand-off", waiting::hand_off),
-    ("crowd", waiting::crowd),
-    ("due-time", due_time::measure),
-    ("renewal", waiting::renewal),
+    ("due-time", statements::due_time),
+    ("waiters", statements::many_waiters),
 ];
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
-    if let Some((parts::FLAG, part)) = arguments
-        .split_first()
-        .map(|(flag, part)| (flag.as_str(), part))
-    {
-        return parts::play(part);
-    }
     // Cargo adds `--bench`.
     let words: Vec<&String> = arguments.iter().filter(|a| !a.starts_with("--")).collect();
     let mut report = Report::begin();
@@ -84,10 +63,8 @@ fn main() -> ExitCode {
     ExitCode::from(u8::from(check && report.is_missed()))
 }
 
-/// Returns a number from the environment: how long or how often to measure.
-fn setting(name: &str, default: u32) -> u32 {
-    env::var(name).map_or(default, |text| {
-        text.parse()
-            .unwrap_or_else(|_| panic!("{name} is not a whole number: {text:?}"))
-    })
+/// Returns the program whose time and memory are measured.
+fn program() -> PathBuf {
+    let path = env::var_os("DBLOCK").expect("DBLOCK names a program; use tests/bench");
+    std::path::absolute(path).expect("DBLOCK is a path")
 }

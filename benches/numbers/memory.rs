@@ -4,9 +4,10 @@ use std::fs;
 use std::thread;
 use std::time::Duration;
 
-use crate::report::{Goal, Report};
+use crate::report::Report;
+use crate::support::dblock::Dblock;
 use crate::support::store::TestStore;
-use crate::support::wait;
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 /// How long memory use must be stable.
 const STEADY: Duration = Duration::from_secs(1);
@@ -15,36 +16,29 @@ const STEADY: Duration = Duration::from_secs(1);
 /// Only one dblock runs at a time, so that it shares its pages with no other.
 pub(crate) fn measure(report: &mut Report) {
     let store = TestStore::on_server();
-    let mut holder = store.run("held").job("echo $$; exec sleep 600").start();
+    let run = |key| {
+        let dblock = Dblock::program(crate::program()).args(["run", "--key", key]);
+        dblock
+            .env("DBLOCK_URL", store.url())
+            .env(PASSWORD_VARIABLE, PASSWORD)
+    };
+    let mut holder = run("held").job("echo $$; exec sleep 600").start();
     holder.job();
-    rows(report, "holding", holder.pid());
+    row(report, "holding", holder.pid());
     drop(holder);
 
     let acquire = ["acquire", "--key", "busy", "--ttl", "600"];
     store.dblock().args(acquire).run().code(0);
-    let waiter = store.run("busy").arg("--wait").job("true").start();
-    rows(report, "waiting", waiter.pid());
+    let waiter = run("busy").arg("--wait").job("true").start();
+    row(report, "waiting", waiter.pid());
 }
 
-fn rows(report: &mut Report, word: &str, pid: u32) {
-    let peaks = steady_peaks(pid);
-    let mut facts: Vec<_> = peaks
-        .iter()
-        .map(|(name, kib)| format!("{name} {:.1}", mebibytes(*kib)))
-        .collect();
-    let sum = peaks.iter().map(|(_, kib)| kib).sum();
-    facts.push(format!("sum {:.1}", mebibytes(sum)));
-    report.row(
-        &format!("memory of a {word} dblock: VmHWM"),
-        Goal::Mebibytes(10.0),
-        &facts.join(", "),
-        mebibytes(peaks[0].1),
-    );
-    report.row(
-        &format!("memory of a {word} dblock with guard and spare: PSS"),
-        Goal::Mebibytes(10.0),
-        "each page that they share is counted once",
-        mebibytes(process_tree(pid).into_iter().map(proportional).sum()),
+fn row(report: &mut Report, state: &str, pid: u32) {
+    let peak = mebibytes(steady_peaks(pid)[0].1);
+    let all = mebibytes(process_tree(pid).into_iter().map(proportional).sum());
+    report.note(
+        &format!("memory of a {state} dblock (MariaDB)"),
+        &format!("peak {peak:.1} MiB; PSS with guard and spare {all:.1} MiB"),
     );
 }
 

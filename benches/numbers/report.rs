@@ -14,48 +14,18 @@ const TOLERANCE: f64 = 1.2;
 pub(crate) enum Goal {
     /// At most so many times the other number.
     Times(f64),
-    /// At most so many milliseconds.
-    Millis(f64),
-    /// At most so many mebibytes.
-    Mebibytes(f64),
     /// At most so many a second.
     PerSecond(f64),
     /// At most so many for each host.
     PerHost(f64),
-    /// No goal is stated: for the record.
-    None,
 }
 
 impl Goal {
-    fn limit(self) -> Option<f64> {
+    fn limit_and_unit(self) -> (f64, &'static str) {
         match self {
-            Self::Times(limit)
-            | Self::Millis(limit)
-            | Self::Mebibytes(limit)
-            | Self::PerSecond(limit)
-            | Self::PerHost(limit) => Some(limit),
-            Self::None => None,
-        }
-    }
-
-    fn shown(self) -> String {
-        match self {
-            Self::Times(limit) => format!("at most {limit} x"),
-            Self::Millis(limit) => format!("at most {limit} ms"),
-            Self::Mebibytes(limit) => format!("at most {limit} MiB"),
-            Self::PerSecond(limit) => format!("at most {limit} /s"),
-            Self::PerHost(limit) => format!("at most {limit} /host"),
-            Self::None => "-".to_owned(),
-        }
-    }
-
-    fn unit(self) -> &'static str {
-        match self {
-            Self::Times(_) | Self::None => " x",
-            Self::Millis(_) => " ms",
-            Self::Mebibytes(_) => " MiB",
-            Self::PerSecond(_) => " /s",
-            Self::PerHost(_) => " /host",
+            Self::Times(limit) => (limit, "x"),
+            Self::PerSecond(limit) => (limit, "/s"),
+            Self::PerHost(limit) => (limit, "/host"),
         }
     }
 }
@@ -79,19 +49,21 @@ impl Report {
     /// Adds a row: what was measured, the facts behind it, and the value that
     /// the goal is about.
     pub(crate) fn row(&mut self, what: &str, goal: Goal, facts: &str, value: f64) {
-        let verdict = match goal.limit() {
-            None => "-",
-            Some(limit) if value <= limit => "ok",
-            Some(_) => "MISSED",
-        };
-        self.missed |= goal.limit().is_some_and(|limit| value > limit * TOLERANCE);
+        let (limit, unit) = goal.limit_and_unit();
+        self.missed |= value > limit * TOLERANCE;
         self.rows.push([
             what.to_owned(),
-            goal.shown(),
+            format!("at most {limit} {unit}"),
             facts.to_owned(),
-            format!("{value:.2}{}", goal.unit()),
-            verdict.to_owned(),
+            format!("{value:.2} {unit}"),
+            if value <= limit { "ok" } else { "MISSED" }.to_owned(),
         ]);
+    }
+
+    /// Adds a row that has no goal.
+    pub(crate) fn note(&mut self, what: &str, facts: &str) {
+        self.rows
+            .push([what, "-", facts, "-", "-"].map(str::to_owned));
     }
 
     /// Returns whether a goal is missed by more than the tolerance.

@@ -2,15 +2,13 @@
 
 use std::env;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
 use crate::report::{Goal, Report};
-use crate::setting;
 use crate::support::database::Database;
-use crate::support::dblock::PROGRAM;
 use crate::support::postgres::{self, Mode, Pool, Postgres};
 use crate::support::redis::{Redis, quorum};
 use crate::support::server::Server;
@@ -31,8 +29,13 @@ ask eval "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEY
 /// How long a program gets to start waiting, because not every tool reports that.
 const WAITS: Duration = Duration::from_millis(300);
 
-const MARIADB: &str = "dblock, MariaDB";
-const ETCDCTL: &str = "etcdctl lock";
+/// What `mariadb` and `psql` run while they hold their lock. Both pass it to a shell.
+const SHELL_ESCAPE: &str = r#"\! eval "$JOB""#;
+
+const PATH: &str = "/usr/bin:/bin";
+
+/// Ahead of the baseline.
+const AHEAD: Goal = Goal::Times(1.0);
 
 /// A way to run a job under a lock, and to wait for the lock if it is not free.
 struct Way<'a> {
@@ -41,38 +44,104 @@ struct Way<'a> {
     run: Box<dyn Fn(&str) -> Command + 'a>,
 }
 
-fn dblock(name: &'static str, url: String) -> Way<'static> {
-    let run = move |job: &str| {
-        let mut run = Command::new(PROGRAM);
-        run.args(["run", "--wait", "--key", "k", "--", "sh", "-c", job]);
-        run.env("DBLOCK_URL", &url).env(PASSWORD_VARIABLE, PASSWORD);
-        run
-    };
-    Way {
-        name,
-        run: Box::new(run),
+impl<'a> Way<'a> {
+    fn new(name: &'static str, run: impl Fn(&str) -> Command + 'a) -> Self {
+        let run = Box::new(run);
+        Self { name, run }
     }
 }
 
-/// Returns a command with the programs of the folder to which `variable` leads.
-fn unpacked(program: &str, variable: &str) -> Command {
-    let mut command = Command::new("env");
-    if let Some(root) = env::var(variable).ok().filter(|root| !root.is_empty()) {
-        let path = env::var("PATH").unwrap_or_default();
-        command.arg(format!("PATH={root}/usr/bin:{path}"));
-        let machine = env::consts::ARCH;
-        command.arg(format!(
-            "LD_LIBRARY_PATH={root}/usr/lib/{machine}-linux-gnu"
-        ));
-    }
-    command.arg(program);
+/// Returns a command with no variable but `PATH`. All programs are started by their path,
+/// because std would use the slower fork(2) to search for one.
+fn command(program: impl Into<PathBuf>) -> Command {
+    let mut command = Command::new(program.into());
+    command.env_clear().env("PATH", PATH);
     command
+}
+
+/// Returns the command for a program that is installed, or unpacked below `root`.
+fn tool(name: &str, root: Option<&str>) -> Command {
+    let installed = env::var("PATH").unwrap_or_default();
+    let root = root.and_then(|variable| env::var(variable).ok());
+    let root = root.filter(|root| !root.is_empty());
+    let unpacked = root.iter().map(|root| format!("{root}/usr/bin:"));
+    let path = unpacked.collect::<String>() + PATH + ":" + &installed;
+    let mut files = env::split_paths(&path).map(|folder| folder.join(name));
+    let file = files.find(|file| file.is_file());
+    let mut command = command(file.unwrap_or_else(|| panic!("{name} is not installed")));
+    command.env("PATH", path);
+    if let Some(root) = root {
+        let libraries = format!("{root}/usr/lib/{}-linux-gnu", env::consts::ARCH);
+        command.env("LD_LIBRARY_PATH", libraries);
+    }
+    command
+}
+
+fn dblock(name: &'static str, url: String) -> Way<'static> {
+    Way::new(name, move |job| {
+        let mut run = command(crate::program());
+        run.args(["run", "--wait", "--key", "k", "--", "sh", "-c", job]);
+        run.env("DBLOCK_URL", &url).env(PASSWORD_VARIABLE, PASSWORD);
+        run
+    })
+}
+
+fn flock(file: &Path) -> Way<'_> {
+    Way::new("flock", move |job| {
+        let mut flock = tool("flock", None);
+        flock.arg(file).args(["sh", "-c", job]);
+        flock
+    })
+}
+
+fn get_lock<'a>(database: &'a Database<'_>) -> Way<'a> {
+    Way::new("GET_LOCK in mariadb", move |job| {
+        let mut client = tool("mariadb", None);
+        client.args(["--no-defaults", "--host=127.0.0.1"]);
+        client.arg(format!("--port={}", database.server().port()));
+        client.args(["--user", database.user(), database.name(), "--execute"]);
+        client.arg(format!("SELECT GET_LOCK('k', 60);\n{SHELL_ESCAPE}"));
+        client.env("MYSQL_PWD", PASSWORD).env("JOB", job);
+        client
+    })
+}
+
+fn advisory_lock<'a>(database: &'a postgres::Database<'_>) -> Way<'a> {
+    Way::new("an advisory lock in psql", move |job| {
+        let mut psql = command(Postgres::program("psql"));
+        psql.args(["--no-psqlrc", "--host=127.0.0.1"]);
+        psql.arg(format!("--port={}", database.server().port()));
+        psql.args(["--username", database.user(), "--dbname", database.name()]);
+        psql.args(["-c", "SELECT pg_advisory_lock(1)", "-c", SHELL_ESCAPE]);
+        psql.env("PGPASSWORD", PASSWORD).env("JOB", job);
+        psql
+    })
+}
+
+fn etcdctl(port: u16) -> Way<'static> {
+    Way::new("etcdctl lock", move |job| {
+        let mut etcdctl = tool("etcdctl", Some(etcd::ROOT));
+        etcdctl.arg(format!("--endpoints=127.0.0.1:{port}"));
+        etcdctl.args(["lock", "--", "k", "sh", "-c", job]);
+        etcdctl.env("ETCDCTL_API", "3");
+        etcdctl
+    })
+}
+
+fn redis_cli(port: u16) -> Way<'static> {
+    Way::new("a redis-cli script", move |job| {
+        let mut script = tool("sh", Some("DBLOCK_TEST_REDIS"));
+        script.args(["-c", SCRIPT, "sh", PASSWORD, &port.to_string(), job]);
+        script
+    })
 }
 
 /// A run with a job that does nothing, and the time from job to job.
 pub(crate) fn measure(report: &mut Report) {
     let files = cleanup::directory();
-    let database = Database::new(Server::shared());
+    let lock = files.path().join("lock");
+    let file = format!("sqlite:{}", files.path().join("locks.db").display());
+    let mariadb = Database::new(Server::shared());
     let postgres = postgres::Database::new(Postgres::shared());
     // Logins must have their real cost; the tests use a cheaper hash.
     let user = postgres.user();
@@ -82,68 +151,64 @@ pub(crate) fn measure(report: &mut Report) {
     // The tests do without it; MariaDB waits for the disk as well.
     let etcd = etcd::Etcd::start(&["--unsafe-no-fsync=false"]);
     let zookeeper = ZooKeeper::start();
-    let lock = files.path().join("lock");
-    let flock = |job: &str| {
-        let mut flock = Command::new("flock");
-        flock.arg(&lock).args(["sh", "-c", job]);
-        flock
-    };
-    let etcdctl = |job: &str| {
-        let mut etcdctl = unpacked("etcdctl", etcd::ROOT);
-        let place = format!("--endpoints=127.0.0.1:{}", etcd.port());
-        etcdctl.args([&place, "lock", "--", "k", "sh", "-c", job]);
-        etcdctl.env("ETCDCTL_API", "3");
-        etcdctl
-    };
-    let script = |job: &str| {
-        let mut script = unpacked("sh", "DBLOCK_TEST_REDIS");
-        let port = redis[0].port().to_string();
-        script.args(["-c", SCRIPT, "sh", PASSWORD, &port, job]);
-        script
-    };
-    let by = |name, run| Way { name, run };
-    let file = format!("sqlite:{}", files.path().join("locks.db").display());
-    let ways = [
-        by("flock", Box::new(flock)),
-        dblock("dblock, embedded store", file),
-        dblock(MARIADB, database.url()),
-        dblock(
-            "dblock, MariaDB with lock=row",
-            format!("{}&lock=row", database.url()),
+
+    for (goal, ways) in [
+        (
+            Goal::Times(3.0),
+            [dblock("embedded store", file), flock(&lock)],
         ),
-        dblock("dblock, PostgreSQL", postgres.url()),
-        dblock(
-            "dblock, PostgreSQL through pgbouncer",
-            postgres.url_at(pool.port()),
+        (
+            AHEAD,
+            [dblock("MariaDB", mariadb.url()), get_lock(&mariadb)],
         ),
-        by("redis-cli in a script", Box::new(script)),
-        dblock("dblock, Redis", redis[0].url(0)),
-        dblock("dblock, three Redis (quorum)", quorum(&redis, 1, "0s")),
-        by(ETCDCTL, Box::new(etcdctl)),
-        dblock("dblock, etcd", etcd.url()),
-        dblock("dblock, ZooKeeper", zookeeper.url("bench")),
-    ];
-    let count = setting("DBLOCK_BENCH_TURNS", 300).max(1);
-    let runs = turns::take(ways.iter().map(|way| (way.run)("true")).collect(), count);
-    let waits: Vec<Turns> = hand_off(&ways, files.path(), count.div_ceil(20));
-    for ((way, run), wait) in ways.iter().zip(&runs).zip(&waits) {
+        (
+            AHEAD,
+            [
+                dblock("PostgreSQL", postgres.url()),
+                advisory_lock(&postgres),
+            ],
+        ),
+        (AHEAD, [dblock("etcd", etcd.url()), etcdctl(etcd.port())]),
+        (
+            AHEAD,
+            [dblock("Redis", redis[0].url(0)), redis_cli(redis[0].port())],
+        ),
+    ] {
+        let (runs, waits) = time(&ways, files.path());
         report.row(
-            &format!("{}: a run / that of flock", way.name),
-            Goal::None,
-            &format!("{run}; from job to job {wait}"),
-            run.median() / runs[0].median(),
+            &format!("{} / {}", ways[0].name, ways[1].name),
+            goal,
+            &format!(
+                "{} / {}; job to job {} / {}",
+                runs[0], runs[1], waits[0], waits[1]
+            ),
+            runs[0].median() / runs[1].median(),
         );
     }
-    let median = |name: &str| {
-        let run = ways.iter().zip(&runs).find(|(way, _)| way.name == name);
-        run.map_or(f64::NAN, |(_, run)| run.median())
-    };
-    report.row(
-        "dblock run (MariaDB) / etcdctl lock",
-        Goal::Times(1.0),
-        "see above",
-        median(MARIADB) / median(ETCDCTL),
-    );
+
+    let ways = [
+        dblock(
+            "MariaDB with lock=row",
+            format!("{}&lock=row", mariadb.url()),
+        ),
+        dblock("PostgreSQL through pgbouncer", postgres.url_at(pool.port())),
+        dblock("three Redis (quorum)", quorum(&redis, 1, "0s")),
+        dblock("ZooKeeper", zookeeper.url("bench")),
+    ];
+    let (runs, waits) = time(&ways, files.path());
+    for ((way, run), wait) in ways.iter().zip(runs).zip(waits) {
+        report.note(way.name, &format!("{run}; job to job {wait}"));
+    }
+}
+
+/// Returns the durations of each way's runs, and of its hand-offs.
+fn time(ways: &[Way<'_>], files: &Path) -> (Vec<Turns>, Vec<Turns>) {
+    let count = env::var("DBLOCK_BENCH_TURNS").map_or(300, |text| {
+        let count: u32 = text.parse().expect("DBLOCK_BENCH_TURNS is a whole number");
+        count.max(1)
+    });
+    let runs = turns::take(ways.iter().map(|way| (way.run)("true")).collect(), count);
+    (runs, hand_off(ways, files, count.div_ceil(20)))
 }
 
 /// Measures how long after the end of a job the next one begins that waits for the lock.
