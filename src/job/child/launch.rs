@@ -10,8 +10,6 @@ use std::{fs, io};
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::sched::{CloneFlags, clone};
-use nix::sys::wait::waitpid;
 use nix::unistd::{Pid, getpid, getppid, tcsetpgrp};
 
 use crate::job::outcome::{StartFault, Unstarted};
@@ -56,8 +54,8 @@ pub(super) fn start(
     let (inherited, parent) = (spec.inherited, getpid());
     let mut command = command(&spec.command, &spec.remove, set);
     command.args(&spec.arguments).process_group(0);
-    // SAFETY: `execute` runs this on the memory of a waiting process with one thread, so
-    // unlike after fork(2), no lock can be held by a thread that is missing.
+    // SAFETY: the guard has one thread, so the child misses no thread that holds a lock. The
+    // invitation relies on that: it allocates. The other calls are async-signal-safe.
     unsafe {
         command.pre_exec(move || {
             // If the guard is killed, the kernel kills its child at once. This
@@ -84,38 +82,9 @@ pub(super) fn start(
             Ok(())
         });
     }
-    execute(command).map_err(|error| start_fault(spec, &error))
-}
-
-/// Starts a command the way posix_spawn(3) does: until it is executed, the child runs
-/// on this process's memory and this process waits. Copying the memory would take
-/// longer than everything else. This process must have one thread and all signals
-/// blocked, and must not read its environment afterwards.
-#[expect(unsafe_code, reason = "with a set-up step, std would copy the memory")]
-fn execute(mut command: Command) -> io::Result<Pid> {
-    const STACK_SIZE: usize = 256 << 10;
-    let mut fault = None;
-    let replace = Box::new(|| {
-        fault = Some(command.exec());
-        127
-    });
-    let flags = CloneFlags::CLONE_VM | CloneFlags::CLONE_VFORK;
-    let access = libc::PROT_READ | libc::PROT_WRITE;
-    let kind = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_STACK;
-    // SAFETY: the child has its own stack, a new mapping of that size, and nobody else uses
-    // the memory until the child has executed the command or ended.
-    let child = unsafe {
-        // An allocator would touch each page to zero it, and the child needs only a few.
-        let pages = libc::mmap(std::ptr::null_mut(), STACK_SIZE, access, kind, -1, 0);
-        let stack = std::slice::from_raw_parts_mut(Errno::result(pages)?.cast(), STACK_SIZE);
-        let child = clone(replace, stack, flags, Some(libc::SIGCHLD));
-        libc::munmap(pages, STACK_SIZE);
-        child?
-    };
-    if fault.is_some() {
-        waitpid(child, None).ok();
-    }
-    fault.map_or(Ok(child), Err)
+    // `Job` waits for it by its pid.
+    let child = command.spawn().map_err(|error| start_fault(spec, &error))?;
+    Ok(Pid::from_raw(child.id().cast_signed()))
 }
 
 /// Replaces this process with the command, and returns only on failure. None of dblock's state
@@ -244,8 +213,8 @@ fn start_fault(spec: &JobSpec, error: &io::Error) -> StartFault {
             Unstarted::TooLate,
             "the lease expired before the job could be started".to_owned(),
         ),
-        // The system is out of processes or memory; the command is not at fault.
-        Some(Errno::EAGAIN | Errno::ENOMEM) => fault(
+        // The system is out of processes, memory or descriptors; the command is not at fault.
+        Some(Errno::EAGAIN | Errno::ENOMEM | Errno::EMFILE | Errno::ENFILE) => fault(
             Unstarted::NoProcess,
             format!("cannot start a process for {name}: {error}"),
         ),
