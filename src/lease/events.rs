@@ -1,10 +1,10 @@
 //! The event queue of a running dblock: signals, store responses, and a timer on the boot-time
 //! clock.
 
+use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
-use std::{io, mem};
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -113,10 +113,8 @@ impl Events {
     /// Ends the use of the store before the process exits, and waits briefly if its thread has
     /// work left. Signals keep arriving.
     pub(crate) fn dismiss_store(&mut self) {
-        match self.store.take_if(|store| store.is_done()) {
-            // Dropping it would wake the thread to close what the exit closes faster.
-            Some(store) => mem::forget(store),
-            None => drop(self.dismiss_store_within(DISCONNECT_TIMEOUT)),
+        if self.store.take_if(|store| store.is_done()).is_none() {
+            self.dismiss_store_within(DISCONNECT_TIMEOUT);
         }
     }
 
