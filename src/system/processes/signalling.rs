@@ -1,0 +1,113 @@
+//! Signals processes, and waits for their end.
+//!
+//! The pid of a child stays reserved until this process waits for it. Any other pid
+//! from `/proc` may belong to another process by the time a signal is sent. So a
+//! pidfd pins the process first (pidfd_open(2)). Then its start time is compared,
+//! and the signal goes through the pidfd.
+
+use std::io;
+use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
+use std::time::Duration;
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::{Pid, getpid};
+use serde::{Deserialize, Serialize};
+
+use super::tree::{Entry, children, descendants, is_alive, is_same};
+use super::waiting::{is_child, reap};
+use crate::system::{clock, signals};
+
+/// The processes to terminate or kill.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Scope {
+    /// The job's process group.
+    Group,
+    /// Every process of the job.
+    Tree,
+}
+
+/// Kills the children of this process, each with the group that it leads, and reaps
+/// the dead ones except those in `kept`. Call it repeatedly: the children of a dead
+/// process become children of this one, so that a few calls kill thousands.
+pub fn kill_children(kept: &[Pid]) {
+    for child in children(getpid()) {
+        // Also the group of a dead child, whose members need not be below this process.
+        // EPERM: it has changed its user. It stays in the tree.
+        killpg(child, Signal::SIGKILL).ok();
+        if kept.contains(&child) || reap(child).is_none() {
+            signals::send(child, libc::SIGKILL).ok();
+        }
+    }
+}
+
+/// Finds and kills the processes further below, because it may be impossible to kill
+/// their parent. This takes long in a large tree.
+pub fn kill_descendants() {
+    signal_all(&descendants(&[]), libc::SIGKILL);
+}
+
+/// Sends a signal to a process, unless its pid has been reused.
+///
+/// # Errors
+///
+/// Returns the error of pidfd_send_signal(2), except for a process that is gone.
+/// EPERM means that it has changed its user.
+pub fn signal(entry: &Entry, number: i32) -> io::Result<()> {
+    if is_child(entry.pid) {
+        return signals::send(entry.pid, number);
+    }
+    match pin(entry.pid) {
+        Err(Errno::ESRCH) => Ok(()),
+        _ if !is_same(entry) => Ok(()),
+        Ok(pinned) => send_pinned(&pinned, number),
+        // Kernels before 5.3 have no pidfds, and system call filters forbid them in
+        // several ways.
+        Err(_) => signals::send(entry.pid, number),
+    }
+}
+
+/// Signals each process, ignoring errors.
+pub(crate) fn signal_all<'a>(entries: impl IntoIterator<Item = &'a Entry>, number: i32) {
+    for entry in entries {
+        signal(entry, number).ok();
+    }
+}
+
+/// Waits up to `limit` for the end of a process, and returns whether it has ended. A
+/// dead process that is not reaped counts as ended, and so does one that is gone.
+pub fn await_end(pid: Pid, limit: Duration) -> bool {
+    if let Ok(pinned) = pin(pid) {
+        return clock::await_readable(&[pinned.as_fd()], limit) == Ok(true);
+    }
+    // It is gone, or the kernel is older than 5.3.
+    let until = clock::now() + limit;
+    while is_alive(pid) && clock::now() < until {
+        clock::pause(Duration::from_millis(1));
+    }
+    !is_alive(pid)
+}
+
+#[expect(unsafe_code, reason = "nix has no pidfds")]
+pub(in crate::system) fn pin(pid: Pid) -> Result<OwnedFd, Errno> {
+    // SAFETY: pidfd_open takes two numbers and returns a new descriptor, which
+    // nobody else owns.
+    unsafe {
+        let result = libc::syscall(libc::SYS_pidfd_open, pid.as_raw(), 0);
+        let number = i32::try_from(Errno::result(result)?).map_err(|_| Errno::EBADF)?;
+        Ok(OwnedFd::from_raw_fd(number))
+    }
+}
+
+#[expect(unsafe_code, reason = "nix has no pidfds")]
+pub(in crate::system) fn send_pinned(pinned: &OwnedFd, number: i32) -> io::Result<()> {
+    let (pidfd, info) = (pinned.as_raw_fd(), std::ptr::null::<libc::siginfo_t>());
+    // SAFETY: the descriptor is open, and a null pointer for the information
+    // makes the kernel fill it in.
+    let result = unsafe { libc::syscall(libc::SYS_pidfd_send_signal, pidfd, number, info, 0) };
+    match Errno::result(result) {
+        Ok(_) | Err(Errno::ESRCH) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
