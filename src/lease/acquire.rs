@@ -97,6 +97,8 @@ pub struct Acquisition {
     cleared: Option<Owner>,
     /// Whether this writer keeps new shared holders out, or is about to.
     has_intent: bool,
+    /// Whether a shared and an exclusive lease have collided.
+    has_withdrawn: bool,
     pending: Option<Pending>,
     /// The next check-in, until it has shown that the run has to ask for the key.
     stage: Option<Stage>,
@@ -197,6 +199,7 @@ impl Acquisition {
             outdated: Vec::new(),
             cleared: None,
             has_intent: false,
+            has_withdrawn: false,
             pending: None,
             mismatch: None,
             waiter: None,

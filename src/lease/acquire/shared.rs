@@ -14,7 +14,7 @@ use crate::system::clock::Tick;
 /// The longest time for which a writer that has died keeps shared holders out.
 const INTENT_TTL: Duration = Duration::from_secs(10);
 
-/// How often a shared holder retries without a pause after its slot was taken.
+/// How often to retry without a pause after a collision with a shared holder, or as one.
 const SHARED_RETRIES: u32 = 8;
 
 impl Acquisition {
@@ -23,7 +23,7 @@ impl Acquisition {
         // The other side may be withdrawing too, and then neither would run.
         let terms = self.wanted.terms;
         if self.aborted.is_none() && rows.iter().any(|row| row.conflicts_with(&terms)) {
-            self.answered = true;
+            (self.answered, self.has_withdrawn) = (true, true);
             return self.look(now);
         }
         self.handle_rows(rows, false, now)
@@ -31,7 +31,7 @@ impl Acquisition {
 
     /// Returns how many attempts at a key that seems free are made without a pause.
     pub(super) fn retries_at_once(&self) -> u32 {
-        if self.wanted.terms.is_shared() {
+        if self.wanted.terms.is_shared() || self.has_withdrawn {
             SHARED_RETRIES
         } else {
             self.wanted.terms.slots.into()

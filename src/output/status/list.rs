@@ -185,8 +185,8 @@ impl<'a> Sections<'a> {
         }
         match (rest.join(", "), self.seen.is_filtered) {
             (rest, _) if rest.is_empty() => text,
-            (rest, true) => format!("{text}Not shown: {rest}; add --all\n"),
-            (rest, false) => format!("{text}Not shown: {rest}; see dblock status --all\n"),
+            (rest, true) => format!("{text}Also {rest}: add --all\n"),
+            (rest, false) => format!("{text}Also {rest}: dblock status --all\n"),
         }
     }
 

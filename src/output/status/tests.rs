@@ -40,7 +40,7 @@ job-42: STUCK. Held for 2d by deploy@web-2, usually 50m
 KEY     STATE  FOR  ALIVE   HOLDER
 job-41  held   7s   manual  deploy@web-2
 
-Not shown: 41 idle, all on time; see dblock status --all
+Also 41 idle, all on time: dblock status --all
 ";
     assert_eq!(overview(&seen, screen(80), false), expected);
     for whole in [
@@ -69,7 +69,7 @@ fn a_healthy_morning_says_so() {
     assert!(text.starts_with("All 34 jobs are on time.\n"), "{text}");
     assert_eq!(text.matches("web-2  50m").count(), 17, "{text}");
     assert!(
-        text.ends_with("Not shown: 17 idle, all on time; see dblock status --all\n"),
+        text.ends_with("Also 17 idle, all on time: dblock status --all\n"),
         "{text}"
     );
 }
