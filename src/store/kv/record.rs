@@ -174,6 +174,11 @@ impl Snapshot {
         millis(self.now.saturating_sub(time))
     }
 
+    pub(super) fn first_waiter(&self) -> Option<&Cell> {
+        let cells = self.waiter_cells(true).map(|(_, cell)| cell);
+        cells.min_by_key(|cell| cell.mark)
+    }
+
     /// Returns the active waiters in the order of their arrival.
     pub(super) fn waiters(&self) -> Vec<Waiter> {
         let mut cells: Vec<_> = self.waiter_cells(true).collect();
@@ -249,6 +254,18 @@ impl Snapshot {
         known
             .map(|name| self.to(name, Mutation::Removed, None))
             .collect()
+    }
+
+    /// Returns the change that removes an `overtaken` first waiter if its cell is still the same.
+    /// A live one was woken when the key became free, and has renewed its cell since. A dead one
+    /// would swallow each wake-up until it is forgotten.
+    pub(super) fn without_dead(&self, overtaken: Option<&Cell>) -> Vec<Change> {
+        let is_unchanged = |old: &&Cell| {
+            let now = self.cell(&old.name);
+            now.is_some_and(|now| now.version == old.version)
+        };
+        let removal = |cell: &Cell| self.to(cell.name.clone(), Mutation::Removed, None);
+        Vec::from_iter(overtaken.filter(is_unchanged).map(removal))
     }
 
     fn to(&self, name: Name, to: Mutation, keep: Option<Duration>) -> Change {

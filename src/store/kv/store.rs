@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::contract::{Basis, Change, KvBackend, Snapshot};
+use super::contract::{Basis, Cell, Change, KvBackend, Name, Snapshot};
 use super::record::UNKNOWN;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
@@ -32,6 +32,8 @@ pub(crate) struct KvStore<C> {
     last: Option<(Snapshot, Tick)>,
     /// The lease that this store has last granted or extended.
     pub(super) own: Option<Row>,
+    /// The first waiter's cell when this client last went to sleep behind it.
+    first_waiter: Option<Cell>,
 }
 
 impl<C: KvBackend> KvStore<C> {
@@ -40,6 +42,7 @@ impl<C: KvBackend> KvStore<C> {
             cells,
             last: None,
             own: None,
+            first_waiter: None,
         }
     }
 
@@ -271,8 +274,14 @@ impl<C: KvBackend> Locks for KvStore<C> {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let release = |rows: &mut Rows, now| schedule_state::release(rows, grant, end, entry, now);
-        let released = self.begin().apply(&grant.key, release)?;
+        // A lease that is given back at once has left the first waiter no time to react.
+        let overtaken = self.first_waiter.take_if(|_| end != End::Dropped);
+        let (released, _) = self.begin().decide(&grant.key, |seen| {
+            let mut rows = seen.rows();
+            let released = schedule_state::release(&mut rows, grant, end, entry, seen.moment());
+            let dead = seen.without_dead(overtaken.as_ref());
+            (released, [seen.changes(&rows), dead].concat())
+        })?;
         self.own.take_if(|own| own.grant == *grant);
         Ok(released)
     }
@@ -329,6 +338,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
 
 impl<C: KvBackend> Waiters for KvStore<C> {
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
+        self.first_waiter = None;
         let before = self.begin().remembered(&waiter.key);
         let ((), mut seen) = self.decide(&waiter.key, |seen| ((), vec![seen.enqueue(waiter)]))?;
         let place = Place::of(waiter, &seen.waiters());
@@ -345,6 +355,8 @@ impl<C: KvBackend> Waiters for KvStore<C> {
             // A server that can replay changes starts at the caller's last read.
             seen.revision = before.revision.or(seen.revision);
             self.demote(Basis::Guess);
+            let is_other = |cell: &&Cell| cell.name != Name::Waiter(waiter.id.clone());
+            self.first_waiter = seen.first_waiter().filter(is_other).cloned();
             self.cells.sleep(&seen, &waiter.id, limit.min(longest))?;
         }
         Ok(Waited {

@@ -366,19 +366,42 @@ fn expired_lease_is_swept_and_reported_once() {
     assert_eq!(memory.exchanges(), 0, "there is nothing to do");
 }
 
-#[test]
-fn waiters_are_listed_until_stale() {
-    let memory = FakeBackend::default();
-    let mut store = memory.open();
-    acquire(&mut store);
-    let waiter = |pid| Waiter {
+fn waiter(pid: u32) -> Waiter {
+    Waiter {
         id: Owner::generate(),
         key: Key::new("k").expect("a key"),
         host: "h".into(),
         pid,
         user: "u".into(),
         waiting: Duration::ZERO,
-    };
+    }
+}
+
+#[test]
+fn overtaken_waiter_keeps_its_place_only_if_it_is_alive() {
+    for is_alive in [true, false] {
+        let memory = FakeBackend::default();
+        let [mut holder, mut ahead, mut behind] = [(); 3].map(|()| memory.open());
+        let (first, second, limit) = (waiter(1), waiter(2), Duration::from_secs(1));
+        let grant = acquire(&mut holder);
+        ahead.wait(&first, limit).expect("an answer");
+        behind.wait(&second, limit).expect("an answer");
+        holder.release(&grant, DONE, None).expect("an answer");
+        let grant = acquire(&mut behind);
+        if is_alive {
+            ahead.wait(&first, limit).expect("an answer");
+        }
+        behind.release(&grant, DONE, None).expect("an answer");
+        let left = holder.waiters(None).expect("an answer");
+        assert_eq!(left.iter().any(|it| it.id == first.id), is_alive);
+    }
+}
+
+#[test]
+fn waiters_are_listed_until_stale() {
+    let memory = FakeBackend::default();
+    let mut store = memory.open();
+    acquire(&mut store);
     let (first, second) = (waiter(1), waiter(2));
     let mut place = |waiter: &Waiter| {
         let waited = store.wait(waiter, Duration::ZERO).expect("an answer");
