@@ -138,7 +138,7 @@ impl MysqlStore {
             }
             let is_complete = missing?.is_empty();
             self.checked = Checked::Locks;
-            if !is_complete && self.finds_missing() && exchange.stopped == Some(insert) {
+            if !is_complete && self.finds_missing() && exchange.failed_at(insert).is_some() {
                 return self.acquire_lease(request);
             }
         }
