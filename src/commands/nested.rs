@@ -45,8 +45,8 @@ pub(super) fn enclosing_lease(
         );
         return Err(Refused::busy(claim, why, row.as_ref()));
     }
-    // A writer's lease also covers a command that only needs a shared one.
-    if slots != claim.terms.slots && !claim.terms.is_shared() {
+    // An exclusive lease also covers a command that only needs a shared one.
+    if slots != claim.terms.slots && !(slots == 1 && claim.terms.is_shared()) {
         let usage = format!("held with --slots {slots} by the enclosing job");
         return Err(Refused::slots_differ(claim, &usage));
     }

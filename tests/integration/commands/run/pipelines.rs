@@ -155,11 +155,11 @@ fn waiting_writer_goes_before_later_readers(host: &Host) {
     host.await_waiter("k");
     let late = host.call("run -k k --shared true").run().code(75);
     late.one_line(&["once its shared holders have left"]);
-    let reader = start("--shared", "reader");
-
     let rows = host.ok("status k --json").json();
     let shared = rows.as_array().expect("rows").iter();
     assert_eq!(Vec::from_iter(shared.map(|row| &row["shared"])), [true; 2]);
+
+    let reader = start("--shared", "reader");
     open_gate(files);
     for run in readers.into_iter().chain([writer, reader]) {
         run.wait().code(0);
@@ -261,6 +261,19 @@ fn job_cannot_turn_its_shared_lock_into_an_exclusive_one() {
     outer().job(&inner("--shared")).run().stdout("ran\n");
     let refused = outer().job(&inner("--wait")).run().code(75);
     refused.one_line(&["shared by the enclosing job"]);
+}
+
+#[test]
+fn only_an_exclusive_lock_covers_a_nested_shared_one() {
+    let store = TestStore::embedded();
+    let under = |slots| {
+        let outer = store
+            .run("k")
+            .args(["--slots", slots, "--pass-credentials"]);
+        outer.job("dblock run -k k --reentrant --shared -- echo ran")
+    };
+    under("1").run().code(0).stdout("ran\n");
+    under("2").run().code(78).one_line(&["--slots 2"]);
 }
 
 #[test]
