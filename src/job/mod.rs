@@ -4,6 +4,7 @@
 pub(crate) mod capture;
 pub mod child;
 pub mod guard;
+pub(crate) mod hook;
 pub(crate) mod lease_file;
 pub(crate) mod nesting;
 pub(crate) mod outcome;

@@ -6,10 +6,9 @@ use std::io;
 use std::os::fd::AsFd as _;
 use std::time::Duration;
 
-use nix::libc::{SIGCONT, SIGTERM};
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 
-use crate::job::child::Helper;
+use crate::job::hook::{HookError, RunningHook};
 use crate::lease::events::{Events, Incoming};
 use crate::lease::hold::{HeldLease, LeasePlan, Loss, Renewal, StoreRequest};
 use crate::lock::{Claimant, End, Ending, Entry, Grant, Kind, Ttl, fit, to_millis};
@@ -17,11 +16,8 @@ use crate::output::{Console, rough};
 use crate::store::Call;
 use crate::system::clock::{self, Tick};
 use crate::system::knock::Door;
-use crate::system::processes::Ended;
+use crate::system::signals::Sig;
 use crate::system::watched::{POLL, Watched};
-
-/// How long the hook may take, as under `run`.
-const HOOK_LIMIT: Duration = Duration::from_secs(10);
 
 /// What the keeper knows before there is a lease.
 #[derive(Clone, Copy)]
@@ -49,8 +45,7 @@ pub(super) struct Keeping<'a> {
     news: Epoll,
     /// The loss that the process has been told of.
     told: Option<Loss>,
-    /// The hook while it runs, and its deadline.
-    hook: Option<(Helper, Tick)>,
+    hook: Option<RunningHook>,
 }
 
 impl<'a> Keeping<'a> {
@@ -204,44 +199,33 @@ impl<'a> Keeping<'a> {
                 ("DBLOCK_TOKEN", grant.token.to_string()),
                 ("DBLOCK_RAN_MS", ran.to_string()),
             ];
-            match Helper::start(command, self.orders.hidden, &variables) {
+            match RunningHook::start(command, self.orders.hidden, &variables) {
                 Ok(hook) => {
-                    self.hook = Some((hook, clock::now() + HOOK_LIMIT));
+                    self.hook = Some(hook);
                     return;
                 }
                 // The process must not go on unaware.
-                Err(error) => self.warn_of_hook(&format!("could not be run: {error}")),
+                Err(error) => self.warn_of_hook(&error),
             }
         }
         let (console, pid) = (self.orders.console, process.pid());
         console.warn(&format_args!("{reason}, sending SIGTERM to process {pid}"));
         // A stopped process would not act on it.
-        if let Err(error) = process
-            .signal(SIGTERM)
-            .and_then(|()| process.signal(SIGCONT))
-        {
+        let send = |sig: Sig| process.signal(sig.number());
+        if let Err(error) = send(Sig::Term).and_then(|()| send(Sig::Cont)) {
             console.warn(&format_args!("cannot signal process {pid}: {error}"));
         }
     }
 
     /// Reaps the hook if it has ended, and kills it if its time is up.
     fn tend_hook(&mut self) {
-        let Some((mut hook, deadline)) = self.hook.take() else {
-            return;
-        };
-        match hook.ended() {
-            Ok(Some(Ended::Exited(0))) => {}
-            Ok(Some(ended)) => self.warn_of_hook(&format!("failed: {ended}")),
-            _ if clock::now() < deadline => self.hook = Some((hook, deadline)),
-            _ => {
-                hook.kill().ok();
-                let limit = HOOK_LIMIT.as_secs();
-                self.warn_of_hook(&format!("took longer than {limit}s and was killed"));
-            }
+        match self.hook.take().map_or(Ok(None), RunningHook::poll) {
+            Ok(hook) => self.hook = hook,
+            Err(error) => self.warn_of_hook(&error),
         }
     }
 
-    fn warn_of_hook(&self, problem: &str) {
+    fn warn_of_hook(&self, problem: &HookError) {
         let line = format!("warning: the --on-lost command {problem}");
         self.orders.console.warn(&line);
     }

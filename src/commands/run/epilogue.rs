@@ -12,18 +12,15 @@ use nix::libc::O_NONBLOCK;
 
 use crate::commands::refusal::{RefusalKind, Refused};
 use crate::exit::Exit;
-use crate::job::child::Helper;
+use crate::job::hook::{HookError, RunningHook};
 use crate::lease::events::{Events, Incoming};
 use crate::lock::{Due, Key, to_millis};
 use crate::output::{self, Console, DueTimes, RunReport, StatusRow};
 use crate::system::clock;
 use crate::system::files::expand_home;
-use crate::system::processes::Ended;
 use crate::system::signals::Sig;
 
-/// How long a hook may take.
-const LIMIT: Duration = Duration::from_secs(10);
-/// How often to check whether it has ended.
+/// How often to check whether a hook has ended.
 const POLL: Duration = Duration::from_millis(10);
 
 pub(super) struct Epilogue {
@@ -142,42 +139,25 @@ impl Epilogue {
             ("DBLOCK_OUTCOME", outcome.to_owned()),
             ("DBLOCK_REASON", reason.unwrap_or_default().to_owned()),
         ]);
-        let end = Helper::start(command, self.hidden, &variables)
-            .and_then(|helper| await_hook(helper, events));
+        let end = RunningHook::start(command, self.hidden, &variables)
+            .and_then(|hook| await_hook(hook, events));
         let problem = match &end {
-            Ok(HookEnd::Ended(Ended::Exited(0))) => return None,
-            Ok(HookEnd::Ended(ended)) => format!("failed: {ended}"),
-            Ok(HookEnd::TimedOut) => {
-                format!("took longer than {}s and was killed", LIMIT.as_secs())
-            }
-            Ok(HookEnd::Interrupted(_)) => {
-                "was killed, because a signal asked dblock to stop".to_owned()
-            }
-            Err(error) => format!("could not be run: {error}"),
+            Ok(None) => return None,
+            Ok(Some(_)) => "was killed, because a signal asked dblock to stop".to_owned(),
+            Err(error) => error.to_string(),
         };
         console.warn(&format_args!("warning: the {option} command {problem}"));
-        match end {
-            Ok(HookEnd::Interrupted(sig)) => Some(sig),
-            _ => None,
-        }
+        end.ok().flatten()
     }
 }
 
-enum HookEnd {
-    Ended(Ended),
-    TimedOut,
-    Interrupted(Sig),
-}
-
-fn await_hook(mut helper: Helper, mut events: Option<&mut Events>) -> io::Result<HookEnd> {
-    let give_up = clock::now() + LIMIT;
-    let end = loop {
-        if let Some(ended) = helper.ended()? {
-            return Ok(HookEnd::Ended(ended));
-        }
-        if clock::now() >= give_up {
-            break HookEnd::TimedOut;
-        }
+/// Waits until the hook has succeeded, or returns the signal that cut it short.
+fn await_hook(
+    mut hook: RunningHook,
+    mut events: Option<&mut Events>,
+) -> Result<Option<Sig>, HookError> {
+    while let Some(running) = hook.poll()? {
+        hook = running;
         let Some(events) = &mut events else {
             clock::pause(POLL);
             continue;
@@ -185,8 +165,9 @@ fn await_hook(mut helper: Helper, mut events: Option<&mut Events>) -> io::Result
         let happened = events.wait(Some(clock::now() + POLL), None)?;
         let mut signals = happened.iter().filter_map(Incoming::signal);
         if let Some(sig) = signals.find(|sig| sig.ends_by_default()) {
-            break HookEnd::Interrupted(sig);
+            hook.kill()?;
+            return Ok(Some(sig));
         }
-    };
-    helper.kill().map(|()| end)
+    }
+    Ok(None)
 }
