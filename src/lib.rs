@@ -79,7 +79,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> Exit {
 }
 
 fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
-    let mut definition = cli::command();
+    let mut definition = cli::command_for(args);
     let mut matches = definition.try_get_matches_from_mut(args)?;
     if let Some(exit) = commands::dispatch_extra(&matches)? {
         return Ok(exit);

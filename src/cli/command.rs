@@ -1,6 +1,8 @@
 //! The command `dblock` and its subcommands.
 
-use clap::{CommandFactory, Parser, Subcommand};
+use std::ffi::OsString;
+
+use clap::{Args as _, CommandFactory, Parser, Subcommand};
 
 use super::{
     AcquireArgs, BlockArgs, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand, DoctorArgs,
@@ -147,6 +149,16 @@ pub fn command() -> clap::Command {
         .subcommands([extra::crontab(), extra::alert()])
 }
 
+/// Returns as much of the definition as these arguments need. Defining the other commands would
+/// take a tenth of a local run.
+pub(crate) fn command_for(args: &[OsString]) -> clap::Command {
+    if args.get(1).is_none_or(|name| name != "run") {
+        return command();
+    }
+    let run = RunArgs::augment_args(clap::Command::new("run"));
+    clap::Command::new("dblock").subcommand(extra::augment(run))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -164,7 +176,18 @@ mod tests {
     }
 
     #[test]
-    fn what_follows_the_command_is_the_jobs() {
+    fn run_alone_has_the_same_options() {
+        let options = |all: clap::Command| {
+            let run = all.find_subcommand("run").expect("a command");
+            let (options, groups) = (run.get_arguments(), run.get_groups());
+            format!("{:?} {:?}", Vec::from_iter(options), Vec::from_iter(groups))
+        };
+        let alone = command_for(&["dblock".into(), "run".into()]);
+        assert_eq!(options(alone), options(command()));
+    }
+
+    #[test]
+    fn arguments_after_the_command_belong_to_the_job() {
         let parse = |line: &str| {
             Cli::try_parse_from(line.split(' ')).map(|cli| match cli.command {
                 Command::Run(run) => (run.lock.key.to_string(), run.command),

@@ -25,6 +25,7 @@ mod store;
 mod values;
 
 pub use advice::advice;
+pub(crate) use command::command_for;
 pub use command::{Cli, Command, command};
 pub use completions::completions;
 pub(crate) use every::{earliest_times, every};
