@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::since::WEEKDAYS;
 use super::values::{duration, up_to_a_year};
 use crate::lock::Every;
 
@@ -174,22 +175,13 @@ fn on_calendar(text: &str) -> Option<Result<String, String>> {
 
 /// Reads `Mon..Fri` or `Sat,Sunday`, and returns a field of numbers.
 fn weekdays(text: &str) -> Option<String> {
-    const DAYS: [&str; 7] = [
-        "monday",
-        "tuesday",
-        "wednesday",
-        "thursday",
-        "friday",
-        "saturday",
-        "sunday",
-    ];
     let number = |name: &str| {
         let is_named = |day: &&str| {
             [*day, &day[..3]]
                 .iter()
                 .any(|it| it.eq_ignore_ascii_case(name))
         };
-        Some((DAYS.iter().position(is_named)? + 1).to_string())
+        Some((WEEKDAYS.iter().position(is_named)? + 1).to_string())
     };
     let text = text.replace("..", "-");
     let range = |part: &str| {

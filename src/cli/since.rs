@@ -9,7 +9,7 @@ use jiff::civil::{Date, Time};
 use super::values::{duration, positive_duration};
 use crate::lock::to_millis;
 
-const WEEKDAYS: [&str; 7] = [
+pub(super) const WEEKDAYS: [&str; 7] = [
     "monday",
     "tuesday",
     "wednesday",
