@@ -201,6 +201,8 @@ mod tests {
             Status::NotExecutable,
             Status::NotFound,
         ];
+        // `OVERTAKEN` is a second row of `Busy`.
+        assert_eq!(TABLE.len(), all.len() + 1);
         assert_eq!(Status::Busy.code(), 75);
         assert!(all.iter().all(|s| TABLE.iter().any(|row| row.status == *s)));
         assert!(TABLE.windows(2).all(|pair| pair[0].code < pair[1].code));

@@ -98,8 +98,9 @@ fn compete(host: &Host, options: &str, job: &str, files: &Path, end: Instant) ->
         longest = longest.max(start.elapsed());
         // A released version takes shared holders for another number of slots.
         let is_refused = !options.contains("--wait") && matches!(status(&output), 75 | 78);
-        // A busy machine can delay a server's answer beyond the limit of a call.
-        if !is_refused && status(&output) != 69 {
+        // A server that is too slow breaks no promise, so this failure may be retried.
+        assert_ne!(status(&output), 69, "{}", output.told());
+        if !is_refused {
             output.code(0);
         }
         thread::sleep(Duration::from_millis(fastrand::u64(0..300)));

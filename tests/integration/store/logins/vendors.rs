@@ -166,10 +166,13 @@ fn compare(
             Agree => (false, "alike"),
             Differ(who, why) => (who.contains(&vendor), *why),
         };
-        let expected = if refusal.is_empty() { 0 } else { 78 };
-        // With TLS 1.2, the server may end the handshake before dblock sees the certificate.
-        let is_preempted = expected != 0 && own.told().contains("it refuses the handshake");
-        let is_right = is_preempted || status(&own) == expected && own.told().contains(refusal);
+        let (expected, words) = match (vendor, *sent, *refusal) {
+            (_, _, "") => (0, ""),
+            // The server cannot use these two, and ends the handshake before dblock sees them.
+            ("mariadb", "signing" | "by-p521", _) => (69, "it refuses the handshake"),
+            (_, _, words) => (78, words),
+        };
+        let is_right = status(&own) == expected && own.told().contains(words);
         if !is_right || (status(&theirs) == 0) != (refusal.is_empty() != differs) {
             let (own, theirs) = (own.told(), theirs.told());
             wrong.push(format!(

@@ -84,6 +84,14 @@ fn another_protocol_is_named() {
 }
 
 #[test]
+fn plain_password_stays_on_this_host() {
+    // Linux delivers this address to the loopback interface, but dblock does not trust it.
+    told("host=0.0.0.0&sslmode=disable", &messages(&["R\0\0\0\x03"]))
+        .code(78)
+        .one_line(&["plain text"]);
+}
+
+#[test]
 fn an_unfit_server_gets_neither_password_nor_statement() {
     for (script, words) in [
         (&["R\0\0\0\x07"][..], "GSSAPI"),
