@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn the_command_line_counts_for_more() {
+    fn command_line_overrides_defaults() {
         let file = "[run]\nttl = '1m'\nwait = true\nverbose = true\nslots = 2\n\
                     [[key]]\nmatch = 'a*'\nttl = 10\nno-wait = true\non-busy = 'x y'\n\
                     [[key]]\nmatch = 'ab'\nverbose = false\n";

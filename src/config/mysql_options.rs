@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn files_count_for_more_than_variables() {
+    fn files_override_variables() {
         let environment = Environment::default()
             .with("MYSQL_PWD", "weak")
             .with("MYSQL_HOST", "h");

@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_in_a_closed_folder_is_closed() {
+    fn file_in_a_private_directory_is_private() {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("p");
         fs::write(&file, "p").expect("a file");

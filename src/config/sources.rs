@@ -275,7 +275,7 @@ mod tests {
 
     #[cfg(all(feature = "mysql", feature = "sqlite"))]
     #[test]
-    fn the_first_that_is_given_wins() {
+    fn first_source_wins() {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("c.toml");
         fs::write(
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_configured_says_both_ways() {
+    fn missing_store_names_both_ways_to_set_one() {
         let text = refused(&args(), &Environment::default()).to_string();
         assert!(
             text.contains("--local") && text.contains("DBLOCK_URL"),

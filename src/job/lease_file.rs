@@ -316,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn record_survives_a_round_trip() {
         for standing in [soon(), JobLease::Lost, JobLease::Over] {
             let facts = facts();
             let read = LeaseFacts::parse(&facts.text(standing));
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn each_change_takes_the_place_of_the_one_before() {
+    fn each_update_replaces_the_last() {
         let facts = facts();
         let owner = &facts.grant.owner;
         let mut file = LeaseFile::new().expect("a file");
@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_elsewhere_is_not_believed() {
+    fn foreign_file_is_not_trusted() {
         let facts = facts();
         let mut file = LeaseFile::new().expect("a file");
         file.publish(&facts, soon());

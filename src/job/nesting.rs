@@ -166,7 +166,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_keys_come_back(keys in proptest::collection::vec("[^\\p{C}\\s]{1,20}( [:%, ]{1,3}x)?", 0..5)) {
+        fn any_key_survives_a_round_trip(keys in proptest::collection::vec("[^\\p{C}\\s]{1,20}( [:%, ]{1,3}x)?", 0..5)) {
             let outers: Vec<Outer> = keys.iter().enumerate().map(|(n, key)| outer(key, n % 2 == 0)).collect();
             prop_assert_eq!(decode(&encode(&outers)), Some(outers));
         }

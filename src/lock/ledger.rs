@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_of_any_size_come_back_and_change_only_their_page() {
+    fn entries_of_any_size_round_trip_and_change_only_their_page() {
         let (own, mut rows) = (Key::from_store("alert".into()), Rows::new());
         let told = Told {
             trouble: Some("HOST DIED".to_owned()),

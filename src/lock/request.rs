@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_for_people_fit_and_cannot_paint() {
+    fn texts_are_truncated_and_have_no_control_characters() {
         let long = Claimant {
             command: "é".repeat(300),
             note: Some("a\u{1b}[2Jb".into()),

@@ -360,7 +360,7 @@ mod tests {
 
     /// The previous holder is returned, so that the history can record its end.
     #[test]
-    fn a_takeover_tells_of_a_holder_that_never_came_back() {
+    fn takeover_reports_the_expired_holder() {
         let (mut rows, key) = (Rows::new(), Key::from_store("k".into()));
         let ask = |owner: &str| request(&key, owner, &[]);
         let mut at = |owner, second| {

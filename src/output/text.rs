@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_shown_that_cannot_be_seen() {
+    fn invisible_characters_are_escaped() {
         for (text, shown) in [
             ("a\u{1b}[2J\n\u{9b}b\u{2028}c", "a [2J  b c"),
             ("a\u{202e}b", "a\\u{202e}b"),
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn json_means_the_same_without_what_cannot_be_seen() {
+    fn escaped_json_keeps_its_meaning() {
         let value = ["a\u{9b}\u{202e}\u{7f}\u{e0041}é", "b\nc"];
         for text in [
             json(&value),

@@ -22,7 +22,7 @@ on_every_store!(
     force_release_is_reported,
     a_wait_ends_in_time,
     a_wait_is_cancelled,
-    a_wait_is_won,
+    waiter_gets_the_lock,
     slots_are_shared,
     shared_locks_keep_a_writer_out,
     threads_take_turns,
@@ -267,7 +267,7 @@ fn a_wait_is_cancelled(store: &TestStore) {
     assert_eq!(store.row("k").token, lease.token().0);
 }
 
-fn a_wait_is_won(store: &TestStore) {
+fn waiter_gets_the_lock(store: &TestStore) {
     let lease = held(lock(store).acquire());
     let waiting = lock(store).wait_forever();
     let waiting = thread::spawn(move || held(waiting.acquire()));
@@ -429,7 +429,7 @@ fn loss_is_reported_before_expiry_when_connections_are_refused() {
 }
 
 #[test]
-fn a_short_cut_of_the_network_is_survived_by_a_program() {
+fn lease_survives_a_brief_network_outage() {
     let store = TestStore::on_server();
     let proxy = Proxy::start(store.database().server().port());
     let client = client_at(&store.database().url_at(proxy.port()));
@@ -468,7 +468,7 @@ fn a_lost_lease_is_kept_until_the_program_has_stopped() {
 }
 
 #[test]
-fn a_release_that_nobody_hears_is_an_error_and_not_for_ever() {
+fn unanswered_release_fails_in_time() {
     let store = TestStore::on_server();
     let proxy = Proxy::start(store.database().server().port());
     let client = client_at(&store.database().url_at(proxy.port()));
@@ -534,7 +534,7 @@ fn faulty(store: &TestStore<'_>, faults: Vec<Fault>) -> Lock {
 const LATE: Fault = Fault::Delay(Duration::from_millis(1100));
 
 #[test]
-fn a_lease_that_is_granted_late_is_proven_before_it_is_given_out() {
+fn late_grant_is_renewed_before_it_is_returned() {
     let store = TestStore::embedded();
     let lease = held(faulty(&store, vec![LATE]).acquire());
     assert_eq!(store.row("k").renewals, 1);
@@ -555,7 +555,7 @@ fn unconfirmed_lease_is_released() {
 }
 
 #[test]
-fn an_unknown_outcome_is_found_out() {
+fn unknown_outcome_is_resolved() {
     let store = TestStore::embedded();
     // The first attempt's row is in the way of the second.
     let lease = held(faulty(&store, vec![Fault::LoseReply]).acquire());

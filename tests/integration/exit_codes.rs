@@ -404,7 +404,7 @@ fn run() -> Dblock {
 const TRUE: [&str; 2] = ["--", "true"];
 
 #[test]
-fn nothing_configured_says_both_ways() {
+fn missing_store_names_both_ways_to_set_one() {
     refused(78, run().args(TRUE), &["--local", "--url", "DBLOCK_URL"]);
     refused(
         78,

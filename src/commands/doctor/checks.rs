@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_is_judged_by_what_is_certain() {
+    fn clock_check_allows_for_latency() {
         let severity = |ahead, uncertainty, seconds| {
             clock(Offset { ahead, uncertainty }, ttl(seconds)).severity
         };
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_text_is_fine_at_home() {
+    fn plain_text_is_fine_on_this_host() {
         assert_eq!(encryption("/run/s", false).severity, Severity::Ok);
         assert_eq!(encryption("127.0.0.1:3306", false).severity, Severity::Ok);
         assert_eq!(

@@ -32,7 +32,7 @@ fn held() -> HeldLease {
 }
 
 #[test]
-fn it_renews_after_a_third_and_counts_from_the_question() {
+fn renews_after_a_third_and_counts_from_the_request() {
     let mut lease = held();
     assert_eq!(lease.wake_at(), Some(at(10_000)));
     assert_eq!(lease.next_step(at(9_999)), None);
@@ -128,7 +128,7 @@ fn revoked_lease_is_kept_until_the_program_stops() {
 }
 
 #[test]
-fn it_is_not_given_out_before_it_is_proven() {
+fn is_not_returned_before_it_is_confirmed() {
     let mut lease = HeldLease::begin(plan(), at(0), at(15_000));
     assert!(lease.is_being_proven());
     assert_eq!(lease.next_step(at(15_000)), Some(StoreRequest::Renew));
@@ -243,7 +243,7 @@ fn event() -> impl Strategy<Value = LeaseEvent> {
 proptest! {
     /// The invariants hold for any order of events.
     #[test]
-    fn what_always_holds(
+    fn invariants_hold(
         begin in 0u64..40_000,
         events in proptest::collection::vec((0u64..8_000, event()), 0..40),
     ) {

@@ -408,7 +408,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn it_ends_now_and_begins_where_it_is_to() {
+    fn spans_from_the_requested_start_to_now() {
         let entries = [entry("a", "h", 1000, 2000, Ending::Exited)];
         let span = |now, since: Option<u64>| {
             let since = since.map(Duration::from_millis);
@@ -452,7 +452,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn times_are_told_by_rank() {
+    fn durations_are_percentiles() {
         let spread = |times: &[u64]| {
             let times = times.iter().map(|ms| Duration::from_millis(*ms));
             spread(times).map(|time| time.map(|time| time.as_millis()))

@@ -29,7 +29,7 @@ fn fleet(groups: &[(usize, &str)]) -> Overview {
 }
 
 #[test]
-fn trouble_comes_first_and_what_is_well_is_folded() {
+fn trouble_comes_first_and_healthy_keys_are_folded() {
     let seen = fleet(&[(41, WELL), (1, "hand 7s"), (1, STUCK)]);
     let expected = "1 job needs attention: 1 STUCK.
 

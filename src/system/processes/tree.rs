@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_process_with_the_same_pid_is_a_stranger() {
+    fn reused_pid_is_another_process() {
         let own = Entry::of(getpid()).expect("an entry");
         let earlier = Entry {
             started: own.started - 1,

@@ -16,15 +16,15 @@ use crate::support::{assert_promise, on_every_store, on_one_store, wait};
 
 on_every_store!(
     the_lease_goes_on_with_each_renewal,
-    asked_for_by_hand_the_store_answers,
+    explicit_key_and_owner_ask_the_store,
 );
 on_one_store!(
     inside_a_job_no_options_and_no_store_are_needed,
-    less_left_than_wanted_is_no,
-    no_before_the_job_is_asked_to_end_for_a_loss,
-    no_when_dblock_is_stopped_beyond_the_lease,
-    no_when_dblock_is_killed,
-    no_after_the_run,
+    fails_if_too_little_time_is_left,
+    fails_before_a_lost_job_gets_term,
+    fails_when_dblock_is_stopped_beyond_the_lease,
+    fails_when_dblock_is_killed,
+    fails_after_the_run,
 );
 
 /// Prints a job's variables for [`outside`], and keeps the job.
@@ -72,7 +72,7 @@ fn inside_a_job_no_options_and_no_store_are_needed(store: &TestStore) {
         .quiet();
 }
 
-fn less_left_than_wanted_is_no(store: &TestStore) {
+fn fails_if_too_little_time_is_left(store: &TestStore) {
     store
         .run("k")
         .args(["--ttl", "60s"])
@@ -119,7 +119,7 @@ fn the_lease_goes_on_with_each_renewal(store: &TestStore) {
     running.wait().code(0).quiet();
 }
 
-fn no_before_the_job_is_asked_to_end_for_a_loss(store: &TestStore) {
+fn fails_before_a_lost_job_gets_term(store: &TestStore) {
     let job = "trap 'dblock check; echo $?; exit' TERM; until false; do sleep 0.05; done";
     let mut running = shown(store, "3s", job).start();
     running.lines(3);
@@ -134,7 +134,7 @@ fn no_before_the_job_is_asked_to_end_for_a_loss(store: &TestStore) {
         .says(&["\"k\" was lost, and its job is being stopped"]);
 }
 
-fn no_when_dblock_is_stopped_beyond_the_lease(store: &TestStore) {
+fn fails_when_dblock_is_stopped_beyond_the_lease(store: &TestStore) {
     let mut running = shown(store, "2s", "sleep 60").start();
     let held = running.lines(3).remove(1);
     let job = running.job();
@@ -156,7 +156,7 @@ fn no_when_dblock_is_stopped_beyond_the_lease(store: &TestStore) {
     running.wait().code(76);
 }
 
-fn no_when_dblock_is_killed(store: &TestStore) {
+fn fails_when_dblock_is_killed(store: &TestStore) {
     let mut running = shown(store, "60s", "sleep 60").start();
     let held = running.lines(3).remove(1);
     running.job();
@@ -176,7 +176,7 @@ fn no_when_dblock_is_killed(store: &TestStore) {
     outside(&held).run().code(77).one_line(&words);
 }
 
-fn no_after_the_run(store: &TestStore) {
+fn fails_after_the_run(store: &TestStore) {
     let (go, answer) = (store.file("go"), store.file("answer"));
     // It leaves the job's group and outlives the run.
     let daemon = format!(
@@ -213,7 +213,7 @@ fn no_after_the_run(store: &TestStore) {
     next.wait().code(0).quiet();
 }
 
-fn asked_for_by_hand_the_store_answers(store: &TestStore) {
+fn explicit_key_and_owner_ask_the_store(store: &TestStore) {
     let gate = store.gate();
     let mut running = shown(store, "60s", &gate.wait()).start();
     let held = running.lines(3).remove(1);
@@ -286,7 +286,7 @@ fn unreadable_lease_file_falls_back_to_the_store() {
 }
 
 #[test]
-fn in_another_pid_namespace_nothing_is_believed() {
+fn lease_file_is_not_trusted_in_another_pid_namespace() {
     let store = TestStore::embedded();
     let script = "unshare --user --map-root-user --pid --fork --mount-proc true 2>/dev/null \
                   || { echo skipped; exit; }; \
@@ -347,7 +347,7 @@ fn reader_of_the_document(reader: &str, words: &[&str]) {
 }
 
 #[test]
-fn the_shell_s_reader_in_the_document() {
+fn documented_shell_reader_works() {
     let blocks = blocks("sh");
     let reader = blocks.iter().find(|block| block.starts_with("held()"));
     let reader = reader.expect("a function").clone() + "if held; then echo yes; else echo no; fi";
@@ -355,7 +355,7 @@ fn the_shell_s_reader_in_the_document() {
 }
 
 #[test]
-fn python_s_reader_in_the_document() {
+fn documented_python_reader_works() {
     if !std::path::Path::new("/usr/bin/python3").exists() {
         skipped("there is no Python here");
         return;

@@ -313,7 +313,7 @@ fn row_locker_is_named_on_mysql() {
 /// An account without rights sees that something is in the way, and a slow
 /// answer is held against the TTL.
 #[test]
-fn a_slow_answer_is_held_against_the_lease() {
+fn latency_is_compared_with_the_ttl() {
     let database = Database::new(Server::alone());
     let mut other = database.connect();
     other
@@ -376,7 +376,7 @@ fn rows_that_are_waited_for_are_found() {
 
 /// Each statement goes over another connection.
 #[test]
-fn something_that_shares_connections_is_found() {
+fn multiplexing_proxy_is_found() {
     let store = TestStore::on_one_server();
     let proxy = MysqlProxy::start(Upstream::Pool(Backend::new(&store, None)));
     let url = store.database().url_at(proxy.port());
@@ -446,7 +446,7 @@ fn holder_of_a_global_read_lock_is_named() {
 
 /// One row with the largest token is enough, also if it is deleted at once.
 #[test]
-fn tokens_that_are_used_up_are_found_and_given_back() {
+fn exhausted_tokens_are_found_and_repaired() {
     let database = Database::new(Server::alone());
     let run = || {
         Dblock::unconfigured()

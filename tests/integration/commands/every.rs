@@ -14,7 +14,7 @@ on_every_store!(
     a_job_that_fails_is_run_by_the_next_host,
     a_job_that_was_told_to_stop_is_run_by_the_next_host,
     a_job_whose_output_was_lost_is_run_by_the_next_host,
-    a_crowd_runs_it_once,
+    many_hosts_run_it_once,
     a_run_out_of_turn_is_possible,
     an_overdue_job_is_trouble_until_it_is_retired,
 );
@@ -125,7 +125,7 @@ fn a_job_whose_output_was_lost_is_run_by_the_next_host(store: &TestStore) {
     }
 }
 
-fn a_crowd_runs_it_once(store: &TestStore) {
+fn many_hosts_run_it_once(store: &TestStore) {
     let crowd: Vec<Running> = (0..50)
         .map(|_| {
             store

@@ -327,9 +327,9 @@ fn one_slot_is_revoked_beside_others(store: &TestStore) {
     store.assert_free("k");
 }
 
-/// An answer that is late shows what was so when it was asked for.
+/// A late answer shows the state at the time of its request.
 #[test]
-fn a_holder_that_has_stopped_before_a_late_answer_has_stopped() {
+fn holder_may_stop_before_the_confirmation() {
     let store = TestStore::on_server();
     let mut first = store.run("k").args(["--ttl", "3s"]).job(DEAF).start();
     first.job();
@@ -462,7 +462,7 @@ fn a_key_that_is_only_blocked_is_unblocked() {
 
 /// On a terminal the rest of the time is told in its place.
 #[test]
-fn a_terminal_shows_the_time_going_by() {
+fn terminal_shows_progress() {
     let store = TestStore::embedded();
     let mut first = store.run("k").args(["--ttl", "9s"]).job(DEAF).start();
     first.job();

@@ -570,7 +570,7 @@ fn counters_of_skips_are_kept_as_long_as_entries(store: &TestStore) {
 
 /// Locks do not depend on it.
 #[test]
-fn a_table_that_may_not_be_written_keeps_no_lock() {
+fn unwritable_history_does_not_block_release() {
     for (number, sql) in ["DROP TABLE dblock_history, dblock_skip", "REVOKE"]
         .into_iter()
         .enumerate()

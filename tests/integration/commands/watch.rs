@@ -10,7 +10,7 @@ use crate::support::pty::{BASH, CTRL_C, CTRL_Z, DASH, Terminal};
 use crate::support::store::TestStore;
 use crate::support::{on_every_store, on_one_store, wait};
 
-on_every_store!(the_screen_shows_what_becomes_of_locks);
+on_every_store!(screen_follows_changes_of_locks);
 on_one_store!(
     a_pipe_gets_tables,
     every_way_out_restores_the_terminal,
@@ -22,7 +22,7 @@ const WATCH: &str = "TERM=xterm dblock status --watch";
 /// Shows the cursor, and leaves the alternate screen.
 const LEAVE: &str = "\x1b[?25h\x1b[?1049l";
 
-fn the_screen_shows_what_becomes_of_locks(store: &TestStore) {
+fn screen_follows_changes_of_locks(store: &TestStore) {
     for key in ["a", "b"] {
         let acquire = ["acquire", "--ttl", "10m", "--note", "a note", "--key", key];
         store.dblock().args(acquire).run().code(0);

@@ -189,7 +189,7 @@ fn every_password_works() {
 }
 
 #[test]
-fn the_first_that_is_given_says_where_the_lock_lives() {
+fn first_source_selects_the_store() {
     let stores = [(); 3].map(|()| TestStore::embedded());
     let urls = stores.each_ref().map(TestStore::url);
     let config = stores[0].file("config.toml");
@@ -335,7 +335,7 @@ fn shows_effective_settings_with_origins_and_without_secrets() {
 }
 
 #[test]
-fn the_group_of_an_option_file_says_where_the_lock_lives() {
+fn option_file_group_selects_the_store() {
     let store = TestStore::on_server();
     let database = store.database();
     let options = store.file("my.cnf");
@@ -405,7 +405,7 @@ fn the_password_of_mysqls_clients_is_withheld_if_it_is_used() {
 }
 
 #[test]
-fn a_password_on_the_command_line_is_hidden_and_warned_of() {
+fn command_line_password_is_hidden_with_a_warning() {
     let store = TestStore::on_server();
     let database = store.database();
     let url = database.url().replace('@', &format!(":{PASSWORD}@"));
@@ -439,7 +439,7 @@ fn a_password_on_the_command_line_is_hidden_and_warned_of() {
 }
 
 #[test]
-fn no_core_holds_a_password() {
+fn core_dumps_contain_no_password() {
     let store = TestStore::on_server();
     let gate = store.gate();
     let mut running = store
@@ -458,7 +458,7 @@ fn no_core_holds_a_password() {
 /// A program that the kernel hands cores to gets them also if the limit is
 /// zero, but not if it is one (core(5)).
 #[test]
-fn no_program_is_handed_a_core_of_dblock() {
+fn core_dump_is_not_piped_to_a_handler() {
     let store = TestStore::embedded();
     for limit in ["-S -c 0", "-S -c 1", "-c unlimited"] {
         let gate = store.gate();
@@ -477,7 +477,7 @@ fn no_program_is_handed_a_core_of_dblock() {
 }
 
 #[test]
-fn files_with_a_password_that_all_may_read_are_warned_of() {
+fn world_readable_password_file_causes_a_warning() {
     let store = TestStore::on_server();
     let database = store.database();
     // The tests' own folders are closed to others.

@@ -341,7 +341,7 @@ mod a_stopped_dblock_does_not_keep_its_job_alive {
 }
 
 #[test]
-fn a_short_stop_of_dblock_is_survived() {
+fn job_survives_a_brief_stop_of_dblock() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let gate = store.gate();
     let run = processes.mark(store.run("k")).args(["--ttl", "6s"]);
@@ -469,7 +469,7 @@ fn a_stopped_guard_does_not_keep_a_lost_job_alive() {
 }
 
 #[test]
-fn a_stopped_guard_does_not_keep_a_job_alive_that_is_to_be_killed() {
+fn stopped_guard_does_not_delay_a_kill() {
     stopped_guards(|stop| {
         let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
         let run = processes
@@ -637,7 +637,7 @@ fn a_daemon_dies_with_a_job_that_has_to_be_killed() {
 /// A service manager sends its signal to every process that belongs to the
 /// service, and the job must still be able to clean up.
 #[test]
-fn a_signal_to_everybody_leaves_the_job_its_time() {
+fn signal_to_all_processes_keeps_the_grace_period() {
     for (name, signal) in [("TERM", SIGTERM), ("INT", SIGINT), ("HUP", SIGHUP)] {
         let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
         let job = format!(

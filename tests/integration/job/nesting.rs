@@ -364,7 +364,7 @@ fn jobs_that_are_nested_too_deep_are_refused() {
 }
 
 #[test]
-fn thirty_runs_in_one_another() {
+fn thirty_nested_runs() {
     let store = TestStore::embedded();
     let script = "[ $0 -eq 0 ] && exec dblock run -k 'key 30' --reentrant -- printenv DBLOCK_KEY; \
                   exec dblock run --pass-credentials -k \"key $0\" -- sh -c \"$1\" $(($0 - 1)) \"$1\"";

@@ -124,7 +124,7 @@ fn a_deep_chain_dies_on_a_loss() {
 }
 
 #[test]
-fn a_stopped_process_outside_of_the_group_hears_term() {
+fn stopped_process_outside_the_group_gets_term() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let listener = "trap 'echo bye; exit' TERM; echo $$; while :; do sleep 0.05; done";
     let job = format!("setsid sh -c {} & exec sleep 60", quoted(listener));
@@ -228,7 +228,7 @@ fn leftovers_are_left(store: &TestStore) {
 }
 
 #[test]
-fn leftovers_that_are_to_be_left_die_on_a_loss() {
+fn tolerated_leftovers_die_on_a_loss() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let run = processes
         .mark(store.run("k"))
@@ -414,7 +414,7 @@ fn a_job_of_many_orphans_leaves_no_zombies() {
 }
 
 #[test]
-fn the_end_of_the_job_is_the_end_and_not_the_end_of_its_output() {
+fn run_ends_with_the_job_even_if_its_output_stays_open() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     for (options, job) in [
         ("--leftovers kill", "sleep 60 & echo done; exit 3"),
@@ -467,7 +467,7 @@ fn a_pipe_ends_with_the_job() {
 }
 
 #[test]
-fn the_second_signal_halves_what_is_left() {
+fn second_signal_halves_the_grace_period() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let run = processes.mark(store.run("k")).args(["--kill-after", "6s"]);
     let job = "trap '' INT TERM; echo $$; while :; do sleep 0.05; done";
@@ -655,7 +655,7 @@ fn a_member_that_cannot_be_signalled_keeps_the_lock() {
 /// Who forks and ends while dblock looks for the rest of the group does not hide its
 /// child.
 #[test]
-fn a_member_that_is_born_during_a_look_keeps_the_lock() {
+fn member_forked_during_a_scan_keeps_the_lock() {
     let store = TestStore::embedded();
     thread::scope(|scope| {
         for host in 0..8 {

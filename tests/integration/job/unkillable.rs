@@ -18,7 +18,7 @@ use crate::support::{on_one_store, wait};
 
 on_one_store!(
     a_stuck_job_keeps_the_lock_until_it_is_gone,
-    a_stuck_job_does_not_keep_dblock_from_telling_of_a_loss,
+    loss_is_reported_despite_a_stuck_job,
     a_stuck_job_dies_when_it_can_after_dblock_was_killed,
 );
 
@@ -89,7 +89,7 @@ fn a_stuck_job_keeps_the_lock_until_it_is_gone(store: &TestStore) {
     store.assert_free("k");
 }
 
-fn a_stuck_job_does_not_keep_dblock_from_telling_of_a_loss(store: &TestStore) {
+fn loss_is_reported_despite_a_stuck_job(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let frozen = match Frozen::new() {
         Ok(frozen) => frozen,

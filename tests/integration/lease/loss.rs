@@ -197,7 +197,7 @@ fn the_job_is_dead_before_the_lease_ends_when_connections_are_refused() {
 }
 
 #[test]
-fn a_short_cut_of_the_network_is_survived() {
+fn run_survives_a_brief_network_outage() {
     let store = TestStore::on_server();
     let proxy = Proxy::start(store.database().server().port());
     let gate = store.gate();
@@ -221,7 +221,7 @@ fn a_short_cut_of_the_network_is_survived() {
 }
 
 #[test]
-fn a_restart_of_the_server_is_survived() {
+fn run_survives_a_server_restart() {
     let server = Server::start();
     let store = TestStore::on(&server);
     let gate = store.gate();

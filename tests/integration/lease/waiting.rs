@@ -176,7 +176,7 @@ fn long_wait_names_the_holder() {
 
 /// MySQL has narrower character sets than keys.
 #[test]
-fn a_key_of_any_letters_has_a_queue() {
+fn non_ascii_key_has_a_queue() {
     let store = TestStore::on_one_server();
     let gate = store.gate();
     let key = "\u{1f37a}\u{ffff}\u{e9}";
@@ -280,9 +280,9 @@ fn a_signal_ends_a_wait_at_once(store: &TestStore) {
     store.assert_free("k");
 }
 
-/// What showed it may have been cut short after the row was written.
+/// The statement may have failed after it wrote the row.
 #[test]
-fn a_waiter_that_does_not_know_whether_it_is_shown_leaves_nothing_there() {
+fn waiter_cleans_up_after_an_unanswered_registration() {
     const KILLED: ServerError = ServerError {
         code: 1927,
         state: "70100",
@@ -353,7 +353,7 @@ fn refused_removal_of_a_waiter_is_retried() {
 }
 
 #[test]
-fn a_signal_in_the_servers_queue_leaves_nothing_there() {
+fn signal_removes_the_waiter_from_the_server_queue() {
     let store = TestStore::on_one_server();
     let gate = store.gate();
     let holder = hold(&store, &[], &gate);
@@ -614,7 +614,7 @@ fn polling_waiter_does_not_use_the_server_queue() {
 }
 
 #[test]
-fn an_account_that_may_not_show_itself_waits_unseen() {
+fn account_without_the_waiter_table_can_wait() {
     let store = TestStore::on_one_server();
     let database = store.database();
     let (name, user) = (database.name(), database.user());

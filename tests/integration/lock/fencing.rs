@@ -57,7 +57,7 @@ fn write(connection: &mut Conn, token: u64, amount: i32) -> u64 {
 }
 
 #[test]
-fn a_stale_holder_s_write_finds_a_larger_token() {
+fn stale_write_finds_a_larger_token() {
     let store = TestStore::on_server();
     let mut connection = table(&store);
     let (stale, old, _) = holder(&store, "2s", "sleep 60");
@@ -231,7 +231,7 @@ fn renewals_wait_for_the_row_only_behind_the_statement() {
 }
 
 #[test]
-fn two_transactions_may_ask_at_once() {
+fn two_transactions_may_use_the_fence_at_once() {
     let store = TestStore::on_server();
     let gate = store.gate();
     let (running, _, sql) = holder(&store, "60s", &gate.wait());

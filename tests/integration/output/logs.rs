@@ -7,7 +7,7 @@ use crate::support::on_one_store;
 use crate::support::store::TestStore;
 
 on_one_store!(
-    a_run_tells_its_story,
+    verbose_run_logs_each_step,
     lines_are_json_with_one_run_id,
     errors_are_json_too,
 );
@@ -33,7 +33,7 @@ fn objects(output: &Output) -> Vec<Value> {
     lines.map(read).collect()
 }
 
-fn a_run_tells_its_story(store: &TestStore) {
+fn verbose_run_logs_each_step(store: &TestStore) {
     let run = store.run("k").args(["--verbose", "--ttl", "3s"]);
     let output = run.job("sleep 1.3").run().code(0);
     let lines: Vec<&str> = output.stderr.lines().collect();

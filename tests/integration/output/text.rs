@@ -11,7 +11,7 @@ use crate::support::wait;
 const LOUD: &str = "a\u{1b}]0;x\u{7}\u{9b}2J\nb\u{202e}c\u{200b}|d";
 
 #[test]
-fn rows_of_others_do_no_harm_to_a_terminal() {
+fn foreign_rows_cannot_control_the_terminal() {
     let store = TestStore::embedded();
     for key in ["k", "crashed"] {
         let acquire = ["acquire", "--key", key, "--ttl", "10m"];
@@ -44,7 +44,7 @@ fn rows_of_others_do_no_harm_to_a_terminal() {
 }
 
 #[test]
-fn a_password_of_dblocks_own_is_not_stored() {
+fn store_password_is_not_recorded() {
     let store = TestStore::embedded();
     let script = "true --url 'mysql://u:TOPSECRET@h/d'; DBLOCK_PASSWORD=TOPSECRET true";
     let words = ["mysql://u:TOPSECRET@h/d", "--url=mysql://u:TOPSECRET@h/d"];

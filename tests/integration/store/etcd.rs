@@ -109,7 +109,7 @@ fn many_expired_slots_are_removed() {
 }
 
 #[test]
-fn a_job_ends_before_the_lease_that_a_silent_server_does_not_renew() {
+fn job_ends_before_its_lease_if_the_server_hangs() {
     let server = Etcd::start(&[]);
     assert_stops_with(&server, &server.url());
 }
@@ -229,7 +229,7 @@ fn tls(files: &Path, port: u16) -> Vec<String> {
 }
 
 #[test]
-fn tls_checks_whom_it_talks_to() {
+fn tls_verifies_the_server() {
     let (files, port) = (cleanup::directory(), free_port());
     let flags = tls(files.path(), port);
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();

@@ -109,7 +109,7 @@ fn a_read_only_server_is_named_and_starts_no_job() {
 }
 
 #[test]
-fn that_all_hosts_are_read_only_is_said() {
+fn reports_that_all_hosts_are_read_only() {
     let store = TestStore::on(&READ_ONLY);
     let proxies = [(); 3].map(|()| Proxy::start(READ_ONLY.port()));
     let ports = proxies.each_ref().map(Proxy::port);
@@ -161,7 +161,7 @@ fn a_failover_is_not_over_while_a_host_is_missing() {
 }
 
 #[test]
-fn a_read_only_host_is_left_for_one_that_may_be_written_to() {
+fn fails_over_from_a_read_only_host() {
     let store = TestStore::on_server();
     let database = store.database();
     let replica = database.twin(&READ_ONLY);
@@ -196,7 +196,7 @@ fn set_read_only(server: &Server, read_only: bool) {
 }
 
 #[test]
-fn a_job_survives_a_while_in_which_its_server_is_read_only() {
+fn job_survives_a_briefly_read_only_server() {
     let server = Server::start();
     let store = TestStore::on(&server);
     let proxy = Proxy::start(server.port());
@@ -232,7 +232,7 @@ fn a_job_survives_a_while_in_which_its_server_is_read_only() {
 /// The job ends while the server is read-only. dblock has two limits of a call
 /// to release the row, which is more than the server needs here.
 #[test]
-fn a_row_is_released_when_its_server_may_be_written_to_again() {
+fn row_is_released_once_the_server_is_writable() {
     let server = Server::start();
     let store = TestStore::on(&server);
     let proxy = Proxy::start(server.port());
@@ -494,7 +494,7 @@ fn a_name_with_several_addresses_leads_to_the_one_that_listens() {
 }
 
 #[test]
-fn a_name_is_looked_up_anew_for_each_connection() {
+fn name_is_resolved_for_each_connection() {
     let first = Server::start();
     let moved = [
         "--bind-address=127.0.0.2",
@@ -551,7 +551,7 @@ fn silent_name_server() -> (&'static str, Option<UdpSocket>) {
 
 /// A name server that loses its packets makes a lookup take ten seconds.
 #[test]
-fn a_name_that_nobody_answers_for_leaves_time_for_the_next_host() {
+fn dns_timeout_leaves_time_for_the_next_host() {
     let store = TestStore::on_server();
     let names = match Names::new(&store) {
         Ok(names) => names,
@@ -582,7 +582,7 @@ fn assert_dead(tree: &[Process]) {
 }
 
 #[test]
-fn a_missing_row_is_lost_and_never_made_again() {
+fn missing_row_is_a_loss_and_is_not_recreated() {
     let store = TestStore::on_server();
     let run = store.run("k").args(["--ttl", "6s"]);
     let mut first = run.job(DEAF_TREE).start();

@@ -46,7 +46,7 @@ fn ends(client: &mut TcpStream) -> io::Result<()> {
 /// Whoever answers in the server's place may say that there is no TLS, ask for the
 /// password, and send a key for it.
 #[test]
-fn no_stranger_is_sent_the_password() {
+fn impostor_is_not_sent_the_password() {
     const PROTECTED: &[&str] = &["ssl-mode=required", "server-public-key-path"];
     const DEMANDS: [(&[&[u8]], &[&str]); 3] = [
         (&[&[1, 4]], PROTECTED),

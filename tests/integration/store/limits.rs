@@ -191,7 +191,7 @@ fn an_account_with_few_connections_waits_for_one() {
 /// A server blocks a host whose connections are cut too often, so there must
 /// not be many.
 #[test]
-fn connections_that_are_cut_are_no_reason_to_hurry() {
+fn cut_connections_are_retried_with_backoff() {
     let store = TestStore::on_one_server();
     let proxy = Proxy::start(store.database().server().port());
     proxy.refuse();
@@ -430,7 +430,7 @@ fn all_commands_under(blocker: fn(&TestStore<'_>) -> Blocker, effect: &Effect) {
 }
 
 #[test]
-fn a_forgotten_transaction_stops_nobody_but_who_wants_its_row() {
+fn open_transaction_blocks_only_its_own_row() {
     all_commands_under(forgotten_transaction, &Effect::OneRow);
 }
 
@@ -440,12 +440,12 @@ fn under_locked_tables_each_command_ends_in_time() {
 }
 
 #[test]
-fn behind_a_change_that_waits_each_command_ends_in_time() {
+fn commands_time_out_behind_a_pending_alter() {
     all_commands_under(waiting_change, &Effect::WholeTable);
 }
 
 #[test]
-fn a_run_survives_a_while_in_which_its_table_is_locked() {
+fn run_survives_a_briefly_locked_table() {
     let store = TestStore::on_one_server();
     let gate = store.gate();
     let job = format!("echo $$; {}; exit 5", gate.wait());
@@ -541,7 +541,7 @@ fn killed_connections_are_survived_silently() {
 }
 
 #[test]
-fn a_connection_that_was_cut_while_idle_is_made_anew_for_the_release() {
+fn release_reconnects_after_an_idle_cut() {
     let store = TestStore::on_one_server();
     let proxy = Proxy::start(store.database().server().port());
     let gate = store.gate();
@@ -638,7 +638,7 @@ fn rows_of_the_far_future_are_busy_and_can_be_removed() {
 /// Keys that dblock refuses to make, so that nobody can ask for them. They are
 /// shown without harm to a terminal, and harm no other key.
 #[test]
-fn keys_that_are_none_are_shown_and_do_no_harm() {
+fn invalid_keys_are_shown_and_do_no_harm() {
     let store = TestStore::on_one_server();
     let keys = [
         "x'610a1b5b324a62'", // a line end and what clears a terminal

@@ -42,7 +42,7 @@ fn mode(path: &Path) -> u32 {
 }
 
 #[test]
-fn nobody_else_can_open_it() {
+fn other_users_cannot_open_the_file() {
     let store = TestStore::embedded();
     let folder = store.file("new");
     let file = |name: &str| folder.join(name);
@@ -140,7 +140,7 @@ fn other_boot_id_alone_does_not_count_as_a_reboot() {
 }
 
 #[test]
-fn a_clock_of_its_own_lets_nobody_in() {
+fn time_namespace_does_not_expire_leases() {
     let store = TestStore::embedded();
     let gate = store.gate();
     let holder = hold(&store, &gate.wait(), &["--ttl", "30s"]);
@@ -195,7 +195,7 @@ fn delete(store: &TestStore<'_>) {
 }
 
 #[test]
-fn a_holder_takes_its_lock_along_if_it_is_deleted() {
+fn holder_restores_its_lease_in_a_deleted_file() {
     let store = TestStore::embedded();
     let gate = store.gate();
     let holder = hold(&store, &gate.wait(), &["--ttl", "6s"]);
@@ -269,7 +269,7 @@ fn missing_boot_id_is_reported() {
 }
 
 #[test]
-fn a_damaged_one_is_not_waited_for() {
+fn corrupt_file_fails_at_once() {
     let store = TestStore::embedded();
     let run = || store.run("k").args(["--every", "1d"]).job("true").run();
     run().code(0);

@@ -532,7 +532,7 @@ fn a_reconnect_to_mysql_works_as_the_first_connection_did() {
 
 #[test]
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
-fn a_way_to_log_in_that_is_not_known_is_named() {
+fn unknown_login_plugin_is_named() {
     let server = Server::start_mysql(&[]);
     let database = Database::new(&server);
     let login = Login {
@@ -605,7 +605,7 @@ fn through_the_socket(server: &Server, database: &Database<'_>, user: &str) {
 }
 
 #[test]
-fn files_for_tls_that_make_no_sense_are_named() {
+fn invalid_tls_files_are_named() {
     let stage = Stage::mariadb();
     let database = Database::new(&stage.server);
     let url = format!(

@@ -283,7 +283,7 @@ fn a_lease_that_no_replica_confirms_is_not_used() {
 }
 
 #[test]
-fn a_job_ends_before_the_lease_that_a_silent_server_does_not_renew() {
+fn job_ends_before_its_lease_if_the_server_hangs() {
     let server = Redis::start(&[]);
     assert_stops_with(&server, &server.url(0));
 }
@@ -343,7 +343,7 @@ fn an_account_with_few_rights_is_enough() {
 }
 
 #[test]
-fn tls_checks_whom_it_talks_to() {
+fn tls_verifies_the_server() {
     let files = cleanup::directory();
     let authority = Authority::new("own");
     authority.write(files.path(), "ca.pem");
@@ -384,7 +384,7 @@ fn independent(count: usize) -> (Vec<Redis>, String) {
 /// Two of five are away, and a third has forgotten everything: those that do not know the
 /// lease are more than half (redis.io, "Distributed Locks", on crash recovery).
 #[test]
-fn servers_that_forget_do_not_outvote_those_that_know() {
+fn emptied_servers_do_not_outvote_intact_ones() {
     let (servers, url) = independent(5);
     let files = cleanup::directory();
     let holder = hold(&url, files.path());
@@ -400,7 +400,7 @@ fn servers_that_forget_do_not_outvote_those_that_know() {
 }
 
 #[test]
-fn a_job_goes_on_with_most_servers_and_ends_with_few() {
+fn job_runs_with_a_majority_and_stops_without() {
     let (servers, url) = independent(3);
     let files = cleanup::directory();
     servers[0].kill();
@@ -411,7 +411,7 @@ fn a_job_goes_on_with_most_servers_and_ends_with_few() {
 }
 
 #[test]
-fn most_servers_judge_who_may_log_in() {
+fn majority_decides_a_login_failure() {
     let (_servers, url) = independent(3);
     let wrong = run(&url, &[]).env(PASSWORD_VARIABLE, "wrong");
     let wrong = wrong.job("true").run().code(78);

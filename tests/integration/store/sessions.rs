@@ -346,7 +346,7 @@ fn a_rival_waits_in_vain(prepared: &'static str) {
 /// the holder before, who never came back: in a transaction, whose COMMIT begins
 /// another one here.
 #[test]
-fn a_grant_is_committed_whatever_a_commit_before_has_begun() {
+fn grant_is_committed_despite_chained_transactions() {
     let store = TestStore::on_one_server();
     let port = store.database().server().port();
     let proxy = MysqlProxy::start(Upstream::Prepared(port, "SET completion_type='CHAIN'"));
@@ -376,7 +376,7 @@ fn a_grant_is_committed_whatever_a_commit_before_has_begun() {
 }
 
 #[test]
-fn a_proxy_may_have_rows_counted_that_are_not_changed() {
+fn proxy_may_count_found_rows() {
     let store = TestStore::on_server();
     let port = store.database().server().port();
     let proxy = MysqlProxy::start(Upstream::FoundRows(port));
@@ -406,13 +406,13 @@ impl<'a> Split<'a> {
 }
 
 #[test]
-fn a_copy_that_knows_nothing_does_no_harm() {
+fn empty_replica_does_no_harm() {
     let store = TestStore::on_server();
     the_life_of_a_lease(&Split::of(&store).caller());
 }
 
 #[test]
-fn a_copy_that_shows_the_past_does_no_harm() {
+fn stale_replica_does_no_harm() {
     let store = TestStore::on_server();
     let split = Split::of(&store);
     let caller = split.caller();
@@ -478,7 +478,7 @@ fn time_zone(server: &Server, name: &str, after: i64, hours: [i64; 2]) {
 /// The hour that there is twice: the local time of now is also that of one
 /// hour ago.
 #[test]
-fn the_hour_that_there_is_twice() {
+fn repeated_hour_at_the_end_of_summer_time() {
     let server = Server::shared();
     time_zone(server, "Dblock/Twice", -600, [2, 1]);
     let mut connection = server.connect().expect("the administrator can connect");
@@ -534,7 +534,7 @@ fn binary_logs_of_both_kinds_and_a_clock_of_mariadbs_own() {
 
 /// All defaults that matter, changed for real and all at once.
 #[test]
-fn a_server_of_strange_habits() {
+fn server_with_unusual_settings() {
     let server = Server::start_with(&[
         "--sql-mode=",
         "--innodb-default-row-format=compact",

@@ -82,7 +82,7 @@ fn a_job_is_dead_when_a_server_comes_back_after_its_session() {
 }
 
 #[test]
-fn a_job_ends_before_the_session_that_a_silent_server_does_not_prolong() {
+fn job_ends_before_its_session_if_the_server_hangs() {
     let server = ZooKeeper::start();
     assert_stops_with(&server, &server.url(""));
 }
@@ -247,7 +247,7 @@ fn a_waiter_keeps_its_session() {
 }
 
 #[test]
-fn nodes_belong_to_who_has_logged_in() {
+fn nodes_belong_to_the_authenticated_user() {
     let port = SHARED.port();
     let url = |user: &str| format!("zookeeper://{user}@127.0.0.1:{port}/apps/locks");
     run(&url("jobs"), &[]).job("true").run().code(0);
@@ -256,7 +256,7 @@ fn nodes_belong_to_who_has_logged_in() {
 }
 
 #[test]
-fn tls_checks_whom_it_talks_to() {
+fn tls_verifies_the_server() {
     let files = cleanup::directory();
     let authority = Authority::new("own");
     authority.write(files.path(), "ca.pem");

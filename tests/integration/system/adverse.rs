@@ -20,7 +20,7 @@ use crate::support::{on_one_store, soak, wait};
 
 on_one_store!(
     closed_streams_are_closed_for_the_job,
-    nobody_reads_what_is_said,
+    unread_stderr_blocks_nothing,
 );
 
 fn path_text(path: &Path) -> &str {
@@ -109,7 +109,7 @@ fn with_a_full_pipe(store: &TestStore, name: &str, then: &str) -> String {
 }
 
 /// Renews, and passes the status of the job on.
-fn nobody_reads_what_is_said(store: &TestStore) {
+fn unread_stderr_blocks_nothing(store: &TestStore) {
     for name in ["gone", "full-pipe", "full-device", "closed"] {
         let gate = store.gate();
         let job = format!("echo $$; {}; exit 7", gate.wait());
@@ -148,9 +148,9 @@ fn nobody_reads_what_is_said(store: &TestStore) {
     }
 }
 
-/// What stops the job of a lost lease must not wait for a reader, either.
+/// Stopping the job of a lost lease must not wait for a reader.
 #[test]
-fn a_loss_is_a_loss_also_if_nobody_reads_about_it() {
+fn loss_keeps_its_status_if_stderr_is_blocked() {
     for name in ["gone", "full-pipe"] {
         let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
         let run = "dblock run --verbose --key k --ttl 4s -- sh -c 'echo $$; exec sleep 60' \
@@ -175,7 +175,7 @@ fn a_loss_is_a_loss_also_if_nobody_reads_about_it() {
 /// A stop that is asked for is passed on, and what the job makes of it is its
 /// status.
 #[test]
-fn a_stop_is_a_stop_also_if_nobody_reads_about_it() {
+fn stop_keeps_its_status_if_stderr_is_blocked() {
     // In Perl, because a shell would tell of its children, and then die itself
     // of having nobody to tell.
     let job = perl(
@@ -222,9 +222,8 @@ fn the_job_has_streams_that_block() {
     assert_eq!(flags(plain.text()).len(), 3);
 }
 
-/// The other way to say it: 75, with nobody there to hear who has the key.
 #[test]
-fn busy_is_busy_also_if_nobody_reads_about_it() {
+fn busy_keeps_its_status_if_stderr_is_blocked() {
     let store = TestStore::embedded();
     let mut holder = store.run("k").job("echo $$; exec sleep 60").start();
     holder.job();

@@ -266,12 +266,12 @@ fn leases_live_through(change_s: i64, hours: [&str; 2]) {
 }
 
 #[test]
-fn leases_live_through_the_hour_that_is_left_out() {
+fn leases_survive_the_start_of_summer_time() {
     leases_live_through(SPRING_S, ["1", "2"]);
 }
 
 #[test]
-fn leases_live_through_the_hour_that_comes_twice() {
+fn leases_survive_the_end_of_summer_time() {
     leases_live_through(AUTUMN_S, ["2", "1"]);
 }
 

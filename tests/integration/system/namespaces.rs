@@ -179,7 +179,7 @@ fn the_first_process_leaves_no_zombies() {
 /// Where the kernel's filters forbid pidfds, processes outside the job's group are
 /// asked to end like the others.
 #[test]
-fn a_filter_of_system_calls_keeps_nobody_from_being_asked() {
+fn processes_are_signalled_despite_a_seccomp_filter() {
     // seccomp(2): pidfd_open (434 on every architecture) fails with EPERM.
     const FORBID: &str = r#"
         my $filter = pack('(SCCL)*', 0x20, 0, 0, 0, 0x15, 0, 1, 434, 0x06, 0, 0, 0x00050001,

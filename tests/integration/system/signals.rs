@@ -23,7 +23,7 @@ on_one_store!(
     each_signal_ends_the_job_and_then_dblock,
     a_job_that_catches_the_signal_decides_the_status,
     ignored_signals_stay_ignored,
-    a_stopped_job_hears_term,
+    stopped_job_gets_term,
     a_signal_that_the_job_catches_arrives_once,
     a_job_that_ignores_term_is_killed,
     a_second_signal_shortens_the_wait,
@@ -144,7 +144,7 @@ fn ignored_signals_stay_ignored(store: &TestStore) {
     }
 }
 
-fn a_stopped_job_hears_term(store: &TestStore) {
+fn stopped_job_gets_term(store: &TestStore) {
     let job = catching("TERM", "echo bye; exit 4");
     let mut running = store
         .run("k")

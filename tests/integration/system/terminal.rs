@@ -708,7 +708,7 @@ fn stopped_group_continues_with_the_job() {
 }
 
 #[test]
-fn a_new_size_of_the_window_reaches_the_job() {
+fn window_resize_reaches_the_job() {
     let mut session = TerminalSession::new(BASH);
     let job = "trap 'echo \"size:$(stty size):\"' WINCH; echo ready; while :; do sleep 0.05; done";
     session.start("", job);
@@ -840,7 +840,7 @@ fn ctrl_backslash_ends_a_surrounding_script() {
 }
 
 #[test]
-fn ctrl_z_and_then_the_proof_comes_before_the_job_goes_on() {
+fn after_ctrl_z_the_lease_is_renewed_before_the_job_resumes() {
     let store = TestStore::on_server();
     let proxy = Proxy::start(store.database().server().port());
     let url = quoted(&store.database().url_at(proxy.port()));

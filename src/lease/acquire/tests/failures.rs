@@ -15,7 +15,7 @@ fn a_waiter_retries_transient_errors() {
 }
 
 #[test]
-fn read_only_is_waited_out_for_a_first_contact_unless_it_was_seen_to_be_otherwise() {
+fn read_only_is_retried_within_the_connect_timeout() {
     let read_only = || StoreError::ReadOnly("a replica".into());
     let (mut machine, _) = begin(WaitLimit::None);
     let step = machine.answer(at(0), Reply::Acquired(Err(read_only())), at(1));
@@ -46,7 +46,7 @@ fn read_only_is_waited_out_for_a_first_contact_unless_it_was_seen_to_be_otherwis
 }
 
 #[test]
-fn errors_end_by_the_time_of_a_first_contact() {
+fn errors_are_retried_until_the_connect_timeout() {
     let (mut machine, _) = begin(WaitLimit::None);
     let mut now = at(0);
     loop {
@@ -116,7 +116,7 @@ fn a_waiter_rides_out_an_outage() {
 }
 
 #[test]
-fn an_unknown_outcome_is_tried_anew_and_cleaned_up() {
+fn unknown_outcome_is_retried_and_cleaned_up() {
     let (mut machine, first) = begin(WaitLimit::None);
     assert!(matches!(
         machine.answer(at(0), lost_reply(), at(5)),

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn without_patience_busy_is_final() {
+fn without_a_wait_busy_is_final() {
     let (mut machine, _) = begin(WaitLimit::None);
     let step = machine.answer(at(0), busy(9 * SECOND), at(5));
     assert!(matches!(step, Step::End(Refusal::Busy(rows)) if rows.len() == 1));

@@ -19,7 +19,7 @@ fn add_waiters(store: &TestStore, numbers: std::ops::Range<u32>) {
 }
 
 #[test]
-fn a_waiter_on_the_same_host_wakes_them() {
+fn local_waiter_wakes_disconnected_waiters() {
     let server = Server::start();
     let store = TestStore::on(&server);
     let gate = store.gate();

@@ -16,7 +16,7 @@ fn numbers(path: &Path) -> Vec<u64> {
 /// some hundred milliseconds, and seconds after it has waited for long; and
 /// who polls is not asleep for long.
 #[test]
-fn the_next_is_woken_at_once() {
+fn next_waiter_is_woken_at_once() {
     const TURNS: usize = 9;
     const ASLEEP: &str = "SELECT COUNT(*) FROM information_schema.processlist \
                           WHERE db = DATABASE() AND state = 'User lock' AND time >= 2";

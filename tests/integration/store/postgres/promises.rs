@@ -109,11 +109,11 @@ fn hold_on(store: &TestStore<'_>) {
 }
 
 #[test]
-fn they_hold_among_random_mishaps() {
+fn promises_hold_under_random_faults() {
     hold_on(&TestStore::postgres());
 }
 
 #[test]
-fn they_hold_behind_a_pool() {
+fn promises_hold_behind_a_pool() {
     hold_on(&TestStore::pooled(Mode::Transaction));
 }

@@ -68,7 +68,7 @@ fn waiters_behind_a_pool_poll_in_order() {
 }
 
 #[test]
-fn a_release_between_a_look_and_the_sleep_is_not_missed() {
+fn release_just_before_the_sleep_is_not_missed() {
     let store = TestStore::postgres();
     let release = hold(&store, "10m");
     // Behind ten others, a waiter looks only every 20 s.
