@@ -69,12 +69,13 @@ pub(super) fn table<C: IntoIterator<Item = String>>(
             (index >= column).then(|| width(&header[..place]))
         })
     };
+    let end = lines.iter().map(|line| width(line.trim_end())).max();
     let painted = screen.and(columns.iter().position(|column| column.is_painted));
     let mut text = shortened(header, max_width(screen)) + "\n";
     for ((line, cells), (tail, tone)) in lines.iter().skip(1).zip(&grid).zip(tails) {
         let mut line = line.trim_end().to_owned();
         if let Some(tail) = tail {
-            let start = start(cells.len()).unwrap_or(header.len() + GAP);
+            let start = start(cells.len()).unwrap_or(end.unwrap_or(0) + GAP);
             line += &(" ".repeat(start.saturating_sub(width(&line)).max(1)) + &tail);
         }
         let mut line = shortened(&line, max_width(screen));
@@ -164,6 +165,19 @@ mod tests {
             height,
             color,
         }))
+    }
+
+    #[test]
+    fn tails_align_behind_the_last_column() {
+        let columns = [
+            column("FOR", 7, 0),
+            column("WHO", 4, 0),
+            column("NOTE", 4, 0),
+        ];
+        let rows = [["19s", "idle"], ["2m 19s", "idle"]];
+        let rows = rows.map(|cells| (cells.map(str::to_owned), Tone::Good));
+        let expected = "FOR\n19s     idle\n2m 19s  idle\n";
+        assert_eq!(table(&columns, rows, None), expected);
     }
 
     #[test]
