@@ -223,7 +223,8 @@ impl Cluster {
             // The others may not have noticed yet that it was gone.
             member.try_query("STOP GROUP_REPLICATION").ok();
             let joined = member.try_query("START GROUP_REPLICATION");
-            joined.map(drop).map_err(|error| error.to_string())
+            let explain = |error| format!("{error}\n{}", member.last_errors());
+            joined.map(drop).map_err(explain)
         });
     }
 

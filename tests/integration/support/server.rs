@@ -347,6 +347,13 @@ impl Server {
         self.place.join("socket")
     }
 
+    /// Returns the last errors in the server's log.
+    pub(crate) fn last_errors(&self) -> String {
+        let log = fs::read_to_string(self.place.join("log")).unwrap_or_default();
+        let errors = Vec::from_iter(log.lines().filter(|line| line.contains("[ERROR]")));
+        errors[errors.len().saturating_sub(8)..].join("\n")
+    }
+
     /// Returns the folder with the server's data.
     pub(crate) fn data(&self) -> PathBuf {
         self.place.join("data")

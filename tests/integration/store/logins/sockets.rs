@@ -48,8 +48,11 @@ fn option_file_with_port_socket_and_tls_reaches_accounts_of_either_kind() {
     let databases = [&stage, &other].map(|stage| Database::new(&stage.server));
     let (name, port) = (databases[0].name(), stage.server.port());
     for account in ["tcp@'127.0.0.1'", "near@localhost"] {
-        let grant = format!("GRANT ALL ON *.* TO {account} IDENTIFIED BY '{PASSWORD}' REQUIRE SSL");
-        stage.server.execute(&grant);
+        let create = format!("CREATE USER {account} IDENTIFIED BY '{PASSWORD}' REQUIRE SSL");
+        stage.server.execute(&create);
+        stage
+            .server
+            .execute(&format!("GRANT ALL ON *.* TO {account}"));
     }
     let call = |user: &str, socket: &Path| {
         let file = stage.folder.path().join("my.cnf");
