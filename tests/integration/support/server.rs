@@ -77,11 +77,12 @@ then
 else
     echo failed
 fi
-# A cluster is founded once.
+# A cluster is founded once. A group refuses a member that was written to before it joined.
 again() {
     for flag; do
         shift
         [ "$flag" = --wsrep-new-cluster ] || set -- "$@" "$flag"
+        [ "$flag" != --plugin-load-add=group_replication.so ] || set -- "$@" --super-read-only=ON
     done
     run "$@"
 }
