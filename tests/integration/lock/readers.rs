@@ -8,7 +8,7 @@ use nix::sys::signal::Signal::SIGKILL;
 
 use crate::compat::hosts::Host;
 use crate::support::outcome::status;
-use crate::support::{assert_promise, cleanup, soak};
+use crate::support::{assert_promise, cleanup, soak, wait};
 
 #[derive(Debug, Default)]
 pub(crate) struct Toll {
@@ -88,13 +88,20 @@ pub(crate) fn contend(new: &Host, old: Option<&Host>) -> Toll {
 /// The pause between two kills.
 const KILLS: Duration = Duration::from_secs(5);
 
+/// More than the `--wait` of the callers.
+const LONGEST_CALL: Duration = Duration::from_secs(100);
+
 /// Runs a job again and again, and returns the longest time that a run took.
 fn compete(host: &Host, options: &str, job: &str, files: &Path, end: Instant) -> Duration {
     let mut longest = Duration::ZERO;
     while Instant::now() < end {
         let start = Instant::now();
         let run = host.call(&format!("run -k k -t 10s {options}"));
-        let output = run.cwd(files).job(job).run();
+        let running = run.cwd(files).job(job).start();
+        wait::within(LONGEST_CALL, "the call to end", || {
+            wait::check(!running.process().is_alive(), running.facts())
+        });
+        let output = running.wait();
         longest = longest.max(start.elapsed());
         // A released version takes shared holders for another number of slots.
         let is_refused = !options.contains("--wait") && matches!(status(&output), 75 | 78);
