@@ -8,8 +8,8 @@ use dblock::store::{self, End, Limits, Secret, Store};
 
 use crate::support::PASSWORD;
 use crate::support::dblock::Dblock;
-use crate::support::on_every_store;
 use crate::support::store::TestStore;
+use crate::support::{on_every_store, wait};
 
 on_every_store!(
     releases_delete_old_entries_except_the_last_success,
@@ -180,7 +180,10 @@ fn existing_store_is_trimmed_only_on_request(store: &TestStore) {
 
     let request = store.administrator().args(["init", "--trim-history"]);
     request.run().code(0).says(&["runs delete history"]);
-    assert!(!suggests());
+    // In a cluster, another member may answer, which has not applied the mark yet.
+    wait::until("the mark", || {
+        wait::check(!suggests(), "doctor suggests it".to_owned())
+    });
     let is_trimmed = |_| {
         release();
         count() != "50001"
