@@ -79,7 +79,8 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> Exit {
 }
 
 fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
-    let mut definition = cli::command_for(args);
+    let name = args.get(1).and_then(|name| name.to_str());
+    let mut definition = cli::command_for(name.unwrap_or_default());
     let mut matches = definition.try_get_matches_from_mut(args)?;
     if let Some(exit) = commands::dispatch_extra(&matches)? {
         return Ok(exit);

@@ -1,7 +1,5 @@
 //! The command `dblock` and its subcommands.
 
-use std::ffi::OsString;
-
 use clap::{Args as _, CommandFactory, Parser, Subcommand};
 
 use super::{
@@ -149,10 +147,10 @@ pub fn command() -> clap::Command {
         .subcommands([extra::crontab(), extra::alert()])
 }
 
-/// Returns as much of the definition as these arguments need. Defining the other commands would
-/// take a tenth of a local run.
-pub(crate) fn command_for(args: &[OsString]) -> clap::Command {
-    if args.get(1).is_none_or(|name| name != "run") {
+/// Returns as much of the definition as the command of this name needs. Defining the other
+/// commands would take a tenth of a local run.
+pub(crate) fn command_for(name: &str) -> clap::Command {
+    if name != "run" {
         return command();
     }
     let run = RunArgs::augment_args(clap::Command::new("run"));
@@ -182,7 +180,7 @@ mod tests {
             let (options, groups) = (run.get_arguments(), run.get_groups());
             format!("{:?} {:?}", Vec::from_iter(options), Vec::from_iter(groups))
         };
-        let alone = command_for(&["dblock".into(), "run".into()]);
+        let alone = command_for("run");
         assert_eq!(options(alone), options(command()));
     }
 

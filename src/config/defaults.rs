@@ -21,7 +21,7 @@ pub(super) static RUN: LazyLock<Command> = LazyLock::new(|| definition("run"));
 static ACQUIRE: LazyLock<Command> = LazyLock::new(|| definition("acquire"));
 
 fn definition(name: &str) -> Command {
-    let mut command = cli::command()
+    let mut command = cli::command_for(name)
         .find_subcommand(name)
         .cloned()
         .unwrap_or_default();
