@@ -14,7 +14,7 @@ pub(super) fn a_waiter_is_served(pairing: Pairing) {
         let mut holder = first.call("run -k k -t 60s").job(ENDLESS).start();
         holder.job();
         let waiter = second.call("run -k k --wait 60s echo ran").start();
-        first.await_waiter("k");
+        first.await_waiters("k", 1);
         holder.signal(SIGTERM);
         holder.wait().signal(SIGTERM);
         waiter.wait().code(0).stdout("ran\n");
@@ -41,7 +41,7 @@ pub(super) fn the_job_of_a_killed_holder_is_dead_before_the_next(pairing: Pairin
         let mut holder = first.call("run -k k -t 4s").job(ENDLESS).start();
         let is_dead = format!("! kill -0 {}", holder.job().pid());
         let next = second.call("run -k k --wait 60s").job(&is_dead).start();
-        second.await_waiter("k");
+        second.await_waiters("k", 1);
         holder.signal(SIGKILL);
         next.wait().code(0);
     });

@@ -207,12 +207,12 @@ impl Host {
         self.call("status --json").arg(key).run().json()[0].clone()
     }
 
-    /// Waits until this host sees somebody wait for a key.
+    /// Waits until this host sees `count` waiters for a key.
     #[track_caller]
-    pub(crate) fn await_waiter(&self, key: &str) {
-        wait::until("a waiter", || {
+    pub(crate) fn await_waiters(&self, key: &str, count: usize) {
+        wait::until("the waiters", || {
             let row = self.row(key);
-            wait::check(row["waiters"][0].is_object(), row.to_string())
+            wait::check(row["waiters"][count - 1].is_object(), row.to_string())
         });
     }
 }

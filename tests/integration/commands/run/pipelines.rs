@@ -152,7 +152,7 @@ fn waiting_writer_goes_before_later_readers(host: &Host) {
         run.job(&format!("echo {name} >> order")).start()
     };
     let writer = start("", "writer");
-    host.await_waiter("k");
+    host.await_waiters("k", 1);
     let late = host.call("run -k k --shared true").run().code(75);
     late.one_line(&["once its shared holders have left"]);
     let rows = host.ok("status k --json").json();
@@ -160,6 +160,7 @@ fn waiting_writer_goes_before_later_readers(host: &Host) {
     assert_eq!(Vec::from_iter(shared.map(|row| &row["shared"])), [true; 2]);
 
     let reader = start("--shared", "reader");
+    host.await_waiters("k", 2);
     open_gate(files);
     for run in readers.into_iter().chain([writer, reader]) {
         run.wait().code(0);
