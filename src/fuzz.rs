@@ -17,7 +17,7 @@ use crate::system::clock;
 /// How many bytes one input may allocate at a time.
 const MEMORY: isize = 16 << 20;
 /// How long one input may take, also on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 const WORDS: &str = "\0|\n|\r\n| |\t|\"|'|\\|-|.|ä|٣|€|🔒|\u{a0}|\u{feff}";
 const BYTES: &[u8] = b"\0\x01\x02\x14\x7f\x80\x81\x82\xfb\xfc\xfd\xfe\xff";
@@ -65,7 +65,7 @@ pub(crate) fn bytes(
     thread::Builder::new().spawn(work).expect("a thread");
     let (done, accepted) = loop {
         let before = done.load(Relaxed);
-        let failure = match reports.recv_timeout(PATIENCE) {
+        let failure = match reports.recv_timeout(TIMEOUT) {
             Ok(figures) => break figures,
             Err(mpsc::RecvTimeoutError::Disconnected) => "failed",
             Err(_) if done.load(Relaxed) == before => "hangs, or allocates without bound",

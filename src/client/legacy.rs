@@ -106,7 +106,7 @@ pub fn obtain(
         slot: wanted.slot,
         kind: wanted.kind,
         claimant: wanted.claimant,
-        patience: wanted.patience,
+        wait_limit: wanted.patience,
         outwaits_settling: wanted.patience == acquire::WaitLimit::None,
         contact: wanted.contact,
     };

@@ -233,7 +233,7 @@ impl Client {
             key: Key::new(key)?,
             ttl: DEFAULT_TTL,
             stop_within: None,
-            patience: WaitLimit::None,
+            wait_limit: WaitLimit::None,
             terms: Terms::default(),
             is_shared: false,
             slot_by: None,
@@ -320,7 +320,7 @@ pub struct Lock {
     key: Key,
     ttl: Duration,
     stop_within: Option<Duration>,
-    patience: WaitLimit,
+    wait_limit: WaitLimit,
     terms: Terms,
     is_shared: bool,
     slot_by: Option<String>,
@@ -346,13 +346,13 @@ impl Lock {
     /// Waits up to this long for a busy key; the default is not to wait. Once the store has
     /// responded, outages are retried for just as long.
     pub fn wait_for(mut self, length: Duration) -> Self {
-        self.patience = WaitLimit::For(length);
+        self.wait_limit = WaitLimit::For(length);
         self
     }
 
     /// Waits until the key is free.
     pub fn wait_forever(mut self) -> Self {
-        self.patience = WaitLimit::Forever;
+        self.wait_limit = WaitLimit::Forever;
         self
     }
 
@@ -492,8 +492,8 @@ impl Lock {
             slot: self.slot_by.as_ref().map(|value| slot_of(value, slots)),
             kind,
             claimant: config::claimant(&[program], self.note.clone()),
-            patience: self.patience,
-            outwaits_settling: self.patience == WaitLimit::None,
+            wait_limit: self.wait_limit,
+            outwaits_settling: self.wait_limit == WaitLimit::None,
             contact: self.client.connect_timeout,
         })
     }

@@ -29,7 +29,7 @@ use crate::system::clock::{self, Tick};
 const RETRY: Duration = Duration::from_secs(2);
 
 /// How long to wait while other hosts tell the same receiver.
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// How many pages of a ledger one call writes. etcd limits a transaction to 128 operations.
 const PAGES_PER_CALL: usize = 32;
@@ -114,7 +114,7 @@ impl Alert {
             return Ok(Some(Exit::SUCCESS));
         }
         let settings = self.session.settings()?;
-        let mut turn = match Turn::take(&key, settings, self.started + PATIENCE)? {
+        let mut turn = match Turn::take(&key, settings, self.started + TIMEOUT)? {
             Ok(turn) => turn,
             Err(holders) => return Ok(Some(turn::gave_up(&key, &holders, self.session.console))),
         };

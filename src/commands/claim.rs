@@ -31,7 +31,7 @@ pub(super) struct Claim {
     pub slot: Option<u16>,
     pub kind: Kind,
     pub condition: Option<Condition>,
-    pub patience: WaitLimit,
+    pub wait_limit: WaitLimit,
     pub note: Option<String>,
     pub busy_exit: u8,
     queues: bool,
@@ -52,7 +52,7 @@ impl Claim {
             slot: args.slot_by.as_ref().map(|by| slot_of(by, args.slots)),
             kind,
             condition: None,
-            patience: match args.wait {
+            wait_limit: match args.wait {
                 None => WaitLimit::None,
                 Some(None) => WaitLimit::Forever,
                 Some(Some(length)) => WaitLimit::For(length),
@@ -68,7 +68,7 @@ impl Claim {
     pub(super) fn with_condition(mut self, condition: Option<Condition>) -> Self {
         self.condition = condition;
         if condition == Some(Condition::Once) && !self.has_wait_option {
-            self.patience = WaitLimit::Forever;
+            self.wait_limit = WaitLimit::Forever;
         }
         self
     }
@@ -118,7 +118,7 @@ impl Claim {
             slot: self.slot,
             kind: self.kind,
             claimant,
-            patience: self.patience,
+            wait_limit: self.wait_limit,
             outwaits_settling: !self.has_wait_option,
             contact: settings.connect_timeout,
         };

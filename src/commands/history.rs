@@ -178,7 +178,7 @@ fn busy_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Er
     let listed = Vec::from_iter(keys.into_iter().take(FOOTER_KEYS_MAX).cloned());
     // Skips and schedules are not kept by host.
     if query.host.is_none() {
-        seen.schedules = session.logbooks(None)?;
+        seen.schedules = session.schedules(None)?;
         listing::read_runs(session, &listed, &mut seen)?;
     }
     seen.now = output::now();

@@ -71,8 +71,8 @@ impl RowFilter {
             && pattern.is_none_or(|pattern| pattern.matches(key.as_str()))
     }
 
-    fn shows_host(&self, host: Option<&String>) -> bool {
-        self.host.is_none() || self.host.as_ref() == host
+    fn shows_host(&self, host: Option<&str>) -> bool {
+        self.host.is_none() || self.host.as_deref() == host
     }
 
     fn shows(&self, row: &Holder) -> bool {
@@ -81,10 +81,8 @@ impl RowFilter {
             && (!self.expired || row.state == State::Expired)
     }
 
-    fn shows_schedule(&self, book: &ScheduleState) -> bool {
-        self.shows_key(&book.schedule.key)
-            && self.shows_host(book.schedule.host.as_ref())
-            && !self.expired
+    fn shows_schedule(&self, schedule: &ScheduleState) -> bool {
+        self.shows_key(schedule.key()) && self.shows_host(schedule.last_host()) && !self.expired
     }
 
     /// Applies `--host` and `--expired` to keys that were judged by all of their rows.
@@ -93,12 +91,13 @@ impl RowFilter {
         let hidden = live.filter(|row| !self.shows(row));
         seen.held_elsewhere = hidden.map(|row| row.grant.key.clone()).collect();
         seen.rows.retain(|row| self.shows(row));
-        seen.schedules.retain(|book| self.shows_schedule(book));
+        seen.schedules
+            .retain(|schedule| self.shows_schedule(schedule));
         let mut pasts = std::mem::take(&mut seen.pasts);
         pasts.retain(|key, past| {
             let host = past.last.as_ref().map(|last| &last.claimant.host);
             let host = host.or(past.success.as_ref().map(|run| &run.host));
-            seen.has(key) || (!self.expired && self.shows_host(host))
+            seen.has(key) || (!self.expired && self.shows_host(host.map(String::as_str)))
         });
         let mut diagnoses = std::mem::take(&mut seen.diagnoses);
         diagnoses.retain(|key, _| seen.has(key) || pasts.contains_key(key));
@@ -178,8 +177,8 @@ pub(super) fn schedules(
     session: &mut Session,
     filter: &RowFilter,
 ) -> Result<Vec<ScheduleState>, Error> {
-    let mut schedules = session.logbooks(filter.only_key())?;
-    schedules.retain(|book| filter.shows_schedule(book));
+    let mut schedules = session.schedules(filter.only_key())?;
+    schedules.retain(|schedule| filter.shows_schedule(schedule));
     Ok(schedules)
 }
 
@@ -196,14 +195,14 @@ pub(super) fn survey(session: &mut Session, filter: &RowFilter) -> Result<Overvi
     // A server may sort by other rules.
     seen.rows
         .sort_unstable_by(|a, b| (&a.grant.key, a.grant.slot).cmp(&(&b.grant.key, b.grant.slot)));
-    let mut books = session.ask(|store| store.logbooks(filter.only_key()))?;
-    books.retain(|book| filter.shows_key(&book.schedule.key));
-    books.sort_unstable_by(|a, b| a.schedule.key.cmp(&b.schedule.key));
-    for book in &mut books {
-        let mut rows = seen.rows_of(&book.schedule.key).iter();
-        book.running = rows.find(|row| row.is_running()).map(|row| row.held);
+    let mut schedules = session.ask(|store| store.logbooks(filter.only_key()))?;
+    schedules.retain(|schedule| filter.shows_key(schedule.key()));
+    schedules.sort_unstable_by(|a, b| a.key().cmp(b.key()));
+    for schedule in &mut schedules {
+        let mut rows = seen.rows_of(schedule.key()).iter();
+        schedule.running = rows.find(|row| row.is_running()).map(|row| row.held);
     }
-    seen.schedules = books;
+    seen.schedules = schedules;
     // The locks and the alarm do not depend on the other tables.
     let rest = read_background(session, filter, &mut seen);
     seen.gap = rest.err().map(|error| format!("earlier runs ({error:#})"));
@@ -232,7 +231,7 @@ fn read_background(
     }
     let (urgent, mut quiet): (Vec<_>, Vec<_>) = seen.keys().into_iter().cloned().partition(|key| {
         seen.rows_of(key).iter().any(|row| row.state.takes_slot())
-            || seen.book_of(key).is_some_and(ScheduleState::is_overdue)
+            || seen.schedule_of(key).is_some_and(ScheduleState::is_overdue)
     });
     read_runs(session, &urgent, seen)?;
     let (mut has_more, mut after) = (!filter.skips_former_keys, None);
@@ -371,8 +370,8 @@ pub(super) fn similar(session: &mut Session, key: &Key) -> Result<Option<String>
     each_row(session, &RowFilter::default(), |row| {
         keys.insert(row.grant.key);
     })?;
-    let books = session.ask(|store| store.logbooks(None))?;
-    keys.extend(books.into_iter().map(|book| book.schedule.key));
+    let schedules = session.ask(|store| store.logbooks(None))?;
+    keys.extend(schedules.iter().map(ScheduleState::key).cloned());
     keys.remove(key);
     let likeness = |other: &Key| strsim::jaro_winkler(key.as_str(), other.as_str());
     let keys = keys.iter().map(|other| (likeness(other), other));

@@ -100,7 +100,7 @@ impl Refused {
             Refusal::Busy(rows) | Refusal::Excused(_, rows) => {
                 // Waiting does not help against `--once-per`.
                 let is_done = foremost(&rows).is_some_and(|row| row.state == State::Done);
-                let wait = match claim.patience {
+                let wait = match claim.wait_limit {
                     WaitLimit::None if !is_done => "use --wait to wait for it, or ",
                     _ => "",
                 };
@@ -136,11 +136,11 @@ impl Refused {
         due: &Due,
         mismatch: Option<Mismatch>,
     ) -> Option<Self> {
-        let Refusal::Excused(excuse, rows) = refusal else {
+        let Refusal::Excused(skip_reason, rows) = refusal else {
             return None;
         };
-        let mismatch = mismatch.filter(|_| excuse.is_served())?;
-        let reason = output::dropped(&claim.key, due, excuse, rows, &mismatch);
+        let mismatch = mismatch.filter(|_| skip_reason.is_served())?;
+        let reason = output::dropped(&claim.key, due, skip_reason, rows, &mismatch);
         Some(Self {
             kind: RefusalKind::Dropped,
             exit: Exit::SUCCESS,
@@ -156,9 +156,13 @@ impl Refused {
         session: Session,
     ) -> Self {
         let key = &claim.key;
-        if let Refusal::Excused(excuse, rows) = &refusal {
-            let busy = Self::busy(claim, output::excused(key, due, excuse, rows), rows.first());
-            let (kind, exit) = match excuse {
+        if let Refusal::Excused(skip_reason, rows) = &refusal {
+            let busy = Self::busy(
+                claim,
+                output::skipped(key, due, skip_reason, rows),
+                rows.first(),
+            );
+            let (kind, exit) = match skip_reason {
                 SkipReason::Done { .. } | SkipReason::Running => {
                     (RefusalKind::Served, Exit::SUCCESS)
                 }

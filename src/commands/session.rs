@@ -142,13 +142,16 @@ impl Session {
     }
 
     /// Returns the schedule state of a key, or of all keys. An overdue one includes any run in progress.
-    pub(super) fn logbooks(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>, Error> {
-        let mut books = self.ask(|store| store.logbooks(key))?;
-        for book in books.iter_mut().filter(|book| book.is_overdue()) {
-            let rows = self.rows(&book.schedule.key)?;
-            book.running = rows.iter().find(|row| row.is_running()).map(|row| row.held);
+    pub(super) fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>, Error> {
+        let mut schedules = self.ask(|store| store.logbooks(key))?;
+        for schedule in schedules
+            .iter_mut()
+            .filter(|schedule| schedule.is_overdue())
+        {
+            let rows = self.rows(schedule.key())?;
+            schedule.running = rows.iter().find(|row| row.is_running()).map(|row| row.held);
         }
-        Ok(books)
+        Ok(schedules)
     }
 
     /// Reads optional data. An account without the privilege for it sees only the locks.

@@ -60,9 +60,9 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
         Ok(output::print(&text)?)
     })?;
     let now = output::now();
-    for book in schedules(session, filter)? {
-        let found = diagnoses.get(&book.schedule.key);
-        let row = Diagnosed::new(ScheduleRow::new(&book, now), found);
+    for schedule in schedules(session, filter)? {
+        let found = diagnoses.get(schedule.key());
+        let row = Diagnosed::new(ScheduleRow::new(&schedule, now), found);
         output::print(&array.element(&row)?)?;
     }
     output::print(&array.end())?;
@@ -74,7 +74,7 @@ fn print_keys(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
     let mut keys = BTreeSet::new();
     let all_held = each_row(session, filter, |row| keys.extend([row.grant.key]))?;
     let schedules = schedules(session, filter)?;
-    keys.extend(schedules.into_iter().map(|book| book.schedule.key));
+    keys.extend(schedules.iter().map(|schedule| schedule.key()).cloned());
     let lines = keys.iter().map(|key| format!("{key}\n"));
     output::print(&lines.collect::<String>())?;
     Ok(all_held)

@@ -156,7 +156,7 @@ impl Supervisor {
     /// itself: long, because the machine may be busy, unless the lease is about to
     /// expire.
     #[must_use]
-    pub(crate) fn guard_patience(&self) -> Duration {
+    pub(crate) fn guard_timeout(&self) -> Duration {
         if self.is_stopping_for_loss() {
             Duration::from_millis(100)
         } else {

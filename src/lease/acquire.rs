@@ -174,7 +174,7 @@ impl Acquisition {
     /// Returns the machine and its first step.
     pub(crate) fn begin(wanted: Wanted, rng: AcquireRng, now: Tick) -> (Self, Step) {
         let mut machine = Self {
-            yields: wanted.patience != WaitLimit::None,
+            yields: wanted.wait_limit != WaitLimit::None,
             stage: wanted.may_be_served().then_some(Stage::Arriving),
             wanted,
             started: now,
@@ -343,7 +343,7 @@ impl Acquisition {
                     self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
                 }
             },
-            Reply::Logbook(Ok(book)) => self.checked_in(book, now),
+            Reply::Logbook(Ok(schedule)) => self.checked_in(schedule, now),
             Reply::Acquired(Ok(Acquired::Contested(grant, rows))) => self.withdraw(grant, rows),
             Reply::Acquired(Ok(Acquired::Queued(holders))) => {
                 self.yields = false;
@@ -557,7 +557,7 @@ impl Acquisition {
                 .iter()
                 .find(|row| due.is_run_by(row, self.rows_at - self.started))
         {
-            self.wanted.patience = WaitLimit::For(due.standby(run.ttl));
+            self.wanted.wait_limit = WaitLimit::For(due.standby(run.ttl));
         }
         // Nor are other shared holders, to one who shares.
         if terms.is_shared() && blocked {

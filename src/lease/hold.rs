@@ -325,15 +325,15 @@ impl HeldLease {
         }
         // The report of a loss must not be delayed for long.
         let limit = self.plan.line.call_limit();
-        let patience = if lost {
+        let timeout = if lost {
             limit.min(LOST_RELEASE_TIMEOUT)
         } else {
             limit * 2
         };
         self.phase = LeasePhase::Releasing(Releasing {
             end,
-            give_up: now + patience,
-            usual_limit: now + patience,
+            give_up: now + timeout,
+            usual_limit: now + timeout,
             retry_at: Some(now),
             outcome_unknown: false,
             last_error: None,

@@ -46,7 +46,7 @@ pub(crate) struct Decision {
     pub due: Due,
     pub holders: Vec<Holder>,
     /// Why the start need not run the job, if it need not.
-    pub excuse: Option<SkipReason>,
+    pub skip_reason: Option<SkipReason>,
     /// What it has to report if it runs nothing.
     pub mismatch: Option<Mismatch>,
     /// Whether it should leave the key to others for now, and check in again later.

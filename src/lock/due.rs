@@ -188,7 +188,7 @@ impl Due {
 
     /// Returns how long to wait for the key and for the store. After that, the next due
     /// time is closer.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn wait_limit(&self) -> Duration {
         self.remaining() / 2
     }
 
@@ -203,7 +203,7 @@ impl Due {
     /// includes the TTL, because a dead host's lease must expire before a takeover. The wait ends
     /// before the next start, so that no processes pile up.
     pub(crate) fn standby(&self, ttl: Duration) -> Duration {
-        (self.patience() + ttl).min(self.remaining() * 9 / 10)
+        (self.wait_limit() + ttl).min(self.remaining() * 9 / 10)
     }
 
     /// Returns the time after which a run under another line counts for this due time.

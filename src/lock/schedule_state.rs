@@ -3,7 +3,7 @@
 //! | file | decides |
 //! |---|---|
 //! | `check_in.rs` | what a start records, and whether it has something to report |
-//! | `excuse.rs` | whether a start has to run the job |
+//! | `skip_reason.rs` | whether a start has to run the job |
 //! | `check_out.rs` | what the end of a run records |
 //! | `declare.rs` | what a declaration records |
 //! | `evidence.rs` | which mismatch the records show |
@@ -32,7 +32,7 @@ use super::journal::{Journal, Missed};
 use super::last_run::LastRun;
 use super::row::after;
 use super::rules::Rows;
-use super::{Now, Row, SCHEDULE_SLOT, Schedule, millis, to_millis};
+use super::{Key, Now, Row, SCHEDULE_SLOT, Schedule, millis, to_millis};
 
 /// Returns whether `held` is a normal duration for a job that `usually` takes the given time.
 pub(crate) fn is_usual(held: Duration, usually: Option<Duration>) -> bool {
@@ -77,16 +77,16 @@ impl ScheduleState {
     /// Reads the schedule states in the rows of several keys, which are sorted by key.
     pub(crate) fn all(rows: impl IntoIterator<Item = (Row, Now)>) -> Vec<Self> {
         let mut rows = rows.into_iter().peekable();
-        let mut books = Vec::new();
+        let mut schedules = Vec::new();
         while let Some((first, now)) = rows.next() {
             let key = first.grant.key.clone();
             let mut own = Rows::from([(first.grant.slot, first)]);
             while let Some((row, _)) = rows.next_if(|(row, _)| row.grant.key == key) {
                 own.insert(row.grant.slot, row);
             }
-            books.extend(Self::of(&own, now));
+            schedules.extend(Self::of(&own, now));
         }
-        books
+        schedules
     }
 
     fn read(row: &Row, journal: Journal, now: Now) -> Self {
@@ -106,6 +106,24 @@ impl ScheduleState {
         let newest = std::cmp::Reverse((self.notes.token, self.journal.revision));
         // Among equals all hosts choose the same server, which decides who reports a mismatch.
         (newest, self.schedule.ago.as_secs() / 60)
+    }
+
+    pub(crate) fn key(&self) -> &Key {
+        &self.schedule.key
+    }
+
+    /// Returns the host of the last success.
+    pub(crate) fn last_host(&self) -> Option<&str> {
+        self.schedule.host.as_deref()
+    }
+
+    /// Returns the time since the last success or, without one, since the first failure.
+    pub(crate) fn age(&self) -> Duration {
+        self.schedule.ago
+    }
+
+    pub(crate) fn interval(&self) -> Duration {
+        self.schedule.every
     }
 
     fn every(&self) -> Every {

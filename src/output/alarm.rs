@@ -74,15 +74,17 @@ impl Verdict {
     /// Raises the alarm for overdue jobs, and mentions other trouble.
     pub(crate) fn add_troubles(&mut self, seen: &Overview, except: Option<&Key>) {
         for (key, diagnosis) in seen.troubles() {
-            let (level, text) = match seen.book_of(key) {
+            let (level, text) = match seen.schedule_of(key) {
                 _ if Some(key) == except => continue,
-                Some(book) if book.is_overdue() => {
+                Some(schedule) if schedule.is_overdue() => {
                     self.overdue += 1;
-                    let (ago, every) = (rough(book.schedule.ago), frequency(book));
+                    let (ago, every) = (rough(schedule.age()), frequency(schedule));
                     let text = format!("\"{key}\" has not succeeded for {ago}, due {every}");
                     (Level::Critical, text)
                 }
-                Some(book) if book.mismatch().is_some() => (Level::Warning, format!("\"{key}\"")),
+                Some(schedule) if schedule.mismatch().is_some() => {
+                    (Level::Warning, format!("\"{key}\""))
+                }
                 _ if diagnosis.kind == Trouble::Missed => (Level::Ok, format!("\"{key}\"")),
                 _ => (Level::Ok, format!("no alarm yet for \"{key}\"")),
             };

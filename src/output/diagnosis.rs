@@ -167,7 +167,7 @@ impl fmt::Display for Diagnosis {
 pub(crate) struct Facts<'a> {
     pub key: &'a Key,
     pub rows: &'a [Holder],
-    pub book: Option<&'a ScheduleState>,
+    pub schedule: Option<&'a ScheduleState>,
     /// Empty without a history.
     pub past: &'a Past,
     pub waiters: &'a [Waiter],
@@ -196,17 +196,17 @@ pub(crate) fn diagnose(facts: Facts<'_>) -> Option<Diagnosis> {
 impl Facts<'_> {
     /// Returns how long the job usually takes.
     pub(super) fn usual(&self) -> Option<Duration> {
-        self.past.usual.or_else(|| self.book?.took())
+        self.past.usual.or_else(|| self.schedule?.took())
     }
 
     /// Returns the last success. A schedule state also covers hosts that write no history.
     pub(super) fn success(&self) -> Option<Success> {
         let recorded = self.past.success.as_ref();
-        let noted = self.book.and_then(|book| {
+        let noted = self.schedule.and_then(|schedule| {
             Some(Success {
-                at: book.since(),
-                host: book.schedule.host.clone()?,
-                took: recorded.and_then(|run| run.took).or(book.took()),
+                at: schedule.since(),
+                host: schedule.last_host()?.to_owned(),
+                took: recorded.and_then(|run| run.took).or(schedule.took()),
             })
         });
         noted.or_else(|| recorded.cloned())
@@ -251,8 +251,8 @@ impl Facts<'_> {
         let last = self.past.last.as_ref().filter(|_| self.past.failures > 0)?;
         let at = last.ended_at?;
         let has_recovered =
-            |book: &ScheduleState| book.schedule.host.is_some() && book.since() >= at;
-        (!self.book.is_some_and(has_recovered)).then_some(at)
+            |schedule: &ScheduleState| schedule.last_host().is_some() && schedule.since() >= at;
+        (!self.schedule.is_some_and(has_recovered)).then_some(at)
     }
 
     /// Returns the command that repeats a run, if its directory is known. The history does not
@@ -279,7 +279,7 @@ impl Facts<'_> {
         if let next @ Some(_) = self.waiters.first() {
             return new(&format!("wait: {}", successor(self.key, self.rows, next)));
         }
-        let found = match (who.and_then(|who| self.rerun(who)), self.book) {
+        let found = match (who.and_then(|who| self.rerun(who)), self.schedule) {
             (Some(command), _) => Diagnosis::of_command(kind, headline, &command),
             (None, Some(_)) => new("run its crontab line by hand"),
             (None, None) => new("start the job again"),
@@ -325,7 +325,7 @@ impl Facts<'_> {
     fn stuck(&self) -> Option<Diagnosis> {
         let (row, usual) = (self.oldest(Holder::is_running)?, self.usual());
         // Without a schedule or earlier runs, it may be a service that never ends.
-        let has_to_end = usual.is_some() || self.book.is_some_and(ScheduleState::is_overdue);
+        let has_to_end = usual.is_some() || self.schedule.is_some_and(ScheduleState::is_overdue);
         if !has_to_end || is_usual(row.held, usual) {
             return None;
         }
@@ -338,7 +338,7 @@ impl Facts<'_> {
     fn blocked(&self) -> Option<Diagnosis> {
         let by_hand = |row: &Holder| row.state == State::Held && row.kind == Kind::Acquire;
         let row = self.oldest(|row| row.state == State::Blocked || by_hand(row))?;
-        let late = rough(self.book?.late()?);
+        let late = rough(self.schedule?.late()?);
         let (how, command) = match row.state {
             State::Blocked => ("blocked", on_key("unblock", self.key)),
             _ => ("held with 'dblock acquire'", self.force_release(row).0),
@@ -362,12 +362,14 @@ impl Facts<'_> {
     }
 
     fn mismatch(&self) -> Option<Diagnosis> {
-        let book = self.book.filter(|book| book.failed_at().is_none())?;
-        Some(self.describe(&book.mismatch()?))
+        let schedule = self
+            .schedule
+            .filter(|schedule| schedule.failed_at().is_none())?;
+        Some(self.describe(&schedule.mismatch()?))
     }
 
     fn incident(&self) -> Option<Diagnosis> {
-        Some(self.describe(&self.book?.incident()?))
+        Some(self.describe(&self.schedule?.incident()?))
     }
 
     fn describe(&self, found: &Mismatch) -> Diagnosis {
@@ -376,26 +378,26 @@ impl Facts<'_> {
     }
 
     fn not_tried(&self) -> Option<Diagnosis> {
-        let book = self.book.filter(|book| book.is_overdue())?;
-        let refused = self.past.refused_at.filter(|at| *at > book.since());
-        let started = book.last_start().map(|(_, at)| at);
-        let started = started.filter(|at| *at > book.since() || book.schedule.host.is_none());
-        let failed = book.failed_at().max(self.recorded_failure());
+        let schedule = self.schedule.filter(|schedule| schedule.is_overdue())?;
+        let refused = self.past.refused_at.filter(|at| *at > schedule.since());
+        let started = schedule.last_start().map(|(_, at)| at);
+        let started = started.filter(|at| *at > schedule.since() || schedule.last_host().is_none());
+        let failed = schedule.failed_at().max(self.recorded_failure());
         let asked = failed.max(refused).max(started);
         let is_asking = self.obstacle().is_some() || !self.waiters.is_empty();
-        if is_asking || asked.is_some_and(|at| !book.was_due_after(at)) {
+        if is_asking || asked.is_some_and(|at| !schedule.was_due_after(at)) {
             return None;
         }
-        let since = self.at(asked.unwrap_or(book.since()));
+        let since = self.at(asked.unwrap_or(schedule.since()));
         let who = self.last_runner();
-        let host = who.map(|who| who.host.as_str()).or(book.failure().0);
-        let step = match host.or(book.schedule.host.as_deref()) {
+        let host = who.map(|who| who.host.as_str()).or(schedule.failure().0);
+        let step = match host.or(schedule.last_host()) {
             Some(host) => format!("check that cron is running on {host}, which ran it last"),
             None => "check that cron is running on its hosts".to_owned(),
         };
         // A start that does not reach the store leaves no trace.
         let headline = format!("no host has tried since {since}, or none has reached the store");
-        let late = book.was_started_late();
+        let late = schedule.was_started_late();
         Some(Diagnosis {
             effect: late.then(|| "if it always starts late, add --grace".to_owned()),
             then: who.and_then(|who| self.rerun(who)),
@@ -412,9 +414,10 @@ impl Facts<'_> {
         let counts = match self.oldest(Holder::is_running) {
             // A run that has long outlived the failed ones has got past their fault.
             Some(row) => is_repeated && is_usual(row.held, Some(last.held)),
-            None => is_repeated || self.book.is_some(),
+            None => is_repeated || self.schedule.is_some(),
         };
-        let is_forgotten = self.book.is_none() && millis(self.now.saturating_sub(at)) > REMEMBERED;
+        let is_forgotten =
+            self.schedule.is_none() && millis(self.now.saturating_sub(at)) > REMEMBERED;
         if !counts || is_forgotten {
             return None;
         }
@@ -440,20 +443,20 @@ impl Facts<'_> {
 
     fn failing_by_schedule(&self) -> Option<Diagnosis> {
         let is_running = self.rows.iter().any(Holder::is_running);
-        let book = self.book.filter(|_| !is_running)?;
-        let mut headline = format!("the last run failed at {}", self.at(book.failed_at()?));
-        let (host, status) = book.failure();
+        let schedule = self.schedule.filter(|_| !is_running)?;
+        let mut headline = format!("the last run failed at {}", self.at(schedule.failed_at()?));
+        let (host, status) = schedule.failure();
         headline.extend(host.map(|host| format!(" on {host}")));
         headline.extend(status.map(|status| format!(" (exit {status})")));
         Some(self.needs_a_run(Trouble::Failing, &headline, None))
     }
 
     fn late(&self) -> Option<Diagnosis> {
-        let (book, late) = (self.book?, rough(self.book?.late()?));
-        let cause = match (self.obstacle(), self.past.refused_at, book.last_start()) {
+        let (schedule, late) = (self.schedule?, rough(self.schedule?.late()?));
+        let cause = match (self.obstacle(), self.past.refused_at, schedule.last_start()) {
             (Some(row), ..) => format!(", {}", obstacle(row)),
             (None, Some(at), _) => format!(", the key was busy at {}", self.at(at)),
-            (None, None, Some((host, at))) if at >= book.due_at() => {
+            (None, None, Some((host, at))) if at >= schedule.due_at() => {
                 format!(", {host} started it at {} without a result", self.at(at))
             }
             _ => String::new(),
@@ -463,11 +466,12 @@ impl Facts<'_> {
     }
 
     fn missed(&self) -> Option<Diagnosis> {
-        let book = self.book?;
+        let schedule = self.schedule?;
         let is_recent = |missed: &Missed| {
-            millis(book.now.saturating_sub(missed.last)) <= REMEMBERED.max(book.schedule.every * 2)
+            millis(schedule.now.saturating_sub(missed.last))
+                <= REMEMBERED.max(schedule.interval() * 2)
         };
-        let missed = book.missed().filter(|it| !it.told && is_recent(it))?;
+        let missed = schedule.missed().filter(|it| !it.told && is_recent(it))?;
         Some(self.describe_misses(missed))
     }
 

@@ -79,8 +79,8 @@ fn health(is_up: bool, now: i64) -> Vec<Metric> {
 
 /// Returns the misses of the named keys, and of those that have missed last.
 fn misses(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
-    let books = seen.schedules.iter();
-    let mut all = Vec::from_iter(books.filter_map(|it| Some((&it.schedule.key, it.missed()?))));
+    let schedules = seen.schedules.iter();
+    let mut all = Vec::from_iter(schedules.filter_map(|it| Some((it.key(), it.missed()?))));
     all.sort_by_key(|(_, missed)| Reverse(missed.last));
     let is_named = |key: &Key| named.iter().any(|one| one.facts.key == key);
     let shown = (0..)
@@ -112,7 +112,10 @@ fn totals(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
         let rows = seen.rows.iter().filter(|row| row.state.as_str() == state);
         sample(&[("state", &state)], rows.count())
     });
-    let overdue = seen.schedules.iter().filter(|book| book.is_overdue());
+    let overdue = seen
+        .schedules
+        .iter()
+        .filter(|schedule| schedule.is_overdue());
     let kinds = Trouble::ALL.map(|kind| sample(&[("diagnosis", &kind)], seen.count(kind)));
     let is_named = |key: &Key| named.iter().any(|one| one.facts.key == key);
     let troubles = (0..)
@@ -181,7 +184,7 @@ fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
         (
             "dblock_key_overdue",
             "1 if a job with --every has missed its time, else 0.",
-            keys(|one| Some(u8::from(one.facts.book?.is_overdue()).to_string())),
+            keys(|one| Some(u8::from(one.facts.schedule?.is_overdue()).to_string())),
         ),
         (
             "dblock_lease_held_seconds",

@@ -78,12 +78,12 @@ fn step_for_starts(delay: Duration, are_late: bool, offset: Option<i32>) -> Stri
 pub(crate) fn dropped(
     key: &Key,
     due: &Due,
-    excuse: &SkipReason,
+    skip_reason: &SkipReason,
     rows: &[Holder],
     mismatch: &Mismatch,
 ) -> String {
     let now = now();
-    let served = match (excuse, rows.first()) {
+    let served = match (skip_reason, rows.first()) {
         (SkipReason::Done { host, ago, .. }, _) => {
             let ended = moment_in_zone(now.saturating_sub_unsigned(to_millis(*ago)), now);
             format!("{host} finished it at {ended}")

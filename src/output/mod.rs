@@ -29,7 +29,7 @@ pub(crate) use records::{
     AcquiredReport, Details, DueTimes, HistoryRow, RunReport, SkipsRow, StatusRow,
 };
 pub(crate) use screen::Screen;
-pub(crate) use sentences::{excused, held_by, identify, not_run, not_run_yet, waiting, why_ended};
+pub(crate) use sentences::{held_by, identify, not_run, not_run_yet, skipped, waiting, why_ended};
 pub(crate) use status::Overview;
 pub(crate) use tables::{config_table, findings};
 pub(crate) use text::{JsonArray, after, exactly, json, json_line, now, plain, rough, time_of_day};

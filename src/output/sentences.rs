@@ -39,8 +39,13 @@ pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Opti
 }
 
 /// Explains why this host does not run a scheduled job.
-pub(crate) fn excused(key: &Key, due: &Due, excuse: &SkipReason, holders: &[Holder]) -> String {
-    match excuse {
+pub(crate) fn skipped(
+    key: &Key,
+    due: &Due,
+    skip_reason: &SkipReason,
+    holders: &[Holder],
+) -> String {
+    match skip_reason {
         SkipReason::Done { host, ago, next_in } => {
             let ended = moment_in_zone(now().saturating_sub_unsigned(to_millis(*ago)), now());
             let next = match due.every {
@@ -198,9 +203,9 @@ pub(super) fn missed_times(missed: Missed, now: i64) -> String {
 }
 
 /// Returns how often a job is due: `every 1d`, or `every '0 2 * * *'`.
-pub(super) fn frequency(book: &ScheduleState) -> String {
-    match &book.calendar {
+pub(super) fn frequency(schedule: &ScheduleState) -> String {
+    match &schedule.calendar {
         Some(calendar) => format!("every '{}'", calendar.fields()),
-        None => format!("every {}", rough(book.schedule.every)),
+        None => format!("every {}", rough(schedule.interval())),
     }
 }

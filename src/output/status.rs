@@ -47,7 +47,7 @@ impl Overview {
     /// Returns every key that has a row, a schedule or a history.
     pub(crate) fn keys(&self) -> BTreeSet<&Key> {
         let held = self.rows.iter().map(|row| &row.grant.key);
-        let scheduled = self.schedules.iter().map(|book| &book.schedule.key);
+        let scheduled = self.schedules.iter().map(|schedule| schedule.key());
         held.chain(scheduled).chain(self.pasts.keys()).collect()
     }
 
@@ -56,15 +56,15 @@ impl Overview {
         &rest[..rest.iter().take_while(|row| row.grant.key == *key).count()]
     }
 
-    pub(crate) fn book_of(&self, key: &Key) -> Option<&ScheduleState> {
-        let books = &self.schedules;
-        let place = books.binary_search_by_key(&key, |book| &book.schedule.key);
-        books.get(place.ok()?)
+    pub(crate) fn schedule_of(&self, key: &Key) -> Option<&ScheduleState> {
+        let schedules = &self.schedules;
+        let place = schedules.binary_search_by_key(&key, |schedule| schedule.key());
+        schedules.get(place.ok()?)
     }
 
     /// Returns whether the lock table has a row or a schedule of a key.
     pub(crate) fn has(&self, key: &Key) -> bool {
-        !self.rows_of(key).is_empty() || self.book_of(key).is_some()
+        !self.rows_of(key).is_empty() || self.schedule_of(key).is_some()
     }
 
     pub(crate) fn facts<'a>(&'a self, key: &'a Key) -> Facts<'a> {
@@ -72,7 +72,7 @@ impl Overview {
         Facts {
             key,
             rows: self.rows_of(key),
-            book: self.book_of(key),
+            schedule: self.schedule_of(key),
             past: self.pasts.get(key).unwrap_or(&NO_PAST),
             waiters: self.waiters.get(key).map_or(&[], Vec::as_slice),
             deadlock: self.deadlocks.get(key),
@@ -107,8 +107,12 @@ impl Overview {
 }
 
 /// Returns the state of a scheduled key that nobody holds.
-fn state(book: &ScheduleState) -> &'static str {
-    if book.is_overdue() { "overdue" } else { "idle" }
+fn state(schedule: &ScheduleState) -> &'static str {
+    if schedule.is_overdue() {
+        "overdue"
+    } else {
+        "idle"
+    }
 }
 
 #[cfg(test)]

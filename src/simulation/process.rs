@@ -110,8 +110,8 @@ impl Run {
 impl World {
     pub(super) fn launch(&mut self, id: usize) {
         let run = &mut self.runs[id];
-        let chance = AcquireRng::with_seed(run.start.as_nanos() << 8 | id as u128);
-        let (machine, step) = Acquisition::begin(run.wanted.clone(), chance, run.clock(self.now));
+        let rng = AcquireRng::with_seed(run.start.as_nanos() << 8 | id as u128);
+        let (machine, step) = Acquisition::begin(run.wanted.clone(), rng, run.clock(self.now));
         run.machine = Some(Machine::Acquiring(Box::new(machine)));
         self.follow(id, step);
         self.send(id);

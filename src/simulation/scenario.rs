@@ -21,7 +21,7 @@ impl Options {
         Self {
             ttl,
             terms,
-            patience: WaitLimit::For(30 * SECOND),
+            wait_limit: WaitLimit::For(30 * SECOND),
             plan: RunPlan {
                 lease: LeasePlan {
                     line: Timeline::new(ttl, None).expect("it fits"),
@@ -55,7 +55,7 @@ impl World {
                 host: id.to_string(),
                 ..Claimant::default()
             },
-            patience: self.options.patience,
+            wait_limit: self.options.wait_limit,
             outwaits_settling: false,
             contact: 5 * SECOND,
         };
@@ -85,7 +85,7 @@ pub(super) fn contention(mut dice: Dice) -> World {
         lock_delay: dice.pick(&[0, 1]) * ttl / 2,
     };
     let mut options = Options::new(ttl, terms);
-    options.patience = dice.pick(&[WaitLimit::None, WaitLimit::For(2 * ttl), WaitLimit::Forever]);
+    options.wait_limit = dice.pick(&[WaitLimit::None, WaitLimit::For(2 * ttl), WaitLimit::Forever]);
     options.plan.leftovers = dice.pick(&[Leftovers::Wait, Leftovers::Kill, Leftovers::Leave]);
     options.plan.timeout = dice.pick(&[None, Some(ttl)]);
     let mut world = World::new(options, dice);
@@ -125,7 +125,7 @@ pub(super) fn readers_and_writers(dice: Dice) -> World {
 /// A writer among shared holders that never leave the key free. Nothing fails.
 pub(super) fn relay_of_readers(dice: Dice) -> World {
     let mut options = Options::new(12 * SECOND, Terms::default().shared());
-    (options.longest_job, options.patience) = (8 * SECOND, WaitLimit::Forever);
+    (options.longest_job, options.wait_limit) = (8 * SECOND, WaitLimit::Forever);
     options.is_ordinary = true;
     let mut world = World::new(options, dice);
     world.dice.faults_left = 0;
@@ -134,14 +134,14 @@ pub(super) fn relay_of_readers(dice: Dice) -> World {
     }
     let start = world.dice.span(10 * SECOND);
     let writer = &mut world.add_run(start, 0).wanted;
-    (writer.terms, writer.patience) = (Terms::default(), WaitLimit::For(10 * SECOND));
+    (writer.terms, writer.wait_limit) = (Terms::default(), WaitLimit::For(10 * SECOND));
     world
 }
 
 /// Builds with `--order` in any order.
 pub(super) fn builds(dice: Dice) -> World {
     let mut options = Options::new(12 * SECOND, Terms::default());
-    options.patience = WaitLimit::Forever;
+    options.wait_limit = WaitLimit::Forever;
     let mut world = World::new(options, dice);
     for _ in 0..4 {
         let (start, number) = (world.dice.span(24 * SECOND), world.dice.pick(&[1, 2, 3]));

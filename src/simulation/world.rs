@@ -30,7 +30,7 @@ pub(super) fn key() -> Key {
 pub(super) struct Options {
     pub(super) ttl: Ttl,
     pub(super) terms: Terms,
-    pub(super) patience: WaitLimit,
+    pub(super) wait_limit: WaitLimit,
     pub(super) plan: RunPlan,
     pub(super) longest_job: Duration,
     /// Whether the faults are mild enough that no run may end in an error.

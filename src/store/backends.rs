@@ -126,7 +126,7 @@ impl Backend {
 #[must_use]
 pub fn offers() -> Vec<Capabilities> {
     let drivers = BACKENDS.iter().flat_map(|backend| &backend.driver);
-    drivers.map(|driver| driver.offers).collect()
+    drivers.map(|driver| driver.capabilities).collect()
 }
 
 /// Returns why the store of an endpoint cannot do what is needed, if so.

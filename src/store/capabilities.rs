@@ -102,8 +102,10 @@ impl Feature {
     /// Returns which stores have this feature, as part of a sentence.
     #[must_use]
     pub fn needs_one_of(self, stores: &[Capabilities]) -> String {
-        let have = stores.iter().filter(|offers| !offers.lacks.contains(&self));
-        let names = have.flat_map(|offers| offers.names.iter().copied());
+        let have = stores
+            .iter()
+            .filter(|capabilities| !capabilities.lacks.contains(&self));
+        let names = have.flat_map(|capabilities| capabilities.names.iter().copied());
         format!("needs a lock in {}", one_of(names))
     }
 }
@@ -137,7 +139,8 @@ mod tests {
             Capabilities::everything(&["SQLite"]),
             plain,
         ];
-        let refusal = |offers: &Capabilities, option, need| offers.refusal(option, need, &all);
+        let refusal =
+            |capabilities: &Capabilities, option, need| capabilities.refusal(option, need, &all);
         let closing = Requirement::Feature(Feature::Closing);
         assert_eq!(
             refusal(&plain, "--once-per", closing).as_deref(),

@@ -12,7 +12,7 @@ use crate::system::clock::Tick;
 /// The entry points of a store's module.
 #[derive(Debug)]
 pub(super) struct Driver {
-    pub(super) offers: Capabilities,
+    pub(super) capabilities: Capabilities,
     /// Parses the part of a URL after the scheme's colon.
     pub(super) read_url: fn(rest: &str) -> Result<UrlFields, UrlError>,
     /// Builds the endpoint from the fields of all sources.
@@ -60,11 +60,11 @@ pub trait Endpoint: Debug + Send + Sync {
         Vec::new()
     }
 
-    /// Returns when network latency stops explaining an unanswered call: at least `patience`
+    /// Returns when network latency stops explaining an unanswered call: at least `timeout`
     /// after it was `asked`. Returns `None` while a store of this endpoint is logging in.
     #[doc(hidden)]
-    fn overdue_at(&self, asked: Tick, patience: Duration) -> Option<Tick> {
-        Some(asked + patience)
+    fn overdue_at(&self, asked: Tick, timeout: Duration) -> Option<Tick> {
+        Some(asked + timeout)
     }
 
     /// Returns the store's capabilities, without a connection.

@@ -36,9 +36,9 @@ pub(super) fn declare(
         session.ask(|store| store.amend(&job.key, &rule))?;
     }
     let mut lines = vec![format!("jobs declared: {}", jobs.len())];
-    for book in session.ask(|store| store.logbooks(None))? {
-        let key = &book.schedule.key;
-        if book.is_declared_by(crontab) && jobs.iter().all(|job| job.key != *key) {
+    for schedule in session.ask(|store| store.logbooks(None))? {
+        let key = schedule.key();
+        if schedule.is_declared_by(crontab) && jobs.iter().all(|job| job.key != *key) {
             let retire = on_key("retire", key);
             lines.push(format!(
                 "\"{key}\" is no longer in this crontab; if it is gone: {retire}"

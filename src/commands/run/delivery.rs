@@ -14,7 +14,7 @@ use crate::store::{Call, Reply};
 use crate::system::clock::{self, Tick};
 
 /// How long a slow reader, and a slow store, may hold up the report and the hook.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The captured output of a job, if any.
 #[derive(Default)]
@@ -68,7 +68,7 @@ impl Delivery {
     /// Waits briefly for the output to be passed on, so that dblock's own messages follow it.
     pub(super) fn begin(&mut self, succeeded: bool, events: &mut Events) {
         self.conclude(succeeded);
-        let limit = clock::now() + PATIENCE;
+        let limit = clock::now() + TIMEOUT;
         while clock::now() < limit && self.listen(Some(limit), events) {}
     }
 
@@ -78,7 +78,7 @@ impl Delivery {
             return;
         }
         events.ask(Call::KeepOutput(grant.clone(), self.tail.clone()));
-        for incoming in events.dismiss_store_within(PATIENCE) {
+        for incoming in events.dismiss_store_within(TIMEOUT) {
             self.interrupted |= asks_to_stop(&incoming);
             if let Some(Reply::Recorded(Err(error))) = incoming.reply() {
                 let text = format_args!("warning: the job's last lines were not saved: {error}");

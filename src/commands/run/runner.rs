@@ -296,7 +296,7 @@ impl<'a> Runner<'a> {
             }
             Action::Forward(sig) => self.setup.guard.forward(sig),
             Action::Terminate(scope) => self.setup.guard.terminate(scope),
-            Action::Kill(scope) => self.setup.guard.kill(scope, machine.guard_patience()),
+            Action::Kill(scope) => self.setup.guard.kill(scope, machine.guard_timeout()),
             Action::Name(why) => {
                 self.naming = Some(why);
                 self.setup.guard.name_survivors();

@@ -142,16 +142,16 @@ impl Guard {
     }
 
     /// Kills processes of the job until none is left. If the guard does not answer
-    /// within `patience`, it is killed too, and dblock kills the job's processes
+    /// within `timeout`, it is killed too, and dblock kills the job's processes
     /// itself.
-    pub fn kill(&mut self, scope: Scope, patience: Duration) {
+    pub fn kill(&mut self, scope: Scope, timeout: Duration) {
         match self.duty {
             Duty::None => {}
             Duty::Own => self.kill_adopted(),
             Duty::Guard => {
                 self.order(&Order::Kill(scope));
                 let now = clock::now();
-                if now - *self.unanswered.get_or_insert(now) > patience {
+                if now - *self.unanswered.get_or_insert(now) > timeout {
                     self.kill_adopted();
                 }
             }

@@ -67,9 +67,9 @@ pub(super) fn standing_by(waited: Duration, age: Duration, took: Option<Duration
 }
 
 /// Returns the pause after `times` consecutive failures.
-pub(super) fn after_failures(times: u32, patience: WaitLimit) -> Duration {
+pub(super) fn after_failures(times: u32, wait_limit: WaitLimit) -> Duration {
     // A caller with time to wait need not add to the load of a struggling server.
-    let longest = match patience {
+    let longest = match wait_limit {
         WaitLimit::None => RETRY.1,
         WaitLimit::For(_) | WaitLimit::Forever => RETRY_WAITING,
     };

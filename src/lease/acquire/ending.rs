@@ -26,7 +26,7 @@ impl Acquisition {
     /// response, a waiter retries for its whole wait. A scheduled job always does, because
     /// nothing would restart it.
     pub(super) fn deadline(&self) -> Option<Tick> {
-        let end = match self.wanted.patience {
+        let end = match self.wanted.wait_limit {
             WaitLimit::For(length) if self.wanted.due.is_some() => {
                 Some(self.started + length.max(self.wanted.contact))
             }
@@ -40,7 +40,7 @@ impl Acquisition {
 
     /// Returns when the wait ends. A settling server extends it at most once.
     pub(super) fn wait_ends_at(&self) -> Option<Tick> {
-        let end = match self.wanted.patience {
+        let end = match self.wanted.wait_limit {
             WaitLimit::None => self.started,
             WaitLimit::For(length) => self.started + length,
             WaitLimit::Forever => return None,
@@ -74,10 +74,10 @@ impl Acquisition {
             // But not after a first connection: the server may be restarting, and the
             // request may have taken effect.
             StoreError::Unreachable(_) => {
-                self.wanted.patience == WaitLimit::None && !self.answered && self.failures == 0
+                self.wanted.wait_limit == WaitLimit::None && !self.answered && self.failures == 0
             }
             // A failover may be under way. A caller that does not wait fails at once.
-            StoreError::ReadOnly(_) => !self.seen && self.wanted.patience == WaitLimit::None,
+            StoreError::ReadOnly(_) => !self.seen && self.wanted.wait_limit == WaitLimit::None,
             other => !other.may_pass(),
         };
         // Do not wait forever for a server that was never seen writable.
@@ -100,7 +100,7 @@ impl Acquisition {
 
     /// Backs off before the next attempt.
     pub(super) fn pause(&mut self, times: u32, now: Tick) -> Step {
-        let pause = backoff::after_failures(times, self.wanted.patience);
+        let pause = backoff::after_failures(times, self.wanted.wait_limit);
         let pause = self.rng.jitter(pause);
         self.activity = Activity::Pausing {
             until: now + pause,

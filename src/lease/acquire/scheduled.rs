@@ -53,25 +53,27 @@ impl Acquisition {
         }))
     }
 
-    pub(super) fn checked_in(&mut self, book: Option<Box<ScheduleState>>, now: Tick) -> Step {
-        let answer = book.and_then(|mut book| Some((*book.decision.take()?, book)));
-        let (Some((decision, book)), None) = (answer, self.aborted) else {
+    pub(super) fn checked_in(&mut self, schedule: Option<Box<ScheduleState>>, now: Tick) -> Step {
+        let answer = schedule.and_then(|mut schedule| Some((*schedule.decision.take()?, schedule)));
+        let (Some((decision, schedule)), None) = (answer, self.aborted) else {
             return self.give_up(now);
         };
-        let Decision { due, excuse, .. } = decision;
+        let Decision {
+            due, skip_reason, ..
+        } = decision;
         if self.stage == Some(Stage::Arriving) {
             // The schedule state may have changed the due time.
-            self.wanted.patience = WaitLimit::For(due.patience());
+            self.wanted.wait_limit = WaitLimit::For(due.wait_limit());
         }
         (self.answered, self.last_error, self.failures) = (true, None, 0);
         self.wanted.due = Some(due.clone());
         self.mismatch = self.mismatch.take().or(decision.mismatch);
-        match (self.pending.take(), excuse) {
-            (None, Some(excuse)) if excuse.is_final() => {
-                self.end(Refusal::Excused(excuse, decision.holders), now)
+        match (self.pending.take(), skip_reason) {
+            (None, Some(skip_reason)) if skip_reason.is_final() => {
+                self.end(Refusal::Excused(skip_reason, decision.holders), now)
             }
             (None, _) if decision.polls && !self.is_over(now) => {
-                self.stand_by(&book, decision.holders, now)
+                self.stand_by(&schedule, decision.holders, now)
             }
             (None, _) => {
                 self.stage = None;
@@ -81,29 +83,29 @@ impl Acquisition {
                     .extend(successes.map(|row| row.grant.owner.clone()));
                 self.acquire(None, now)
             }
-            (Some(Pending::Grant(grant, sent)), excuse) => {
+            (Some(Pending::Grant(grant, sent)), skip_reason) => {
                 self.former.retain(|owner| *owner != grant.owner);
-                let Some(excuse) = excuse else {
+                let Some(skip_reason) = skip_reason else {
                     return self.granted(grant, sent, now);
                 };
-                let refusal = Refusal::Excused(excuse, Vec::new());
+                let refusal = Refusal::Excused(skip_reason, Vec::new());
                 self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
             }
             (Some(Pending::Rows(rows)), _) => {
-                let excuse = book.excuse(&due, &rows, self.rows_at - self.started);
-                self.refuse_or_go_on(excuse, rows, now)
+                let skip_reason = schedule.skip_reason(&due, &rows, self.rows_at - self.started);
+                self.refuse_or_go_on(skip_reason, rows, now)
             }
         }
     }
 
     fn refuse_or_go_on(
         &mut self,
-        excuse: Option<SkipReason>,
+        skip_reason: Option<SkipReason>,
         rows: Vec<Holder>,
         now: Tick,
     ) -> Step {
-        if let Some(excuse) = excuse {
-            return self.end(Refusal::Excused(excuse, rows), now);
+        if let Some(skip_reason) = skip_reason {
+            return self.end(Refusal::Excused(skip_reason, rows), now);
         }
         let Some(success) = rows.iter().find(|row| row.state == State::Done) else {
             return self.end(Refusal::Busy(rows), now);
@@ -113,10 +115,10 @@ impl Acquisition {
     }
 
     /// Pauses outside the queue, which has enough hosts to take over.
-    fn stand_by(&mut self, book: &ScheduleState, holders: Vec<Holder>, now: Tick) -> Step {
+    fn stand_by(&mut self, schedule: &ScheduleState, holders: Vec<Holder>, now: Tick) -> Step {
         let run = holders.iter().find(|row| row.state == State::Held);
         let age = run.map(|run| run.held).unwrap_or_default();
-        let pause = backoff::standing_by(now - self.started, age, book.took());
+        let pause = backoff::standing_by(now - self.started, age, schedule.took());
         let until = now + self.rng.jitter(pause);
         (self.stage, self.holders) = (Some(Stage::Polling), holders);
         self.activity = Activity::Pausing {

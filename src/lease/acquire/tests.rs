@@ -10,7 +10,7 @@ use crate::store::{Turn, Waited};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-fn wanted(patience: WaitLimit) -> Wanted {
+fn wanted(wait_limit: WaitLimit) -> Wanted {
     Wanted {
         key: Key::new("k").expect("a key"),
         ttl: Ttl::new(30 * SECOND).expect("a TTL"),
@@ -21,8 +21,8 @@ fn wanted(patience: WaitLimit) -> Wanted {
         slot: None,
         kind: Kind::Run,
         claimant: Claimant::default(),
-        patience,
-        outwaits_settling: patience == WaitLimit::None,
+        wait_limit,
+        outwaits_settling: wait_limit == WaitLimit::None,
         contact: 5 * SECOND,
     }
 }
@@ -31,8 +31,8 @@ fn at(millis: u64) -> Tick {
     Tick::from_boot(Duration::from_millis(millis))
 }
 
-fn begin(patience: WaitLimit) -> (Acquisition, Request) {
-    let (machine, step) = Acquisition::begin(wanted(patience), AcquireRng::with_seed(7), at(0));
+fn begin(wait_limit: WaitLimit) -> (Acquisition, Request) {
+    let (machine, step) = Acquisition::begin(wanted(wait_limit), AcquireRng::with_seed(7), at(0));
     (machine, request(step))
 }
 
@@ -111,8 +111,8 @@ fn beside(state: State, slot: u16, slots: u16) -> Holder {
     row
 }
 
-fn with_terms(patience: WaitLimit, terms: Terms) -> (Acquisition, Request) {
-    let mut wanted = wanted(patience);
+fn with_terms(wait_limit: WaitLimit, terms: Terms) -> (Acquisition, Request) {
+    let mut wanted = wanted(wait_limit);
     wanted.terms = terms;
     let random = AcquireRng::with_seed(7);
     let (machine, step) = Acquisition::begin(wanted, random, at(0));

@@ -36,8 +36,8 @@ pub(crate) struct Wanted {
     pub slot: Option<u16>,
     pub kind: Kind,
     pub claimant: Claimant,
-    pub patience: WaitLimit,
-    /// Whether to wait for a settling server beyond `patience`. Settling may start with this
+    pub wait_limit: WaitLimit,
+    /// Whether to wait for a settling server beyond `wait_limit`. Settling may start with this
     /// very request, so a lone nightly job would otherwise be skipped. A caller that has set a
     /// limit gets that limit.
     pub outwaits_settling: bool,
@@ -60,7 +60,7 @@ impl Wanted {
     /// Adapts the request to a scheduled job, whose due time determines how long to wait.
     pub(crate) fn scheduled(mut self, due: Due) -> Self {
         self.terms.once_per = Some(due.remaining());
-        self.patience = WaitLimit::For(due.patience());
+        self.wait_limit = WaitLimit::For(due.wait_limit());
         self.outwaits_settling = true;
         self.due = Some(due);
         self

@@ -42,18 +42,18 @@ impl CheckIn {
         let stored = rows.get(&SCHEDULE_SLOT).cloned();
         let is_known = stored.is_some();
         let row = stored.unwrap_or_else(|| schedule::first_row(&self.key, &self.due, now));
-        let mut book = ScheduleState::read(&row, before.clone(), now);
-        let decision = book.decide(self, rules::holders(rows, now));
+        let mut schedule = ScheduleState::read(&row, before.clone(), now);
+        let decision = schedule.decide(self, rules::holders(rows, now));
         // A job is expected from its first start on, unless an alarm could only be false.
-        if !is_known && !matches!(decision.excuse, Some(SkipReason::Done { .. })) {
+        if !is_known && !matches!(decision.skip_reason, Some(SkipReason::Done { .. })) {
             rows.insert(SCHEDULE_SLOT, row);
-            book.journal.follow(&decision.due);
+            schedule.journal.follow(&decision.due);
         }
-        if book.journal != before {
-            book.journal.clone().write(rows, now);
+        if schedule.journal != before {
+            schedule.journal.clone().write(rows, now);
         }
-        book.decision = Some(Box::new(decision));
-        book
+        schedule.decision = Some(Box::new(decision));
+        schedule
     }
 }
 
@@ -75,27 +75,27 @@ impl ScheduleState {
             Stage::Granted(_) => &[][..],
             _ => &holders,
         };
-        let excuse = self.excuse(&due, others, call.waited);
-        let is_open = !excuse.as_ref().is_some_and(SkipReason::is_final);
+        let skip_reason = self.skip_reason(&due, others, call.waited);
+        let is_open = !skip_reason.as_ref().is_some_and(SkipReason::is_final);
         let is_taken = holders.iter().any(|row| row.excludes(&Terms::default()));
         let polls = match call.stage {
             Stage::Arriving => !self.count_start(&due, is_open) && is_open,
             Stage::Polling => is_taken && is_open,
             Stage::Refused | Stage::Granted(_) => false,
         };
-        if excuse.as_ref().is_some_and(SkipReason::is_served) && !due.attended {
+        if skip_reason.as_ref().is_some_and(SkipReason::is_served) && !due.attended {
             if is_arriving && !has_wrong_clock && !due.catches_up {
                 mismatch = self.check_fit(&due, &holders);
             }
             mismatch = self.check_job(&due).or(mismatch);
         }
-        if let (Stage::Granted(token), None) = (call.stage, &excuse) {
+        if let (Stage::Granted(token), None) = (call.stage, &skip_reason) {
             self.begin_run(&due, token);
         }
         Decision {
             due,
             holders,
-            excuse,
+            skip_reason,
             mismatch,
             polls,
         }

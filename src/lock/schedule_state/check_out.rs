@@ -14,12 +14,12 @@ const MISSED_MAX: usize = 1000;
 /// Records the end of a scheduled run. A duplicate, or a record that arrives after that of a
 /// later run, undoes nothing.
 pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
-    let book = ScheduleState::of(rows, now).unwrap_or_else(|| {
+    let schedule = ScheduleState::of(rows, now).unwrap_or_else(|| {
         let row = schedule::first_row(&entry.grant.key, due, now);
         ScheduleState::read(&row, Journal::default(), now)
     });
-    let (token, is_covered) = (entry.grant.token.0, book.notes_cover(due));
-    let (mut notes, mut journal) = (book.notes.clone(), book.journal.clone());
+    let (token, is_covered) = (entry.grant.token.0, schedule.notes_cover(due));
+    let (mut notes, mut journal) = (schedule.notes.clone(), schedule.journal.clone());
     let settles = entry.succeeded() && !notes.done && notes.due == Some(due.stamp());
     if token <= notes.token && is_covered && !settles {
         return;
@@ -36,7 +36,7 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
         (notes.on, notes.exit) = (None, None);
         journal.open(due).done = true;
         journal.last_due = Some(due.at);
-        journal.add_missed(book.missed_before(due));
+        journal.add_missed(schedule.missed_before(due));
     } else {
         // A missing command or a shutdown is the host's fault, and uses up no try.
         let is_try = matches!(
@@ -62,15 +62,15 @@ pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
     let before =
         ScheduleState::of(rows, now).filter(|_| entry.succeeded() && entry.every.is_none());
     schedule::note_end(rows, entry, now);
-    let Some(book) = before else { return };
-    let due = Due::new(book.every(), now.day - after(0, entry.held));
-    let mut journal = book.journal.clone();
-    journal.add_missed(book.missed_before(&due));
+    let Some(schedule) = before else { return };
+    let due = Due::new(schedule.every(), now.day - after(0, entry.held));
+    let mut journal = schedule.journal.clone();
+    journal.add_missed(schedule.missed_before(&due));
     // The notes know nothing of a run that took its host down.
     if journal.run_for(&due).is_some() {
         journal.open(&due).done = true;
     }
-    if journal != book.journal {
+    if journal != schedule.journal {
         journal.write(rows, now);
     }
 }

@@ -18,25 +18,25 @@ pub(crate) fn declare(
 ) {
     let mut due = Due::new(every.clone(), now.day);
     due.grace = grace;
-    let (book, new) = (
+    let (schedule, new) = (
         ScheduleState::of(rows, now),
         schedule::first_row(key, &due, now),
     );
-    let mut journal = book
+    let mut journal = schedule
         .as_ref()
         .map(|it| it.journal.clone())
         .unwrap_or_default();
     let mut since = journal.declared.and_then(|declared| declared.since);
     // A zone that the starts have shown is better than the one that is assumed here.
-    let is_same = |book: &ScheduleState| match (&book.calendar, due.calendar()) {
+    let is_same = |schedule: &ScheduleState| match (&schedule.calendar, due.calendar()) {
         (Some(known), Some(declared)) => known.fields() == declared.fields(),
         (known, declared) => {
-            known.is_none() && declared.is_none() && book.schedule.every == new.ttl
+            known.is_none() && declared.is_none() && schedule.interval() == new.ttl
         }
     };
-    if !book.as_ref().is_some_and(is_same) {
+    if !schedule.as_ref().is_some_and(is_same) {
         // The new times begin now, but a job that is overdue stays so.
-        if !book.as_ref().is_some_and(ScheduleState::is_overdue) {
+        if !schedule.as_ref().is_some_and(ScheduleState::is_overdue) {
             since = Some(now.day);
         }
         let row = rows.entry(SCHEDULE_SLOT).or_insert_with(|| new.clone());
@@ -44,7 +44,7 @@ pub(crate) fn declare(
         journal.follow(&due);
     }
     journal.declared = Some(Declaration { crontab, since });
-    if book.is_none_or(|book| book.journal != journal) {
+    if schedule.is_none_or(|schedule| schedule.journal != journal) {
         journal.write(rows, now);
     }
 }

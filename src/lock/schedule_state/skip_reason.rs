@@ -9,7 +9,7 @@ use crate::lock::{Due, Every, Holder, Kind, SkipReason, State, millis};
 impl ScheduleState {
     /// Decides whether to run the job, after waiting for `waited`: `None` means that it still has
     /// to run. `rows` are the rows that prevent a grant.
-    pub(crate) fn excuse(
+    pub(crate) fn skip_reason(
         &self,
         due: &Due,
         rows: &[Holder],

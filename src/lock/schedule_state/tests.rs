@@ -47,7 +47,7 @@ fn ended(run: &Holder, status: u8) -> Entry {
     }
 }
 
-fn book(rows: &Rows, minute: u32) -> ScheduleState {
+fn schedule(rows: &Rows, minute: u32) -> ScheduleState {
     ScheduleState::of(rows, now(minute)).expect("a schedule")
 }
 
@@ -60,17 +60,20 @@ fn empty() -> ScheduleState {
 fn long_run_of_usual_length_is_healthy() {
     let mut rows = Rows::new();
     note_run(&mut rows, &ended(&run(1, 100), 0), &due(60), now(160));
-    for (minute, excuse) in [
+    for (minute, skip_reason) in [
         (180, Some(SkipReason::Running)),
         (240, Some(SkipReason::Overrun)),
         (480, None),
     ] {
         let running = run(2, minute + 30 - 180);
-        let mut book = book(&rows, minute + 30);
-        assert!(book.is_overdue(), "without the run");
-        book.running = Some(running.held);
-        assert_eq!(book.is_overdue(), excuse.is_none());
-        assert_eq!(book.excuse(&due(minute), &[running], 30 * MINUTE), excuse);
+        let mut schedule = schedule(&rows, minute + 30);
+        assert!(schedule.is_overdue(), "without the run");
+        schedule.running = Some(running.held);
+        assert_eq!(schedule.is_overdue(), skip_reason.is_none());
+        assert_eq!(
+            schedule.skip_reason(&due(minute), &[running], 30 * MINUTE),
+            skip_reason
+        );
     }
 }
 
@@ -78,7 +81,7 @@ fn long_run_of_usual_length_is_healthy() {
 fn silent_holder_does_not_serve_a_due_time() {
     let mut dying = run(1, 30);
     dying.remaining = MINUTE / 10;
-    assert_eq!(empty().excuse(&due(60), &[dying], 30 * MINUTE), None);
+    assert_eq!(empty().skip_reason(&due(60), &[dying], 30 * MINUTE), None);
 }
 
 #[test]
@@ -88,7 +91,7 @@ fn a_repeated_or_late_note_takes_nothing_back() {
     for _ in 0..2 {
         note_run(&mut rows, &failure, &due(60), now(61));
     }
-    assert_eq!(book(&rows, 61).notes.failures, 1);
+    assert_eq!(schedule(&rows, 61).notes.failures, 1);
     note_run(&mut rows, &ended(&run(2, 1), 0), &due(120), now(121));
     let before = rows.clone();
     note_run(&mut rows, &failure, &due(60), now(122));
@@ -99,10 +102,10 @@ fn a_repeated_or_late_note_takes_nothing_back() {
 fn a_clock_that_is_ahead_raises_no_alarm_and_a_broken_one_cancels_no_run() {
     let mut rows = Rows::new();
     note_run(&mut rows, &ended(&run(1, 1), 0), &due(60), now(56));
-    assert!(!book(&rows, 119).is_overdue());
+    assert!(!schedule(&rows, 119).is_overdue());
     note_run(&mut rows, &ended(&run(2, 1), 0), &due(600_000), now(119));
     assert_eq!(
-        book(&rows, 120).excuse(&due(120), &[], Duration::ZERO),
+        schedule(&rows, 120).skip_reason(&due(120), &[], Duration::ZERO),
         None
     );
 }
@@ -127,15 +130,15 @@ fn the_host_of_a_failure_is_noted_if_it_fits() {
         let (mut rows, mut entry) = (Rows::new(), ended(&run(1, 1), 3));
         entry.claimant.host = host;
         note_run(&mut rows, &entry, &due(60), now(61));
-        let book = ScheduleState::of(&rows, now(62)).expect("a schedule");
-        assert_eq!(book.failure(), (noted, Some(3)));
+        let schedule = ScheduleState::of(&rows, now(62)).expect("a schedule");
+        assert_eq!(schedule.failure(), (noted, Some(3)));
     }
 }
 
 #[test]
 fn a_late_run_for_the_last_due_time_does_not_serve_this_one() {
-    let excuse = empty().excuse(&due(120), &[run(1, 45)], 30 * MINUTE);
-    assert_eq!(excuse, Some(SkipReason::Overrun));
+    let skip_reason = empty().skip_reason(&due(120), &[run(1, 45)], 30 * MINUTE);
+    assert_eq!(skip_reason, Some(SkipReason::Overrun));
 }
 
 #[test]
@@ -143,15 +146,18 @@ fn a_shorter_interval_takes_effect_at_once() {
     let mut success = run(1, 60);
     (success.state, success.remaining) = (State::Done, 23 * HOUR);
     let hourly = Due::new(Every::Interval(HOUR), 0);
-    assert_eq!(empty().excuse(&hourly, &[success], Duration::ZERO), None);
+    assert_eq!(
+        empty().skip_reason(&hourly, &[success], Duration::ZERO),
+        None
+    );
 }
 
 #[test]
 fn a_repair_settles_a_due_time_and_a_trial_does_not() {
     let mut rows = Rows::new();
     let is_open = |rows: &Rows, minute| {
-        book(rows, minute)
-            .excuse(&due(minute), &[], Duration::ZERO)
+        schedule(rows, minute)
+            .skip_reason(&due(minute), &[], Duration::ZERO)
             .is_none()
     };
     note_run(&mut rows, &ended(&run(1, 1), 3), &due(60), now(61));

@@ -115,8 +115,11 @@ pub(crate) struct News {
 impl News {
     /// Compares the state of the keys with what is `known`. `now` is the store's time.
     pub(crate) fn of(seen: &Overview, known: &BTreeMap<Key, Told>, now: i64) -> Self {
-        let books = seen.schedules.iter().filter(|book| book.missed().is_some());
-        let keys = books.map(|book| &book.schedule.key);
+        let schedules = seen
+            .schedules
+            .iter()
+            .filter(|schedule| schedule.missed().is_some());
+        let keys = schedules.map(|schedule| schedule.key());
         let keys = BTreeSet::from_iter(keys.chain(seen.diagnoses.keys()).chain(known.keys()));
         let mut news = Self::default();
         for key in keys {
@@ -154,7 +157,7 @@ impl News {
     }
 
     fn add_misses(&mut self, facts: Facts<'_>, told: &mut Told) {
-        let missed = facts.book.and_then(ScheduleState::missed);
+        let missed = facts.schedule.and_then(ScheduleState::missed);
         let known = std::mem::replace(&mut told.missed, missed.map(|it| (it.last, it.total)));
         let (last, total) = known.unwrap_or_default();
         let Some(missed) = missed.filter(|missed| missed.last != last) else {
@@ -179,8 +182,10 @@ fn is_alarming(found: &Diagnosis, facts: Facts<'_>) -> bool {
     match found.kind {
         Trouble::Missed => false,
         // One late renewal, or one start out of turn, is not.
-        Trouble::Late => facts.book.is_some_and(ScheduleState::is_overdue),
-        Trouble::Mismatch => facts.book.is_some_and(|book| book.mismatch().is_some()),
+        Trouble::Late => facts.schedule.is_some_and(ScheduleState::is_overdue),
+        Trouble::Mismatch => facts
+            .schedule
+            .is_some_and(|schedule| schedule.mismatch().is_some()),
         _ => true,
     }
 }
@@ -188,9 +193,9 @@ fn is_alarming(found: &Diagnosis, facts: Facts<'_>) -> bool {
 /// Returns whether a key has no diagnosis only because it is not known yet how its run will end.
 fn is_being_retried(facts: Facts<'_>) -> bool {
     let has_failed = facts.past.failures > 0
-        || facts
-            .book
-            .is_some_and(|book| book.failed_at().is_some() || book.due_at() <= book.now);
+        || facts.schedule.is_some_and(|schedule| {
+            schedule.failed_at().is_some() || schedule.due_at() <= schedule.now
+        });
     let is_held = |row: &Holder| row.state.is_live();
     has_failed && facts.rows.iter().any(is_held)
 }

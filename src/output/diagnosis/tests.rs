@@ -126,13 +126,13 @@ fn tell(seen: &mut Overview, name: &str, story: &str) {
             }
         }
     }
-    if let Some(mut book) = ScheduleState::of(&noted, now(NOW)) {
-        book.running = seen
+    if let Some(mut schedule) = ScheduleState::of(&noted, now(NOW)) {
+        schedule.running = seen
             .rows_of(&key)
             .iter()
             .find(|row| row.is_running())
             .map(|row| row.held);
-        seen.schedules.push(book);
+        seen.schedules.push(schedule);
     }
     let successes: Vec<_> = entries
         .iter()

@@ -200,9 +200,9 @@ pub(crate) fn current_state(key: &Key, seen: &Overview) -> Option<String> {
         Some(row) => headline(row, seen),
         None => {
             let mut schedules = seen.schedules.iter();
-            let book = schedules.find(|book| book.schedule.key == *key);
-            match book.filter(|book| book.is_overdue()) {
-                Some(book) => format!("overdue; {}", last_success(book, seen.now)),
+            let schedule = schedules.find(|schedule| schedule.key() == key);
+            match schedule.filter(|schedule| schedule.is_overdue()) {
+                Some(schedule) => format!("overdue; {}", last_success(schedule, seen.now)),
                 None if skipped == 0 => return None,
                 None => "free".to_owned(),
             }

@@ -239,16 +239,16 @@ impl<'a> HistoryChart<'a> {
     /// Adds the diagnoses and the missed due times to the lanes of keys.
     pub(crate) fn add_troubles(&mut self, seen: &'a Overview) {
         let step = self.length() / MISSES_MAX;
-        for book in &seen.schedules {
-            for (first, last) in book.gaps() {
+        for schedule in &seen.schedules {
+            for (first, last) in schedule.gaps() {
                 let first = match first {
                     _ if first >= self.from => first,
-                    _ => book.next_due(self.from),
+                    _ => schedule.next_due(self.from),
                 };
-                let times = successors(Some(first), |at| Some(book.next_due(at + step)));
+                let times = successors(Some(first), |at| Some(schedule.next_due(at + step)));
                 let times = Vec::from_iter(times.take_while(|at| *at <= last.min(self.to)));
                 if !times.is_empty() {
-                    let lane = self.lanes.entry(book.schedule.key.as_str()).or_default();
+                    let lane = self.lanes.entry(schedule.key().as_str()).or_default();
                     lane.missed.extend(times);
                 }
             }

@@ -205,13 +205,16 @@ impl Card {
             text.extend(run.took.map(|took| format!(", after {}", rough(took))));
             self.add("last ok", &text);
         }
-        if let Some(book) = facts.book {
-            let (at, every) = (moment_in_zone(book.due_at(), book.now), frequency(book));
-            match book.late() {
+        if let Some(schedule) = facts.schedule {
+            let (at, every) = (
+                moment_in_zone(schedule.due_at(), schedule.now),
+                frequency(schedule),
+            );
+            match schedule.late() {
                 Some(late) => self.add("due", &format!("{every}; overdue for {}", rough(late))),
                 None => self.add("due", &format!("{at}, {every}")),
             }
-            if let Some(missed) = book.missed() {
+            if let Some(missed) = schedule.missed() {
                 self.add("missed", &missed_times(missed, facts.now));
             }
         }
@@ -239,7 +242,7 @@ pub(crate) fn headline(row: &Holder, seen: &Overview) -> String {
         State::Expired => format!("expired; acquired {held} ago by {who}, and no longer renewed"),
         State::Closing => format!("closed until {end} after a run by {who}"),
         // A scheduled job's due time comes from its schedule state.
-        State::Done if facts.book.is_some() => format!("done by {who}"),
+        State::Done if facts.schedule.is_some() => format!("done by {who}"),
         State::Done => format!("done by {who}; not due before {end}"),
         State::Blocked if row.has_no_end() => format!("blocked by {who}"),
         State::Blocked => format!("blocked until {end} by {who}"),

@@ -68,19 +68,19 @@ struct NoLease {
 
 impl<'a> ScheduleRow<'a> {
     /// Returns the JSON form of a schedule. `now` is in milliseconds since 1970 UTC.
-    pub(crate) fn new(book: &'a ScheduleState, now: i64) -> Self {
-        let host = book.schedule.host.as_deref();
-        let ended_at = now.saturating_sub_unsigned(to_millis(book.schedule.ago));
+    pub(crate) fn new(schedule: &'a ScheduleState, now: i64) -> Self {
+        let host = schedule.last_host();
+        let ended_at = now.saturating_sub_unsigned(to_millis(schedule.age()));
         Self {
-            key: &book.schedule.key,
-            state: state(book),
+            key: schedule.key(),
+            state: state(schedule),
             host,
-            every_ms: to_millis(book.schedule.every),
+            every_ms: to_millis(schedule.interval()),
             last_success_at: host.and(rfc3339(ended_at)),
-            cron: book.calendar.as_ref().map(ToString::to_string),
-            due_at: rfc3339(book.due_at()),
-            missed: book.missed().map_or(0, |missed| missed.total),
-            last_missed_at: book.missed().and_then(|missed| rfc3339(missed.last)),
+            cron: schedule.calendar.as_ref().map(ToString::to_string),
+            due_at: rfc3339(schedule.due_at()),
+            missed: schedule.missed().map_or(0, |missed| missed.total),
+            last_missed_at: schedule.missed().and_then(|missed| rfc3339(missed.last)),
             kind: "schedule",
             lease: NoLease::default(),
         }

@@ -116,7 +116,7 @@ impl<'a> Sections<'a> {
     /// With `all`, the locks of keys in trouble are listed as well as their diagnoses.
     fn of(seen: &'a Overview, all: bool) -> Self {
         let lines = locks::of(seen).into_iter();
-        let (idle, mut busy): (Vec<_>, Vec<_>) = lines.partition(|line| line.book.is_some());
+        let (idle, mut busy): (Vec<_>, Vec<_>) = lines.partition(|line| line.schedule.is_some());
         busy.retain(|line| all || !line.trouble);
         let idle = idle.iter().filter(|line| !line.trouble);
         Self {
@@ -179,7 +179,7 @@ impl<'a> Sections<'a> {
         }
         if !idle.is_empty() {
             rest.push(format!("{} idle", idle.len()));
-            if idle.iter().all(|key| self.seen.book_of(key).is_some()) {
+            if idle.iter().all(|key| self.seen.schedule_of(key).is_some()) {
                 rest.push("all on time".to_owned());
             }
         }
@@ -238,7 +238,9 @@ fn idle_table(keys: &[&Key], seen: &Overview, screen: Option<Screen>) -> String 
             run.as_ref().map(|run| moment(run.at, seen.now)),
             run.as_ref().map(|run| run.host.clone()),
             run.and_then(|run| run.took).map(rough),
-            facts.book.map(|book| moment(book.due_at(), seen.now)),
+            facts
+                .schedule
+                .map(|schedule| moment(schedule.due_at(), seen.now)),
             last.filter(|last| !last.succeeded()).map(outcome),
         ];
         (cells.map(Option::unwrap_or_default), Tone::Good)

@@ -15,7 +15,7 @@ pub(super) struct LockLine<'a> {
     pub key: &'a Key,
     state: &'static str,
     rows: Vec<&'a Holder>,
-    pub book: Option<&'a ScheduleState>,
+    pub schedule: Option<&'a ScheduleState>,
     pub trouble: bool,
 }
 
@@ -33,19 +33,19 @@ fn word(state: State) -> &'static str {
 
 /// Returns all lines, those in trouble first.
 pub(super) fn of(seen: &Overview) -> Vec<LockLine<'_>> {
-    let new = |key, state, rows, book| LockLine {
+    let new = |key, state, rows, schedule| LockLine {
         key,
         state,
         rows,
-        book,
+        schedule,
         trouble: seen.diagnoses.contains_key(key),
     };
     let mut lines = Vec::new();
     for key in seen.keys() {
-        let book = seen.book_of(key).filter(|_| seen.is_idle(key));
+        let schedule = seen.schedule_of(key).filter(|_| seen.is_idle(key));
         let mut states: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for row in seen.rows_of(key) {
-            if row.state != State::Done || book.is_none() {
+            if row.state != State::Done || schedule.is_none() {
                 states.entry(word(row.state)).or_default().push(row);
             }
         }
@@ -53,7 +53,7 @@ pub(super) fn of(seen: &Overview) -> Vec<LockLine<'_>> {
             rows.sort_by_key(|row| Reverse(row.held));
             lines.push(new(key, state, rows, None));
         }
-        lines.extend(book.map(|own| new(key, state(own), vec![], book)));
+        lines.extend(schedule.map(|own| new(key, state(own), vec![], schedule)));
     }
     lines.extend(seen.free.iter().map(|key| new(key, "free", vec![], None)));
     lines.sort_by_key(|line| !line.trouble);
@@ -99,10 +99,10 @@ pub(super) fn table(lines: &[LockLine<'_>], seen: &Overview, screen: Option<Scre
 }
 
 /// Returns when and where a job last succeeded, and how often it is due.
-pub(crate) fn last_success(book: &ScheduleState, now: i64) -> String {
-    let at = moment_in_zone(book.since(), now);
-    let every = frequency(book);
-    match &book.schedule.host {
+pub(crate) fn last_success(schedule: &ScheduleState, now: i64) -> String {
+    let at = moment_in_zone(schedule.since(), now);
+    let every = frequency(schedule);
+    match schedule.last_host() {
         Some(host) => format!("last ok {at} on {host}, due {every}"),
         None => format!("no success since {at}, due {every}"),
     }
@@ -110,9 +110,9 @@ pub(crate) fn last_success(book: &ScheduleState, now: i64) -> String {
 
 /// Returns the cells after the state. Without a holder, the last one takes the rest of the line.
 fn details(line: &LockLine<'_>, seen: &Overview) -> Vec<String> {
-    if let Some(book) = line.book {
-        let age = book.late().unwrap_or(book.schedule.ago);
-        return vec![rough(age), last_success(book, seen.now)];
+    if let Some(schedule) = line.schedule {
+        let age = schedule.late().unwrap_or(schedule.age());
+        return vec![rough(age), last_success(schedule, seen.now)];
     }
     let [row, others @ ..] = &line.rows[..] else {
         return vec![String::new()];

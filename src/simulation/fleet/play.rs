@@ -100,8 +100,8 @@ impl Player<'_> {
                     self.record.arrivals.push(self.now());
                 }
                 let wanted = wanted(&self.story.starts[id]);
-                let chance = AcquireRng::with_seed(id as u128);
-                let (machine, step) = Acquisition::begin(wanted, chance, self.tick());
+                let rng = AcquireRng::with_seed(id as u128);
+                let (machine, step) = Acquisition::begin(wanted, rng, self.tick());
                 self.follow(id, Box::new(machine), vec![step]);
             }
             Event::Wake(id, mut machine) => {
@@ -165,10 +165,10 @@ impl Player<'_> {
         };
         let mut store = MemoryStore(&mut self.memory);
         seen.rows = store.holders(None).expect("rows");
-        seen.schedules = store.logbooks(None).expect("logbooks");
+        seen.schedules = store.logbooks(None).expect("schedules");
         let run = seen.rows.iter().find(|row| row.is_running());
-        for book in &mut seen.schedules {
-            book.running = run.map(|row| row.held);
+        for schedule in &mut seen.schedules {
+            schedule.running = run.map(|row| row.held);
         }
         seen.judge();
         let mut verdict = Verdict::default();
@@ -183,11 +183,11 @@ impl Player<'_> {
 
 /// Returns what a start that ran nothing would print.
 fn mail(machine: &Acquisition, refusal: Refusal) -> Option<String> {
-    let Refusal::Excused(excuse, rows) = refusal else {
+    let Refusal::Excused(skip_reason, rows) = refusal else {
         return Some(format!("did not run here: {refusal:?}"));
     };
     let (due, mismatch) = (machine.due()?, machine.mismatch()?);
-    Some(output::dropped(&key(), due, &excuse, &rows, mismatch))
+    Some(output::dropped(&key(), due, &skip_reason, &rows, mismatch))
 }
 
 fn claimant(start: &Start) -> Claimant {
@@ -216,7 +216,7 @@ fn wanted(start: &Start) -> Wanted {
         slot: None,
         kind: Kind::Run,
         claimant: claimant(start),
-        patience: WaitLimit::None,
+        wait_limit: WaitLimit::None,
         outwaits_settling: false,
         contact: Duration::from_secs(5),
     };

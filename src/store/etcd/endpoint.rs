@@ -7,7 +7,7 @@ use crate::store::net::{Server, ServerEndpoint, TLS_PARAMETERS, UrlSyntax};
 use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, UrlError, UrlFields};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
-    offers: Capabilities {
+    capabilities: Capabilities {
         lacks: &[Feature::History, Feature::Sql],
         ..Capabilities::everything(&["etcd"])
     },
@@ -32,7 +32,7 @@ fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
 
 fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let server = Server::new(fields, &URL, false)?;
-    let endpoint = ServerEndpoint::new("etcd", server, DRIVER.offers, |server, limits| {
+    let endpoint = ServerEndpoint::new("etcd", server, DRIVER.capabilities, |server, limits| {
         Box::new(KvStore::new(EtcdBackend::new(server, limits)))
     });
     Ok(endpoint)

@@ -40,8 +40,8 @@ const MARIADB: LockViews = LockViews {
 };
 
 /// See [`Store::blockers`](crate::store::Store::blockers).
-pub(super) fn find(link: &mut ReconnectingClient) -> Result<Vec<String>, StoreError> {
-    let views = match link.ask("SELECT VERSION()")?.cell::<String>(0) {
+pub(super) fn find(client: &mut ReconnectingClient) -> Result<Vec<String>, StoreError> {
+    let views = match client.ask("SELECT VERSION()")?.cell::<String>(0) {
         Some(version) if !version.contains("MariaDB") => MYSQL,
         _ => MARIADB,
     };
@@ -58,7 +58,7 @@ pub(super) fn find(link: &mut ReconnectingClient) -> Result<Vec<String>, StoreEr
     );
     let (mut lines, mut lacking) = (Vec::new(), Vec::new());
     for (query, needs) in [(rows, "the PROCESS privilege"), (tables, views.tables_need)] {
-        match link.ask_if_possible(query)? {
+        match client.ask_if_possible(query)? {
             Some(answer) => lines.extend(answer.rows.iter().map(describe)),
             None => lacking.push(needs),
         }

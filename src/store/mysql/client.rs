@@ -174,7 +174,7 @@ impl ReconnectingClient {
         let (stays, error) = match recovery {
             Recovery::SameConnection => (true, error),
             Recovery::NewConnection => (false, error),
-            Recovery::NextHostIfAny if server.site.count() == 1 => (true, error),
+            Recovery::NextHostIfAny if server.address.count() == 1 => (true, error),
             Recovery::NextHostIfAny | Recovery::NextHost => (false, self.dialer.fail_over(error)),
         };
         if !(stays && is_set_up) {
@@ -360,12 +360,12 @@ mod tests {
         let url = format!("mysql:///d?socket={}", socket.display());
         let fields = Address::read(&url, "test").expect("a URL").fields;
         let database = Database::new(&fields).expect("a database");
-        let mut link =
+        let mut client =
             ReconnectingClient::new(database, Limits::for_command(Duration::from_secs(60)));
-        link.prepare();
+        client.prepare();
         std::fs::write(socket, "").expect("a file");
         for expected in ["no such socket", "connection refused"] {
-            let error = link.ask("DO 1").expect_err("no server").to_string();
+            let error = client.ask("DO 1").expect_err("no server").to_string();
             assert!(error.contains(expected), "{error}");
         }
     }

@@ -83,7 +83,7 @@ impl Database {
             fields
         };
         let server = Server::new(relevant, &URL, tls_on_socket)?;
-        let is_tls_on_socket = matches!(server.site, ServerAddress::Socket(_))
+        let is_tls_on_socket = matches!(server.address, ServerAddress::Socket(_))
             && server.tls.is_required()
             && fields.get(Field::Protocol).is_none();
         let named = fields.get(Field::Port).and_then(parse_port);

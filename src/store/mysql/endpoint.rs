@@ -8,7 +8,7 @@ use crate::store::net::{ServerAddress, ServerEndpoint, SqlAccess};
 use crate::store::{Capabilities, Endpoint, Fields, UrlError};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
-    offers: Capabilities {
+    capabilities: Capabilities {
         schema: Some(schema::SCHEMA),
         ..Capabilities::everything(&["MySQL", "MariaDB"])
     },
@@ -22,7 +22,7 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
         database: database.name.clone(),
         // Valid in any database and `sql_mode`.
         table: format!("`{}`.dblock_lock", database.name.replace('`', "``")),
-        schema: |server, database| match server.site {
+        schema: |server, database| match server.address {
             ServerAddress::Socket(_) => {
                 schema::script(database, server.user.as_deref(), "localhost")
             }
@@ -30,8 +30,8 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
         },
         fence: locks::fence,
     };
-    let (all, offers) = (database.server.clone(), DRIVER.offers);
-    let mut endpoint = ServerEndpoint::new("mysql", all, offers, move |server, limits| {
+    let (all, capabilities) = (database.server.clone(), DRIVER.capabilities);
+    let mut endpoint = ServerEndpoint::new("mysql", all, capabilities, move |server, limits| {
         let database = database.clone();
         Box::new(MysqlStore::new(Database { server, ..database }, limits))
     });

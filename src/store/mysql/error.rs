@@ -174,7 +174,7 @@ fn password_advice(server: &Server, encrypted: bool) -> String {
     let Some(password) = &server.password else {
         return String::new();
     };
-    let requirement = match (password.oddity(), &server.site, encrypted) {
+    let requirement = match (password.oddity(), &server.address, encrypted) {
         (Some(oddity), ..) => return format!("; the given password {oddity}"),
         (_, ServerAddress::Hosts(_), false) => "TLS (ssl-mode)",
         (_, ServerAddress::Socket(_), false) => "TLS (ssl-mode=required)",

@@ -28,26 +28,26 @@ const FOREIGN_KEYS: &str = "information_schema.referential_constraints \
      OR unique_constraint_schema=DATABASE() AND referenced_table_name='dblock_lock'";
 
 /// See [`Store::examine`](crate::store::Store::examine).
-pub(super) fn examine(link: &mut ReconnectingClient) -> Result<Vec<Finding>> {
-    let facts = facts(link)?;
+pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
+    let facts = facts(client)?;
     let mut findings = doctor::judge(&facts);
     // An account that may not use a table cannot see its definition.
     if facts.has_lost_its_cluster() || !facts.can_lock() {
         return Ok(findings);
     }
-    let found = schema::inspect(link);
-    let found = found.and_then(|missing| schema::check_tokens(link).map(|()| missing.advice()));
+    let found = schema::inspect(client);
+    let found = found.and_then(|missing| schema::check_tokens(client).map(|()| missing.advice()));
     let is_usable = found.is_ok();
     findings.push(sql::schema_finding(found)?);
-    findings.extend(is_usable.then(|| link.growth()).flatten());
+    findings.extend(is_usable.then(|| client.growth()).flatten());
     Ok(findings)
 }
 
 /// Reads variables and status counters. A node that has lost its cluster answers nothing else.
-pub(super) fn values(link: &mut ReconnectingClient) -> Result<Values> {
+pub(super) fn values(client: &mut ReconnectingClient) -> Result<Values> {
     let variables = show_global("VARIABLES", &[doctor::VARIABLES, doctor::READ_ONLY]);
     let counters = show_global("STATUS", &[doctor::COUNTERS]);
-    Ok(read_global(&link.exchange_all(&[variables, counters])?))
+    Ok(read_global(&client.exchange_all(&[variables, counters])?))
 }
 
 /// Selects global variables or status counters. Each item may hold several space-separated names.
@@ -64,22 +64,22 @@ pub(super) fn read_global(answers: &[StatementResult]) -> Values {
 }
 
 /// Collects the facts that the account may read.
-fn facts(link: &mut ReconnectingClient) -> Result<ServerFacts> {
-    let values = values(link)?;
+fn facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
+    let values = values(client)?;
     let has_groups = values.contains_key("group_replication_single_primary_mode");
     let mut facts = ServerFacts {
         values,
-        relies_on_cache: link.relies_on_cache(),
+        relies_on_cache: client.relies_on_cache(),
         ..ServerFacts::default()
     };
     if facts.has_lost_its_cluster() {
         return Ok(facts);
     }
-    let mut session = || link.ask("SELECT CONNECTION_ID(), @@hostname");
+    let mut session = || client.ask("SELECT CONNECTION_ID(), @@hostname");
     let identity = |answer: StatementResult| [0, 1].map(|column| answer.cell::<String>(column));
     facts.changes_sessions = identity(session()?) != identity(session()?);
     let mut count = |rows: &str| {
-        let answer = link.ask_if_possible(format!("SELECT COUNT(*) FROM {rows}"));
+        let answer = client.ask_if_possible(format!("SELECT COUNT(*) FROM {rows}"));
         answer.map(|answer| answer.unwrap_or_default().cell(0).unwrap_or(0_u64))
     };
     // An account without PROCESS sees none.
@@ -87,22 +87,22 @@ fn facts(link: &mut ReconnectingClient) -> Result<ServerFacts> {
     facts.replicas = count(&replicas(SESSIONS))?.max(count(&replicas(SESSIONS_OF_MYSQL))?);
     facts.triggers = count(TRIGGERS)?;
     facts.foreign_keys = count(FOREIGN_KEYS)?;
-    if has_groups && let Some(answer) = link.ask_if_possible(MEMBER)? {
+    if has_groups && let Some(answer) = client.ask_if_possible(MEMBER)? {
         facts.member = answer.cell(0).map(|state| Member {
             state,
             members: answer.cell(1).unwrap_or(0),
             unreachable: answer.cell(2).unwrap_or(0),
         });
     }
-    privileges(link, &mut facts)?;
+    privileges(client, &mut facts)?;
     Ok(facts)
 }
 
 /// Finds the tables that the account may not use as required.
-fn privileges(link: &mut ReconnectingClient, facts: &mut ServerFacts) -> Result<()> {
-    let login = link.ask("SELECT DATABASE(), CURRENT_USER()")?;
+fn privileges(client: &mut ReconnectingClient, facts: &mut ServerFacts) -> Result<()> {
+    let login = client.ask("SELECT DATABASE(), CURRENT_USER()")?;
     for (table, statement) in privilege_checks(facts.is_mariadb()) {
-        let (why, grant) = match link.ask(statement) {
+        let (why, grant) = match client.ask(statement) {
             Ok(_) => continue,
             Err(StoreError::Denied(text)) => match grant(table, &login) {
                 Some(grant) => ("privileges are missing".to_owned(), Some(grant)),

@@ -159,17 +159,17 @@ impl Queue {
     /// See [`Store::wait`](crate::store::Store::wait).
     pub(super) fn wait(
         &mut self,
-        link: &mut ReconnectingClient,
+        client: &mut ReconnectingClient,
         waiter: &Waiter,
         limit: Duration,
     ) -> Result<Waited> {
-        let view = self.show(link, waiter)?;
+        let view = self.show(client, waiter)?;
         let place = view.map(|view| view.place);
         if let Some(crowd) = view.filter(QueueView::is_crowded) {
             self.front = Some(crowd.front());
         }
         let answer = |turn| Ok(Waited { turn, place });
-        if link.has_queue_lock() {
+        if client.has_queue_lock() {
             return answer(Turn::First);
         }
         let first_polls = self.wake == Wake::FirstPolls;
@@ -182,12 +182,12 @@ impl Queue {
         let is_left = is_free && (self.saw_free || is_first);
         self.saw_free = is_free && !is_left;
         if is_left {
-            self.wake_next(link, &waiter.key);
+            self.wake_next(client, &waiter.key);
             return answer(Turn::Look);
         }
         if let Some(far) = far {
             if far.is_far() {
-                link.disconnect();
+                client.disconnect();
             }
             return answer(Turn::Far);
         }
@@ -198,9 +198,9 @@ impl Queue {
         let seconds = limit.as_secs().min(SLEEP_SECONDS);
         match self.wake {
             Wake::Sleeps { refusals } if seconds > 0 => {
-                self.sleep(link, &waiter.key, seconds, refusals)?;
-                if link.has_queue_lock() {
-                    self.wake_next(link, &waiter.key);
+                self.sleep(client, &waiter.key, seconds, refusals)?;
+                if client.has_queue_lock() {
+                    self.wake_next(client, &waiter.key);
                 } else if self.shown.is_some_and(|(at, _)| clock::now() - at >= FRESH) {
                     self.timed_out = Some(waiter.clone());
                 }
@@ -212,10 +212,10 @@ impl Queue {
 
     /// Wakes waiters on this host that have reached the front without knowing it. If that
     /// fails, they check again after their pause.
-    fn wake_next(&self, link: &mut ReconnectingClient, key: &Key) {
+    fn wake_next(&self, client: &mut ReconnectingClient, key: &Key) {
         if let (Some(front), Wake::Sleeps { .. }) = (self.front, self.wake)
             && let query = format!("{} LIMIT {front}", SQL.waiters(Some(key)))
-            && let Ok(ids) = link.select(&[query], |row| row.text("waiter_id"))
+            && let Ok(ids) = client.select(&[query], |row| row.text("waiter_id"))
         {
             WakeSocket::ring(&ids, WOKEN).ok();
         }
@@ -224,14 +224,14 @@ impl Queue {
     /// Sleeps in the server's queue until the key may be free.
     fn sleep(
         &mut self,
-        link: &mut ReconnectingClient,
+        client: &mut ReconnectingClient,
         key: &Key,
         seconds: u64,
         refusals: u32,
     ) -> Result<()> {
         let lock = format!("GET_LOCK({},{seconds})", queue_lock(key));
-        let asked = format!("SELECT {}", unless_galera(&lock, link.lacks));
-        let got = link.ask_slowly(asked, Duration::from_secs(seconds));
+        let asked = format!("SELECT {}", unless_galera(&lock, client.lacks));
+        let got = client.ask_slowly(asked, Duration::from_secs(seconds));
         let refusals = got.as_ref().map_or(refusals + 1, |_| 0);
         self.wake = if refusals < TRIES {
             Wake::Sleeps { refusals }
@@ -239,7 +239,7 @@ impl Queue {
             Wake::FirstPolls
         };
         match got?.cell::<u8>(0) {
-            Some(1) => link.set_queue_lock(true),
+            Some(1) => client.set_queue_lock(true),
             Some(_) => {}
             // For example on a cluster node, whose user-level locks are local to it.
             None => self.wake = Wake::FirstPolls,
@@ -251,17 +251,17 @@ impl Queue {
     /// the queue. An account without the privilege waits unseen.
     fn show(
         &mut self,
-        link: &mut ReconnectingClient,
+        client: &mut ReconnectingClient,
         waiter: &Waiter,
     ) -> Result<Option<QueueView>> {
         let age = |at| clock::now() - at;
-        let is_far = |view: &QueueView| view.is_far() && !link.has_queue_lock();
+        let is_far = |view: &QueueView| view.is_far() && !client.has_queue_lock();
         if let Some((at, far)) = self.shown.take_if(|(_, view)| is_far(view))
             && far.has_room
             && age(at) < WAITER_FORGOTTEN / 2
         {
             // Most waiters are far from the front, and one query confirms that.
-            match link.ask(position(waiter)).and_then(|it| read_view(&it)) {
+            match client.ask(position(waiter)).and_then(|it| read_view(&it)) {
                 Ok(Some(view)) if view.is_far() && view.taken >= self.slots.into() => {
                     self.shown = Some((at, view));
                     return Ok(Some(view));
@@ -273,12 +273,12 @@ impl Queue {
         if let Some((_, view)) = self.shown.filter(|(at, _)| age(*at) < FRESH) {
             // A waiter that is not woken has to check its position.
             return match self.wake {
-                Wake::FirstPolls => read_view(&link.ask(position(waiter))?),
+                Wake::FirstPolls => read_view(&client.ask(position(waiter))?),
                 _ => Ok(Some(view)),
             };
         }
         self.shown_as = Some(waiter.id.clone());
-        match link.exchange_all(&refresh(waiter)) {
+        match client.exchange_all(&refresh(waiter)) {
             Ok(answers) => self.note_refresh(&answers)?,
             Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
                 (self.shown, self.shown_as) = (None, None);
@@ -294,13 +294,13 @@ impl Queue {
     /// which saves the next wait a packet. If that part fails, the wait repeats it.
     pub(super) fn ask_and_refresh(
         &mut self,
-        link: &mut ReconnectingClient,
+        client: &mut ReconnectingClient,
         query: String,
     ) -> Result<StatementResult> {
         let mut packet = Packet::default();
         let query = packet.push(query);
         packet.extend(self.timed_out.take().iter().flat_map(refresh));
-        let mut exchange = link.exchange(&packet);
+        let mut exchange = client.exchange(&packet);
         exchange.answer(query)?;
         self.note_refresh(&exchange.results[1..]).ok();
         Ok(exchange.results.swap_remove(0))

@@ -60,7 +60,7 @@ impl RowLock {
         let (server, mut limits) = (&self.database.server, self.limits);
         (limits.connect, limits.call) = (limit, limits.call.min(limit));
         let failed = |error| error::classify(&error, server);
-        let count = server.site.count();
+        let count = server.address.count();
         for host in 0..count {
             let mut connection = connect::to_host(&self.database, host, limits)?;
             match prepare(&mut connection, ttl).map_err(failed)? {

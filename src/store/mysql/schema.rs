@@ -234,8 +234,8 @@ pub(super) fn describe(packet: &mut Packet) -> Described {
 }
 
 /// Reads the definition of a table, with its token counter, if the account can see one.
-fn show(link: &mut ReconnectingClient, table: &str) -> Result<Option<TableSchema>> {
-    let shown = link.ask_if_possible(format!("SHOW CREATE TABLE {table}"))?;
+fn show(client: &mut ReconnectingClient, table: &str) -> Result<Option<TableSchema>> {
+    let shown = client.ask_if_possible(format!("SHOW CREATE TABLE {table}"))?;
     Ok(shown.and_then(|shown| TableSchema::parse(&shown.cell::<String>(1)?)))
 }
 
@@ -269,10 +269,10 @@ fn missing(want: &TableSchema, table: &TableSchema) -> Missing {
 
 /// Brings the tables up to date: creates missing tables, and adds missing columns one
 /// after the other.
-pub(super) fn init(link: &mut ReconnectingClient) -> Result<Initialized> {
+pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
     let (mut upgrades, mut all_exist, mut suffices) = (Vec::new(), true, true);
     for want in TABLES.iter() {
-        let table = show(link, &want.name)?;
+        let table = show(client, &want.name)?;
         all_exist &= table.is_some();
         for column in table.iter().flat_map(|table| want.lacking(table)) {
             suffices &= DETAILS.contains(&&*column.name);
@@ -291,25 +291,25 @@ pub(super) fn init(link: &mut ReconnectingClient) -> Result<Initialized> {
     }
     // Correct tables are left alone, so that an account without the privilege to
     // create tables can repeat `dblock init`.
-    let state = match inspect(link) {
+    let state = match inspect(client) {
         Ok(_) if all_exist && upgrades.is_empty() => Initialized::Unchanged,
-        Ok(_) if all_exist && suffices => match link.exchange_all(&steps) {
+        Ok(_) if all_exist && suffices => match client.exchange_all(&steps) {
             Err(StoreError::Denied(_) | StoreError::ReadOnly(_)) => Initialized::Unchanged,
             created => created.map(|_| changed)?,
         },
         Ok(_) | Err(StoreError::Schema(_)) => {
-            link.exchange_all(&steps)?;
-            inspect(link)?;
+            client.exchange_all(&steps)?;
+            inspect(client)?;
             changed
         }
         Err(other) => return Err(other),
     };
-    match check_tokens(link) {
+    match check_tokens(client) {
         Ok(()) => Ok(state),
         Err(StoreError::Schema(_)) => {
             // This sets the counter to the number after the largest token in the table.
-            link.ask("ALTER TABLE dblock_lock AUTO_INCREMENT=1")?;
-            check_tokens(link)?;
+            client.ask("ALTER TABLE dblock_lock AUTO_INCREMENT=1")?;
+            check_tokens(client)?;
             Ok(Initialized::Repaired)
         }
         Err(other) => Err(other),
@@ -318,13 +318,13 @@ pub(super) fn init(link: &mut ReconnectingClient) -> Result<Initialized> {
 
 /// Reads the definitions of the tables, judges the lock table, and returns the
 /// columns that it and the history lack.
-pub(super) fn inspect(link: &mut ReconnectingClient) -> Result<Missing> {
+pub(super) fn inspect(client: &mut ReconnectingClient) -> Result<Missing> {
     let mut packet = Packet::default();
     let described = describe(&mut packet);
-    let exchange = link.exchange(&packet);
+    let exchange = client.exchange(&packet);
     let mut found = judge(&exchange, described).unwrap_or_else(|| Err(exchange.failure()))?;
     let history = TABLES.iter().find(|table| table.name == HISTORY);
-    if let (Some(want), Some(table)) = (history, show(link, HISTORY)?) {
+    if let (Some(want), Some(table)) = (history, show(client, HISTORY)?) {
         found.0.extend(missing(want, &table).0);
     }
     Ok(found)
@@ -332,8 +332,8 @@ pub(super) fn inspect(link: &mut ReconnectingClient) -> Result<Missing> {
 
 /// Fails if the lock table has run out of tokens. Whoever may write to the table can use
 /// them up, with a single row that has the largest one.
-pub(super) fn check_tokens(link: &mut ReconnectingClient) -> Result<()> {
-    let next = show(link, LOCKS)?.and_then(|table| table.option("AUTO_INCREMENT=")?.parse().ok());
+pub(super) fn check_tokens(client: &mut ReconnectingClient) -> Result<()> {
+    let next = show(client, LOCKS)?.and_then(|table| table.option("AUTO_INCREMENT=")?.parse().ok());
     if next.unwrap_or(0) < LAST_TOKEN {
         return Ok(());
     }

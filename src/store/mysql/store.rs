@@ -33,7 +33,7 @@ const COMMIT: &str = "COMMIT";
 
 #[derive(Debug)]
 pub(super) struct MysqlStore {
-    link: ReconnectingClient,
+    client: ReconnectingClient,
     checked: Checked,
     missing: Missing,
     history: History,
@@ -67,7 +67,7 @@ impl MysqlStore {
         let locks_row = database.locks_row;
         Self {
             row_lock: locks_row.then(|| RowLock::new(database.clone(), limits)),
-            link: ReconnectingClient::new(database, limits),
+            client: ReconnectingClient::new(database, limits),
             checked: Checked::Nothing,
             missing: Missing::default(),
             history: if limits.history {
@@ -84,9 +84,9 @@ impl MysqlStore {
     /// they lack columns, so that a retry without these makes sense.
     fn finds_missing(&mut self) -> bool {
         if self.checked != Checked::All
-            && let Ok(missing) = schema::inspect(&mut self.link)
+            && let Ok(missing) = schema::inspect(&mut self.client)
         {
-            self.link.advise(missing.advice());
+            self.client.advise(missing.advice());
             (self.checked, self.missing) = (Checked::All, missing);
             return !self.missing.is_empty();
         }
@@ -122,10 +122,10 @@ impl MysqlStore {
         let insert = packet.push(insert);
         let commit = packet.push(COMMIT);
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
-        if self.queue.keeps_queue_lock() && !self.link.has_queue_lock() {
-            packet.push(queue::take_queue_lock(key, self.link.lacks));
+        if self.queue.keeps_queue_lock() && !self.client.has_queue_lock() {
+            packet.push(queue::take_queue_lock(key, self.client.lacks));
         }
-        let exchange = self.link.exchange(&packet);
+        let exchange = self.client.exchange(&packet);
 
         // A failure must not be mistaken for a busy key. The table comes first, because a wrong one
         // may also make the attempt fail, and this cause is more useful than the error.
@@ -134,7 +134,7 @@ impl MysqlStore {
             if missing.is_err() && has_begun {
                 // By owner alone, because the keys are unreliable. The refusal stands anyway.
                 let own = format!("owner_id={}", SQL.text(request.owner.as_str()));
-                self.link.ask(SQL.delete_locks(&own)).ok();
+                self.client.ask(SQL.delete_locks(&own)).ok();
             }
             let is_complete = missing?.is_empty();
             self.checked = Checked::Locks;
@@ -155,10 +155,10 @@ impl MysqlStore {
         if has_begun && exchange.get(commit).is_none() && exchange.code.as_deref() != Some(DEADLOCK)
         {
             // Do not leave a transaction open.
-            self.link.disconnect();
+            self.client.disconnect();
         }
         if exchange.failed_at(insert) == Some(locks::NO_TOKEN) {
-            schema::check_tokens(&mut self.link)?;
+            schema::check_tokens(&mut self.client)?;
         }
         exchange.answer(commit)?;
         self.read_grant(request, exchange, rows, expired)
@@ -169,7 +169,7 @@ impl MysqlStore {
     fn acquire_beside_row_lock(&mut self, request: &Request) -> Result<Acquired> {
         let (key, slot) = (&request.key, request.slot);
         let expired = self
-            .link
+            .client
             .ask(ReconnectingClient::select_locks(&SQL.is_expired(key, slot)))?;
         if !expired.rows.is_empty()
             && let Some(row_lock) = &mut self.row_lock
@@ -200,7 +200,7 @@ impl MysqlStore {
         let Some(grant) = own.map(|row| row.grant.clone()) else {
             return Ok(Acquired::Busy(found));
         };
-        self.link.dialer.is_holding = true;
+        self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
         Ok(Acquired::granted(grant, request, found))
     }
@@ -218,7 +218,7 @@ impl MysqlStore {
                 .as_ref()
                 .map(|entry| self.insert_entry(entry)),
         );
-        let exchange = self.link.exchange(&packet);
+        let exchange = self.client.exchange(&packet);
         if exchange.get(forgotten).is_some() {
             self.queue.set_forgotten();
             self.state.predecessor = None;
@@ -226,7 +226,7 @@ impl MysqlStore {
         let extended = exchange.answer(renewal)?.affected > 0;
         match exchange.answer(rows).and_then(holders) {
             Err(_) if extended => Ok(Renewed::Extended),
-            rows => sql::renewed(grant, revive, extended, rows?, &self.link),
+            rows => sql::renewed(grant, revive, extended, rows?, &self.client),
         }
     }
 
@@ -234,9 +234,9 @@ impl MysqlStore {
     fn transact(&mut self, mut statements: Vec<String>) -> Result<Vec<u64>> {
         statements.insert(0, BEGIN.to_owned());
         statements.push(COMMIT.to_owned());
-        let answers = self.link.exchange_all(&statements);
+        let answers = self.client.exchange_all(&statements);
         // Do not leave a transaction open.
-        let answers = answers.inspect_err(|_| self.link.disconnect())?;
+        let answers = answers.inspect_err(|_| self.client.disconnect())?;
         let answers = &answers[1..answers.len() - 1];
         Ok(answers.iter().map(|answer| answer.affected).collect())
     }
@@ -284,18 +284,18 @@ impl Locks for MysqlStore {
         let deletion = packet.push(SQL.delete_locks(&SQL.is_freed_by(grant, end)));
         let commit = records.then(|| packet.push(COMMIT));
         if self.queue.keeps_queue_lock() {
-            packet.push(queue::pass_queue_lock(&grant.key, self.link.lacks));
+            packet.push(queue::pass_queue_lock(&grant.key, self.client.lacks));
         }
         // A client that returns a lease that it must not use continues to wait.
         packet.extend(self.queue.forget_shown().filter(|_| end != End::Dropped));
         let keep = sql::turn_to_trim(self.state.retention).filter(|_| records);
         let old = keep.map(|keep| packet.push(SQL.oldest(&grant.key, keep)));
-        let exchange = self.link.exchange(&packet);
+        let exchange = self.client.exchange(&packet);
 
         if let Err(error) = exchange.answer(commit.unwrap_or(deletion)) {
             if records {
                 // Do not leave a transaction open.
-                self.link.disconnect();
+                self.client.disconnect();
             }
             let history_failed = exchange.stopped.is_some_and(|at| entries.contains(&at));
             return if history_failed && self.leave_history_out(&error) {
@@ -309,9 +309,9 @@ impl Locks for MysqlStore {
         }
         self.state.predecessor = None;
         let mut released = exchange.answer(deletion)?.affected > 0;
-        self.link.set_queue_lock(false);
+        self.client.set_queue_lock(false);
         if !released && let End::Finished { succeeded } = end {
-            released = self.link.execute(&SQL.close(grant, succeeded))? > 0;
+            released = self.client.execute(&SQL.close(grant, succeeded))? > 0;
         }
         if let Some(entry) = entry.filter(|_| released) {
             self.note_release(&grant.key, entry);
@@ -319,9 +319,9 @@ impl Locks for MysqlStore {
         if let Some((old, entry)) = old.and_then(|old| exchange.get(old)).zip(entry) {
             let old = old.read(|row| row.entry()).unwrap_or_default();
             // After a failure, a later release does it.
-            self.link.trim(old, entry, self.state.retention).ok();
+            self.client.trim(old, entry, self.state.retention).ok();
         }
-        self.link.dialer.is_holding = false;
+        self.client.dialer.is_holding = false;
         Ok(if released {
             Released::Released
         } else {
@@ -330,7 +330,7 @@ impl Locks for MysqlStore {
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
-        self.link.revoke(grant, revocation)
+        self.client.revoke(grant, revocation)
     }
 
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
@@ -339,43 +339,45 @@ impl Locks for MysqlStore {
         }
         let mut packet = vec![SQL.delete_locks(&SQL.of_owners(key, owners))];
         packet.extend(self.queue.forget(owners));
-        let passes = self.link.has_queue_lock() && !self.queue.keeps_queue_lock();
-        packet.extend(passes.then(|| queue::pass_queue_lock(key, self.link.lacks)));
-        self.link.exchange_all(&packet)?;
+        let passes = self.client.has_queue_lock() && !self.queue.keeps_queue_lock();
+        packet.extend(passes.then(|| queue::pass_queue_lock(key, self.client.lacks)));
+        self.client.exchange_all(&packet)?;
         self.queue.set_forgotten();
         if passes {
-            self.link.set_queue_lock(false);
+            self.client.set_queue_lock(false);
         }
         Ok(())
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
         let query = ReconnectingClient::select_locks(&SQL.of_keys(key));
-        holders(&self.queue.ask_and_refresh(&mut self.link, query)?)
+        holders(&self.queue.ask_and_refresh(&mut self.client, query)?)
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        self.link.page(after, limit)
+        self.client.page(after, limit)
     }
 
     fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        self.link.ask(locks::block(key, length, claimant)).map(drop)
+        self.client
+            .ask(locks::block(key, length, claimant))
+            .map(drop)
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
         let any = SQL.delete_locks(&SQL.of_slot(key, BLOCK_SLOT));
         let in_force = format!("{any} AND expire_at>{NOW}");
-        Ok(self.link.exchange_all(&[in_force, any])?[0].affected > 0)
+        Ok(self.client.exchange_all(&[in_force, any])?[0].affected > 0)
     }
 }
 
 impl Waiters for MysqlStore {
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        self.queue.wait(&mut self.link, waiter, limit)
+        self.queue.wait(&mut self.client, waiter, limit)
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        self.link.waiters(key)
+        self.client.waiters(key)
     }
 }
 
@@ -386,7 +388,7 @@ impl Admin for MysqlStore {
             "{} LIMIT {SWEEP}",
             ReconnectingClient::select_locks(&is_over)
         );
-        let found = self.link.select(&[query], read_row)?;
+        let found = self.client.select(&[query], read_row)?;
         // One commit for all, because each one delays renewals. The lock table comes
         // last, so that nobody waits for its rows as long as this takes.
         let mut statements = SQL.sweep(keep).to_vec();
@@ -408,28 +410,28 @@ impl Admin for MysqlStore {
     }
 
     fn init(&mut self) -> Result<Initialized> {
-        schema::init(&mut self.link)
+        schema::init(&mut self.client)
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>> {
-        let mut findings = examine::examine(&mut self.link)?;
+        let mut findings = examine::examine(&mut self.client)?;
         if self.row_lock.is_some() {
-            findings.extend(row_lock::finding(&examine::values(&mut self.link)?));
+            findings.extend(row_lock::finding(&examine::values(&mut self.client)?));
         }
         Ok(findings)
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        self.link.time()
+        self.client.time()
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {
-        let values = examine::values(&mut self.link)?;
+        let values = examine::values(&mut self.client)?;
         Ok(Some(doctor::cluster_id(&values)))
     }
 
     fn blockers(&mut self) -> Result<Vec<String>> {
-        blockers::find(&mut self.link)
+        blockers::find(&mut self.client)
     }
 }
 
@@ -437,16 +439,16 @@ impl Connection for MysqlStore {
     fn prepare(&mut self) {
         // The second lock connects first, and would repeat a failed login.
         if self.row_lock.is_none() {
-            self.link.prepare();
+            self.client.prepare();
         }
     }
 
     fn rest(&mut self) {
-        self.link.rest();
+        self.client.rest();
     }
 
     fn take_connected(&mut self) -> Option<Connected> {
-        self.link.dialer.take_connected()
+        self.client.dialer.take_connected()
     }
 
     fn needs_disconnect(&self) -> bool {
@@ -454,7 +456,7 @@ impl Connection for MysqlStore {
     }
 
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
-        Some(Box::new(self.link.canceller()))
+        Some(Box::new(self.client.canceller()))
     }
 }
 
@@ -462,7 +464,7 @@ impl SqlStore for MysqlStore {
     type Client = ReconnectingClient;
 
     fn client(&mut self) -> &mut ReconnectingClient {
-        &mut self.link
+        &mut self.client
     }
 
     fn state(&mut self) -> &mut SqlState {
@@ -493,7 +495,7 @@ impl SqlStore for MysqlStore {
     fn write_output(&mut self, update: String) -> Result<()> {
         let mut packet = Packet::default();
         let update = packet.push(update);
-        let exchange = self.link.exchange(&packet);
+        let exchange = self.client.exchange(&packet);
         if exchange.failed_at(update) == Some(NO_COLUMN) {
             let why =
                 "the tables lack dblock_history.output: run 'dblock init' as an administrator";
@@ -503,10 +505,10 @@ impl SqlStore for MysqlStore {
     }
 
     fn count_skip(&mut self, upsert: String) -> Result<()> {
-        self.link.ask(upsert).map(drop)
+        self.client.ask(upsert).map(drop)
     }
 
     fn trim_skips(&mut self, deletion: String) {
-        self.link.ask(deletion).ok();
+        self.client.ask(deletion).ok();
     }
 }

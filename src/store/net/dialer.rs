@@ -42,7 +42,7 @@ impl Dial<'_> {
     pub(crate) fn open_plain(&self) -> Result<Stream, Failure> {
         Stream::connect(&self.peer, self.deadline, self.call).map_err(|error| Failure {
             cause: FailureKind::of(&error),
-            error: error::at_connect(&self.server.site, &error),
+            error: error::at_connect(&self.server.address, &error),
         })
     }
 
@@ -119,7 +119,7 @@ impl Dialer {
 
     /// Moves on to the next host. A lease has no time to wait twice for one that hangs.
     pub(crate) fn leave(&mut self) {
-        self.host = (self.host + 1) % self.server.site.count();
+        self.host = (self.host + 1) % self.server.address.count();
     }
 
     /// Leaves a host whose connection broke, and returns the error.
@@ -133,7 +133,7 @@ impl Dialer {
     /// another may be about to take its place. A writable host's error is more useful than a
     /// replica's.
     pub(crate) fn fail_over(&mut self, error: StoreError) -> StoreError {
-        let (host, count) = (self.host, self.server.site.count());
+        let (host, count) = (self.host, self.server.address.count());
         self.leave();
         if let StoreError::Transient(text) = &error {
             self.writer_error = Some(text.clone());
@@ -280,8 +280,8 @@ impl Dialer {
         end: Tick,
         log_in: impl Fn(Peer, usize, Tick, Duration) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        let (site, call) = (&self.server.site, self.limits.call);
-        let hosts = match site {
+        let (server, call) = (&self.server.address, self.limits.call);
+        let hosts = match server {
             ServerAddress::Socket(path) => {
                 return log_in(Peer::Socket(path.clone()), 0, end, call.min(limit));
             }
@@ -289,7 +289,7 @@ impl Dialer {
         };
         // A host that drops packets must leave time for the others.
         let share = |others: usize| (end - clock::now()) / u32::try_from(others + 1).unwrap_or(1);
-        let mut last = Failure::from(error::at_connect(site, &io::ErrorKind::TimedOut.into()));
+        let mut last = Failure::from(error::at_connect(server, &io::ErrorKind::TimedOut.into()));
         let mut refusals = Vec::new();
         for turn in 0..hosts.len() {
             let (index, later) = ((self.host + turn) % hosts.len(), hosts.len() - turn - 1);

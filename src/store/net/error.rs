@@ -101,11 +101,11 @@ pub(crate) fn at_login(server: &impl Display, error: &io::Error) -> StoreError {
 }
 
 /// Returns the error for a connection that could not be made.
-pub(super) fn at_connect(site: &ServerAddress, error: &io::Error) -> StoreError {
+pub(super) fn at_connect(address: &ServerAddress, error: &io::Error) -> StoreError {
     use ErrorKind::{InvalidFilename, NotADirectory, NotFound, PermissionDenied};
-    let why = match (site, error.kind()) {
+    let why = match (address, error.kind()) {
         (ServerAddress::Socket(_), PermissionDenied | NotADirectory | InvalidFilename) => {
-            return Denied(format!("cannot reach {site}: {}", describe(error)));
+            return Denied(format!("cannot reach {address}: {}", describe(error)));
         }
         // A server removes its socket while it restarts.
         (ServerAddress::Socket(_), NotFound) => {
@@ -117,7 +117,7 @@ pub(super) fn at_connect(site: &ServerAddress, error: &io::Error) -> StoreError 
         _ if is_timeout(error) => &(describe(error) + SLOW),
         _ => &describe(error),
     };
-    Unreachable(format!("cannot reach {site}: {why}"))
+    Unreachable(format!("cannot reach {address}: {why}"))
 }
 
 /// Returns the error for a name that does not resolve. That may be temporary: a container's

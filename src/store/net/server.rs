@@ -18,7 +18,7 @@ use crate::system::clock::Tick;
 /// How to reach a server and log in.
 #[derive(Clone)]
 pub(crate) struct Server {
-    pub(crate) site: ServerAddress,
+    pub(crate) address: ServerAddress,
     pub(crate) tls: Tls,
     pub(crate) user: Option<String>,
     pub(crate) password: Option<Secret>,
@@ -40,7 +40,7 @@ impl Server {
         let tls = Tls::new(fields)?;
         let text = |field| fields.get(field).map(str::to_owned);
         Ok(Self {
-            site: ServerAddress::new(fields, tls.is_required() && !tls_on_socket, url)?,
+            address: ServerAddress::new(fields, tls.is_required() && !tls_on_socket, url)?,
             tls,
             user: text(Field::User),
             password: text(Field::Password).map(Secret::new),
@@ -80,7 +80,7 @@ impl Server {
     /// Returns the same server with only one of its hosts.
     pub(crate) fn only(&self, host: usize) -> Self {
         let mut server = self.clone();
-        if let ServerAddress::Hosts(hosts) = &mut server.site {
+        if let ServerAddress::Hosts(hosts) = &mut server.address {
             *hosts = vec![hosts.swap_remove(host)];
         }
         server
@@ -95,7 +95,7 @@ impl Server {
 
 impl fmt::Display for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.site.fmt(f)
+        self.address.fmt(f)
     }
 }
 
@@ -110,7 +110,7 @@ impl fmt::Debug for Server {
 pub(crate) struct ServerEndpoint {
     name: &'static str,
     server: Server,
-    offers: Capabilities,
+    capabilities: Capabilities,
     open: Arc<dyn Fn(Server, Limits) -> Box<dyn Store> + Send + Sync>,
     /// Whether the store uses all hosts at once instead of choosing one.
     pub(crate) is_quorum: bool,
@@ -130,13 +130,13 @@ impl ServerEndpoint {
     pub(crate) fn new(
         name: &'static str,
         server: Server,
-        offers: Capabilities,
+        capabilities: Capabilities,
         open: impl Fn(Server, Limits) -> Box<dyn Store> + Send + Sync + 'static,
     ) -> Box<Self> {
         Box::new(Self {
             name,
             server,
-            offers,
+            capabilities,
             open: Arc::new(open),
             is_quorum: false,
             sql: None,
@@ -162,23 +162,23 @@ impl Endpoint for ServerEndpoint {
             only.server.is_examined = true;
             (only.server.to_string(), Box::new(only))
         };
-        match &self.server.site {
+        match &self.server.address {
             ServerAddress::Hosts(hosts) if !self.is_quorum => (0..hosts.len()).map(only).collect(),
             _ => Vec::new(),
         }
     }
 
-    fn overdue_at(&self, asked: Tick, patience: Duration) -> Option<Tick> {
+    fn overdue_at(&self, asked: Tick, timeout: Duration) -> Option<Tick> {
         if self.sql.is_none() {
-            return Some(asked + patience);
+            return Some(asked + timeout);
         }
         // A login takes about three round trips, and a call one or two.
         let login = self.server.last_login().clone()?;
-        Some(asked.max(login.end) + patience.max(login.end - login.start))
+        Some(asked.max(login.end) + timeout.max(login.end - login.start))
     }
 
     fn offers(&self) -> Capabilities {
-        self.offers
+        self.capabilities
     }
 
     fn schema(&self) -> Option<String> {

@@ -115,7 +115,7 @@ impl fmt::Display for Peer {
 mod tests {
     use super::*;
 
-    fn site(texts: &[(Field, &str)], needs_tls: bool) -> String {
+    fn address(texts: &[(Field, &str)], needs_tls: bool) -> String {
         let mut fields = Fields::default();
         for (field, text) in texts {
             fields.set(*field, *text, "test");
@@ -126,7 +126,7 @@ mod tests {
             form: "x://HOST",
         };
         match ServerAddress::new(&fields, needs_tls, &syntax) {
-            Ok(site) => site.to_string(),
+            Ok(address) => address.to_string(),
             Err(error) => format!("error: {error}"),
         }
     }
@@ -160,9 +160,12 @@ mod tests {
             ),
         ];
         for (fields, expected) in cases {
-            assert_eq!(site(fields, false), *expected, "{fields:?}");
+            assert_eq!(address(fields, false), *expected, "{fields:?}");
         }
-        assert_eq!(site(&[(Host, "localhost"), socket], true), "localhost:3306");
+        assert_eq!(
+            address(&[(Host, "localhost"), socket], true),
+            "localhost:3306"
+        );
         for (fields, needs_tls) in [
             (&[][..], false),
             (&[(Protocol, "socket")], false),
@@ -171,20 +174,20 @@ mod tests {
             (&[(Host, "a b")], false),
             (&[(Protocol, "socket"), socket], true),
         ] {
-            let shown = site(fields, needs_tls);
+            let shown = address(fields, needs_tls);
             assert!(shown.starts_with("error: "), "{fields:?}: {shown}");
         }
         let [fits, long] = [107, 108].map(|length| "/".repeat(length));
         assert_eq!(
-            site(&[(Socket, &fits)], false),
+            address(&[(Socket, &fits)], false),
             format!("the socket {fits}")
         );
-        let shown = site(&[(Socket, &long)], false);
+        let shown = address(&[(Socket, &long)], false);
         assert!(
             shown.contains("108 bytes") && shown.contains("107"),
             "{shown}"
         );
         // One that is not used may be anything.
-        assert_eq!(site(&[(Host, "a"), (Socket, &long)], false), "a:3306");
+        assert_eq!(address(&[(Host, "a"), (Socket, &long)], false), "a:3306");
     }
 }

@@ -8,7 +8,7 @@ use crate::store::net::{ServerEndpoint, SqlAccess};
 use crate::store::{Capabilities, Endpoint, Fields, UrlError};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
-    offers: Capabilities {
+    capabilities: Capabilities {
         schema: Some(schema::SCHEMA),
         ..Capabilities::everything(&["PostgreSQL"])
     },
@@ -24,8 +24,8 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
         schema: |server, database| schema::script(database, server.user.as_deref()),
         fence: locks::fence,
     };
-    let (all, offers) = (database.server.clone(), DRIVER.offers);
-    let mut endpoint = ServerEndpoint::new("postgres", all, offers, move |server, limits| {
+    let (all, capabilities) = (database.server.clone(), DRIVER.capabilities);
+    let mut endpoint = ServerEndpoint::new("postgres", all, capabilities, move |server, limits| {
         let mut database = database.clone();
         database.server = server;
         Box::new(PostgresStore::new(database, limits))

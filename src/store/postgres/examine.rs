@@ -86,32 +86,35 @@ const TABLE_BLOCKERS: &str = "SELECT unnest(COALESCE(pid, 0)||pg_blocking_pids(p
     AND mode IN ('ShareLock','ShareRowExclusiveLock','ExclusiveLock','AccessExclusiveLock')";
 
 /// See [`Store::examine`](crate::store::Store::examine).
-pub(super) fn examine(link: &mut ReconnectingClient) -> Result<Vec<Finding>> {
-    let mut findings = doctor::judge(&facts(link)?);
+pub(super) fn examine(client: &mut ReconnectingClient) -> Result<Vec<Finding>> {
+    let mut findings = doctor::judge(&facts(client)?);
     let origin = "SELECT 'system identifier '||system_identifier AS name FROM pg_control_system()";
-    let origin = visible(link, origin, name)?.pop();
+    let origin = visible(client, origin, name)?.pop();
     findings.extend(origin.map(|seen| Finding::fine(ORIGIN, seen)));
-    let mut tables = schema_finding(schema::inspect(link))?;
+    let mut tables = schema_finding(schema::inspect(client))?;
     // `dblock init` only adds what is missing.
     if tables.severity == Severity::Failure && !tables.seen.contains("run 'dblock init'") {
         tables.remedy = "ask an administrator to correct this; 'dblock init' cannot".into();
     }
     let is_usable = tables.severity == Severity::Ok;
     findings.push(tables);
-    findings.extend(is_usable.then(|| link.growth()).flatten());
+    findings.extend(is_usable.then(|| client.growth()).flatten());
     Ok(findings)
 }
 
 /// Identifies the running server. The system identifier would hide a split brain, because a
 /// promoted standby keeps that of its old primary.
-pub(super) fn cluster_id(link: &mut ReconnectingClient) -> Result<Option<String>> {
+pub(super) fn cluster_id(client: &mut ReconnectingClient) -> Result<Option<String>> {
     let id = "current_database()||' '||extract(epoch FROM pg_postmaster_start_time())";
-    Ok(link.ask(format!("SELECT {id} AS name"))?.read(name)?.pop())
+    Ok(client
+        .ask(format!("SELECT {id} AS name"))?
+        .read(name)?
+        .pop())
 }
 
 /// See [`Store::blockers`](crate::store::Store::blockers).
-pub(super) fn blockers(link: &mut ReconnectingClient) -> Result<Vec<String>> {
-    let answer = link.ask(blocking(&format!("{ROW_BLOCKERS} UNION {TABLE_BLOCKERS}")))?;
+pub(super) fn blockers(client: &mut ReconnectingClient) -> Result<Vec<String>> {
+    let answer = client.ask(blocking(&format!("{ROW_BLOCKERS} UNION {TABLE_BLOCKERS}")))?;
     answer.read(|row| Ok(transaction(row)?.description))
 }
 
@@ -122,8 +125,8 @@ fn blocking(pids: &str) -> String {
     )
 }
 
-fn facts(link: &mut ReconnectingClient) -> Result<ServerFacts> {
-    let settings = link.ask(SETTINGS)?;
+fn facts(client: &mut ReconnectingClient) -> Result<ServerFacts> {
+    let settings = client.ask(SETTINGS)?;
     let get = |name| settings.rows.first()?.get(name).map(quote);
     let is = |name| get(name).is_some_and(|value| value == "1");
     let on_tables = |query| format!("{TABLES} {query}");
@@ -132,31 +135,31 @@ fn facts(link: &mut ReconnectingClient) -> Result<ServerFacts> {
         imitation: get("imitation"),
         is_standby: is("standby"),
         is_read_only: is("read_only"),
-        is_pooled: link.is_pooled()?,
-        is_pgpool: link.is_pgpool()?,
+        is_pooled: client.is_pooled()?,
+        is_pgpool: client.is_pgpool()?,
         has_fsync: is("fsync"),
         encoding: get("encoding").unwrap_or_default(),
         synchronous: get("synchronous").unwrap_or_default(),
-        standbys: match link.ask_if_possible(STANDBYS)? {
+        standbys: match client.ask_if_possible(STANDBYS)? {
             Some(answer) => Some(answer.read(name)?),
             None => None,
         },
-        quotas: visible(link, QUOTAS, quota)?,
-        transactions: visible(link, &format!("{OTHERS} {HOLDING_BACK}"), transaction)?,
-        blockers: visible(link, &blocking(ROW_BLOCKERS), transaction)?,
-        triggers: link.ask(on_tables(TRIGGERS))?.read(name)?,
-        foreign_keys: link.ask(on_tables(FOREIGN_KEYS))?.read(name)?,
-        missing_rights: link.ask(on_tables(MISSING_RIGHTS))?.read(rights)?,
+        quotas: visible(client, QUOTAS, quota)?,
+        transactions: visible(client, &format!("{OTHERS} {HOLDING_BACK}"), transaction)?,
+        blockers: visible(client, &blocking(ROW_BLOCKERS), transaction)?,
+        triggers: client.ask(on_tables(TRIGGERS))?.read(name)?,
+        foreign_keys: client.ask(on_tables(FOREIGN_KEYS))?.read(name)?,
+        missing_rights: client.ask(on_tables(MISSING_RIGHTS))?.read(rights)?,
     })
 }
 
 /// Reads statistics, which a provider or an administrator may have hidden from ordinary accounts.
 fn visible<T>(
-    link: &mut ReconnectingClient,
+    client: &mut ReconnectingClient,
     query: &str,
     read: fn(&dyn Columns) -> Result<T>,
 ) -> Result<Vec<T>> {
-    let answer = link.ask_if_possible(query)?;
+    let answer = client.ask_if_possible(query)?;
     answer.map_or(Ok(Vec::new()), |answer| answer.read(read))
 }
 

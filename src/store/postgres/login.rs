@@ -51,7 +51,7 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
         }
     }
     result.map_err(|fault| fault.at_login(&host))?;
-    if all.site.count() > 1 && is_read_only(&mut open).map_err(|fault| fault.at_login(&host))? {
+    if all.address.count() > 1 && is_read_only(&mut open).map_err(|fault| fault.at_login(&host))? {
         let why = format!("none of {all} accepts writes: all are read-only; add the primary");
         let (error, cause) = (StoreError::ReadOnly(why), FailureKind::Mismatch);
         return Err(Failure { error, cause });

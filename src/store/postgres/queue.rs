@@ -142,12 +142,12 @@ impl Queue {
     /// See [`Store::wait`](crate::store::Store::wait).
     pub(super) fn wait(
         &mut self,
-        link: &mut ReconnectingClient,
+        client: &mut ReconnectingClient,
         waiter: &Waiter,
         limit: Duration,
     ) -> Result<Waited> {
         self.is_out_of_turn = false;
-        match self.wait_in_line(link, waiter, limit) {
+        match self.wait_in_line(client, waiter, limit) {
             // An account without the privilege waits unseen.
             Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
                 self.shown_as = None;
@@ -160,13 +160,13 @@ impl Queue {
 
     fn wait_in_line(
         &mut self,
-        link: &mut ReconnectingClient,
+        client: &mut ReconnectingClient,
         waiter: &Waiter,
         limit: Duration,
     ) -> Result<Waited> {
         let begun = clock::now();
         let is_new = self.shown_as.replace(waiter.id.clone()).is_none();
-        let (has_room, is_pooled) = (link.has_room()?, link.is_pooled()?);
+        let (has_room, is_pooled) = (client.has_room()?, client.is_pooled()?);
         let front = if is_pooled {
             CONNECTED_TO_POOL
         } else {
@@ -174,14 +174,14 @@ impl Queue {
         };
         loop {
             let listens = self.is_ordered && !is_pooled && !self.is_far;
-            let view = self.show(link, waiter, listens)?;
+            let view = self.show(client, waiter, listens)?;
             let (place, ahead) = (Some(view.place), view.place.ahead);
             let answer = |turn| Ok(Waited { turn, place });
             let is_far =
-                !has_room || ahead >= front || ahead >= CONNECTED_TO_POOL && link.is_pgpool()?;
+                !has_room || ahead >= front || ahead >= CONNECTED_TO_POOL && client.is_pgpool()?;
             if !self.is_ordered {
                 if is_far {
-                    link.disconnect();
+                    client.disconnect();
                 }
                 return answer(Turn::NoQueue);
             }
@@ -190,12 +190,12 @@ impl Queue {
                 continue;
             }
             match self.decide(view.opening(&self.terms), clock::now()) {
-                WaitStep::Pass(idle) if pass(link, waiter, idle)? => continue,
+                WaitStep::Pass(idle) if pass(client, waiter, idle)? => continue,
                 WaitStep::Pass(_) | WaitStep::Try => return answer(Turn::Look),
                 WaitStep::Sleep => {}
             }
             if is_far {
-                link.disconnect();
+                client.disconnect();
                 return answer(Turn::Far);
             }
             // A caller that does not know its place yet waits until the lease expires, when only
@@ -209,7 +209,7 @@ impl Queue {
                 self.is_out_of_turn = !yields;
                 return answer(if yields { Turn::Far } else { Turn::Look });
             }
-            if let Woken::Cancelled = link.sleep(view.pause(listens).min(left))? {
+            if let Woken::Cancelled = client.sleep(view.pause(listens).min(left))? {
                 return answer(Turn::NoQueue);
             }
         }
@@ -231,7 +231,7 @@ impl Queue {
     /// Updates the waiter's row, and then reads its view.
     fn show(
         &self,
-        link: &mut ReconnectingClient,
+        client: &mut ReconnectingClient,
         waiter: &Waiter,
         listens: bool,
     ) -> Result<QueueView> {
@@ -249,7 +249,7 @@ impl Queue {
             present(&waiter.key)
         ));
         let rows = packet.push(ReconnectingClient::select_locks(&key));
-        let exchange = link.exchange(&packet);
+        let exchange = client.exchange(&packet);
         let mut taken = holders(exchange.answer(rows)?)?;
         taken.retain(|row| row.excludes(&self.terms));
         let mut line = exchange.answer(line)?.read(|row| {
@@ -284,7 +284,7 @@ fn is_ahead_of(waiter: &Owner) -> String {
 }
 
 /// Marks the waiters ahead that have been inactive for `idle`. Returns whether there were any.
-fn pass(link: &mut ReconnectingClient, waiter: &Waiter, idle: Duration) -> Result<bool> {
+fn pass(client: &mut ReconnectingClient, waiter: &Waiter, idle: Duration) -> Result<bool> {
     let mut packet = Packet::default();
     begin_chores(&mut packet);
     let passed = packet.push(format!(
@@ -295,7 +295,7 @@ fn pass(link: &mut ReconnectingClient, waiter: &Waiter, idle: Duration) -> Resul
         SQL.millis(idle)
     ));
     let woken = wake(&waiter.key, 1, &mut packet);
-    let exchange = link.exchange(&packet);
+    let exchange = client.exchange(&packet);
     ring(exchange.get(woken));
     Ok(exchange.answer(passed)?.affected > 0)
 }

@@ -235,8 +235,8 @@ fn key_fault(found: &[TextRow], columns: &[TextRow]) -> Option<String> {
     ))
 }
 
-fn check(link: &mut ReconnectingClient) -> Result<()> {
-    let answers = link.exchange_all(&describe())?;
+fn check(client: &mut ReconnectingClient) -> Result<()> {
+    let answers = client.exchange_all(&describe())?;
     judge([&answers[0], &answers[1], &answers[2]])
 }
 
@@ -246,8 +246,8 @@ struct Missing {
     columns: Vec<(String, String)>,
 }
 
-fn missing(link: &mut ReconnectingClient) -> Result<Missing> {
-    let found = link.ask(
+fn missing(client: &mut ReconnectingClient) -> Result<Missing> {
+    let found = client.ask(
         "SELECT nspname, relname, attname FROM pg_namespace AS n \
          LEFT JOIN pg_class AS c ON relnamespace=n.oid LEFT JOIN pg_attribute ON attrelid=c.oid \
          WHERE nspname='dblock'",
@@ -275,16 +275,16 @@ fn missing(link: &mut ReconnectingClient) -> Result<Missing> {
 /// The optional columns, in the order in which they are added.
 const CONTEXT: [&str; 2] = ["dblock.history.due", "dblock.history.directory"];
 
-pub(super) fn keeps_contexts(link: &mut ReconnectingClient) -> Result<bool> {
+pub(super) fn keeps_contexts(client: &mut ReconnectingClient) -> Result<bool> {
     let query = "SELECT attnum FROM pg_attribute WHERE attname='directory' AND attrelid=(SELECT oid FROM pg_class \
                  WHERE relname='history' AND relnamespace=to_regnamespace('dblock'))";
-    Ok(!link.ask(query)?.rows.is_empty())
+    Ok(!client.ask(query)?.rows.is_empty())
 }
 
 /// Judges the lock table, and returns advice if anything else is missing.
-pub(super) fn inspect(link: &mut ReconnectingClient) -> Result<Option<String>> {
-    check(link)?;
-    let Missing { objects, columns } = missing(link)?;
+pub(super) fn inspect(client: &mut ReconnectingClient) -> Result<Option<String>> {
+    check(client)?;
+    let Missing { objects, columns } = missing(client)?;
     let names = objects.into_iter().chain(columns).map(|it| it.0);
     let names = join(names.filter(|name| !CONTEXT.contains(&&**name)), ", ");
     Ok((!names.is_empty()).then(|| format!("the schema lacks {names}: run 'dblock init'")))
@@ -292,11 +292,11 @@ pub(super) fn inspect(link: &mut ReconnectingClient) -> Result<Option<String>> {
 
 /// Adds what is missing and touches nothing else, so that an account without the right to
 /// create anything can repeat `dblock init`.
-pub(super) fn init(link: &mut ReconnectingClient) -> Result<Initialized> {
+pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
     let Missing {
         mut objects,
         columns,
-    } = missing(link)?;
+    } = missing(client)?;
     if objects
         .iter()
         .any(|(name, _)| *name == SQL.table("history"))
@@ -321,13 +321,13 @@ pub(super) fn init(link: &mut ReconnectingClient) -> Result<Initialized> {
         // An event trigger may name its own tables without a schema.
         packet.push("SET LOCAL search_path TO DEFAULT");
         packet.extend(steps.iter().map(|(_, statement)| statement.clone()));
-        match link.exchange(&packet).answer(turn) {
+        match client.exchange(&packet).answer(turn) {
             Err(StoreError::Denied(_) | StoreError::ReadOnly(_)) if suffices => {
                 state = Initialized::Unchanged;
             }
             Err(StoreError::Denied(why)) if steps[0].1.starts_with("CREATE SCHEMA") => {
                 let (why, _) = why.split_once("; ").unwrap_or((&why, ""));
-                let owner = identifier(user(&link.database.server));
+                let owner = identifier(user(&client.database.server));
                 return Err(StoreError::Denied(format!(
                     "{why}; the tables must be in the schema dblock, so ask an administrator \
                      for: CREATE SCHEMA dblock AUTHORIZATION {owner}"
@@ -336,5 +336,5 @@ pub(super) fn init(link: &mut ReconnectingClient) -> Result<Initialized> {
             answer => answer.map(drop)?,
         }
     }
-    check(link).map(|()| state)
+    check(client).map(|()| state)
 }

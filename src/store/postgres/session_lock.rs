@@ -13,10 +13,15 @@ use crate::store::{Result, StoreError};
 
 /// Tries to lock a slot, and returns whether this session has the lock. The server then ends the
 /// session after `ttl` of silence, so that a host that loses power frees its slot with its lease.
-pub(super) fn take(link: &mut ReconnectingClient, key: &Key, slot: u16, ttl: Ttl) -> Result<bool> {
-    if link.is_pooled()? {
+pub(super) fn take(
+    client: &mut ReconnectingClient,
+    key: &Key,
+    slot: u16,
+    ttl: Ttl,
+) -> Result<bool> {
+    if client.is_pooled()? {
         return Err(StoreError::Denied(format!(
-            "{link} is a connection pool, where 'lock=session' excludes nobody: connect to the \
+            "{client} is a connection pool, where 'lock=session' excludes nobody: connect to the \
              server itself, or remove it from the URL"
         )));
     }
@@ -25,7 +30,7 @@ pub(super) fn take(link: &mut ReconnectingClient, key: &Key, slot: u16, ttl: Ttl
         "SELECT set_config('idle_session_timeout','{idle}',false) WHERE pg_try_advisory_lock({})",
         number(key, slot)
     );
-    Ok(!link.ask(lock)?.rows.is_empty())
+    Ok(!client.ask(lock)?.rows.is_empty())
 }
 
 /// Unlocks, however often the session has locked.

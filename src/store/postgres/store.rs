@@ -27,7 +27,7 @@ const LOCKED: &str = "55P03";
 
 #[derive(Debug)]
 pub(super) struct PostgresStore {
-    link: ReconnectingClient,
+    client: ReconnectingClient,
     /// Whether the lock table has been checked.
     is_checked: bool,
     has_history: bool,
@@ -40,7 +40,7 @@ pub(super) struct PostgresStore {
 impl PostgresStore {
     pub(super) fn new(database: Database, limits: Limits) -> Self {
         Self {
-            link: ReconnectingClient::new(database, limits),
+            client: ReconnectingClient::new(database, limits),
             is_checked: false,
             has_history: limits.history,
             state: SqlState::default(),
@@ -67,7 +67,7 @@ impl PostgresStore {
         // After the commit, so that of two grants that forbid each other, one sees the other.
         packet.commit();
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
-        let exchange = self.link.exchange(&packet);
+        let exchange = self.client.exchange(&packet);
 
         // A wrong table may also make the attempt fail, and is the more useful cause.
         if let Some(described) = described {
@@ -99,7 +99,7 @@ impl PostgresStore {
                 None => Acquired::Busy(found),
             });
         };
-        self.link.dialer.is_holding = true;
+        self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
         Ok(Acquired::granted(grant, request, found))
     }
@@ -109,7 +109,7 @@ impl PostgresStore {
     fn end_lease(&mut self, grant: &Grant, end: End, entries: &[String]) -> Result<bool> {
         let mut packet = Packet::default();
         // Newcomers still find the lease, and its release wakes the waiters.
-        if self.link.database.locks_session {
+        if self.client.database.locks_session {
             packet.push(session_lock::UNLOCK);
         }
         packet.extend(entries.first().map(|_| IMPATIENT.to_owned()));
@@ -123,7 +123,7 @@ impl PostgresStore {
         let woken = queue::wake(&grant.key, 1, &mut packet);
         // A client that returns a lease that it must not use continues to wait.
         let left = (end != End::Dropped).then(|| self.queue.leave(&grant.key, &mut packet));
-        let exchange = self.link.exchange(&packet);
+        let exchange = self.client.exchange(&packet);
         queue::ring(exchange.get(woken));
         self.note_left(&exchange, left.flatten());
 
@@ -133,7 +133,7 @@ impl PostgresStore {
         if recorded.into_iter().any(has_failed) {
             // A failing history must neither keep the lock held nor fail the release.
             let was_held = self.end_lease(grant, end, &[])?;
-            self.link.exchange_all(entries).ok();
+            self.client.exchange_all(entries).ok();
             return Ok(was_held);
         }
         Ok(exchange.answer(vacated)?.affected > 0 || exchange.answer(closed)?.affected > 0)
@@ -154,27 +154,27 @@ impl PostgresStore {
             return Ok(());
         };
         let queries = [IMPATIENT.to_owned(), SQL.oldest(&latest.grant.key, keep)];
-        let old = self.link.select(&queries, |row| row.entry())?;
-        self.link.trim(old, latest, self.state.retention)
+        let old = self.client.select(&queries, |row| row.entry())?;
+        self.client.trim(old, latest, self.state.retention)
     }
 }
 
 impl Locks for PostgresStore {
     fn acquire(&mut self, request: &Request) -> Result<Acquired> {
-        if !self.link.database.locks_session {
+        if !self.client.database.locks_session {
             return self.acquire_lease(request);
         }
         self.locked_by = None;
-        if !session_lock::take(&mut self.link, &request.key, request.slot, request.ttl)? {
+        if !session_lock::take(&mut self.client, &request.key, request.slot, request.ttl)? {
             self.queue.ask_for(request);
             let rows = self.holders(Some(&request.key))?;
             return Ok(Acquired::Busy(sql::still_held(rows, request.slot)));
         }
         let answer = self.acquire_lease(request);
         if !matches!(answer, Ok(Acquired::Granted(_) | Acquired::Contested(..)))
-            && (answer.is_err() || self.link.ask(session_lock::UNLOCK).is_err())
+            && (answer.is_err() || self.client.ask(session_lock::UNLOCK).is_err())
         {
-            self.link.disconnect();
+            self.client.disconnect();
         }
         answer
     }
@@ -188,22 +188,22 @@ impl Locks for PostgresStore {
             begin_chores(&mut packet);
             packet.push(history::record(entry))
         });
-        let exchange = self.link.exchange(&packet);
+        let exchange = self.client.exchange(&packet);
         self.note_left(&exchange, left);
         let is_hopeless = exchange.error.as_ref().is_some_and(|it| !it.may_pass());
         if recorded.is_some_and(|it| is_hopeless || exchange.get(it).is_some()) {
             self.state.predecessor = None;
         }
         let extended = exchange.answer(renewal)?.affected > 0;
-        let session = self.link.process.map(|process| (process, ttl));
-        if self.link.database.locks_session && extended && self.locked_by != session {
+        let session = self.client.process.map(|process| (process, ttl));
+        if self.client.database.locks_session && extended && self.locked_by != session {
             // The lease decides, so a refusal here does not lose the lock.
-            let taken = session_lock::take(&mut self.link, key, grant.slot, ttl);
+            let taken = session_lock::take(&mut self.client, key, grant.slot, ttl);
             self.locked_by = session.filter(|_| matches!(taken, Ok(true)));
         }
         match exchange.answer(rows).and_then(holders) {
             Err(_) if extended => Ok(Renewed::Extended),
-            rows => sql::renewed(grant, revive, extended, rows?, &self.link),
+            rows => sql::renewed(grant, revive, extended, rows?, &self.client),
         }
     }
 
@@ -219,7 +219,7 @@ impl Locks for PostgresStore {
             }
             self.trim(entry).ok();
         }
-        self.link.dialer.is_holding = false;
+        self.client.dialer.is_holding = false;
         Ok(if was_held {
             Released::Released
         } else {
@@ -228,7 +228,7 @@ impl Locks for PostgresStore {
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
-        self.link.revoke(grant, revocation)
+        self.client.revoke(grant, revocation)
     }
 
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
@@ -240,7 +240,7 @@ impl Locks for PostgresStore {
         let waiter = self.queue.shown_as.iter().find(|id| owners.contains(id));
         let left = waiter.and_then(|_| self.queue.leave(key, &mut packet));
         let woken = left.is_none().then(|| queue::wake(key, 1, &mut packet));
-        let exchange = self.link.exchange(&packet);
+        let exchange = self.client.exchange(&packet);
         queue::ring(woken.and_then(|it| exchange.get(it)));
         self.note_left(&exchange, left);
         exchange.answer(left.unwrap_or(vacated)).map(drop)
@@ -248,15 +248,17 @@ impl Locks for PostgresStore {
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
         let query = ReconnectingClient::select_locks(&SQL.of_keys(key));
-        holders(&self.link.ask(query)?)
+        holders(&self.client.ask(query)?)
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
-        self.link.page(after, limit)
+        self.client.page(after, limit)
     }
 
     fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        self.link.ask(locks::block(key, length, claimant)).map(drop)
+        self.client
+            .ask(locks::block(key, length, claimant))
+            .map(drop)
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
@@ -265,7 +267,7 @@ impl Locks for PostgresStore {
         let in_force = packet.push(format!("{any} AND expire_at>{NOW}"));
         packet.push(any);
         let woken = queue::wake(key, 1, &mut packet);
-        let exchange = self.link.exchange(&packet);
+        let exchange = self.client.exchange(&packet);
         queue::ring(exchange.get(woken));
         Ok(exchange.answer(in_force)?.affected > 0)
     }
@@ -273,11 +275,11 @@ impl Locks for PostgresStore {
 
 impl Waiters for PostgresStore {
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        self.queue.wait(&mut self.link, waiter, limit)
+        self.queue.wait(&mut self.client, waiter, limit)
     }
 
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>> {
-        self.link.waiters(key)
+        self.client.waiters(key)
     }
 }
 
@@ -285,7 +287,7 @@ impl Admin for PostgresStore {
     fn sweep(&mut self, keep: Duration) -> Result<Swept> {
         // The lock table comes last, so that nobody waits for its rows as long as this takes.
         let statements = [&SQL.sweep(keep)[..], &locks::sweep()].concat();
-        let answers = self.link.exchange_all(&statements)?;
+        let answers = self.client.exchange_all(&statements)?;
         let counts: Vec<_> = answers.iter().map(|answer| answer.affected).collect();
         let (deleted, vacated) = (counts[3], answers[4].read(read_row)?);
         let mut swept = Swept::of(&counts[..3], vacated.len(), vacated.into_iter());
@@ -294,45 +296,45 @@ impl Admin for PostgresStore {
         if self.has_history && !swept.expired.is_empty() {
             let end = |row| history::record(&Entry::reported_by_others(row, Ending::Expired, None));
             let entries: Vec<_> = swept.expired.iter().map(end).collect();
-            self.link.exchange_all(&entries)?;
+            self.client.exchange_all(&entries)?;
         }
         Ok(swept)
     }
 
     fn init(&mut self) -> Result<Initialized> {
-        schema::init(&mut self.link)
+        schema::init(&mut self.client)
     }
 
     fn examine(&mut self) -> Result<Vec<Finding>> {
-        examine::examine(&mut self.link)
+        examine::examine(&mut self.client)
     }
 
     fn time(&mut self) -> Result<Option<i64>> {
-        self.link.time()
+        self.client.time()
     }
 
     fn cluster_id(&mut self) -> Result<Option<String>> {
-        examine::cluster_id(&mut self.link)
+        examine::cluster_id(&mut self.client)
     }
 
     fn blockers(&mut self) -> Result<Vec<String>> {
-        examine::blockers(&mut self.link)
+        examine::blockers(&mut self.client)
     }
 }
 
 impl Connection for PostgresStore {
     fn prepare(&mut self) {
-        self.link.prepare();
+        self.client.prepare();
     }
 
     fn rest(&mut self) {
-        if !self.link.database.locks_session {
-            self.link.rest();
+        if !self.client.database.locks_session {
+            self.client.rest();
         }
     }
 
     fn take_connected(&mut self) -> Option<Connected> {
-        self.link.dialer.take_connected()
+        self.client.dialer.take_connected()
     }
 
     fn needs_disconnect(&self) -> bool {
@@ -340,7 +342,7 @@ impl Connection for PostgresStore {
     }
 
     fn canceller(&self) -> Option<Box<dyn Canceller>> {
-        Some(self.link.canceller())
+        Some(self.client.canceller())
     }
 }
 
@@ -348,7 +350,7 @@ impl SqlStore for PostgresStore {
     type Client = ReconnectingClient;
 
     fn client(&mut self) -> &mut ReconnectingClient {
-        &mut self.link
+        &mut self.client
     }
 
     fn state(&mut self) -> &mut SqlState {
@@ -373,11 +375,11 @@ impl SqlStore for PostgresStore {
 
     fn may_use_contexts(&mut self) -> Result<bool> {
         // Without the columns, the server would log an error for each run.
-        schema::keeps_contexts(&mut self.link)
+        schema::keeps_contexts(&mut self.client)
     }
 
     fn write_output(&mut self, update: String) -> Result<()> {
-        self.link.ask(update).map(drop)
+        self.client.ask(update).map(drop)
     }
 
     fn count_skip(&mut self, upsert: String) -> Result<()> {
@@ -385,13 +387,13 @@ impl SqlStore for PostgresStore {
         // Many jobs that start on the minute would queue for this row, one disk flush each.
         packet.push(UNFLUSHED);
         let counted = packet.push(upsert);
-        self.link.exchange(&packet).answer(counted).map(drop)
+        self.client.exchange(&packet).answer(counted).map(drop)
     }
 
     fn trim_skips(&mut self, deletion: String) {
         let mut packet = Packet::default();
         begin_chores(&mut packet);
         packet.push(deletion);
-        self.link.exchange(&packet);
+        self.client.exchange(&packet);
     }
 }

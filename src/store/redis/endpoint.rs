@@ -12,7 +12,7 @@ use crate::store::net::{Server, ServerEndpoint, UrlSyntax};
 use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, Limits, Store, UrlError};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
-    offers: Capabilities {
+    capabilities: Capabilities {
         lacks: &[Feature::History, Feature::Sql],
         ttl: [Ttl::MIN, SETTLE],
         ..Capabilities::everything(&["Redis"])
@@ -45,18 +45,18 @@ const QUORUM_LIMIT: Duration = Duration::from_secs(1);
 fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let (server, options) = (Server::new(fields, &URL, false)?, options(fields)?);
     let is_quorum = fields.is_on(Field::Quorum)?;
-    if is_quorum && server.site.count() < 3 {
+    if is_quorum && server.address.count() < 3 {
         let why = "two servers cannot outvote one: name three or five hosts";
         return Err(fields.wrong(Field::Quorum, &why));
     }
-    let mut offers = DRIVER.offers;
+    let mut capabilities = DRIVER.capabilities;
     // A lease must be over when a server begins to grant again.
-    offers.ttl[1] = match options.settle {
+    capabilities.ttl[1] = match options.settle {
         Duration::ZERO => Ttl::MAX,
         settle => settle.clamp(Ttl::MIN, Ttl::MAX),
     };
     let open = move |server, limits| open(server, options, is_quorum, limits);
-    let mut endpoint = ServerEndpoint::new("redis", server, offers, open);
+    let mut endpoint = ServerEndpoint::new("redis", server, capabilities, open);
     endpoint.is_quorum = is_quorum;
     Ok(endpoint)
 }
@@ -84,7 +84,7 @@ fn open(server: Server, options: RedisOptions, is_quorum: bool, limits: Limits) 
         call: limits.call.min(QUORUM_LIMIT),
         ..limits
     };
-    let stores = (0..server.site.count()).map(|host| open(server.only(host), each));
+    let stores = (0..server.address.count()).map(|host| open(server.only(host), each));
     Box::new(Quorum::new(stores.collect(), limits.connect))
 }
 

@@ -10,7 +10,7 @@ use crate::store::{
 };
 
 pub(in crate::store) const DRIVER: Driver = Driver {
-    offers: Capabilities {
+    capabilities: Capabilities {
         // A job's own transaction cannot reach a lock file.
         lacks: &[Feature::Sql],
         ..Capabilities::everything(&["SQLite"])
@@ -55,7 +55,7 @@ impl Endpoint for LockFile {
     }
 
     fn offers(&self) -> Capabilities {
-        DRIVER.offers
+        DRIVER.capabilities
     }
 }
 

@@ -8,7 +8,7 @@ use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, UrlError, Url
 
 pub(in crate::store) const DRIVER: Driver = Driver {
     // Only the server knows its longest lease.
-    offers: Capabilities {
+    capabilities: Capabilities {
         lacks: &[Feature::History, Feature::Sql],
         ..Capabilities::everything(&["ZooKeeper"])
     },
@@ -35,11 +35,15 @@ fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
 
 fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
     let (server, root) = (Server::new(fields, &URL, false)?, root(fields)?);
-    let endpoint =
-        ServerEndpoint::new("ZooKeeper", server, DRIVER.offers, move |server, limits| {
+    let endpoint = ServerEndpoint::new(
+        "ZooKeeper",
+        server,
+        DRIVER.capabilities,
+        move |server, limits| {
             let cells = ZooKeeperBackend::new(server, root.clone(), limits);
             Box::new(KvStore::new(cells))
-        });
+        },
+    );
     Ok(endpoint)
 }
 

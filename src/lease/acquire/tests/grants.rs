@@ -57,13 +57,13 @@ fn a_fixed_slot_is_waited_for_though_others_are_free() {
 
 #[test]
 fn another_number_of_slots_is_refused_whether_busy_or_granted() {
-    for patience in [WaitLimit::None, WaitLimit::Forever] {
-        let (mut machine, _) = with_terms(patience, slots(3));
+    for wait_limit in [WaitLimit::None, WaitLimit::Forever] {
+        let (mut machine, _) = with_terms(wait_limit, slots(3));
         let rows = vec![beside(State::Held, 0, 5)];
         let step = machine.answer(at(0), Reply::Acquired(Ok(Acquired::Busy(rows))), at(1));
         assert!(matches!(step, Step::End(Refusal::SlotsDiffer(_))));
 
-        let (mut machine, request) = with_terms(patience, slots(3));
+        let (mut machine, request) = with_terms(wait_limit, slots(3));
         let rows = vec![beside(State::Held, 4, 5)];
         let step = contested(&mut machine, &request, rows);
         assert!(matches!(step, Step::End(Refusal::SlotsDiffer(_))));
@@ -117,18 +117,18 @@ fn a_pause_does_not_make_an_old_success_count() {
     let due = Due::new(crate::lock::Every::Interval(60 * SECOND), 0);
     let wanted = wanted(WaitLimit::None).scheduled(due);
     let (mut machine, first) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
-    let logbook = |step| match step {
+    let checked_in = |step| match step {
         Step::CheckIn(start) => {
-            let book = start.apply(&mut Rows::new(), Now::default());
-            Reply::Logbook(Ok(Some(Box::new(book))))
+            let schedule = start.apply(&mut Rows::new(), Now::default());
+            Reply::Logbook(Ok(Some(Box::new(schedule))))
         }
         other => panic!("not a check-in: {other:?}"),
     };
-    request(machine.answer(at(0), logbook(first), at(0)));
+    request(machine.answer(at(0), checked_in(first), at(0)));
     let mut done = beside(State::Done, 0, 1);
     done.remaining = 15 * SECOND;
     let rows = Reply::Acquired(Ok(Acquired::Busy(vec![done.clone()])));
     let step = machine.answer(at(0), rows, at(20_000));
-    let step = machine.answer(at(20_000), logbook(step), at(20_000));
+    let step = machine.answer(at(20_000), checked_in(step), at(20_000));
     assert_eq!(request(step).former, [done.grant.owner]);
 }

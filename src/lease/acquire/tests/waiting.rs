@@ -11,12 +11,12 @@ fn without_a_wait_busy_is_final() {
 
 #[test]
 fn a_waiter_sleeps_no_longer_than_the_lease_or_its_time() {
-    for (patience, left, expected) in [
+    for (wait_limit, left, expected) in [
         (WaitLimit::Forever, 9, 9),
         (WaitLimit::Forever, 900, 60),
         (WaitLimit::For(4 * SECOND), 9, 4),
     ] {
-        let (mut machine, _) = begin(patience);
+        let (mut machine, _) = begin(wait_limit);
         let step = machine.answer(at(0), busy(left * SECOND), at(0));
         assert!(
             matches!(&step, Step::Ask(Call::Wait(_, limit)) if *limit == expected * SECOND),
@@ -26,7 +26,7 @@ fn a_waiter_sleeps_no_longer_than_the_lease_or_its_time() {
         let step = machine.answer(at(0), waited(Turn::Look, 3), at(0));
         assert!(matches!(step, Step::Ask(Call::Look(_))));
         let step = machine.answer(at(0), looked_busy(left * SECOND), at(0));
-        let longest = if patience == WaitLimit::Forever {
+        let longest = if wait_limit == WaitLimit::Forever {
             60
         } else {
             4
@@ -116,8 +116,8 @@ fn the_first_waiter_polls_often_and_the_last_rarely() {
 #[test]
 fn a_far_waiter_that_is_called_asks_for_its_place_at_once() {
     // The second one would pause until its final poll.
-    for patience in [WaitLimit::Forever, WaitLimit::For(10 * SECOND)] {
-        let (mut machine, _) = begin(patience);
+    for wait_limit in [WaitLimit::Forever, WaitLimit::For(10 * SECOND)] {
+        let (mut machine, _) = begin(wait_limit);
         machine.answer(at(0), busy(900 * SECOND), at(0));
         assert!(machine.far_waiter().is_none());
         machine.answer(at(0), waited(Turn::Far, 70), at(0));
