@@ -44,14 +44,14 @@ impl Fleet<'_> {
 }
 
 fn many_hosts_report_each_change_once(fleet: &Fleet) {
-    let crowd = || {
+    let alert_on_all_hosts = || {
         let hosts = [(); 5].map(|()| fleet.shell(&format!("dblock {ALERT}")).start());
         let printed = hosts.map(|host| host.wait().code(0).quiet().text().to_owned());
         Vec::from_iter(printed.into_iter().filter(|text| !text.is_empty()))
     };
-    assert_eq!(crowd(), [""; 0]);
+    assert_eq!(alert_on_all_hosts(), [""; 0]);
     fleet.fails(HOURLY);
-    let [trouble] = &crowd()[..] else {
+    let [trouble] = &alert_on_all_hosts()[..] else {
         panic!("not one message");
     };
     assert!(
@@ -69,7 +69,7 @@ fn many_hosts_report_each_change_once(fleet: &Fleet) {
     assert_eq!(fleet.news(), "");
     gate.open();
     retry.wait().code(0);
-    let [recovery] = &crowd()[..] else {
+    let [recovery] = &alert_on_all_hosts()[..] else {
         panic!("not one message");
     };
     assert!(

@@ -112,10 +112,10 @@ fn finds_settings_that_lose_commits() {
         "{seen}"
     );
     // And so is a server that has hardly a connection left.
-    let crowd: Vec<_> = (0..15).map(|_| database.connect()).collect();
+    let connections: Vec<_> = (0..15).map(|_| database.connect()).collect();
     let expected = [("durability", "warning"), ("connections", "warning")];
     complains(doctor(&database.url()), 0, &expected);
-    drop(crowd);
+    drop(connections);
 }
 
 #[test]

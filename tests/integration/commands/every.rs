@@ -126,7 +126,7 @@ fn a_job_whose_output_was_lost_is_run_by_the_next_host(store: &TestStore) {
 }
 
 fn many_hosts_run_it_once(store: &TestStore) {
-    let crowd: Vec<Running> = (0..50)
+    let runs: Vec<Running> = (0..50)
         .map(|_| {
             store
                 .run("k")
@@ -135,7 +135,7 @@ fn many_hosts_run_it_once(store: &TestStore) {
                 .start()
         })
         .collect();
-    let told: Vec<String> = crowd
+    let told: Vec<String> = runs
         .into_iter()
         .map(|running| running.wait().code(0).quiet().text().to_owned())
         .collect();

@@ -487,8 +487,8 @@ fn terminal_shows_progress() {
 #[test]
 fn under_load_no_two_run_at_once() {
     let store = TestStore::on_server();
-    let lock = store.file("witness");
-    let witness = format!(
+    let lock = store.file("lock");
+    let job = format!(
         "exec 9>>'{0}'; flock -n 9 || {{ echo overlap; exit 1; }}; exec sleep 0.7",
         lock.display()
     );
@@ -496,7 +496,7 @@ fn under_load_no_two_run_at_once() {
         let mut ends = [0, 0];
         for _ in 0..4 {
             let run = store.run("k").args(["--ttl", "1s", "--wait"]);
-            let output = run.job(&witness).run();
+            let output = run.job(&job).run();
             assert_eq!(output.text(), "", "{output:?}");
             match outcome::status(&output) {
                 0 => ends[0] += 1,
@@ -511,8 +511,8 @@ fn under_load_no_two_run_at_once() {
     };
     let mut took = Vec::new();
     thread::scope(|scope| {
-        let crowd: Vec<_> = (0..6).map(|_| scope.spawn(one_after_another)).collect();
-        while !crowd.iter().all(thread::ScopedJoinHandle::is_finished) {
+        let threads: Vec<_> = (0..6).map(|_| scope.spawn(one_after_another)).collect();
+        while !threads.iter().all(thread::ScopedJoinHandle::is_finished) {
             let output = force(&store).run();
             if outcome::status(&output) == 0 {
                 took.push(output.took);
@@ -520,12 +520,14 @@ fn under_load_no_two_run_at_once() {
                 output.code(77);
             }
         }
-        let ends = crowd.into_iter().map(|run| run.join().expect("it is well"));
+        let ends = threads
+            .into_iter()
+            .map(|run| run.join().expect("it is well"));
         let [ended, revoked] = ends.fold([0, 0], |sum, one| [sum[0] + one[0], sum[1] + one[1]]);
         assert_eq!(ended + revoked, 24);
         assert!(revoked > 0, "nobody was revoked");
         took.sort();
-        soak::tell(&format!(
+        soak::report(&format!(
             "{revoked} of 24 revoked, {} commands, median {:?}, longest {:?}",
             took.len(),
             took[took.len() / 2],

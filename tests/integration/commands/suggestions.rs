@@ -17,13 +17,13 @@ const KEYS: [&str; 8] = [
 ];
 
 /// A key, in a store that only a relative `--url` names, with a job in an awkward directory.
-struct Desk {
+struct AwkwardJob {
     store: TestStore<'static>,
     key: &'static str,
     shell: &'static str,
 }
 
-impl Desk {
+impl AwkwardJob {
     fn each(test: impl Fn(&Self)) {
         for shell in ["bash", "dash", "zsh"] {
             for key in KEYS {
@@ -54,24 +54,24 @@ impl Desk {
 
 #[test]
 fn suggestion_unblocks_its_key() {
-    Desk::each(|desk| {
-        desk.dblock("block", &[]).code(0);
-        desk.paste("to end it");
-        desk.dblock("run", &["true"]).code(0);
+    AwkwardJob::each(|job| {
+        job.dblock("block", &[]).code(0);
+        job.paste("to end it");
+        job.dblock("run", &["true"]).code(0);
     });
 }
 
 #[test]
 fn suggestion_runs_the_job_again_in_its_directory() {
-    Desk::each(|desk| {
-        desk.dblock("run", &["--every=1h", "cat", "=ls", "a*"])
+    AwkwardJob::each(|job| {
+        job.dblock("run", &["--every=1h", "cat", "=ls", "a*"])
             .code(1);
-        let home = desk.store.file("job's  home");
+        let home = job.store.file("job's  home");
         for name in ["=ls", "a*"] {
             fs::write(home.join(name), name).expect("a file");
         }
-        desk.paste("do now").stdout("=lsa*");
-        let check = desk.dblock("status", &["--check"]).code(0);
+        job.paste("do now").stdout("=lsa*");
+        let check = job.dblock("status", &["--check"]).code(0);
         assert!(check.text().contains("no problems"), "{}", check.text());
     });
 }

@@ -144,7 +144,7 @@ fn tell_size(cases: &[Case], results: &[Comparison<'_>]) {
             listed.count()
         ));
     }
-    soak::tell(&lines.join("\n"));
+    soak::report(&lines.join("\n"));
 }
 
 #[test]
@@ -202,7 +202,7 @@ fn known_breaks_are_found() {
     let missed = in_parallel(&select("breaks/*"), |case| {
         match judge(case, "19563c4", &released("71a80f3"), &allowed) {
             Verdict::Wrong(text) => {
-                soak::tell(&format!("71a80f3: {}", text.lines().next()?));
+                soak::report(&format!("71a80f3: {}", text.lines().next()?));
                 None
             }
             _ => Some(case.name.clone()),

@@ -56,7 +56,7 @@ pub(super) fn every_row_stays(release: &str, kind: Kind) {
     run_often(RUNS[0], "before init");
     store.init(new);
     run_often(RUNS[1], "after init");
-    soak::tell(&format!(
+    soak::report(&format!(
         "\n{release} on {kind:?}: all {} rows of ten years are there after {} runs",
         stored.len(),
         RUNS[0] + RUNS[1]

@@ -14,7 +14,7 @@ use crate::support::{cleanup, soak};
 const HOSTS: usize = 3;
 
 /// The pause gives a second holder time to show.
-const WITNESS: &str = "echo begin $DBLOCK_TOKEN >> tokens; echo $VERSION >> versions; \
+const LOGGING_JOB: &str = "echo begin $DBLOCK_TOKEN >> tokens; echo $VERSION >> versions; \
                        sleep 0.01; echo end $DBLOCK_TOKEN >> tokens";
 
 pub(super) fn one_job_runs_at_a_time(pairing: Pairing) {
@@ -25,7 +25,7 @@ pub(super) fn one_job_runs_at_a_time(pairing: Pairing) {
             let end = Instant::now() + length / 2;
             while Instant::now() < end {
                 let run = host.call("run -k k --wait 60s").env("VERSION", version);
-                run.cwd(files.path()).job(WITNESS).run().code(0);
+                run.cwd(files.path()).job(LOGGING_JOB).run().code(0);
             }
         };
         let contest = || {
@@ -46,7 +46,7 @@ pub(super) fn one_job_runs_at_a_time(pairing: Pairing) {
         let handovers = versions.matches("old\nnew").count() + versions.matches("new\nold").count();
         assert!(handovers >= 2, "the versions never took turns: {versions}");
         let Pairing { release, store } = pairing;
-        soak::tell(&format!(
+        soak::report(&format!(
             "\n{release} on {store:?}: {runs} runs ({by_old} old), \
              {handovers} handovers between versions, no overlap, tokens rise"
         ));
@@ -57,12 +57,12 @@ pub(super) fn a_scheduled_job_runs_once(pairing: Pairing) {
     pairing.both_ways(|first, second| {
         // A waiter of 19563c4 that just misses the success sleeps for a whole TTL.
         let start = |host: &Host| host.call("run -k k -t 5s --every 1h echo ran").start();
-        let crowd: Vec<_> = [first, second]
+        let runs: Vec<_> = [first, second]
             .repeat(HOSTS)
             .into_iter()
             .map(start)
             .collect();
-        let printed = crowd
+        let printed = runs
             .into_iter()
             .map(|run| run.wait().code(0).quiet().text().to_owned());
         assert_eq!(printed.collect::<String>(), "ran\n");
@@ -83,9 +83,9 @@ pub(super) fn a_cron_line_runs_once_whoever_fails_first(pairing: Pairing) {
         };
         start(first, "1", "3").wait().code(3);
         start(second, "1", "3").wait().code(75).stdout("");
-        let crowd = [first, second].repeat(HOSTS).into_iter();
-        let crowd = Vec::from_iter(crowd.map(|host| start(host, "2", "0")));
-        let printed = crowd
+        let runs = [first, second].repeat(HOSTS).into_iter();
+        let runs = Vec::from_iter(runs.map(|host| start(host, "2", "0")));
+        let printed = runs
             .into_iter()
             .map(|run| run.wait().code(0).text().to_owned());
         assert_eq!(printed.collect::<String>(), "ran\n");
@@ -99,8 +99,8 @@ pub(super) fn a_cron_line_runs_once_whoever_fails_first(pairing: Pairing) {
 
 pub(super) fn nobody_runs_beside_a_shared_holder(pairing: Pairing) {
     pairing.old_then_new(|old, new| {
-        let toll = readers::contend(new, Some(old));
-        soak::tell(&format!("\n{pairing:?}: {toll:?}"));
+        let tally = readers::contend(new, Some(old));
+        soak::report(&format!("\n{pairing:?}: {tally:?}"));
     });
 }
 

@@ -32,7 +32,7 @@ pub(super) fn every_option_is_still_accepted(release: &str) {
     for line in &lines {
         help(new, line).code(0);
     }
-    soak::tell(&format!(
+    soak::report(&format!(
         "\n{release}: all {} uses of options are accepted",
         lines.len()
     ));

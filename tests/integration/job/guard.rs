@@ -709,7 +709,7 @@ fn the_job_dies_when_a_stopped_dblock_is_killed() {
 /// for this, here a second.
 #[test]
 fn a_large_tree_is_dead_before_the_lease_is_over() {
-    const CROWD: &str = r#"
+    const LARGE_TREE: &str = r#"
         use POSIX; $SIG{TERM} = 'IGNORE';
         for (1 .. 1000) {
             my $child = fork; die unless defined $child;
@@ -717,9 +717,9 @@ fn a_large_tree_is_dead_before_the_lease_is_over() {
         }
         $| = 1; print "$$\n"; sleep 60;"#;
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
-    let mark = format!("crowd-{}", std::process::id());
+    let mark = format!("tree-{}", std::process::id());
     let run = processes.mark(store.run("k")).args(["--ttl", "20s"]);
-    let mut running = run.job(&perl(CROWD, &[&mark])).start();
+    let mut running = run.job(&perl(LARGE_TREE, &[&mark])).start();
     running.job();
     running.signal(SIGSTOP);
     let alive = format!("ps -eo stat=,args= | grep '{mark}$' | grep -v -e '^Z' -e grep; true");

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use crate::support::outcome::status;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
-use crate::support::turns::{assert_in_pairs, witness};
+use crate::support::turns::{assert_in_pairs, logging_job};
 use crate::support::{assert_promise, on_every_store, soak, wait};
 
 on_every_store!(one_of_twelve_at_a_time);
@@ -21,10 +21,10 @@ const PROCESSES: usize = 12;
 /// Each job appends when it begins and when it ends, with its token. With one
 /// at a time the file is a row of pairs, and the tokens rise.
 fn one_of_twelve_at_a_time(store: &TestStore) {
-    let witness = store.file("witness");
+    let job_log = store.file("jobs");
     let job = format!(
         "echo begin $DBLOCK_TOKEN >> '{0}'; echo end $DBLOCK_TOKEN >> '{0}'",
-        witness.display()
+        job_log.display()
     );
     let limit = Instant::now() + soak::seconds().unwrap_or(Duration::from_secs(4));
     let grants: usize = thread::scope(|scope| {
@@ -33,7 +33,7 @@ fn one_of_twelve_at_a_time(store: &TestStore) {
                 scope.spawn(|| {
                     let mut grants = 0;
                     while Instant::now() < limit {
-                        let run = store.run("storm").args(["--wait", "60s", "--ttl", "5s"]);
+                        let run = store.run("stress").args(["--wait", "60s", "--ttl", "5s"]);
                         run.job(&job).run().code(0).quiet();
                         grants += 1;
                     }
@@ -47,9 +47,9 @@ fn one_of_twelve_at_a_time(store: &TestStore) {
             .sum()
     });
 
-    let pairs = assert_in_pairs(&witness);
+    let pairs = assert_in_pairs(&job_log);
     assert_eq!(pairs, grants, "each job began and ended once");
-    store.assert_free("storm");
+    store.assert_free("stress");
 }
 
 /// Loops that go for the key while its server dies and comes back.
@@ -70,7 +70,7 @@ const LAST_CALLS: Duration = Duration::from_secs(60);
 
 /// What came of the calls under a server that dies again and again.
 #[derive(Debug, Default)]
-struct Toll {
+struct Tally {
     /// Calls whose job ran and succeeded.
     ran: usize,
     /// Calls that ended without a job because the database could not be used.
@@ -92,26 +92,26 @@ fn longest_pause(times: &Path) -> u64 {
 }
 
 /// Calls dblock in turn until the moment comes, and counts what comes of it.
-fn until_the_end(store: &TestStore<'_>, files: &Path, end: Instant) -> Toll {
-    let mut toll = Toll::default();
+fn until_the_end(store: &TestStore<'_>, files: &Path, end: Instant) -> Tally {
+    let mut tally = Tally::default();
     while Instant::now() < end {
-        let job = witness(files, fastrand::u64(200..800));
-        let run = store.run("storm").args(["--wait", "--ttl", "30s"]);
+        let job = logging_job(files, fastrand::u64(200..800));
+        let run = store.run("stress").args(["--wait", "--ttl", "30s"]);
         let running = run.job(&job).start();
         let limit = end.saturating_duration_since(Instant::now()) + LAST_CALLS;
         wait::within(limit, "a call to end", || {
             wait::check(!running.process().is_alive(), running.facts())
         });
         let output = running.wait();
-        toll.told += usize::from(!output.stderr.is_empty());
+        tally.told += usize::from(!output.stderr.is_empty());
         match status(&output) {
-            0 => toll.ran += 1,
-            69 => toll.refused += 1,
+            0 => tally.ran += 1,
+            69 => tally.refused += 1,
             other => panic!("status {other}: {}", output.stderr),
         }
         thread::sleep(Duration::from_millis(fastrand::u64(0..PAUSE_MS)));
     }
-    toll
+    tally
 }
 
 /// A server that is back within a second or two costs no job its lease of
@@ -120,10 +120,10 @@ fn until_the_end(store: &TestStore<'_>, files: &Path, end: Instant) -> Toll {
 fn a_server_that_is_killed_again_and_again() {
     let server = Server::start();
     let store = TestStore::on(&server);
-    let files = store.file("witness");
-    fs::create_dir(&files).expect("a directory for the witnesses");
+    let files = store.file("jobs");
+    fs::create_dir(&files).expect("a directory for the jobs' files");
     let end = Instant::now() + soak::seconds().unwrap_or(Duration::from_secs(13));
-    let (tolls, deaths) = thread::scope(|scope| {
+    let (tallies, deaths) = thread::scope(|scope| {
         let loops: Vec<_> = (0..LOOPS)
             .map(|_| scope.spawn(|| until_the_end(&store, &files, end)))
             .collect();
@@ -135,26 +135,26 @@ fn a_server_that_is_killed_again_and_again() {
             server.start_again();
             deaths += 1;
         }
-        let tolls = loops
+        let tallies = loops
             .into_iter()
             .map(|one| one.join().expect("a loop ends well"));
-        (tolls.collect::<Vec<_>>(), deaths)
+        (tallies.collect::<Vec<_>>(), deaths)
     });
 
     assert!(deaths >= 1, "the server was never killed");
     let overlaps = fs::read_to_string(files.join("overlaps")).unwrap_or_default();
-    assert_promise!(overlaps.is_empty(), "jobs overlapped; {tolls:?}");
+    assert_promise!(overlaps.is_empty(), "jobs overlapped; {tallies:?}");
     let grants = assert_in_pairs(&files.join("tokens"));
-    let ran: usize = tolls.iter().map(|toll| toll.ran).sum();
-    assert_eq!(grants, ran, "each job is a success; {tolls:?}");
-    assert!(ran > deaths, "{ran} jobs and {deaths} deaths; {tolls:?}");
+    let ran: usize = tallies.iter().map(|tally| tally.ran).sum();
+    assert_eq!(grants, ran, "each job is a success; {tallies:?}");
+    assert!(ran > deaths, "{ran} jobs and {deaths} deaths; {tallies:?}");
     let longest = longest_pause(&files.join("times"));
     assert!(
         longest < NO_LEASE_LEFT,
-        "{longest} s without a job; {tolls:?}"
+        "{longest} s without a job; {tallies:?}"
     );
-    store.assert_free("storm");
-    soak::tell(&format!(
-        "{deaths} deaths of the server, {grants} grants, {longest} s without at most: {tolls:?}"
+    store.assert_free("stress");
+    soak::report(&format!(
+        "{deaths} deaths of the server, {grants} grants, {longest} s without at most: {tallies:?}"
     ));
 }

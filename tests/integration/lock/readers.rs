@@ -11,7 +11,7 @@ use crate::support::outcome::status;
 use crate::support::{assert_promise, cleanup, soak, wait};
 
 #[derive(Debug, Default)]
-pub(crate) struct Toll {
+pub(crate) struct Tally {
     reads: usize,
     writes: usize,
     old_writes: usize,
@@ -23,17 +23,17 @@ pub(crate) struct Toll {
 /// file.
 fn job(mode: &str, name: &str) -> String {
     format!(
-        "exec 9>>witness; flock -n {mode} 9 || echo {name} $DBLOCK_TOKEN >> overlaps; \
+        "exec 9>>lock; flock -n {mode} 9 || echo {name} $DBLOCK_TOKEN >> overlaps; \
          echo {name} $DBLOCK_TOKEN >> grants; echo started; sleep 0.2"
     )
 }
 
 /// Runs the contest, and checks that no writer had company and that tokens rise.
-pub(crate) fn contend(new: &Host, old: Option<&Host>) -> Toll {
+pub(crate) fn contend(new: &Host, old: Option<&Host>) -> Tally {
     let directory = cleanup::directory();
     let files = directory.path();
     let end = Instant::now() + soak::seconds().unwrap_or(Duration::from_secs(4));
-    let mut toll = Toll::default();
+    let mut tally = Tally::default();
     thread::scope(|scope| {
         for _ in 0..4 {
             scope.spawn(|| compete(new, "--shared --wait 90s", &job("-s", "read"), files, end));
@@ -44,7 +44,7 @@ pub(crate) fn contend(new: &Host, old: Option<&Host>) -> Toll {
         let write = || compete(new, "--wait 90s", &job("-x", "write"), files, end);
         let writers = [scope.spawn(write), scope.spawn(write)];
         while Instant::now() < end {
-            let (options, job) = match toll.kills % 2 {
+            let (options, job) = match tally.kills % 2 {
                 0 => ("--shared", job("-s", "read")),
                 _ => ("", job("-x", "write")),
             };
@@ -56,11 +56,11 @@ pub(crate) fn contend(new: &Host, old: Option<&Host>) -> Toll {
                 running.signal(SIGKILL);
             }
             running.wait();
-            toll.kills += 1;
+            tally.kills += 1;
             thread::sleep(end.saturating_duration_since(Instant::now()).min(KILLS));
         }
         let waits = writers.map(|writer| writer.join().expect("a loop ends well"));
-        toll.longest_wait_of_a_writer = waits.into_iter().max().unwrap_or_default();
+        tally.longest_wait_of_a_writer = waits.into_iter().max().unwrap_or_default();
         old.map(|old| old.join().expect("a loop ends well"));
     });
     let overlaps = fs::read_to_string(files.join("overlaps")).unwrap_or_default();
@@ -73,16 +73,16 @@ pub(crate) fn contend(new: &Host, old: Option<&Host>) -> Toll {
         assert_promise!(token > floor, "{name} with token {token} after {floor}");
         highest = highest.max(token);
         *match name {
-            "read" => &mut toll.reads,
-            "write" => &mut toll.writes,
-            _ => &mut toll.old_writes,
+            "read" => &mut tally.reads,
+            "write" => &mut tally.writes,
+            _ => &mut tally.old_writes,
         } += 1;
         if name != "read" {
             last_write = token;
         }
     }
-    assert!(toll.reads > 0 && toll.writes > 0, "{toll:?}");
-    toll
+    assert!(tally.reads > 0 && tally.writes > 0, "{tally:?}");
+    tally
 }
 
 /// The pause between two kills.

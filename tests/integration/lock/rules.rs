@@ -317,8 +317,8 @@ fn a_job_that_has_succeeded_is_skipped(store: &TestStore) {
     let words = ["\"k\"", "done", &pid];
     once("echo ran").run().code(75).stdout("").one_line(&words);
     // It is not waited for: it would be done again.
-    for patience in [&["--wait"][..], &["--wait", "1h"]] {
-        let run = store.run("k").args(["--once-per", AN_HOUR]).args(patience);
+    for wait in [&["--wait"][..], &["--wait", "1h"]] {
+        let run = store.run("k").args(["--once-per", AN_HOUR]).args(wait);
         let skipped = run.job("echo ran").run().code(75).stdout("");
         skipped.one_line(&words);
     }

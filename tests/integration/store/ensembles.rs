@@ -1,7 +1,7 @@
 //! Clusters of etcd and ZooKeeper whose members hang, are cut off, lag or lose their data.
 
 mod members;
-mod strangers;
+mod wrong_servers;
 
 use std::thread;
 use std::time::{Duration, Instant};

@@ -11,7 +11,7 @@ use crate::support::certificates::Authority;
 use crate::support::etcd::{Etcd, ROOT, START, encoded};
 use crate::support::running::Running;
 use crate::support::server::free_port;
-use crate::support::turns::{assert_stops_with, dblock, hold, hold_with_ttl, let_go, run, storm};
+use crate::support::turns::{assert_stops_with, dblock, hold, hold_with_ttl, let_go, run, stress};
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, soak, wait};
 
 /// What exists as long as the lease of the one slot.
@@ -254,7 +254,7 @@ fn tls_verifies_the_server() {
 fn an_etcd_that_is_killed_again_and_again() {
     let server = Etcd::start(&[]);
     let length = soak::seconds().unwrap_or(Duration::from_secs(14));
-    storm(&server.url(), length, || {
+    stress(&server.url(), length, || {
         server.kill();
         server.start_again();
     });
@@ -270,7 +270,7 @@ fn members_of_a_cluster_that_are_killed_in_turn() {
     let length = soak::seconds().unwrap_or(Duration::from_secs(60));
     let mut dead = 0;
     cluster[dead].kill();
-    storm(&format!("etcd://{}", hosts.join(",")), length, || {
+    stress(&format!("etcd://{}", hosts.join(",")), length, || {
         cluster[dead].start_again();
         dead = (dead + 1) % cluster.len();
         cluster[dead].kill();

@@ -80,16 +80,16 @@ fn wait_for_connections(proxy: &Proxy, more: usize, running: &Running) {
 /// Checks that neither `run` nor `acquire` gets anywhere at this URL, that the
 /// reason is named, and that this is told soon.
 #[track_caller]
-fn assert_read_only(store: &TestStore<'_>, url: &str, patience: &[&str]) {
+fn assert_read_only(store: &TestStore<'_>, url: &str, wait: &[&str]) {
     let marker = store.file("started");
-    let run = at(store.run("k"), url).args(patience);
+    let run = at(store.run("k"), url).args(wait);
     let run = run.args(["--", "touch"]).arg(&marker).run();
     run.code(78)
         .stdout("")
         .one_line(&["read-only"])
         .took_at_most(generous(Duration::from_secs(5)));
     let acquire = store.dblock().args(["acquire", "--key", "k"]);
-    let acquire = at(acquire, url).args(patience).run();
+    let acquire = at(acquire, url).args(wait).run();
     acquire.code(78).stdout("").one_line(&["read-only"]);
     assert!(!marker.exists(), "the job was started");
     store.assert_free("k");

@@ -159,7 +159,7 @@ enum When {
     /// When the limit for a first contact is over, at the latest.
     Contact,
     /// When the time of `--wait` is over.
-    Patience,
+    WaitLimit,
     /// When it has tried to release for the limits of two calls.
     TwoCalls,
     /// When the job had to be stopped, so that it is dead before the lease
@@ -231,12 +231,12 @@ struct Seen {
 
 /// What the job has written.
 #[derive(Debug)]
-struct Witness {
+struct JobLog {
     owners: Vec<String>,
     last: Option<Tick>,
 }
 
-impl Witness {
+impl JobLog {
     fn read(path: &Path) -> Self {
         let text = fs::read_to_string(path).unwrap_or_default();
         let owners = text.lines().filter_map(|line| line.strip_prefix("start "));
@@ -257,12 +257,12 @@ impl Witness {
 fn happen(store: &TestStore<'_>, key: &str, cell: &Cell) -> Seen {
     let server = store.database().server();
     let proxy = MysqlProxy::start(Upstream::Server(server.port()));
-    let files = ["witness", "seen"].map(|name| store.file(&format!("{name}-{key}")));
-    let [witness, seen] = &files;
-    let [witness_path, seen_path] =
-        [witness, seen].map(|path| path.to_str().expect("the path is UTF-8"));
+    let files = ["log", "seen"].map(|name| store.file(&format!("{name}-{key}")));
+    let [job_log, seen] = &files;
+    let [log_path, seen_path] =
+        [job_log, seen].map(|path| path.to_str().expect("the path is UTF-8"));
     let length = cell.phase.job().as_millis().to_string();
-    let job = jobs::perl(JOB, &[witness_path, &length, seen_path]);
+    let job = jobs::perl(JOB, &[log_path, &length, seen_path]);
     prepare(&proxy, cell);
     let mut run = store
         .run(key)
@@ -276,7 +276,7 @@ fn happen(store: &TestStore<'_>, key: &str, cell: &Cell) -> Seen {
         proxy.wait_for(Stage::Acquire, cell.fault.act);
         running.signal(Signal::SIGTERM);
     }
-    if let Some(owner) = job_of(&running, witness) {
+    if let Some(owner) = job_of(&running, job_log) {
         assert_eq!(store.row(key).owner, owner, "{cell:?}");
         if cell.phase.is_idle() {
             strike(&proxy, cell.fault);
@@ -289,14 +289,14 @@ fn happen(store: &TestStore<'_>, key: &str, cell: &Cell) -> Seen {
     // there at once.
     proxy.wait_for_the_late();
     let rows = store.rows(key);
-    let witness = Witness::read(witness);
+    let job_log = JobLog::read(job_log);
     let status = outcome::status(&output);
     let facts = format!(
-        "{cell:?}\n{output:?}\n{rows:?}\n{witness:?}\n{:?}",
+        "{cell:?}\n{output:?}\n{rows:?}\n{job_log:?}\n{:?}",
         proxy.sent()
     );
 
-    assert_sound(&proxy, &witness, status, &facts);
+    assert_sound(&proxy, &job_log, status, &facts);
     let left = match rows.as_slice() {
         [] => Left::Nothing,
         [one] => {
@@ -309,8 +309,8 @@ fn happen(store: &TestStore<'_>, key: &str, cell: &Cell) -> Seen {
             } else {
                 now - distance
             };
-            assert!(witness.last.is_none_or(|last| last < expiry), "{facts}");
-            let lost = (status == 76).then_some(witness.owners.as_slice());
+            assert!(job_log.last.is_none_or(|last| last < expiry), "{facts}");
+            let lost = (status == 76).then_some(job_log.owners.as_slice());
             assert!(
                 lost.is_none_or(|owners| owners == [one.owner.as_str()]),
                 "{facts}"
@@ -329,7 +329,7 @@ fn happen(store: &TestStore<'_>, key: &str, cell: &Cell) -> Seen {
         Duration::ZERO
     };
     let end = End {
-        starts: witness.owners.len(),
+        starts: job_log.owners.len(),
         status,
         left,
         when: cell.end.when,
@@ -344,9 +344,9 @@ fn happen(store: &TestStore<'_>, key: &str, cell: &Cell) -> Seen {
 
 /// Waits until the job has started, and returns its owner id; or until dblock
 /// has ended without it.
-fn job_of(running: &Running, witness: &Path) -> Option<String> {
+fn job_of(running: &Running, job_log: &Path) -> Option<String> {
     wait::until("the job to start, or dblock to end", || {
-        let owner = Witness::read(witness).owners.pop();
+        let owner = JobLog::read(job_log).owners.pop();
         if owner.is_some() || !running.process().is_alive() {
             Ok(owner)
         } else {
@@ -381,8 +381,8 @@ fn strike(proxy: &MysqlProxy, fault: &Fault) {
 }
 
 /// What holds whatever goes wrong.
-fn assert_sound(proxy: &MysqlProxy, witness: &Witness, status: i32, facts: &str) {
-    let starts = witness.owners.len();
+fn assert_sound(proxy: &MysqlProxy, job_log: &JobLog, status: i32, facts: &str) {
+    let starts = job_log.owners.len();
     assert!(starts <= 1, "the job was started {starts} times: {facts}");
     // Section "exit status" of the manual: these say that no job was started.
     let says_no_start = [69, 75, 78, TERMINATED].contains(&status);
@@ -394,7 +394,7 @@ fn assert_sound(proxy: &MysqlProxy, witness: &Witness, status: i32, facts: &str)
     if starts == 1 {
         assert!(first(Stage::Acquire).is_some(), "no lease: {facts}");
     }
-    if let (Some(last), Some(release)) = (witness.last, first(Stage::Release)) {
+    if let (Some(last), Some(release)) = (job_log.last, first(Stage::Release)) {
         // The clock of the job's stamps is cut to whole milliseconds.
         assert!(last <= release, "released under a living job: {facts}");
     }
@@ -424,7 +424,7 @@ fn is_in_time(seen: &Seen) -> bool {
         When::LastWord => (Duration::ZERO, 2 * last_word),
         When::Back => (Duration::ZERO, last_word),
         When::Contact => (call, CONNECT + last_word),
-        When::Patience => (WAIT, WAIT + last_word),
+        When::WaitLimit => (WAIT, WAIT + last_word),
         When::TwoCalls => (2 * call, 2 * call),
         When::Lease => (TTL * 7 / 10, TTL),
     };

@@ -53,7 +53,7 @@ fn beside_an_application(database: &Database<'_>, work: impl FnOnce()) {
         work();
         stop.store(true, Ordering::Relaxed);
         let (tries, refusals) = application.join().expect("it only counts");
-        soak::tell(&format!(
+        soak::report(&format!(
             "an application was refused in {refusals} of {tries} tries"
         ));
         assert!(refusals * 100 <= tries, "{refusals} of {tries}");
@@ -208,6 +208,6 @@ fn ten_thousand_leases_live_on_one_mariadb() {
         .iter()
         .filter(|lease| lease.lock().expect("no panic").held.is_some());
     let (held, lost) = (held.count(), lost.into_inner().expect("no panic"));
-    soak::tell(&format!("{held} leases held, {} lost", lost.len()));
+    soak::report(&format!("{held} leases held, {} lost", lost.len()));
     assert!(held == LEASES && lost.is_empty(), "{held} held; {lost:?}");
 }

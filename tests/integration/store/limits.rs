@@ -35,18 +35,18 @@ const KEEPS: &str = "--ttl=9s";
 
 /// Runs that were started at once, half of them under one key. Their jobs keep
 /// their connections until the gate is opened.
-struct Crowd<'store> {
+struct Burst<'store> {
     store: &'store TestStore<'store>,
     files: PathBuf,
     gate: Gate,
     calls: Vec<Running>,
 }
 
-impl<'store> Crowd<'store> {
+impl<'store> Burst<'store> {
     #[track_caller]
-    fn start(store: &'store TestStore<'_>, count: usize, patience: &[&str]) -> Self {
-        let files = store.file("witness");
-        fs::create_dir(&files).expect("a directory for the witnesses");
+    fn start(store: &'store TestStore<'_>, count: usize, wait: &[&str]) -> Self {
+        let files = store.file("jobs");
+        fs::create_dir(&files).expect("a directory for the jobs' files");
         let gate = store.gate();
         let job = format!(
             "cd '{}' || exit 1; mkdir $DBLOCK_KEY || echo $DBLOCK_KEY >> overlaps; {}; \
@@ -57,7 +57,7 @@ impl<'store> Crowd<'store> {
         let calls = (0..count).map(|number| {
             let own = format!("key-{number}");
             let key = if number % 2 == 0 { "shared" } else { &own };
-            store.run(key).args(patience).job(&job).start()
+            store.run(key).args(wait).job(&job).start()
         });
         let calls = calls.collect();
         Self {
@@ -114,7 +114,7 @@ fn wait_for_status(server: &Server, name: &str, least: u64) {
 fn a_small_server_has_room_for_many_jobs() {
     let server = Server::start_with(&["--max-connections=20"]);
     let store = TestStore::on(&server);
-    let crowd = Crowd::start(&store, STARTERS, &["--wait", "60s", "--ttl=10s"]);
+    let burst = Burst::start(&store, STARTERS, &["--wait", "60s", "--ttl=10s"]);
     wait::until("each key to be held and renewed", || {
         let name = store.database().name();
         let renewed = format!("SELECT lock_key FROM {name}.dblock_lock WHERE renewals > 0");
@@ -129,7 +129,7 @@ fn a_small_server_has_room_for_many_jobs() {
             count => Err(format!("{count} connections are in use")),
         }
     });
-    for output in crowd.finish() {
+    for output in burst.finish() {
         output.code(0).quiet();
     }
 }
@@ -138,10 +138,10 @@ fn a_small_server_has_room_for_many_jobs() {
 fn waiter_gets_a_connection_and_the_lock() {
     let server = Server::start_with(&["--max-connections=20"]);
     let store = TestStore::on(&server);
-    let crowd = Crowd::start(&store, STARTERS, &["--wait", "60s", KEEPS]);
+    let burst = Burst::start(&store, STARTERS, &["--wait", "60s", KEEPS]);
     // More than once for each of those who found no room.
     wait_for_status(&server, "Connection_errors_max_connections", 200);
-    for output in crowd.finish() {
+    for output in burst.finish() {
         output.code(0).quiet();
     }
 }
@@ -150,10 +150,10 @@ fn waiter_gets_a_connection_and_the_lock() {
 fn no_wait_reports_the_exhausted_resource() {
     let server = Server::start_with(&["--max-connections=20"]);
     let store = TestStore::on(&server);
-    let crowd = Crowd::start(&store, STARTERS, &["--no-wait", KEEPS]);
-    crowd.wait_until_left(20);
+    let burst = Burst::start(&store, STARTERS, &["--no-wait", KEEPS]);
+    burst.wait_until_left(20);
     let mut refused = 0;
-    for output in crowd.finish() {
+    for output in burst.finish() {
         match status(&output) {
             0 => output.quiet(),
             75 => output.one_line(&["\"shared\" has been held for "]),
@@ -174,7 +174,7 @@ fn an_account_with_few_connections_waits_for_one() {
     server.execute(&format!(
         "ALTER USER {user}@'%' WITH MAX_USER_CONNECTIONS 3"
     ));
-    let crowd = Crowd::start(&store, 20, &["--wait", "60s"]);
+    let burst = Burst::start(&store, 20, &["--wait", "60s"]);
     // A holder or a waiter has each.
     let used = format!("SELECT id FROM information_schema.processlist WHERE user = '{user}'");
     wait::until("all connections to be in use", || {
@@ -183,7 +183,7 @@ fn an_account_with_few_connections_waits_for_one() {
             other => Err(format!("{other} are")),
         }
     });
-    for output in crowd.finish() {
+    for output in burst.finish() {
         output.code(0).quiet();
     }
 }
@@ -196,9 +196,9 @@ fn cut_connections_are_retried_with_backoff() {
     let proxy = Proxy::start(store.database().server().port());
     proxy.refuse();
     let url = store.database().url_at(proxy.port());
-    for (patience, most) in [(&["--no-wait"][..], 1), (&["--wait", "60s"], 30)] {
+    for (wait, most) in [(&["--no-wait"][..], 1), (&["--wait", "60s"], 30)] {
         let before = proxy.connections();
-        let run = store.run("k").env("DBLOCK_URL", &url).args(patience);
+        let run = store.run("k").env("DBLOCK_URL", &url).args(wait);
         let run = run.args(["--", "true"]).run();
         run.code(69)
             .one_line(&[&format!("127.0.0.1:{}", proxy.port())])
@@ -244,8 +244,8 @@ fn blocked_host_is_reported_and_connects_once() {
          'mariadb-admin flush-hosts'",
     );
     let url = store.database().url_at(port);
-    for (number, patience) in [&["--no-wait"][..], &["--wait", "60s"]].iter().enumerate() {
-        let run = store.run("k").env("DBLOCK_URL", &url).args(*patience);
+    for (number, wait) in [&["--no-wait"][..], &["--wait", "60s"]].iter().enumerate() {
+        let run = store.run("k").env("DBLOCK_URL", &url).args(*wait);
         let run = run.args(["--", "touch"]).arg(&marker).run();
         run.code(78)
             .one_line(&["is blocked", "flush-hosts", "1129"])
@@ -263,13 +263,13 @@ fn a_wrong_password_is_not_tried_again_and_again() {
     let url = store.database().url_at(proxy.port());
     let calls: Vec<_> = (0..CALLS)
         .map(|number| {
-            let patience = if number % 2 == 0 {
+            let wait = if number % 2 == 0 {
                 "--no-wait"
             } else {
                 "--wait"
             };
             let run = store.run("k").env("DBLOCK_URL", &url);
-            let run = run.env(PASSWORD_VARIABLE, "another").arg(patience);
+            let run = run.env(PASSWORD_VARIABLE, "another").arg(wait);
             run.args(["--", "true"]).start()
         })
         .collect();

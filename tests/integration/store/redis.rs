@@ -11,7 +11,7 @@ use crate::support::certificates::Authority;
 use crate::support::redis::{Redis, quorum};
 use crate::support::running::Running;
 use crate::support::server::free_port;
-use crate::support::turns::{assert_stops_with, dblock, hold, let_go, run, storm};
+use crate::support::turns::{assert_stops_with, dblock, hold, let_go, run, stress};
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_promise, cleanup, soak, wait};
 
 /// How long the servers of these tests grant nothing after their start.
@@ -186,8 +186,8 @@ fn a_full_server_renews_a_lease_and_notes_its_end() {
     let () = server.ask("CONFIG SET maxmemory 1");
     await_renewal(&server, &holder);
     let_go(holder, files.path());
-    let logbook: String = server.ask("HGET dblock:cells:k slot:65534");
-    assert!(logbook.contains("took"), "{logbook}");
+    let schedule: String = server.ask("HGET dblock:cells:k slot:65534");
+    assert!(schedule.contains("took"), "{schedule}");
 }
 
 /// Returns a job that lasts until [`let_go`].
@@ -421,10 +421,10 @@ fn majority_decides_a_login_failure() {
     assert!(found.contains("3 of 3 answer"), "{found}");
 }
 
-fn storm_of_restarts(flags: &[&str]) {
+fn stress_with_restarts(flags: &[&str]) {
     let server = Redis::start(flags);
     let length = soak::seconds().unwrap_or(Duration::from_secs(14));
-    storm(&url(&[&server]), length, || {
+    stress(&url(&[&server]), length, || {
         server.kill();
         server.start_again();
     });
@@ -432,12 +432,12 @@ fn storm_of_restarts(flags: &[&str]) {
 
 #[test]
 fn a_redis_that_is_killed_again_and_again() {
-    storm_of_restarts(&["--appendonly", "yes"]);
+    stress_with_restarts(&["--appendonly", "yes"]);
 }
 
 #[test]
 fn a_redis_that_forgets_everything_again_and_again() {
-    storm_of_restarts(&["--appendonly", "no"]);
+    stress_with_restarts(&["--appendonly", "no"]);
 }
 
 /// Each comes back without its data, while the others go on.
@@ -446,7 +446,7 @@ fn independent_servers_that_are_killed_in_turn() {
     let (servers, url) = independent(3);
     let length = soak::seconds().unwrap_or(Duration::from_secs(14));
     let mut turn = servers.iter().cycle();
-    storm(&url, length, || {
+    stress(&url, length, || {
         let server = turn.next().expect("there are some");
         server.kill();
         server.start_again();
@@ -462,7 +462,7 @@ fn replicas_that_take_over_again_and_again() {
     let servers = [&first, &second];
     let length = soak::seconds().unwrap_or(Duration::from_secs(60));
     let mut current = 0;
-    storm(&url(&servers), length, || {
+    stress(&url(&servers), length, || {
         let (old, new) = (servers[current], servers[1 - current]);
         old.kill();
         let () = new.ask("REPLICAOF NO ONE");

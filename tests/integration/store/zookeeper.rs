@@ -16,7 +16,7 @@ use crate::support::outcome::status;
 use crate::support::proxy::Proxy;
 use crate::support::running::Running;
 use crate::support::server::free_port;
-use crate::support::turns::{assert_stops_with, dblock, hold, let_go, run, storm};
+use crate::support::turns::{assert_stops_with, dblock, hold, let_go, run, stress};
 use crate::support::zookeeper::{Client, ZooKeeper};
 use crate::support::{assert_promise, cleanup, soak, wait};
 
@@ -313,7 +313,7 @@ fn tls_on_a_plain_port_is_named_as_such() {
 fn a_zookeeper_that_is_killed_again_and_again() {
     let server = ZooKeeper::start();
     let length = soak::seconds().unwrap_or(Duration::from_secs(14));
-    storm(&server.url(""), length, || {
+    stress(&server.url(""), length, || {
         server.kill();
         server.start_again();
     });

@@ -13,7 +13,7 @@ pub(crate) const MEMBERS: usize = 3;
 
 /// How long a member may take to come back, or a cluster to notice that one is
 /// gone.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// What joins the servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -166,7 +166,7 @@ impl Cluster {
     /// Returns the number of [`writer`](Self::writer).
     #[track_caller]
     pub(crate) fn writer_number(&self) -> usize {
-        wait::within(PATIENCE, "a member that may be written to", || {
+        wait::within(TIMEOUT, "a member that may be written to", || {
             let writes = |member: &Server| self.state(member).is_some_and(|state| state.writes);
             let number = self.members.iter().position(writes);
             number.ok_or_else(|| self.states())
@@ -196,7 +196,7 @@ impl Cluster {
         if self.kind != Kind::Galera {
             // A group refuses a member that it has not yet expelled, and may not recover from that.
             let other = &self.members[(number + 1) % MEMBERS];
-            wait::within(PATIENCE, "the group to expel the member", || {
+            wait::within(TIMEOUT, "the group to expel the member", || {
                 match other.try_query("SELECT 1 FROM performance_schema.replication_group_members")
                 {
                     Ok(rows) if rows.len() < MEMBERS => Ok(()),
@@ -215,7 +215,7 @@ impl Cluster {
         if self.kind == Kind::Galera {
             return;
         }
-        wait::within(PATIENCE, "the member to join again", || {
+        wait::within(TIMEOUT, "the member to join again", || {
             let state = self.state(member).map(|state| state.name);
             if state.is_some_and(|name| name == "ONLINE" || name == "RECOVERING") {
                 return Ok(());
@@ -231,7 +231,7 @@ impl Cluster {
     /// Waits until each member sees all others at work.
     #[track_caller]
     pub(crate) fn wait_until_whole(&self) {
-        wait::within(PATIENCE, "all members to be at work", || {
+        wait::within(TIMEOUT, "all members to be at work", || {
             let whole = |member: &Server| {
                 self.state(member)
                     .is_some_and(|state| state.works && state.members == MEMBERS)
@@ -243,7 +243,7 @@ impl Cluster {
     /// Waits until a member says that it has this state.
     #[track_caller]
     pub(crate) fn wait_for_state(&self, number: usize, name: &str) {
-        wait::within(PATIENCE, "a member to have another state", || {
+        wait::within(TIMEOUT, "a member to have another state", || {
             let state = self.state(&self.members[number]);
             match &state {
                 Some(state) if state.name == name => Ok(()),

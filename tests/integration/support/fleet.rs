@@ -118,7 +118,7 @@ impl<'server> Fleet<'server> {
 
     pub(crate) fn zookeeper() -> Self {
         static SERVER: LazyLock<ZooKeeper> = LazyLock::new(ZooKeeper::start);
-        Self::at_url(SERVER.url("nights"))
+        Self::at_url(SERVER.url("schedules"))
     }
 
     /// Sets the clock to a day and a time, which is in winter unless it ends with `+02`.

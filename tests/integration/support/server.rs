@@ -15,7 +15,7 @@ use mysql::prelude::Queryable as _;
 use mysql::{Conn, OptsBuilder, Value};
 
 use super::cleanup::Shell;
-use super::cluster::{Cluster, Kind, PATIENCE};
+use super::cluster::{Cluster, Kind, TIMEOUT};
 use super::faketime::FalseClock;
 use super::process::Process;
 use super::{PASSWORD, wait};
@@ -314,7 +314,7 @@ impl Server {
 
     fn wait_until_ready(&self, pid: &str) -> Result<(), String> {
         // A node of a cluster first gets what it lacks from the others.
-        wait::within(PATIENCE, "the server to start", || match self.connect() {
+        wait::within(TIMEOUT, "the server to start", || match self.connect() {
             Ok(_) => Ok(Ok(())),
             Err(error) if Path::new("/proc").join(pid).exists() => Err(error.to_string()),
             Err(_) => {

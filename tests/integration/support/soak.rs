@@ -14,7 +14,7 @@ pub(crate) fn seconds() -> Option<Duration> {
 }
 
 /// Tells what was measured to those who run a test for long.
-pub(crate) fn tell(text: &str) {
+pub(crate) fn report(text: &str) {
     if seconds().is_some() {
         writeln!(std::io::stderr(), "{text}").ok();
     }

@@ -60,7 +60,7 @@ pub(crate) fn assert_stops_with(server: &Daemon, url: &str) {
 
 /// Returns a job that notes in `files` that it alone was there, with which
 /// token, and that it came to its end; it takes 0.2 s to 0.8 s.
-pub(crate) fn witness(files: &Path, length_ms: u64) -> String {
+pub(crate) fn logging_job(files: &Path, length_ms: u64) -> String {
     format!(
         "cd '{}' || exit 1; mkdir alone || echo $DBLOCK_TOKEN >> overlaps; \
          echo begin $DBLOCK_TOKEN >> tokens; date +%s >> times; sleep 0.{length_ms}; \
@@ -72,9 +72,9 @@ pub(crate) fn witness(files: &Path, length_ms: u64) -> String {
 /// Checks that the jobs which wrote this file began and ended one by one, and
 /// that their tokens rose; returns how many there were.
 #[track_caller]
-pub(crate) fn assert_in_pairs(witness: &Path) -> usize {
-    let witness = fs::read_to_string(witness).expect("the jobs wrote");
-    let lines: Vec<&str> = witness.lines().collect();
+pub(crate) fn assert_in_pairs(job_log: &Path) -> usize {
+    let job_log = fs::read_to_string(job_log).expect("the jobs wrote");
+    let lines: Vec<&str> = job_log.lines().collect();
     let mut last = 0;
     for pair in lines.chunks(2) {
         let token = pair[0].strip_prefix("begin ").unwrap_or_default();
@@ -95,14 +95,14 @@ const PROCESSES: usize = 12;
 
 /// Lets processes run jobs in turn while `disturb` is called again and again.
 #[track_caller]
-pub(crate) fn storm(url: &str, length: Duration, mut disturb: impl FnMut()) {
+pub(crate) fn stress(url: &str, length: Duration, mut disturb: impl FnMut()) {
     let files = cleanup::directory();
     let end = Instant::now() + length;
     let ran: usize = thread::scope(|scope| {
         let one = || {
             let mut ran = 0;
             while Instant::now() < end {
-                let job = witness(files.path(), 200);
+                let job = logging_job(files.path(), 200);
                 let run = run(url, &["--wait", "10s"]);
                 ran += usize::from(status(&run.job(&job).run()) == 0);
             }
@@ -121,5 +121,5 @@ pub(crate) fn storm(url: &str, length: Duration, mut disturb: impl FnMut()) {
     assert_promise!(overlaps.is_empty(), "jobs overlapped: {overlaps}");
     let grants = assert_in_pairs(&files.path().join("tokens"));
     assert!(grants >= ran && ran > 0, "{grants} grants, {ran} successes");
-    soak::tell(&format!("{grants} grants, {ran} successes"));
+    soak::report(&format!("{grants} grants, {ran} successes"));
 }

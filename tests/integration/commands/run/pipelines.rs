@@ -207,7 +207,7 @@ fn runs_that_wait_for_each_other_are_diagnosed(host: &Host) {
 }
 
 fn readers_and_writers_contend(host: &Host) {
-    soak::tell(&format!("{:?}", readers::contend(host, None)));
+    soak::report(&format!("{:?}", readers::contend(host, None)));
 }
 
 #[test]

@@ -47,7 +47,7 @@ fn next_waiter_is_woken_at_once() {
     }
     took.sort_unstable();
     assert!(took[TURNS / 2] < Duration::from_millis(500), "{took:?}");
-    soak::tell(&format!("from job to job: {took:?}"));
+    soak::report(&format!("from job to job: {took:?}"));
 }
 
 /// Statements that the server has been sent so far. The question itself is one.
@@ -69,7 +69,7 @@ impl WaiterLoad {
         let sum: Duration = self.waits.iter().sum();
         let mean = sum / u32::try_from(self.waits.len()).expect("a load");
         let last = self.waits.last().expect("a load");
-        soak::tell(&format!(
+        soak::report(&format!(
             "{what}: {:.1} statements/s while waiting; served within {last:?}, {mean:?} on average",
             self.rate
         ));
@@ -162,10 +162,10 @@ const PROCESSES: usize = 40;
 const SLOT_FREE: Duration = Duration::from_secs(5);
 
 fn five_slots_are_used_by_many(store: &TestStore) {
-    let witness = store.file("witness");
+    let job_log = store.file("jobs");
     let job = format!(
         "echo $(date +%s%N) 1 >> '{0}'; sleep 0.$((2 + $$ % 6)); echo $(date +%s%N) -1 >> '{0}'",
-        witness.display()
+        job_log.display()
     );
     let limit = Instant::now() + soak::seconds().unwrap_or(Duration::from_secs(6));
     let in_turn = || {
@@ -181,7 +181,7 @@ fn five_slots_are_used_by_many(store: &TestStore) {
         }
         longest
     };
-    let (end, patience) = thread::scope(|scope| {
+    let (end, longest_call) = thread::scope(|scope| {
         let loops: Vec<_> = (0..PROCESSES).map(|_| scope.spawn(in_turn)).collect();
         thread::sleep(limit.saturating_duration_since(Instant::now()));
         let end = now_ns();
@@ -190,10 +190,10 @@ fn five_slots_are_used_by_many(store: &TestStore) {
             .map(|one| one.join().expect("it ends well"));
         (end, longest.max())
     });
-    let (grants, longest) = assert_shared(&witness, end);
-    soak::tell(&format!(
+    let (grants, longest) = assert_shared(&job_log, end);
+    soak::report(&format!(
         "{PROCESSES} processes, {SLOTS} slots: {grants} grants, a slot free for {longest:?}, \
-         a call took {patience:?} at most"
+         a call took {longest_call:?} at most"
     ));
     assert!(longest < SLOT_FREE, "a slot was free for {longest:?}");
     store.assert_free("k");
@@ -202,10 +202,10 @@ fn five_slots_are_used_by_many(store: &TestStore) {
 
 /// Nobody comes anew: it is those who wait already that must notice.
 fn released_slot_is_taken_soon(store: &TestStore) {
-    let witness = store.file("witness");
+    let job_log = store.file("jobs");
     let job = format!(
         "echo $(date +%s%N) 1 >> '{0}'; sleep 0.$((2 + $$ % 6)); echo $(date +%s%N) -1 >> '{0}'",
-        witness.display()
+        job_log.display()
     );
     let calls: Vec<_> = (0..PROCESSES)
         .map(|_| {
@@ -216,9 +216,9 @@ fn released_slot_is_taken_soon(store: &TestStore) {
     for one in calls {
         one.wait().code(0).quiet();
     }
-    let (grants, longest) = assert_shared(&witness, now_ns());
+    let (grants, longest) = assert_shared(&job_log, now_ns());
     assert_eq!(grants, PROCESSES);
-    soak::tell(&format!(
+    soak::report(&format!(
         "{PROCESSES} waiters, {SLOTS} slots: a slot free for {longest:?}"
     ));
     assert!(longest < SLOT_FREE, "a slot was free for {longest:?}");
@@ -234,8 +234,8 @@ fn now_ns() -> u64 {
 /// Checks that no more jobs ran at a time than there are slots; returns how
 /// many there were, and for how long at most fewer ran while all wanted to.
 #[track_caller]
-fn assert_shared(witness: &Path, end: u64) -> (usize, Duration) {
-    let text = fs::read_to_string(witness).expect("the jobs wrote");
+fn assert_shared(job_log: &Path, end: u64) -> (usize, Duration) {
+    let text = fs::read_to_string(job_log).expect("the jobs wrote");
     let mut steps: BTreeMap<u64, i64> = BTreeMap::new();
     for line in text.lines() {
         let (moment, step) = line.split_once(' ').expect("two words");

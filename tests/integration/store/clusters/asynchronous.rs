@@ -4,7 +4,7 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::{Witness, any, at, diagnose, end, sign, until, wait_for_job};
+use super::{JobLog, any, at, diagnose, end, gate, until, wait_for_job};
 use crate::support::database::Database;
 use crate::support::outcome::status;
 use crate::support::server::{Make, Server};
@@ -97,7 +97,7 @@ fn a_promotion_that_loses_a_grant_grants_it_again(make: Make) {
     let database = Database::new(&pair.primary);
     pair.wait_until_level();
     let hosts = format!("{},{}", pair.primary.host(), pair.replica.host());
-    let witness = Witness::new();
+    let job_log = JobLog::new();
 
     let first = at(&database, &pair.primary.host())
         .args(["run", "--key", "k", "--", "true"])
@@ -109,11 +109,11 @@ fn a_promotion_that_loses_a_grant_grants_it_again(make: Make) {
         .args(["run", "--key", "k", "--ttl", "12s"])
         .job(&format!(
             "echo $$; {}",
-            witness.job(&until(&sign(&witness)))
+            job_log.job(&until(&gate(&job_log)))
         ))
         .start();
     let job = holder.job();
-    wait_for_job(&witness, &holder);
+    wait_for_job(&job_log, &holder);
 
     pair.primary.kill();
     pair.replica.execute("SET GLOBAL read_only=0");
@@ -126,7 +126,7 @@ fn a_promotion_that_loses_a_grant_grants_it_again(make: Make) {
         database.name()
     ));
     let token: u64 = rows.expect("an answer")[0][0].parse().expect("a number");
-    let given = witness.grants()[0].0;
+    let given = job_log.grants()[0].0;
     assert_promise!(token > given, "{token} after {given}");
 
     // The holder's renewal finds another owner, and its job is dead at once.
@@ -136,7 +136,7 @@ fn a_promotion_that_loses_a_grant_grants_it_again(make: Make) {
     assert_promise!(!job.is_alive(), "the job is alive");
     assert!(overlap < Duration::from_secs(12), "{overlap:?}");
 
-    soak::tell(&format!(
+    soak::report(&format!(
         "a lossy promotion: two held the key for {overlap:?} with a TTL of 12 s"
     ));
 }

@@ -4,7 +4,7 @@ use std::sync::Barrier;
 use std::thread;
 
 use super::{
-    Toll, Witness, any, assert_no_row_is_left, at, dblock, diagnose, end, sign, storm, until,
+    JobLog, Tally, any, assert_no_row_is_left, at, dblock, diagnose, end, gate, stress, until,
 };
 use crate::support::cluster::{Cluster, Kind, MEMBERS};
 use crate::support::database::Database;
@@ -18,7 +18,7 @@ use crate::support::store::TestStore;
 #[ignore = "needs Galera, which tests/matrix fetches"]
 fn galera_loses_a_node_again_and_again() {
     let cluster = Cluster::start(Kind::Galera);
-    storm("Galera", &cluster, |deaths| deaths % MEMBERS);
+    stress("Galera", &cluster, |deaths| deaths % MEMBERS);
 }
 
 /// How often all go for a free key at once.
@@ -31,13 +31,13 @@ const ROUNDS: usize = 200;
 fn galera_has_one_winner_in_each_round() {
     let cluster = Cluster::start(Kind::Galera);
     let database = Database::on_cluster(&cluster);
-    let witness = Witness::new();
+    let job_log = JobLog::new();
     let barrier = Barrier::new(MEMBERS);
     let won = thread::scope(|scope| {
         let hosts: Vec<_> = (0..MEMBERS)
             .map(|number| {
                 let (cluster, database, barrier) = (&cluster, &database, &barrier);
-                let job = witness.job(":");
+                let job = job_log.job(":");
                 scope.spawn(move || {
                     let host = cluster.members()[number].host();
                     let mut won = Vec::new();
@@ -73,7 +73,7 @@ fn galera_has_one_winner_in_each_round() {
     };
     let refused = count("wsrep_local_cert_failures") + count("wsrep_local_bf_aborts");
     assert!(refused > 0, "nobody was refused: the rounds show nothing");
-    soak::tell(&format!(
+    soak::report(&format!(
         "Galera: {ROUNDS} rounds of {MEMBERS}, one winner each; the cluster refused {refused} writes"
     ));
 }
@@ -87,11 +87,11 @@ fn galera_cuts_a_node_off() {
     let cluster = Cluster::start_apart(Kind::Galera);
     let database = Database::on_cluster(&cluster);
     let cut = MEMBERS - 1;
-    let (knows_all, knows_one) = (Witness::new(), Witness::new());
-    let long = |witness: &Witness, hosts: &str, ttl: &str, key: &str| {
+    let (knows_all, knows_one) = (JobLog::new(), JobLog::new());
+    let long = |job_log: &JobLog, hosts: &str, ttl: &str, key: &str| {
         at(&database, hosts)
             .args(["run", "--key", key, "--ttl", ttl])
-            .job(&witness.job(&until(&sign(witness))))
+            .job(&job_log.job(&until(&gate(job_log))))
             .start()
     };
     let survivor = long(&knows_all, &cluster.hosts_from(cut), "30s", "all");
@@ -142,7 +142,7 @@ fn galera_cuts_a_node_off() {
     assert!(any(&plain, "warning"), "{plain:?}");
 
     super::wait_for_renewal(&cluster, &database, "all", &survivor);
-    std::fs::write(sign(&knows_all), "").expect("a sign");
+    std::fs::write(gate(&knows_all), "").expect("a gate");
     let survived = end(survivor);
     assert_eq!(status(&survived), 0, "{}", survived.told());
     cluster.mend(cut);
@@ -156,13 +156,13 @@ fn galera_cuts_a_node_off() {
 fn galera_wakes_nobody() {
     let cluster = Cluster::start(Kind::Galera);
     let database = Database::on_cluster(&cluster);
-    let witness = Witness::new();
-    let toll = Toll::default();
+    let job_log = JobLog::new();
+    let tally = Tally::default();
     let holder = dblock(&cluster, &database, 0)
         .args(["run", "--key", "k"])
-        .job(&witness.job(&until(&sign(&witness))))
+        .job(&job_log.job(&until(&gate(&job_log))))
         .start();
-    super::wait_for_job(&witness, &holder);
+    super::wait_for_job(&job_log, &holder);
     let waiters: Vec<_> = (0..MEMBERS)
         .map(|number| {
             let waiter = dblock(&cluster, &database, number)
@@ -175,7 +175,7 @@ fn galera_wakes_nobody() {
                     "--connect-timeout",
                     "45s",
                 ])
-                .job(&witness.job(&format!("echo {number} >> order")))
+                .job(&job_log.job(&format!("echo {number} >> order")))
                 .start();
             wait_for_waiters(cluster.writer(), &database, number + 1);
             waiter
@@ -189,13 +189,13 @@ fn galera_wakes_nobody() {
         let used = node.try_query(&format!("SELECT IS_USED_LOCK({name})"));
         assert_eq!(used.expect("an answer"), [["NULL"]]);
     }
-    std::fs::write(sign(&witness), "").expect("a sign");
+    std::fs::write(gate(&job_log), "").expect("a gate");
     for run in [holder].into_iter().chain(waiters) {
-        toll.count(&end(run));
+        tally.count(&end(run));
     }
-    assert_eq!(toll.granted(), 1 + MEMBERS);
-    witness.assert_one_at_a_time();
-    let first = witness.read("order");
+    assert_eq!(tally.granted(), 1 + MEMBERS);
+    job_log.assert_one_at_a_time();
+    let first = job_log.read("order");
     assert!(
         first.starts_with('0'),
         "who came first comes first: {first}"

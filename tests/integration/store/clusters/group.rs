@@ -1,7 +1,7 @@
 //! MySQL Group Replication: three members, one or all of which may be written
 //! to.
 
-use super::{Witness, any, assert_no_row_is_left, at, dblock, diagnose, end, sign, storm, until};
+use super::{JobLog, any, assert_no_row_is_left, at, dblock, diagnose, end, gate, stress, until};
 use crate::support::cluster::{Cluster, Kind, MEMBERS};
 use crate::support::database::Database;
 use crate::support::outcome::status;
@@ -10,7 +10,7 @@ use crate::support::outcome::status;
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
 fn mysql_group_loses_its_primary_again_and_again() {
     let cluster = Cluster::start(Kind::SinglePrimary);
-    storm("a group with one primary", &cluster, |_| {
+    stress("a group with one primary", &cluster, |_| {
         cluster.writer_number()
     });
 }
@@ -23,7 +23,7 @@ fn mysql_group_of_primaries_loses_one_again_and_again() {
     let found = diagnose(&database, &cluster.hosts_from(0), "cluster", 0);
     assert!(any(&found, "warning"), "{found:?}");
     drop(database);
-    storm("a group of primaries", &cluster, |deaths| deaths % MEMBERS);
+    stress("a group of primaries", &cluster, |deaths| deaths % MEMBERS);
 }
 
 /// Jobs that are longer than a failover: who has the time lives on at the new
@@ -40,11 +40,11 @@ fn mysql_group_changes_its_primary_under_long_jobs() {
     };
     assert!(any(&consistency("EVENTUAL"), "warning"));
     assert!(any(&consistency("BEFORE_ON_PRIMARY_FAILOVER"), "ok"));
-    let (patient, hasty) = (Witness::new(), Witness::new());
-    let long = |witness: &Witness, ttl: &str, key: &str| {
+    let (patient, hasty) = (JobLog::new(), JobLog::new());
+    let long = |job_log: &JobLog, ttl: &str, key: &str| {
         dblock(&cluster, &database, cluster.writer_number())
             .args(["run", "--key", key, "--ttl", ttl])
-            .job(&witness.job(&until(&sign(witness))))
+            .job(&job_log.job(&until(&gate(job_log))))
             .start()
     };
     let survivor = long(&patient, "60s", "patient");
@@ -73,7 +73,7 @@ fn mysql_group_changes_its_primary_under_long_jobs() {
     // Once more, with the lease from the primary before.
     cluster.lose(cluster.writer_number());
     survivor.assert_running();
-    std::fs::write(sign(&patient), "").expect("a sign");
+    std::fs::write(gate(&patient), "").expect("a gate");
     let survived = end(survivor);
     assert_eq!(status(&survived), 0, "{}", survived.told());
     assert_no_row_is_left(&cluster, &database);
@@ -87,11 +87,11 @@ fn mysql_group_expels_its_primary() {
     let database = Database::on_cluster(&cluster);
     let cut = cluster.writer_number();
     let only = cluster.members()[cut].host();
-    let (knows_all, knows_one) = (Witness::new(), Witness::new());
-    let long = |witness: &Witness, hosts: &str, ttl: &str, key: &str| {
+    let (knows_all, knows_one) = (JobLog::new(), JobLog::new());
+    let long = |job_log: &JobLog, hosts: &str, ttl: &str, key: &str| {
         at(&database, hosts)
             .args(["run", "--key", key, "--ttl", ttl])
-            .job(&witness.job(&until(&sign(witness))))
+            .job(&job_log.job(&until(&gate(job_log))))
             .start()
     };
     let survivor = long(&knows_all, &cluster.hosts_from(cut), "60s", "all");
@@ -133,7 +133,7 @@ fn mysql_group_expels_its_primary() {
     let all = diagnose(&database, &cluster.hosts_from(cut), "cluster", 0);
     assert!(any(&all, "warning") && any(&all, "ok"), "{all:?}");
     super::wait_for_renewal(&cluster, &database, "all", &survivor);
-    std::fs::write(sign(&knows_all), "").expect("a sign");
+    std::fs::write(gate(&knows_all), "").expect("a gate");
     let survived = end(survivor);
     assert_eq!(status(&survived), 0, "{}", survived.told());
     cluster.mend(cut);

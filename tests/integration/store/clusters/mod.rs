@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use mysql::prelude::Queryable as _;
 
 use crate::commands::doctor::{Findings, findings};
-use crate::support::cluster::{Cluster, MEMBERS, PATIENCE};
+use crate::support::cluster::{Cluster, MEMBERS, TIMEOUT};
 use crate::support::database::Database;
 use crate::support::dblock::Dblock;
 use crate::support::outcome::status;
@@ -37,16 +37,16 @@ const DEATHS: Duration = Duration::from_secs(10);
 const LONGEST: Duration = Duration::from_secs(600);
 
 /// Jobs that note in a folder whether each was alone, and when.
-struct Witness {
+struct JobLog {
     _store: TestStore<'static>,
     files: PathBuf,
 }
 
-impl Witness {
+impl JobLog {
     #[track_caller]
     fn new() -> Self {
         let store = TestStore::embedded();
-        let files = store.file("witness");
+        let files = store.file("jobs");
         fs::create_dir(&files).expect("a directory");
         Self {
             _store: store,
@@ -132,7 +132,7 @@ fn any(findings: &Findings, severity: &str) -> bool {
 /// Waits for the end of a call that may take long.
 #[track_caller]
 fn end(run: Running) -> crate::support::dblock::Output {
-    wait::within(PATIENCE, "a call to end", || {
+    wait::within(TIMEOUT, "a call to end", || {
         wait::check(!run.process().is_alive(), run.facts())
     });
     run.wait()
@@ -140,13 +140,13 @@ fn end(run: Running) -> crate::support::dblock::Output {
 
 /// What came of calls.
 #[derive(Debug, Default)]
-struct Toll {
+struct Tally {
     granted: AtomicUsize,
     unreachable: AtomicUsize,
     lost: AtomicUsize,
 }
 
-impl Toll {
+impl Tally {
     #[track_caller]
     fn count(&self, output: &crate::support::dblock::Output) {
         let of = match status(output) {
@@ -172,10 +172,10 @@ impl Drop for Over<'_> {
     }
 }
 
-/// As [`storm_at`], with one host for each member, who tries that member first.
+/// As [`stress_at`], with one host for each member, who tries that member first.
 #[track_caller]
-fn storm(name: &str, cluster: &Cluster, victim: impl Fn(usize) -> usize) {
-    storm_at(name, cluster, |number| cluster.hosts_from(number), victim);
+fn stress(name: &str, cluster: &Cluster, victim: impl Fn(usize) -> usize) {
+    stress_at(name, cluster, |number| cluster.hosts_from(number), victim);
 }
 
 /// Hosts run short jobs under one key, one after the other, until there were
@@ -183,20 +183,20 @@ fn storm(name: &str, cluster: &Cluster, victim: impl Fn(usize) -> usize) {
 /// database each of them knows, and `victim` which is the next to be killed, by
 /// the number of deaths so far.
 #[track_caller]
-fn storm_at(
+fn stress_at(
     name: &str,
     cluster: &Cluster,
     hosts: impl Fn(usize) -> String,
     victim: impl Fn(usize) -> usize,
 ) {
     let database = Database::on_cluster(cluster);
-    let witness = Witness::new();
-    let toll = Toll::default();
+    let job_log = JobLog::new();
+    let tally = Tally::default();
     let over = AtomicBool::new(false);
     let begun = Instant::now();
     let deaths = thread::scope(|scope| {
         for number in 0..MEMBERS {
-            let (database, witness, toll, over) = (&database, &witness, &toll, &over);
+            let (database, job_log, tally, over) = (&database, &job_log, &tally, &over);
             let hosts = hosts(number);
             scope.spawn(move || {
                 while !over.load(Ordering::Relaxed) {
@@ -212,18 +212,18 @@ fn storm_at(
                             "--connect-timeout",
                             "45s",
                         ])
-                        .job(&witness.job("sleep 0.05"))
+                        .job(&job_log.job("sleep 0.05"))
                         .start();
-                    toll.count(&end(run));
+                    tally.count(&end(run));
                 }
             });
         }
         let _over = Over(&over);
         let mut deaths = 0;
-        while toll.granted() < GRANTS || deaths < 2 {
+        while tally.granted() < GRANTS || deaths < 2 {
             assert!(
                 begun.elapsed() < LONGEST,
-                "too slow: {toll:?}, {deaths} deaths"
+                "too slow: {tally:?}, {deaths} deaths"
             );
             thread::sleep(DEATHS);
             cluster.lose(victim(deaths));
@@ -231,13 +231,13 @@ fn storm_at(
         }
         deaths
     });
-    witness.assert_one_at_a_time();
-    assert!(witness.grants().len() >= GRANTS);
+    job_log.assert_one_at_a_time();
+    assert!(job_log.grants().len() >= GRANTS);
     assert_no_row_is_left(cluster, &database);
-    soak::tell(&format!(
-        "{name}: {} grants, {deaths} deaths, {toll:?}; nobody was granted the key for {} ms at most",
-        witness.grants().len(),
-        witness.longest_pause()
+    soak::report(&format!(
+        "{name}: {} grants, {deaths} deaths, {tally:?}; nobody was granted the key for {} ms at most",
+        job_log.grants().len(),
+        job_log.longest_pause()
     ));
 }
 
@@ -272,7 +272,7 @@ fn commit_after_a_takeover_elsewhere(cluster: &Cluster) -> mysql::Result<()> {
 /// taken over and released.
 #[track_caller]
 fn assert_no_row_is_left(cluster: &Cluster, database: &Database<'_>) {
-    wait::within(PATIENCE, "no row to be left", || {
+    wait::within(TIMEOUT, "no row to be left", || {
         let count = format!("SELECT COUNT(*) FROM {}.dblock_lock", database.name());
         let rows = cluster.writer().try_query(&count);
         match rows.map(|rows| rows[0][0].clone()) {
@@ -292,8 +292,8 @@ fn wait_for_renewal(cluster: &Cluster, database: &Database<'_>, key: &str, run: 
         rows.map_err(|error| error.to_string())
             .and_then(|rows| rows.first().map(|row| row[0].clone()).ok_or(run.facts()))
     };
-    let before = wait::within(PATIENCE, "the lease", renewals);
-    wait::within(PATIENCE, "a renewal", || match renewals()? {
+    let before = wait::within(TIMEOUT, "the lease", renewals);
+    wait::within(TIMEOUT, "a renewal", || match renewals()? {
         same if same == before => Err(run.facts()),
         _ => Ok(()),
     });
@@ -302,18 +302,18 @@ fn wait_for_renewal(cluster: &Cluster, database: &Database<'_>, key: &str, run: 
 
 /// Waits until a job has begun.
 #[track_caller]
-fn wait_for_job(witness: &Witness, run: &Running) {
-    wait::within(PATIENCE, "a job to begin", || {
-        wait::check(!witness.grants().is_empty(), run.facts())
+fn wait_for_job(job_log: &JobLog, run: &Running) {
+    wait::within(TIMEOUT, "a job to begin", || {
+        wait::check(!job_log.grants().is_empty(), run.facts())
     });
 }
 
 /// Returns the path of a file that ends the job of [`until`].
-fn sign(witness: &Witness) -> PathBuf {
-    witness.files.join("go")
+fn gate(job_log: &JobLog) -> PathBuf {
+    job_log.files.join("go")
 }
 
-/// Returns the work of a job that ends when [`sign`] is there.
-fn until(sign: &Path) -> String {
-    format!("until [ -e '{}' ]; do sleep 0.05; done", sign.display())
+/// Returns the work of a job that ends when [`gate`] is there.
+fn until(gate: &Path) -> String {
+    format!("until [ -e '{}' ]; do sleep 0.05; done", gate.display())
 }

@@ -6,8 +6,8 @@ use std::{fs, thread};
 use mysql::prelude::Queryable as _;
 use nix::sys::signal::Signal::{SIGCONT, SIGSTOP, SIGTERM};
 
-use super::{Witness, any, at, dblock, diagnose, end, percona, sign, until};
-use crate::support::cluster::{Cluster, Kind, MEMBERS, PATIENCE};
+use super::{JobLog, any, at, dblock, diagnose, end, gate, percona, until};
+use crate::support::cluster::{Cluster, Kind, MEMBERS, TIMEOUT};
 use crate::support::database::Database;
 use crate::support::mysql_proxy::{MysqlProxy, Upstream};
 use crate::support::outcome::status;
@@ -21,14 +21,14 @@ const FAULTY: usize = MEMBERS - 1;
 struct Job<'a> {
     cluster: &'a Cluster,
     database: &'a Database<'a>,
-    witness: Witness,
+    job_log: JobLog,
     run: Running,
 }
 
 impl<'a> Job<'a> {
     #[track_caller]
     fn start(cluster: &'a Cluster, database: &'a Database<'a>) -> Self {
-        let witness = Witness::new();
+        let job_log = JobLog::new();
         let run = dblock(cluster, database, FAULTY)
             .args([
                 "run",
@@ -39,13 +39,13 @@ impl<'a> Job<'a> {
                 "--connect-timeout",
                 "30s",
             ])
-            .job(&witness.job(&until(&sign(&witness))))
+            .job(&job_log.job(&until(&gate(&job_log))))
             .start();
-        super::wait_for_job(&witness, &run);
+        super::wait_for_job(&job_log, &run);
         Self {
             cluster,
             database,
-            witness,
+            job_log,
             run,
         }
     }
@@ -70,7 +70,7 @@ impl<'a> Job<'a> {
 
     #[track_caller]
     fn wait_until_known(&self) {
-        wait::within(PATIENCE, "the node to know the holder", || {
+        wait::within(TIMEOUT, "the node to know the holder", || {
             let status = self.rival();
             wait::check(status == 75, format!("status {status}"))
         });
@@ -85,7 +85,7 @@ impl<'a> Job<'a> {
     fn finish(self) {
         self.cluster.wait_until_whole();
         self.wait_until_known();
-        fs::write(sign(&self.witness), "").expect("a sign");
+        fs::write(gate(&self.job_log), "").expect("a gate");
         end(self.run).code(0);
     }
 }
@@ -137,7 +137,7 @@ fn it_starts_from_an_old_state(cluster: &Cluster, database: &Database<'_>) {
     // Only after a clean shutdown does a node go on from its own data.
     let process = node.process();
     process.signal(SIGTERM);
-    wait::within(PATIENCE, "the node to shut down", || {
+    wait::within(TIMEOUT, "the node to shut down", || {
         wait::check(!process.is_alive(), format!("{process:?}"))
     });
     node.kill();

@@ -1,6 +1,6 @@
 //! MySQL Router in front of a group.
 
-use super::{Witness, assert_no_row_is_left, at, end, sign, storm_at, until};
+use super::{JobLog, assert_no_row_is_left, at, end, gate, stress_at, until};
 use crate::commands::doctor::findings;
 use crate::support::cluster::{Cluster, Kind, MEMBERS};
 use crate::support::database::Database;
@@ -24,7 +24,7 @@ fn host(port: u16) -> String {
 fn mysql_group_of_primaries_behind_a_router_loses_one_again_and_again() {
     let cluster = Cluster::start(Kind::MultiPrimary);
     let router = Router::start(&[each(&cluster).join(",")]);
-    storm_at(
+    stress_at(
         "a group of primaries behind a router",
         &cluster,
         |_| host(router.ports()[0]),
@@ -46,16 +46,16 @@ fn mysql_group_behind_routers_changes_its_primary_under_a_job() {
     let ports = routers.iter().flat_map(|router| router.ports());
     let hosts: Vec<_> = ports.map(|port| host(*port)).collect();
     let hosts = hosts.join(",");
-    let witness = Witness::new();
+    let job_log = JobLog::new();
     let job = at(&database, &hosts)
         .args(["run", "--key", "k", "--ttl", "60s"])
-        .job(&witness.job(&until(&sign(&witness))))
+        .job(&job_log.job(&until(&gate(&job_log))))
         .start();
-    super::wait_for_job(&witness, &job);
+    super::wait_for_job(&job_log, &job);
     cluster.lose(cluster.writer_number());
     routers[0].kill();
     super::wait_for_renewal(&cluster, &database, "k", &job);
-    std::fs::write(sign(&witness), "").expect("a sign");
+    std::fs::write(gate(&job_log), "").expect("a gate");
     let survived = end(job);
     assert_eq!(status(&survived), 0, "{}", survived.told());
     assert_no_row_is_left(&cluster, &database);

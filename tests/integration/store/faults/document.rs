@@ -67,7 +67,7 @@ fn duration(end: &End) -> Option<&'static str> {
         When::OneCall => Some("one call later"),
         When::Back => Some("when the server is back"),
         When::Contact => Some("after `--connect-timeout`"),
-        When::Patience => Some("after `--wait`"),
+        When::WaitLimit => Some("after `--wait`"),
         When::TwoCalls => Some("two calls later"),
     }
 }

@@ -33,7 +33,7 @@ const NO_ANSWER: End = never(69, Left::Nothing, When::Contact);
 /// The same, and a row that has to expire.
 const NO_ANSWER_KEPT: End = never(69, Left::Expiring, When::Contact);
 /// No job, after `--wait`.
-const NO_PATIENCE: End = never(69, Left::Nothing, When::Patience);
+const WAIT_EXPIRED: End = never(69, Left::Nothing, When::WaitLimit);
 /// No job, at once: somebody has to change something.
 const REFUSED: End = never(78, Left::Nothing, When::AtOnce);
 
@@ -190,7 +190,7 @@ const CONNECTING: &[Fault] = &[
     at(Greeting, "greeting delayed by 2.4 s", Act::LateAnswer(A_LOOKUP), Always, &[RAN, RAN]),
     at(Greeting, "greeting delayed by 5 s", Act::LateAnswer(FIVE_SECONDS), Always, &[NO_ANSWER, NO_ANSWER]),
     at(Greeting, "error 1040: too many connections", Act::Error(TOO_MANY), Once, &[RAN, RAN]),
-    at(Greeting, "error 1040: too many connections", Act::Error(TOO_MANY), Always, &[NO_ANSWER, NO_PATIENCE]),
+    at(Greeting, "error 1040: too many connections", Act::Error(TOO_MANY), Always, &[NO_ANSWER, WAIT_EXPIRED]),
     at(Greeting, "error 1053: server shutdown", Act::Error(SHUTDOWN), Once, &[NO_CONTACT, RAN]),
     at(Greeting, "error 1053: server shutdown", Act::Error(SHUTDOWN), Always, &[NO_CONTACT, NO_ANSWER]),
     at(Greeting, "error 1129: host blocked", Act::Error(BLOCKED), Always, &[REFUSED, REFUSED]),

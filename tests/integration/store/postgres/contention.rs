@@ -15,10 +15,10 @@ use crate::store::contract::request;
 use crate::support::outcome::status;
 use crate::support::postgres::{Database, Postgres};
 use crate::support::store::TestStore;
-use crate::support::turns::{assert_in_pairs, witness};
+use crate::support::turns::{assert_in_pairs, logging_job};
 use crate::support::{PASSWORD, assert_promise, cleanup, soak, wait};
 
-const CROWD: usize = 64;
+const CLIENTS: usize = 64;
 
 #[test]
 #[ignore = "tests/matrix postgres"]
@@ -37,7 +37,7 @@ fn many_waiters_keep_their_order_when_some_are_killed() {
     let mut first = start(&gate.wait());
     first.lines(1);
     let (dies_holding, dies_waiting) = ([10, 40], [20, 21, 50]);
-    let mut crowd = Vec::from_iter((0..CROWD).map(|place| {
+    let mut clients = Vec::from_iter((0..CLIENTS).map(|place| {
         let seconds = if dies_holding.contains(&place) {
             60.0
         } else {
@@ -50,12 +50,12 @@ fn many_waiters_keep_their_order_when_some_are_killed() {
         });
         (place, waiter)
     }));
-    crowd.retain(|(place, _)| !dies_waiting.contains(place));
+    clients.retain(|(place, _)| !dies_waiting.contains(place));
 
     let (opened, mut tokens) = (Instant::now(), Vec::<u64>::new());
     gate.open();
     first.wait().code(0);
-    for (place, mut client) in crowd {
+    for (place, mut client) in clients {
         tokens.push(client.lines(1)[0].parse().expect("a token"));
         if dies_holding.contains(&place) {
             client.signal(Signal::SIGKILL);
@@ -69,7 +69,7 @@ fn many_waiters_keep_their_order_when_some_are_killed() {
     );
     let log = server.log();
     assert!(!log.contains("ERROR") && !log.contains("WARNING"), "{log}");
-    soak::tell(&format!(
+    soak::report(&format!(
         "{} grants in order in {:?}",
         tokens.len(),
         opened.elapsed()
@@ -116,7 +116,7 @@ fn many_distant_clients_do_not_delay_a_renewal() {
     let Ok(Acquired::Granted(grant)) = holder.acquire(&request("k", ttl)) else {
         panic!("a free key was refused");
     };
-    let askers = [(); CROWD].map(|()| open());
+    let askers = [(); CLIENTS].map(|()| open());
     let (end, refusals) = (
         Instant::now() + Duration::from_secs(4),
         &AtomicUsize::new(0),
@@ -142,7 +142,7 @@ fn many_distant_clients_do_not_delay_a_renewal() {
     times.sort();
     let (median, longest) = (times[times.len() / 2], times[times.len() - 1]);
     assert!(median < Duration::from_millis(640), "{times:?}");
-    soak::tell(&format!(
+    soak::report(&format!(
         "renewals among {refusals:?} refusals: median {median:?}, longest {longest:?}"
     ));
 }
@@ -161,8 +161,8 @@ fn twelve_processes_take_turns_while_the_server_is_killed_again_and_again() {
     let take_turns = || {
         let mut statuses = Vec::new();
         while Instant::now() < end {
-            let run = store.run("storm").args(["--wait", "--ttl", "30s"]);
-            let running = run.job(&witness(files.path(), 100)).start();
+            let run = store.run("stress").args(["--wait", "--ttl", "30s"]);
+            let running = run.job(&logging_job(files.path(), 100)).start();
             wait::within(length + 3 * wait::LIMIT, "a run to end", || {
                 wait::check(!running.process().is_alive(), running.facts())
             });
@@ -194,14 +194,14 @@ fn twelve_processes_take_turns_while_the_server_is_killed_again_and_again() {
     let refused = statuses.iter().filter(|status| **status == 69).count();
     assert_eq!(grants + refused, statuses.len(), "each job is a success");
     assert!(grants > crashes, "{grants} grants, {crashes} crashes");
-    store.assert_free("storm");
+    store.assert_free("stress");
     let history = store.pg().query(
         "SELECT count(*), max(pause) FROM (SELECT acquired_at-lag(acquired_at) \
          OVER (ORDER BY token) AS pause FROM dblock.history WHERE status=0) AS runs",
     );
     let [recorded, pause] = [0, 1].map(|at| history[0][at].parse::<u64>().expect("a number"));
     assert!(pause < 25_000, "a lease was left to expire: {pause} ms");
-    soak::tell(&format!(
+    soak::report(&format!(
         "{crashes} crashes, {grants} grants with rising tokens, no overlap, \
          {recorded} in the history, {refused} runs without a server, longest pause {pause} ms"
     ));

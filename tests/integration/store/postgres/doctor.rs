@@ -160,7 +160,7 @@ fn unsafe_settings_and_scarce_connections_are_named() {
     ));
     Report::of(&url).has("failure", "writable", "default_transaction_read_only");
 
-    let _crowd = [(); 15].map(|()| database.connect_as_user());
+    let _connections = [(); 15].map(|()| database.connect_as_user());
     Report::of(&url).has("warning", "connections", "of the server's 20");
     server.query(&format!("ALTER DATABASE {name} CONNECTION LIMIT 17"));
     Report::of(&url).has("warning", "connections", "of the database's 17");

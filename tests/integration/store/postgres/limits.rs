@@ -48,8 +48,8 @@ fn a_lease_outlasts_a_full_server() {
     let server = Postgres::start_with(&["max_connections=16", "superuser_reserved_connections=8"]);
     let store = TestStore::on_postgres(&server);
     a_holder_insists_and_a_newcomer_leaves(&store, "remaining connection slots", || {
-        let crowd = [(); 8].map(|()| server.connect());
-        move || drop(crowd)
+        let connections = [(); 8].map(|()| server.connect());
+        move || drop(connections)
     });
 }
 
@@ -79,7 +79,7 @@ fn a_lease_outlasts_the_limit_of_its_database() {
 fn a_lease_gives_up_its_connection_when_few_are_left() {
     let server = Postgres::start_with(&["max_connections=20"]);
     let store = TestStore::on_postgres(&server);
-    let _crowd = [(); 11].map(|()| server.connect());
+    let _connections = [(); 11].map(|()| server.connect());
     let gate = store.gate();
     let holder = store
         .run("k")

@@ -89,7 +89,7 @@ fn no_two_jobs_overlap_while_patroni_replaces_dead_primaries() {
     let url = format!("postgres://admin@{}/postgres", hosts.join(","));
     turns::dblock(&url).arg("init").run().code(0);
     let failovers = Cell::new(0);
-    turns::storm(&url, Duration::from_secs(100), || {
+    turns::stress(&url, Duration::from_secs(100), || {
         let old = leader(&members);
         old.daemon.kill();
         leader(&members);
@@ -102,5 +102,5 @@ fn no_two_jobs_overlap_while_patroni_replaces_dead_primaries() {
         .job("true")
         .run()
         .code(0);
-    soak::tell(&format!("{} failovers", failovers.get()));
+    soak::report(&format!("{} failovers", failovers.get()));
 }

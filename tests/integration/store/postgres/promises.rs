@@ -21,7 +21,7 @@ const JOB: &str = "exec 9>> slot-$DBLOCK_SLOT; flock -n -E 9 9; \
                    echo $DBLOCK_TOKEN >&9; echo began; sleep $LENGTH; echo ended; exit 3";
 
 #[derive(Clone, Copy, Debug)]
-enum Mishap {
+enum Fault {
     Nothing,
     Cut,
     Silence,
@@ -30,10 +30,10 @@ enum Mishap {
 }
 
 /// Makes one run, and checks that it ends and that its status is true.
-fn run(store: &TestStore<'_>, files: &Path, mishap: Mishap) {
+fn run(store: &TestStore<'_>, files: &Path, fault: Fault) {
     let (url, proxy) = store.proxy();
     // This job would outlast its lease.
-    let length = if matches!(mishap, Mishap::Silence) {
+    let length = if matches!(fault, Fault::Silence) {
         "5"
     } else {
         "0.2"
@@ -44,31 +44,31 @@ fn run(store: &TestStore<'_>, files: &Path, mishap: Mishap) {
     let run = run.env("DBLOCK_URL", url).env("LENGTH", length);
     let running = run.cwd(files).job(JOB).start();
     thread::sleep(Duration::from_millis(fastrand::u64(..600)));
-    match mishap {
-        Mishap::Nothing => {}
-        Mishap::Cut => proxy.cut(),
-        Mishap::Silence => {
+    match fault {
+        Fault::Nothing => {}
+        Fault::Cut => proxy.cut(),
+        Fault::Silence => {
             proxy.hold();
             // What was sent meanwhile reaches the server when the lease is over.
             thread::sleep(Duration::from_millis(3500));
             proxy.pass();
         }
-        Mishap::Terminated => running.signal(SIGTERM),
-        Mishap::Killed => running.signal(SIGKILL),
+        Fault::Terminated => running.signal(SIGTERM),
+        Fault::Killed => running.signal(SIGKILL),
     }
     let output = running.wait();
-    let is_true = match (status(&output), mishap) {
+    let is_true = match (status(&output), fault) {
         (3, _) => output.text() == "began\nended\n",
         (69 | 75, _) => output.text().is_empty(),
         // A busy machine may cost any run so short a lease.
-        (76, _) | (137, Mishap::Killed) | (143, Mishap::Terminated) => true,
+        (76, _) | (137, Fault::Killed) | (143, Fault::Terminated) => true,
         _ => false,
     };
-    assert_promise!(is_true, "{mishap:?}: {output:?}");
+    assert_promise!(is_true, "{fault:?}: {output:?}");
 }
 
 fn hold_on(store: &TestStore<'_>) {
-    use Mishap::{Cut, Killed, Nothing, Silence, Terminated};
+    use Fault::{Cut, Killed, Nothing, Silence, Terminated};
     let files = cleanup::directory();
     let files = files.path();
     let end = Instant::now() + soak::seconds().unwrap_or(Duration::from_secs(6));
@@ -78,7 +78,7 @@ fn hold_on(store: &TestStore<'_>) {
                 run(store, files, Nothing);
                 while Instant::now() < end {
                     let all = [Nothing, Nothing, Cut, Cut, Cut, Terminated, Killed, Silence];
-                    run(store, files, fastrand::choice(all).expect("a mishap"));
+                    run(store, files, fastrand::choice(all).expect("a fault"));
                 }
             });
         }
@@ -105,7 +105,7 @@ fn hold_on(store: &TestStore<'_>) {
     // Whatever the mishaps have left behind keeps nobody out for long.
     let last = store.run("k").args(["--slots", "2", "--wait"]);
     last.job("true").run().code(0);
-    soak::tell(&format!("{jobs} jobs among random mishaps"));
+    soak::report(&format!("{jobs} jobs among random mishaps"));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::support::redis::Redis;
 use crate::support::turns::{dblock, let_go};
 use crate::support::{assert_promise, cleanup, wait};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the servers, the primary first, and their URL.
 fn servers(settle: &str) -> ([Redis; 3], String) {
@@ -27,7 +27,7 @@ fn a_job_outlives(fault: impl Fn(&Redis, &Redis)) {
     let ((servers, url), files) = (servers("30s"), cleanup::directory());
     let sentinels = [(); 3].map(|()| servers[0].sentinel());
     for sentinel in &sentinels {
-        wait::within(PATIENCE, "the Sentinels to know everybody", || {
+        wait::within(TIMEOUT, "the Sentinels to know everybody", || {
             let known: HashMap<String, String> = sentinel.ask("SENTINEL MASTER locks");
             let all = known["num-slaves"] == "2" && known["num-other-sentinels"] == "2";
             wait::check(all, format!("{known:?}"))
@@ -37,7 +37,7 @@ fn a_job_outlives(fault: impl Fn(&Redis, &Redis)) {
     let mut holder = run().job(&gated(files.path())).start();
     holder.job();
     fault(&servers[0], &sentinels[0]);
-    let primary = wait::within(PATIENCE, "a failover", || {
+    let primary = wait::within(TIMEOUT, "a failover", || {
         let (_, port): (String, u16) = sentinels[0].ask("SENTINEL GET-MASTER-ADDR-BY-NAME locks");
         let new = servers[1..].iter().find(|server| server.port() == port);
         new.ok_or_else(|| holder.facts())
