@@ -42,8 +42,8 @@ fn row(report: &mut Report, state: &str, pid: u32) {
     );
 }
 
-/// Returns name and peak (KiB) of dblock and its helpers, once there are all
-/// three and nothing grows any more.
+/// Returns the name and peak memory (KiB) of dblock and its helpers, once all three exist and have
+/// stopped growing.
 fn steady_peaks(pid: u32) -> Vec<(String, u64)> {
     let look = || -> Vec<_> { process_tree(pid).into_iter().filter_map(peak).collect() };
     wait::until("memory to be steady", || {
@@ -79,8 +79,7 @@ fn peak(pid: u32) -> Option<(String, u64)> {
     Some((field(pid, "status", "Name:"), kib))
 }
 
-/// Returns the proportional set size in KiB: of a page that n processes share,
-/// one nth.
+/// Returns the proportional set size in KiB: a page shared by n processes counts 1/n.
 fn proportional(pid: u32) -> u64 {
     number(&field(pid, "smaps_rollup", "Pss:")).unwrap_or_default()
 }

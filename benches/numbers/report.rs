@@ -5,18 +5,18 @@ use std::fs;
 use comfy_table::presets::ASCII_MARKDOWN;
 use comfy_table::{CellAlignment, Table};
 
-/// How far a goal may be missed before `--check` fails: a machine that does
-/// other things as well shifts even a ratio by that much.
+/// How far a goal may be missed before `--check` fails. Other load shifts even a ratio by this
+/// much.
 const TOLERANCE: f64 = 1.2;
 
 /// A result's upper limit.
 #[derive(Clone, Copy)]
 pub(crate) enum Goal {
-    /// At most so many times the other number.
+    /// At most this multiple of the baseline.
     Times(f64),
-    /// At most so many a second.
+    /// At most this many per second.
     PerSecond(f64),
-    /// At most so many for each host.
+    /// At most this many per host.
     PerHost(f64),
 }
 

@@ -34,7 +34,7 @@ const SHELL_ESCAPE: &str = r#"\! eval "$JOB""#;
 
 const PATH: &str = "/usr/bin:/bin";
 
-/// Ahead of the baseline.
+/// Faster than the baseline.
 const AHEAD: Goal = Goal::Times(1.0);
 
 /// A way to run a job under a lock, and to wait for the lock if it is not free.
@@ -148,7 +148,7 @@ pub(crate) fn measure(report: &mut Report) {
     postgres.query(&format!("ALTER ROLE {user} PASSWORD '{PASSWORD}'"));
     let pool = Pool::shared(Mode::Transaction);
     let redis: Vec<Redis> = (0..3).map(|_| Redis::start(&[])).collect();
-    // The tests do without it; MariaDB waits for the disk as well.
+    // The tests turn it off, but MariaDB also waits for the disk.
     let etcd = etcd::Etcd::start(&["--unsafe-no-fsync=false"]);
     let zookeeper = ZooKeeper::start();
 
@@ -211,7 +211,8 @@ fn time(ways: &[Way<'_>], files: &Path) -> (Vec<Turns>, Vec<Turns>) {
     (runs, hand_off(ways, files, count.div_ceil(20)))
 }
 
-/// Measures how long after the end of a job the next one begins that waits for the lock.
+/// Measures the time from the end of one job to the start of the next one, which waits for the
+/// lock.
 fn hand_off(ways: &[Way<'_>], files: &Path, turns: u32) -> Vec<Turns> {
     let mut taken: Vec<Vec<Duration>> = vec![Vec::new(); ways.len()];
     for _ in 0..turns {

@@ -1,11 +1,10 @@
-//! Programs that take turns: A B C, A B C, and so on, so that whatever else the
-//! machine does hits all of them alike.
+//! Runs programs in rotation (A B C, A B C, ...), so that other load affects all of them equally.
 
 use std::fmt;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Turns before anything is counted: caches fill, files are created.
+/// Warm-up rounds, in which caches fill and files are created.
 const WARM_UP: u32 = 5;
 
 /// Durations of one program's turns, sorted.
@@ -18,7 +17,7 @@ impl Turns {
         Self(durations)
     }
 
-    /// Returns the duration that this part of all turns stays below.
+    /// Returns this quantile of the durations.
     fn quantile(&self, part: f64) -> Duration {
         let last = self.0.len() - 1;
         #[expect(
@@ -45,8 +44,7 @@ impl fmt::Display for Turns {
     }
 }
 
-/// Has the programs take turns, and returns the durations of each, from before
-/// its start to after its end.
+/// Runs the programs in rotation, and returns the wall-clock durations of each.
 pub(crate) fn take(mut programs: Vec<Command>, turns: u32) -> Vec<Turns> {
     for program in &mut programs {
         program

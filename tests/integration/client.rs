@@ -66,7 +66,7 @@ fn busy<T: std::fmt::Debug>(answer: Result<Attempt<T>, Error>) -> Vec<Holder> {
     }
 }
 
-/// Waits until a loss is told, by whatever asks, and returns it.
+/// Waits until the lease is lost, checks that every way of asking agrees, and returns the loss.
 #[track_caller]
 fn told(lease: &Lease) -> Loss {
     let loss = match lease.watch().wait(wait::LIMIT) {
@@ -141,12 +141,12 @@ fn field<'a>(status: &'a str, name: &str) -> &'a str {
 fn signals_do_not_reach_the_threads_of_a_lease() {
     let store = TestStore::embedded();
     let _lease = held(lock(&store).acquire());
-    // SIGTERM among them; those of other tests may just have begun.
+    // This includes SIGTERM. Threads of other tests may have only just started.
     const TERM: u64 = 1 << 14;
     wait::until("the threads to block signals", || {
         let threads = fs::read_dir("/proc/self/task").expect("the kernel shows them");
         let all = threads.flatten().map(|thread| thread.path().join("status"));
-        // One may end while it is looked at.
+        // A thread may exit while it is inspected.
         let all = all.filter_map(|status| fs::read_to_string(status).ok());
         let ours: Vec<u64> = all
             .filter(|status| field(status, "Name:") == "dblock-lease")
@@ -200,7 +200,7 @@ fn force_release_is_reported(store: &TestStore) {
     };
     assert_eq!(revocation.reason.as_deref(), Some("a ticket"));
     assert!(!lease.is_held());
-    // It is nobody else's as long as the program has not stopped.
+    // Nobody else gets the key until the program has stopped.
     assert_eq!(store.row("k").owner, lease.grant().owner.as_str());
     assert_eq!(lease.release().expect("it is told"), Ended::Lost(loss));
     release.wait().code(0);
@@ -220,7 +220,7 @@ fn a_panic_frees_the_lock(store: &TestStore) {
     let lease = held(lock(store).acquire());
     let work = thread::spawn(move || {
         let _lease = lease;
-        // As a panic, but without a word.
+        // Like a panic, but without the message.
         panic::resume_unwind(Box::new("the work has failed"));
     });
     work.join().expect_err("it panics");
@@ -237,7 +237,7 @@ fn a_wait_ends_in_time(store: &TestStore) {
     assert_eq!(store.row("k").token, lease.token().0);
 }
 
-/// Waits until somebody is shown to wait for `k`.
+/// Waits until a waiter for `k` is listed.
 #[track_caller]
 fn wait_for_waiter(client: &Client) {
     let mut store = client.store();
@@ -261,7 +261,7 @@ fn a_wait_is_cancelled(store: &TestStore) {
     assert!(matches!(answer, Ok(Attempt::Cancelled)), "{answer:?}");
     let waiters = client(store).store().waiters(None).expect("an answer");
     assert_eq!(waiters, [], "left behind");
-    // Once is forever, and also for what is held by hand.
+    // Once means forever, and also applies to manual leases.
     assert!(handle.is_cancelled());
     assert!(matches!(again.acquire_by_hand(), Ok(Attempt::Cancelled)));
     assert_eq!(store.row("k").token, lease.token().0);
@@ -304,7 +304,7 @@ fn slots_are_shared(store: &TestStore) {
     assert_eq!(busy(by_value(value)).len(), 1, "its own slot and no other");
 }
 
-/// Each has a client of its own, as if they were programs.
+/// Each has its own client, as separate programs would.
 fn threads_take_turns(store: &TestStore) {
     let inside = Arc::new(AtomicBool::new(false));
     let tokens = Arc::new(Mutex::new(Vec::new()));
@@ -340,7 +340,7 @@ fn a_release_counts_as_success_and_a_drop_does_not(store: &TestStore) {
     let lease = held(daily.acquire());
     assert_eq!(lease.release().expect("it is told"), Ended::Released);
     assert_eq!(busy(daily.acquire()).len(), 1);
-    // Who does not ask for the same is let in.
+    // A request without the same terms is granted.
     drop(held(lock(store).acquire()));
 }
 
@@ -387,15 +387,14 @@ fn a_lease_by_hand_is_not_revived(store: &TestStore) {
     let before = store.row("k");
     assert!(matches!(lease.renew(60 * SECOND), Ok(Renewed::Lost(_))));
     assert_eq!(store.row("k"), before);
-    // It is taken out of the table, but was not held to the end.
+    // The row is deleted, but the lease was not held to the end.
     let released = lease.release().expect("an answer");
     assert_eq!(released, Released::NotHeld);
     store.assert_free("k");
 }
 
-/// Breaks the network right after a renewal, so that the row has its longest
-/// life, and checks by the server's clock that the loss is told before it
-/// ends.
+/// Breaks the network right after a renewal, when the lease has the most time left, and checks by
+/// the server's clock that the loss is reported before it expires.
 fn the_network_is_lost(store: &TestStore<'_>, lose: impl FnOnce(&Proxy)) {
     let (url, proxy) = store.proxy();
     let client = client_at(&url);
@@ -447,8 +446,8 @@ fn lease_survives_a_brief_network_outage() {
     store.assert_free("k");
 }
 
-/// Who was told in time, and stops in time, keeps others out until then: the
-/// row is renewed again as soon as that is possible.
+/// A holder that is notified in time keeps others out until it has stopped: the row is renewed
+/// again as soon as possible.
 #[test]
 fn a_lost_lease_is_kept_until_the_program_has_stopped() {
     let store = TestStore::on_server();
@@ -523,7 +522,7 @@ fn a_client_may_be_shared_and_a_lease_moved_and_watched() {
     shared::<Error>();
 }
 
-/// Returns a lock with a TTL of 2 s whose first client meets these faults.
+/// Returns a lock with a TTL of 2 s whose first client suffers these faults.
 fn faulty(store: &TestStore<'_>, faults: Vec<Fault>) -> Lock {
     let endpoint: Box<dyn Endpoint> = Box::new(Faulty::new(&store.url(), faults));
     let lock = Client::from(endpoint).lock("k").expect("a key");
@@ -557,7 +556,7 @@ fn unconfirmed_lease_is_released() {
 #[test]
 fn unknown_outcome_is_resolved() {
     let store = TestStore::embedded();
-    // The first attempt's row is in the way of the second.
+    // The first attempt's row blocks the second.
     let lease = held(faulty(&store, vec![Fault::LoseReply]).acquire());
     assert_eq!(store.row("k").token, lease.token().0);
     assert_eq!(lease.release().expect("it is told"), Ended::Released);
@@ -569,7 +568,7 @@ fn unknown_outcome_is_resolved() {
     store.assert_free("k");
 }
 
-/// A thread that dies is a loss, and no silence.
+/// A dead thread must be reported as a loss.
 #[test]
 fn death_of_the_renewing_thread_is_reported() {
     let store = TestStore::embedded();

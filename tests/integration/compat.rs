@@ -13,7 +13,7 @@ mod options;
 mod stored;
 mod upgrade;
 
-/// Makes the tests of one release: each case on each of its stores.
+/// Generates the tests of one release: each case on each of its stores.
 macro_rules! beside {
     ($release:literal, [$($name:ident: $store:ident),+], $cases:tt) => {
         #[test]
@@ -52,7 +52,7 @@ macro_rules! cases {
     };
 }
 
-/// Makes the test of old history for each store of a release that keeps any.
+/// Generates the test of old history for each store that has a history in a release.
 macro_rules! decade {
     ($release:literal, [$($name:ident: $kind:ident),+]) => {
         mod ten_years_of_history_stay {

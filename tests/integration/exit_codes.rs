@@ -66,7 +66,7 @@ fn a_release_that_is_refused_is_a_warning() {
 fn a_release_that_is_never_answered_is_a_warning() {
     let (output, took) = exit_7_after(Proxy::hold);
     output.code(7).one_line(&["\"k\""]);
-    // Two network limits of less than a third of the TTL each, and some air.
+    // Two call timeouts of less than a third of the TTL each, plus some slack.
     assert!(took < Duration::from_secs(6), "{took:?}");
 }
 
@@ -82,7 +82,7 @@ fn death_by_a_signal_is_passed_on(store: &TestStore) {
         store.run("k").job(&job).run().signal(signal).stdout("");
         store.assert_free("k");
     }
-    // The job may leave a core, where its limits say so; dblock never does.
+    // The job may dump core if its limits allow it; dblock never does.
     let job = "ulimit -c unlimited; exec dblock run --key k -- sh -c 'cd /; kill -SEGV $$'";
     store.shell(job).run().signal(SIGSEGV).stdout("");
     store.assert_free("k");
@@ -152,8 +152,8 @@ fn no_command_is_a_usage_error() {
     refused(64, configured().args(["run", "--key", "k"]), &["COMMAND"]);
 }
 
-/// Returns dblock with a well-formed URL behind which nobody listens: if it
-/// connects before it complains, it complains of something else.
+/// Returns dblock with a valid URL on which nothing listens, so that connecting too early gives a
+/// different error.
 fn configured() -> Dblock {
     let url = format!("mysql://user@127.0.0.1:{}/locks", free_port());
     Dblock::unconfigured()
@@ -161,8 +161,7 @@ fn configured() -> Dblock {
         .env(PASSWORD_VARIABLE, PASSWORD)
 }
 
-/// Checks that a call is refused: by status, in one line, without a word on
-/// standard output.
+/// Checks that a call is refused with a status, one line on stderr, and nothing on stdout.
 #[track_caller]
 fn refused(status: i32, call: Dblock, words: &[&str]) {
     call.run().code(status).stdout("").one_line(words);
@@ -207,7 +206,7 @@ fn usage_errors_of_the_command_line() {
     }
 }
 
-/// What people try who know other programs, or have read little.
+/// Mistakes of people who are used to other tools, or have not read the manual.
 #[test]
 fn likely_mistakes_are_answered_with_the_right_command() {
     for (line, advice) in [
@@ -352,7 +351,7 @@ fn odd_ttls() {
     }
 }
 
-/// URLs that make no sense, some with a secret in them.
+/// Invalid URLs, some of which contain a secret.
 fn nonsense() -> Vec<String> {
     vec![
         "nonsense".to_owned(),
@@ -460,7 +459,7 @@ fn no_job(status: i32, url: &str, password: Option<&str>, words: &[&str]) {
             None => call,
         }
     };
-    // Neither is silenced or renamed by what concerns "busy" alone.
+    // The options for a busy key neither silence nor change either of them.
     let run = call().args([
         "run",
         "--key",
@@ -501,7 +500,7 @@ fn denied_access_is_78() {
 fn a_missing_database_is_78() {
     let database = Database::without_tables(Server::shared());
     let port = database.server().port();
-    // Without any rights the server does not tell whether it is there.
+    // Without any privileges, the server does not reveal whether it exists.
     let url = format!("mysql://{}@127.0.0.1:{port}/no_such_db", database.user());
     no_job(78, &url, Some(PASSWORD), &["no_such_db"]);
     no_job(

@@ -1,5 +1,5 @@
-//! The committed man pages, completions and tables equal what the code says.
-//! `BLESS=1 tests/run generated` writes them anew.
+//! The committed man pages, completions and tables match the code. `BLESS=1 tests/run generated`
+//! regenerates them.
 
 use std::env;
 use std::fs;
@@ -16,7 +16,7 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Compares a file with what it must hold, or writes it.
+/// Compares a file with its expected contents, or writes it.
 fn check(path: &Path, content: &str) {
     if env::var_os("BLESS").is_some() {
         fs::write(path, content).expect("the file can be written");
@@ -92,8 +92,8 @@ fn exit_status(roff: &mut Roff) {
     roff.text([roman(others.trim_end())]);
 }
 
-/// Renders the sections of a page that the command line does not tell:
-/// `# TITLE`, `term:: text`, `$ code`, and paragraphs with `*bold*` words.
+/// Renders the hand-written sections of a page: `# TITLE`, `term:: text`, `$ code`, and paragraphs
+/// with `*bold*` words.
 fn extra_sections(roff: &mut Roff, source: &str) {
     let mut code = false;
     for line in source.lines() {

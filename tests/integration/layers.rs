@@ -79,8 +79,8 @@ impl Modules {
         at
     }
 
-    /// Returns each module with one that it uses. A re-export is no use, and neither is
-    /// the name of a module without one of its items.
+    /// Returns each pair of a module and one that it uses. Re-exports do not count, nor does a
+    /// module's name without an item.
     fn imports(&self) -> BTreeSet<(String, String)> {
         let mut imports = BTreeSet::new();
         for (module, code) in &self.0 {

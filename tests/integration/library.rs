@@ -11,21 +11,21 @@ use dblock::store::*;
 
 use crate::support::store::TestStore;
 
-/// Holds structs to exactly these fields, as a literal does.
+/// Asserts that structs have exactly these fields, as a literal would.
 macro_rules! fields {
     ($($name:ident { $($field:ident: $type:ty),* })*) => {
         $(const _: fn($($type),*) -> $name = |$($field),*| $name { $($field),* };)*
     };
 }
 
-/// Holds enums to exactly these variants, as a match does.
+/// Asserts that enums have exactly these variants, as a match would.
 macro_rules! variants {
     ($($name:ident { $($variant:ident),* })*) => {
         $(const _: fn($name) = |value| match value { $($name::$variant { .. } => {})* };)*
     };
 }
 
-/// Holds types to at least these functions and constants.
+/// Asserts that types have at least these functions and constants.
 macro_rules! members {
     ($($type:ty { $($member:ident),* })*) => {
         const _: fn() = || { $($(let _member = <$type>::$member;)*)* };

@@ -1,10 +1,9 @@
-//! Tests of dblock from the outside, and of its stores, in one binary.
+//! Black-box tests of dblock and its stores, in one binary.
 //!
-//! The folders are those of `src/`: a test stands where the code that it is most
-//! about stands.
+//! The directories mirror `src/`: each test is filed under the code that it mainly covers.
 //!
-//! `tests/run` installs what they need and runs them. They start servers of
-//! their own and leave nothing behind, however they end.
+//! `tests/run` installs what they need and runs them. They start their own servers and leave
+//! nothing behind, however they end.
 
 // Without all stores there is nothing to compare; the features alone are
 // covered by the unit tests.

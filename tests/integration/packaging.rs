@@ -1,4 +1,4 @@
-//! What `packaging/` takes from elsewhere is there, and its examples work.
+//! The files that `packaging/` uses exist, and its examples work.
 
 use std::fs;
 use std::path::Path;

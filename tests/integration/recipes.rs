@@ -1,5 +1,5 @@
-//! The recipes of the documentation, each run as it stands there. What they start beside
-//! dblock are scripts of the tests that note who has called them.
+//! Runs each recipe in the documentation as written. The other programs that they start are stubs
+//! that log their calls.
 
 mod alerts;
 mod ci;
@@ -55,7 +55,7 @@ fn cron_command(crontab: &str) -> String {
     fields[5..].join(" ").replace("\\%", "%")
 }
 
-/// A host with a store, and with programs that note their calls.
+/// A host with a store, and with stubs that log their calls.
 struct Host {
     store: TestStore<'static>,
     programs: PathBuf,
@@ -89,7 +89,7 @@ impl Host {
         host
     }
 
-    /// Makes a program that notes its call before it runs a script.
+    /// Creates a stub that logs its call and then runs a script.
     fn program(&self, name: &str, script: &str) {
         let path = self.programs.join(name);
         let text = match script.strip_prefix("#!") {
@@ -111,7 +111,7 @@ impl Host {
             .env("CALLS", self.store.file("calls"))
     }
 
-    /// Returns which programs have been called, a line each.
+    /// Returns the programs that have been called, one per line.
     fn calls(&self) -> String {
         fs::read_to_string(self.store.file("calls")).unwrap_or_default()
     }
@@ -125,7 +125,7 @@ fn setup_commands_work_as_written() {
     let home = administrator();
     let [password, config] = ["password", "config.toml"].map(|name| host.store.file(name));
     fs::write(&password, PASSWORD).expect("a file");
-    // The names of the example, and those here.
+    // Maps the names in the example to those of the test.
     let (server, name, user) = (Server::alone().host(), database.name(), database.user());
     let names = [
         ("mysql --host db1 --user root -p", "mysql".to_owned()),
@@ -288,7 +288,7 @@ fn no_jobs_during_maintenance() {
 #[test]
 fn three_licences_for_everybody() {
     let host = Host::new(&[]);
-    // A directory is made by one process alone.
+    // Only one process can create a directory.
     let script = "for n in 1 2 3; do mkdir \"$CALLS.$n\" 2>/dev/null && break; done || exit 9
                   [ -d \"$CALLS.$n\" ] && sleep 0.2 && rmdir \"$CALLS.$n\"";
     host.program("simulate", script);

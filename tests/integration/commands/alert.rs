@@ -1,4 +1,4 @@
-//! `dblock alert`: each change is told once, to each receiver, whatever becomes of the teller.
+//! `dblock alert`: each receiver hears of each change once, even if the sending host fails.
 
 use std::fs;
 use std::time::Duration;

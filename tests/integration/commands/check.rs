@@ -1,6 +1,5 @@
-//! `dblock check` inside a job: it answers from what the dblock above lets the
-//! job know, without the network, and never yes when that dblock is gone,
-//! stopped, or has lost the lease.
+//! `dblock check` inside a job. It answers from the enclosing dblock's lease file, without the
+//! network, and never succeeds if that dblock is dead, stopped, or has lost the lease.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -27,14 +26,14 @@ on_one_store!(
     fails_after_the_run,
 );
 
-/// Prints a job's variables for [`outside`], and keeps the job.
+/// Prints a job's variables for [`outside`], and keeps the job running.
 fn shown(store: &TestStore, ttl: &str, job: &str) -> Dblock {
     let job = format!("echo $$; echo \"$DBLOCK_HELD\"; echo \"$DBLOCK_LEASE\"; {job}");
     store.run("k").args(["--ttl", ttl]).job(&job)
 }
 
-/// Calls `check` with the variables that a job has printed, so that it can be
-/// asked when the job is dead.
+/// Calls `check` with the variables that a job has printed, so that it can run after the job has
+/// died.
 fn outside(held: &str) -> Dblock {
     let owner = held.split(':').nth(1).expect("an owner id");
     Dblock::unconfigured()
@@ -45,8 +44,7 @@ fn outside(held: &str) -> Dblock {
 }
 
 fn inside_a_job_no_options_and_no_store_are_needed(store: &TestStore) {
-    // The URL is not in the job's environment, and a store that is named in it
-    // is not asked.
+    // The URL is not in the job's environment, and a store configured there is not queried.
     store
         .run("k")
         .job("dblock check && DBLOCK_URL=mysql://nobody@127.0.0.1:1/none dblock check -v")
@@ -62,7 +60,7 @@ fn inside_a_job_no_options_and_no_store_are_needed(store: &TestStore) {
         .code(0)
         .stdout("64\n78\n")
         .says(&["not inside a job", "DBLOCK_HELD", "no store is configured"]);
-    // Without it a store that is named is asked.
+    // Without it, the configured store is queried.
     store
         .run("k")
         .args(["--pass-credentials", "--"])
@@ -82,7 +80,7 @@ fn fails_if_too_little_time_is_left(store: &TestStore) {
         .one_line(&["\"k\" has only ", "s left"]);
 }
 
-/// The value of a line of the file that the job is given.
+/// The value of a line in the job's lease file.
 #[track_caller]
 fn line(lease: &str, name: &str) -> String {
     let text = fs::read_to_string(lease).expect("the lease's file can be read");
@@ -109,7 +107,7 @@ fn the_lease_goes_on_with_each_renewal(store: &TestStore) {
         let now: u64 = line(lease, "expires_ms").parse().expect("a number");
         wait::check(now > first, running.facts())
     });
-    // What is there is never half of a change, however often it is looked at.
+    // No read ever sees a partial update.
     assert_eq!(
         fs::write(lease, "").map_err(|error| error.raw_os_error()),
         Err(Some(1))
@@ -162,7 +160,7 @@ fn fails_when_dblock_is_killed(store: &TestStore) {
     running.job();
     outside(&held).run().code(0).quiet();
     running.signal(SIGKILL);
-    // Killed, and not yet waited for: a zombie.
+    // Killed but not yet reaped: a zombie.
     let said = wait::until("the answer to change", || {
         let output = outside(&held).run();
         if output.stderr.is_empty() {
@@ -266,7 +264,7 @@ fn unreadable_lease_file_falls_back_to_the_store() {
                 .run()
                 .code(78)
                 .one_line(&["Permission denied", "no store is configured"]);
-            // The home of somebody else, as setpriv(1) leaves it, is not to blame.
+            // setpriv(1) keeps the previous user's HOME, which must not cause an error.
             let config = store.file("home/.config/dblock/config.toml");
             fs::create_dir_all(config).expect("a folder that is no file");
             let check = call(&store).expect("as before").env_remove("DBLOCK_URL");
@@ -307,7 +305,7 @@ fn invalid_variable_is_an_error() {
     outside(&held).run().code(78).one_line(&["DBLOCK_HELD"]);
 }
 
-/// Returns the code blocks of the document in a language.
+/// Returns the document's code blocks in one language.
 fn blocks(language: &str) -> Vec<String> {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/fencing.md");
     let text = fs::read_to_string(path).expect("the document is there");
@@ -316,7 +314,7 @@ fn blocks(language: &str) -> Vec<String> {
     own.map(str::to_owned).collect()
 }
 
-/// Runs a reader of the document's, in another language, in each state.
+/// Runs one of the documented readers in each state of the lease.
 fn reader_of_the_document(reader: &str, words: &[&str]) {
     let store = TestStore::embedded();
     let gate = store.gate();
@@ -393,16 +391,16 @@ fn the_time_of_day_changes_no_answer() {
     running.wait().code(76);
 }
 
-/// What the job reads lies behind `/proc/PID/fd` of dblock, which the kernel
-/// opens to other processes of the user only while dblock is dumpable.
+/// The job reads the file through dblock's `/proc/PID/fd`, which the kernel opens to the user's
+/// other processes only while dblock is dumpable.
 #[test]
 fn a_job_without_any_rights_can_check() {
     if !geteuid().is_root() {
-        // Then every other test has shown it.
+        // In that case every other test covers it.
         return;
     }
     let folder = tempfile::tempdir_in("/tmp").expect("a folder");
-    // Whatever the umask is.
+    // Regardless of the umask.
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o777)).expect("chmod");
     let program = folder.path().join("dblock");
     fs::copy(PROGRAM, &program).expect("the program can be copied");

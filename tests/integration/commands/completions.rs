@@ -1,10 +1,10 @@
-//! Keys are completed in the shells that people use.
+//! Key completion in the common shells.
 
 use crate::support::cleanup;
 use crate::support::pty::Terminal;
 use crate::support::store::TestStore;
 
-/// Returns a store with a key that somebody holds.
+/// Returns a store with a held key.
 fn store() -> TestStore<'static> {
     let store = TestStore::embedded();
     let acquire = ["acquire", "--key", "nightly-report", "--ttl", "1h"];
@@ -12,7 +12,7 @@ fn store() -> TestStore<'static> {
     store
 }
 
-/// Types the beginning of a key and a tabulator, and waits for the rest of it.
+/// Types the start of a key and Tab, and waits for the completion.
 fn complete(shell: &str, setup: &str) {
     let store = store();
     let mut terminal = Terminal::with(&store, shell);
@@ -70,7 +70,7 @@ fn bash_offers_each_of_many_keys() {
     output.code(0).stdout("10000 job\\ 1, forks: 0\n");
 }
 
-/// A server that does not answer must not hold up whoever types.
+/// An unresponsive server must not block the prompt.
 #[test]
 fn without_a_store_nothing_is_completed_or_said() {
     let store = TestStore::embedded();

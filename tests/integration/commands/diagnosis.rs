@@ -1,4 +1,4 @@
-//! Every command says the same of a key in trouble.
+//! All commands give the same diagnosis for a key in trouble.
 
 use crate::support::dblock::Output;
 use crate::support::faketime::FalseClock;

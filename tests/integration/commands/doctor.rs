@@ -1,4 +1,4 @@
-//! `dblock doctor`: what is wrong with a server is found before it matters.
+//! `dblock doctor` finds a server's problems before they stop a job.
 
 use std::thread;
 
@@ -19,10 +19,10 @@ pub(crate) fn doctor(url: &str) -> Dblock {
         .args(["doctor", "--json"])
 }
 
-/// What was found: the check, its severity, and what was seen.
+/// A finding: the check, its severity, and the observation.
 pub(crate) type Findings = Vec<(String, String, String)>;
 
-/// Calls the doctor and returns what was found.
+/// Runs `doctor` and returns its findings.
 #[track_caller]
 pub(crate) fn findings(call: Dblock, status: i32) -> Findings {
     let output = call.run().code(status).quiet();
@@ -37,7 +37,7 @@ pub(crate) fn findings(call: Dblock, status: i32) -> Findings {
     findings.collect()
 }
 
-/// Returns all that is not well.
+/// Returns the findings that are not ok.
 fn complaints(findings: &Findings) -> Vec<(&str, &str)> {
     let complaints = findings.iter().filter(|(_, severity, _)| severity != "ok");
     complaints
@@ -49,7 +49,7 @@ fn complaints(findings: &Findings) -> Vec<(&str, &str)> {
 pub(crate) fn complains(call: Dblock, status: i32, expected: &[(&str, &str)]) -> Findings {
     let findings = findings(call, status);
     let mut found = complaints(&findings);
-    // Other tests contend for rows on the servers that all share.
+    // Other tests contend for rows on the shared servers.
     found.retain(|one| one.0 != "contention" || expected.contains(one));
     assert_eq!(found, expected, "{findings:?}");
     findings
@@ -75,7 +75,7 @@ fn a_sound_server_has_no_complaints() {
     ] {
         assert!(findings.iter().any(|(found, ..)| found == check), "{check}");
     }
-    // Nothing is left of its own lease.
+    // Its own lease leaves nothing behind.
     assert!(database.query("SELECT 1 FROM dblock_lock").is_empty());
     assert!(database.query("SELECT 1 FROM dblock_history").is_empty());
     let table = Dblock::unconfigured()
@@ -111,7 +111,7 @@ fn finds_settings_that_lose_commits() {
         seen.contains("commit=2") && seen.contains("sync_binlog=0"),
         "{seen}"
     );
-    // And so is a server that has hardly a connection left.
+    // So is a server that is nearly out of connections.
     let connections: Vec<_> = (0..15).map(|_| database.connect()).collect();
     let expected = [("durability", "warning"), ("connections", "warning")];
     complains(doctor(&database.url()), 0, &expected);
@@ -155,7 +155,7 @@ fn tables_that_are_not_right_are_found() {
     let database = Database::new(Server::alone());
     database
         .query("CREATE TRIGGER slow BEFORE INSERT ON dblock_lock FOR EACH ROW SET @dblock_test=1");
-    // MySQL shows them to whoever may make some.
+    // MySQL shows them only to accounts that may create them.
     let administrator = as_administrator(&database);
     complains(doctor(&administrator), 0, &[("triggers", "warning")]);
     database.query("DROP TRIGGER slow");
@@ -242,7 +242,7 @@ fn a_clock_that_is_off_is_a_warning() {
         &[
             ("clock", "warning"),
             ("clocks", "warning"),
-            // Two servers that know nothing of each other.
+            // Two independent servers.
             ("writers", "failure"),
         ],
     );
@@ -250,7 +250,7 @@ fn a_clock_that_is_off_is_a_warning() {
     drop(right);
 }
 
-/// Somebody keeps the rows of the table, and is named.
+/// A session that locks the table's rows is named.
 #[track_caller]
 fn blocking_session_is_named(database: &Database<'_>, url: &str) {
     let mut other = database.connect();
@@ -260,7 +260,7 @@ fn blocking_session_is_named(database: &Database<'_>, url: &str) {
         .expect("locked");
     assert!(rows.is_empty());
     let thread = format!("thread {} of root@localhost", other.connection_id());
-    // MySQL can show its sessions only in one of two ways while somebody does this.
+    // Meanwhile only one of MySQL's two ways to list sessions works.
     let mut loud = database.connect();
     let number = loud.connection_id();
     let loud = thread::spawn(move || loud.query_drop("SELECT SLEEP(60), '\u{1f512}'"));
@@ -273,7 +273,7 @@ fn blocking_session_is_named(database: &Database<'_>, url: &str) {
         found.iter().any(|(check, ..)| check == "trial"),
         "{found:?}"
     );
-    // Whoever is kept waiting is told as well.
+    // A blocked run is told as well.
     for command in [&["run"][..], &["acquire"]] {
         let call = Dblock::unconfigured()
             .env("DBLOCK_URL", url)
@@ -310,8 +310,8 @@ fn row_locker_is_named_on_mysql() {
     blocking_session_is_named(&database, &as_administrator(&database));
 }
 
-/// An account without rights sees that something is in the way, and a slow
-/// answer is held against the TTL.
+/// An unprivileged account sees that something blocks it, and a slow answer is compared with the
+/// TTL.
 #[test]
 fn latency_is_compared_with_the_ttl() {
     let database = Database::new(Server::alone());
@@ -348,7 +348,7 @@ fn latency_is_compared_with_the_ttl() {
     assert!(seen.contains("PROCESS"), "{seen}");
 }
 
-/// A MariaDB says that it has the version that it is told to have.
+/// MariaDB reports whichever version it is configured to report.
 #[test]
 fn an_old_mariadb_is_found() {
     let server = Server::start_with(&["--version=10.5.1-MariaDB"]);
@@ -374,7 +374,7 @@ fn rows_that_are_waited_for_are_found() {
     complains(doctor(&database.url()), 0, &[("contention", "warning")]);
 }
 
-/// Each statement goes over another connection.
+/// Each statement uses a different connection.
 #[test]
 fn multiplexing_proxy_is_found() {
     let store = TestStore::on_one_server();
@@ -391,8 +391,7 @@ fn a_sound_mysql_has_no_complaints() {
     complains(doctor(&database.url()), 0, &[]);
 }
 
-/// A backup that locks the whole server for reading is what the doctor is asked
-/// about.
+/// The typical case: a backup that holds a global read lock.
 #[test]
 fn a_mariadb_that_is_locked_for_reading_has_a_finding() {
     let server = Server::start();
@@ -410,12 +409,12 @@ fn a_mariadb_that_is_locked_for_reading_has_a_finding() {
     let found = complains(call, 78, &expected);
     let seen = found.iter().find(|found| found.0 == "blocked");
     let seen = &seen.expect("it is there").2;
-    // Who it is can be seen with a plugin of MariaDB's, which the tests lack.
+    // Identifying the session needs a MariaDB plugin that the tests lack.
     assert!(
         seen.contains("metadata_lock_info") && !seen.contains("PROCESS"),
         "{seen}"
     );
-    // And whoever is kept waiting is told where to ask.
+    // A blocked run is told where to look.
     Dblock::unconfigured()
         .env("DBLOCK_URL", database.url())
         .env(PASSWORD_VARIABLE, PASSWORD)

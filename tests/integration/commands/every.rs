@@ -22,7 +22,7 @@ on_every_store!(
 const SECOND: i64 = 1000;
 const MINUTE: i64 = 60 * SECOND;
 
-/// Lets time pass, as far as a success counts.
+/// Ages the last success.
 fn pass(store: &TestStore, length: i64) {
     store.query(&format!(
         "UPDATE dblock_lock SET done_until = done_until - {length}"
@@ -35,8 +35,8 @@ fn host(store: &TestStore, job: &str) -> Running {
     run.job(job).start()
 }
 
-/// Three hosts, whose clocks are 0.4 s, 30 s and 5 min apart. In each third tick, the
-/// first of them dies in the middle of its run.
+/// Three hosts, whose clocks are 0.4 s, 30 s and 5 min apart. At every third tick, the first one
+/// dies in the middle of its run.
 fn each_tick_has_one_success_whatever_hosts_and_clocks_do(store: &TestStore) {
     const TICKS: usize = 20;
     let runs = store.file("runs");
@@ -106,7 +106,7 @@ fn a_job_that_was_told_to_stop_is_run_by_the_next_host(store: &TestStore) {
 }
 
 fn a_job_whose_output_was_lost_is_run_by_the_next_host(store: &TestStore) {
-    // The last sink is a pipe that has had a reader.
+    // The last sink is a pipe whose reader has gone.
     let closed = "mkfifo $FIFO; exec 4<>$FIFO 5>$FIFO 4<&-";
     for (key, option, sink) in [
         ("every", "--every=1h", "exec 5>/dev/full"),
@@ -180,7 +180,7 @@ fn an_overdue_job_is_trouble_until_it_is_retired(store: &TestStore) {
     ] {
         assert!(metrics.text().contains(line), "{}", metrics.text());
     }
-    // Whoever holds it is named.
+    // The holder is named.
     let mut holder = store.run("k").job("echo $$; exec sleep 60").start();
     holder.job();
     let objects = dblock("status --json").code(0).json();

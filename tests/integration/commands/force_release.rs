@@ -1,5 +1,5 @@
-//! An operator takes a lease away: whoever runs under it stops first, and
-//! everybody is told who did it and why.
+//! `dblock force-release`: the holder's job stops first, and everybody learns who revoked the lease
+//! and why.
 
 use std::fs;
 use std::thread;
@@ -28,14 +28,14 @@ on_every_store!(
 );
 on_one_store!(a_job_that_ends_first_keeps_its_status,);
 
-/// A job deaf to TERM, so that it takes its grace to end.
+/// A job that ignores TERM, so that it uses its whole grace period.
 const DEAF: &str = "trap '' TERM; echo $$; while :; do sleep 0.1; done";
 
 fn force(store: &TestStore<'_>) -> Dblock {
     store.dblock().args(["force-release", "k", "--yes"])
 }
 
-/// Starts a job that prints its process id, and returns it as it runs.
+/// Starts a job that prints its pid, and returns once it is running.
 #[track_caller]
 fn hold(store: &TestStore<'_>, key: &str, options: &[&str], job: &str) -> Running {
     let mut running = store.run(key).args(options).job(job).start();
@@ -43,7 +43,7 @@ fn hold(store: &TestStore<'_>, key: &str, options: &[&str], job: &str) -> Runnin
     running
 }
 
-/// Returns the key's row of `status` when it has come into a state.
+/// Waits until `status` shows the key in a state, and returns its row.
 #[track_caller]
 fn await_state(store: &TestStore<'_>, state: &str) -> Value {
     wait::until("the state to be shown", || {
@@ -77,8 +77,8 @@ fn a_revoked_holder_stops_before_anybody_else_is_granted_the_key(store: &TestSto
     let text = output.text();
     assert!(text.starts_with("stopped: \"k\" of "), "{text}");
     assert_eq!(text.lines().count(), 1, "{text}");
-    // A third of the TTL until the next renewal, and the grace of a quarter;
-    // the lease would have run out at 4 s at the latest.
+    // A third of the TTL until the next renewal, plus a quarter as grace. The lease would have
+    // expired after 4 s at the latest.
     assert!(took < Duration::from_secs(4), "{took:?}");
     let said = first.wait().code(76);
     said.says(&[
@@ -107,7 +107,7 @@ fn a_job_that_ends_first_keeps_its_status(store: &TestStore) {
     gate.open();
     let output = command.wait().code(0);
     assert!(output.text().starts_with("stopped: "), "{}", output.text());
-    // The lease was held until the end, and there is nothing to warn of.
+    // The lease was held to the end, so there is no warning.
     first.wait().code(3).quiet();
     store.assert_free("k");
 }
@@ -151,7 +151,7 @@ fn pending_revocation_is_shown(store: &TestStore) {
         table.text()
     );
 
-    // It still excludes, and is not extended.
+    // It still excludes others, and is not extended.
     let busy = store.run("k").arg("--no-wait").job("echo no").run();
     busy.code(75)
         .stdout("")
@@ -164,11 +164,11 @@ fn pending_revocation_is_shown(store: &TestStore) {
             .stdout("")
             .one_line(&["by mistake"]);
     }
-    // Whoever gives up to wait changes nothing about it.
+    // Giving up the wait changes nothing.
     command.signal(SIGKILL);
     command.wait().signal(SIGKILL).stdout("");
     assert_eq!(await_state(store, "revoked")["reason"], reason);
-    // A second one waits for what the first has asked for.
+    // A second call waits for the first one's revocation.
     let second = force(store).args(["--reason", "again"]).start();
     wait::until("it to wait", || {
         let facts = second.facts();
@@ -236,7 +236,7 @@ fn revoked_lease_does_not_close_its_slot(store: &TestStore) {
     first.wait().code(76);
     store.assert_free("k");
 
-    // A lease that has run out under a delay is no different.
+    // The same holds for a lease that has expired under a lock delay.
     let mut first = store.run("k").args(terms).job(DEAF).start();
     first.job();
     first.signal(SIGSTOP);
@@ -274,7 +274,7 @@ fn all_that_a_host_holds_is_released(store: &TestStore) {
     assert_eq!(output.text().lines().count(), 1, "{}", output.text());
     store.assert_free("a");
 
-    // On a terminal they are listed before the question.
+    // On a terminal they are listed before the prompt.
     let mut terminal = Terminal::with(store, DASH);
     for (answer, status) in [("no", 64), ("yes", 0)] {
         terminal.line("dblock force-release --host web-9 --now");
@@ -317,7 +317,7 @@ fn one_slot_is_revoked_beside_others(store: &TestStore) {
     other.assert_running();
     assert_eq!(store.rows("k").len(), 1);
 
-    // Without a slot it means all.
+    // Without a slot, it applies to all slots.
     let third = hold(store, "k", &options, job);
     let output = force(store).run().code(0);
     assert_eq!(output.text().lines().count(), 2, "{}", output.text());
@@ -391,7 +391,7 @@ fn the_question_says_what_a_yes_does() {
         "{question}"
     );
 
-    // The lease has been renewed for the last time long ago.
+    // The last renewal was long ago.
     store.query("UPDATE dblock_lock SET expire_at = expire_at - 200000");
     let question = asked("dblock force-release k");
     let late = "web-2 has not renewed for 3m 2";
@@ -460,14 +460,14 @@ fn a_key_that_is_only_blocked_is_unblocked() {
     unblock.one_line(&["\"other\" is no longer blocked; "]);
 }
 
-/// On a terminal the rest of the time is told in its place.
+/// On a terminal, the remaining time is updated in place.
 #[test]
 fn terminal_shows_progress() {
     let store = TestStore::embedded();
     let mut first = store.run("k").args(["--ttl", "9s"]).job(DEAF).start();
     first.job();
     let mut terminal = Terminal::with(&store, DASH);
-    // A line that wraps could not be replaced.
+    // A wrapped line could not be overwritten.
     terminal.command("stty rows 24 cols 30");
     terminal.line("dblock force-release k");
     terminal.expect("Release \"k\"? Type yes to confirm: ");
@@ -483,7 +483,7 @@ fn terminal_shows_progress() {
     first.wait().code(76).says(&["revoked by "]);
 }
 
-/// Holders come and go, and are revoked all the time.
+/// Holders come and go, and are revoked continually.
 #[test]
 fn under_load_no_two_run_at_once() {
     let store = TestStore::on_server();

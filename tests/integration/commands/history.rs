@@ -13,7 +13,7 @@ use crate::support::server::{free_port, query_on};
 use crate::support::store::TestStore;
 use crate::support::{assert_promise, on_every_store, on_one_store, wait};
 
-/// An age at which `gc` forgets.
+/// An age at which `gc` deletes entries.
 const OLD_MS: u64 = 91 * 86_400_000;
 
 on_every_store!(
@@ -105,7 +105,7 @@ fn every_outcome_is_recorded(store: &TestStore) {
         history(store, &["--since", "1h", "ok", "-k", "slow"]).len(),
         2
     );
-    // Who could not be granted a key has held nothing.
+    // A refused request leaves no entry.
     store.dblock().args(["block", "busy"]).run().code(0);
     store.run("busy").job("echo no").run().code(75);
     assert_eq!(history(store, &["busy"]).len(), 0);
@@ -124,13 +124,13 @@ fn manual_leases_are_recorded(store: &TestStore) {
     assert_eq!(entry["note"], "a script");
     assert!(entry["status"].is_null() && entry["waited_ms"].is_null());
 
-    // One that had run out before it was released was not held to its end.
+    // A lease that expired before its release was not held to the end.
     crash(store, "late");
     let owner = store.row("late").owner;
     let release = ["release", "--key", "late", "--owner", &owner];
     store.dblock().args(release).run().code(77);
     assert_eq!(only(store, "late")["outcome"], "expired");
-    // What is told once is not told anew.
+    // An entry is not recorded twice.
     let acquire = ["acquire", "--key", "shut", "--at-least", "1h"];
     let owner = store.dblock().args(acquire).run().code(0);
     let release = [
@@ -178,7 +178,7 @@ fn revocation_is_recorded_with_its_reason(store: &TestStore) {
         };
         force.run().code(0);
         if now {
-            // Until the holder itself has something to tell.
+            // Until the holder records its own outcome.
             let entry = only(store, key);
             assert_eq!(entry["outcome"], "revoked", "{entry}");
             assert!(entry["status"].is_null(), "{entry}");
@@ -196,7 +196,7 @@ fn revocation_is_recorded_with_its_reason(store: &TestStore) {
     }
 }
 
-/// Leaves a lease that nobody gives back, and waits until it has expired.
+/// Abandons a lease, and waits until it has expired.
 fn crash(store: &TestStore<'_>, key: &str) {
     let acquire = ["acquire", "--ttl", "1s", "--note", "a crash", "--key", key];
     store.dblock().args(acquire).run().code(0);
@@ -262,7 +262,7 @@ fn the_table_is_read_at_a_glance(store: &TestStore) {
     let lines: Vec<&str> = text.lines().collect();
     assert_eq!(lines.len(), 3, "{text}");
     let mut header: Vec<&str> = lines[0].split_whitespace().collect();
-    // The time zone of whoever runs the tests.
+    // The local time zone.
     let zone = header.remove(1);
     assert!(zone.starts_with('(') && zone.ends_with(')'), "{zone}");
     let columns = [
@@ -273,7 +273,7 @@ fn the_table_is_read_at_a_glance(store: &TestStore) {
         lines[1].contains(" ok ") && lines[2].contains(" failed (3) "),
         "{text}"
     );
-    // What a table holds does no harm to a terminal.
+    // Stored text cannot harm a terminal.
     store.query("UPDATE dblock_history SET note = 'a\u{1b}[2J'");
     let text = table(&[]);
     assert!(text.contains("NOTE") && !text.contains('\u{1b}'), "{text}");
@@ -307,7 +307,7 @@ fn the_table_ends_with_what_keeps_a_key_busy(store: &TestStore) {
         );
         assert_eq!(end.contains("shut: blocked by "), is_all, "{end}");
         assert_eq!(end.contains("(disk full)"), is_all, "{end}");
-        // Only people are told what else there is.
+        // Only a terminal gets the hint that there is more.
         assert!(!end.contains("--timeline"), "{end}");
     }
     store
@@ -324,7 +324,7 @@ fn the_table_ends_with_what_keeps_a_key_busy(store: &TestStore) {
     );
 }
 
-/// Leaves something of each kind to be drawn.
+/// Records one entry of each kind for the chart.
 fn make_history(store: &TestStore<'_>) {
     let noted = ["--note", "<script>alert(1)</script> & \"more\""];
     store.run("well").args(noted).job("true").run().code(0);
@@ -409,7 +409,7 @@ fn writes_html_report(store: &TestStore) {
         place("class=\"bar held\"") < place("class=\"skipped\""),
         "{lane}"
     );
-    // It carries out nothing, and fetches nothing.
+    // It runs no scripts and fetches nothing.
     for text in [
         "<script",
         "<b>held",
@@ -423,7 +423,7 @@ fn writes_html_report(store: &TestStore) {
         assert!(!page.contains(text), "{text} in {page}");
     }
     assert!(page.contains("default-src 'none'"));
-    // Each link leads to a place that is there, once.
+    // Each link has exactly one target.
     let mut links = 0;
     for part in page.split("href=\"#").skip(1) {
         let name = part.split('"').next().unwrap_or_default();
@@ -432,7 +432,7 @@ fn writes_html_report(store: &TestStore) {
         links += 1;
     }
     assert!(links > 5, "{page}");
-    // What is no file does not become one, and a link stays a link.
+    // A special file is not replaced, and a symlink stays a symlink.
     let to = |path: &std::path::Path| {
         let history = store.dblock().args(["history", "--html"]).arg(path);
         history.run().code(0).quiet()
@@ -453,7 +453,7 @@ fn writes_html_report(store: &TestStore) {
             .expect("a file")
             .contains("</html>")
     );
-    // A file that cannot be written is told, and nothing is left.
+    // An unwritable file is reported, and nothing is left behind.
     let nowhere = store.file("no/such/folder/page.html");
     let history = store.dblock().args(["history", "--html"]).arg(nowhere);
     history.run().code(78).one_line(&["cannot write"]);
@@ -481,7 +481,7 @@ fn no_history_is_kept_where_none_is_wanted(store: &TestStore) {
     store.assert_free("k");
 }
 
-/// Returns how often attempts at a key were given up for a cause.
+/// Returns the number of skips of a key for one cause.
 fn skips(store: &TestStore<'_>, key: &str, cause: &str) -> u64 {
     let skips = history(store, &["--skips", key]);
     let of_cause = skips.iter().filter(|skips| skips["cause"] == cause);
@@ -512,7 +512,7 @@ fn skipped_attempts_are_counted(store: &TestStore) {
     for _ in 0..3 {
         store.run("k").args(once).job("true").run().code(75);
     }
-    // That is how it should be.
+    // This is intended.
     check("1").code(0);
     let acquire = ["acquire", "--key", "k", "--ttl", "10m"];
     let owner = store.dblock().args(acquire).run().code(0);
@@ -534,7 +534,7 @@ fn skipped_attempts_are_counted(store: &TestStore) {
     );
     let release = ["release", "--key", "k", "--owner", owner.text().trim_end()];
     store.dblock().args(release).run().code(0);
-    // None came to be granted it since.
+    // It has not been granted since.
     check("3").code(1);
     store.run("k").job("exit 3").run().code(3);
     check("1").code(0);
@@ -609,7 +609,7 @@ fn unwritable_history_does_not_block_release() {
     }
 }
 
-/// As after an update, or a mistake.
+/// As after an upgrade or a mistake.
 fn init_makes_a_table_that_is_missing(store: &TestStore) {
     store.run("k").job("true").run().code(0);
     let before = only(store, "k")["token"].as_u64();
@@ -628,7 +628,7 @@ fn init_makes_a_table_that_is_missing(store: &TestStore) {
     for table in ["dblock_history", "dblock_waiter", "dblock_skip"] {
         store.query(&format!("DROP TABLE {table}"));
         let gc = || store.dblock().arg("gc").run();
-        // The embedded store makes its tables by itself.
+        // The embedded store creates its own tables.
         if url.starts_with("mysql:") {
             gc().code(78).one_line(&[table, "'dblock init'"]);
             init().one_line(&["created"]);
@@ -650,7 +650,7 @@ fn init_makes_a_table_that_is_missing(store: &TestStore) {
     );
 }
 
-/// Somebody works on the tables that only people read, or locks them.
+/// Another session changes or locks the tables that locking does not need.
 #[test]
 fn locked_history_does_not_block_acquire() {
     let store = TestStore::on_one_server();
@@ -670,7 +670,7 @@ fn locked_history_does_not_block_acquire() {
             store.assert_free("k");
         }
     }
-    // What nobody hinders is told.
+    // Whatever is not blocked is still recorded.
     store.run("last").job("true").run().code(0).quiet();
     assert_eq!(only(&store, "last")["outcome"], "exited");
 }

@@ -1,4 +1,4 @@
-//! Commands that are told of a busy key and of a lost lease.
+//! Hooks for a busy key and for a lost lease.
 
 use std::fs;
 use std::time::Duration;
@@ -18,7 +18,7 @@ on_one_store!(
     failure_runs_the_hook,
 );
 
-/// Prints what it is told, and what it must not be told.
+/// Prints the variables that a hook must get, and those that it must not.
 const TELL: &str = "cat; echo no output; env | grep ^DBLOCK_ | sort >&2; exit 9";
 
 fn busy_key_runs_the_hook(store: &TestStore) {
@@ -41,7 +41,7 @@ fn busy_key_runs_the_hook(store: &TestStore) {
         ]);
         assert!(!output.stderr.contains("DBLOCK_URL="), "{output:?}");
     }
-    // Whatever is wrong with the command is told at most.
+    // A broken hook causes at most a message.
     for (command, status) in [("kill -9 $$", "SIGKILL"), ("/not/there", "127")] {
         let run = store.run("k").args(["--on-busy", command, "-q"]);
         run.job("echo no").run().code(75).says(&["warning", status]);
@@ -53,7 +53,7 @@ fn busy_key_runs_the_hook(store: &TestStore) {
         .run()
         .code(75)
         .one_line(&["has been held for"]);
-    // It is not run for a run that has its key, or could not ask for it.
+    // It does not run if the key was granted, or could not be requested.
     let free = store.run("free").args(["--on-busy", "echo hook >&2"]);
     free.job("exit 75").run().code(75).quiet();
     // Nested in the job that holds it.
@@ -121,7 +121,7 @@ fn failure_runs_the_hook(store: &TestStore) {
     missing.says(&["k not-started: command not found: no-such-command\n", free]);
     run().job("true").run().code(0).quiet();
 
-    // One end calls one command.
+    // Each outcome runs one hook.
     let mut lost = run()
         .args(["--ttl", "3s"])
         .job("echo $$; exec sleep 60")
@@ -169,7 +169,7 @@ fn quiet_is_silent_even_about_a_stuck_holder() {
     holder.wait().code(0);
 }
 
-/// It has its time, and no more.
+/// It is killed at its time limit.
 #[test]
 fn a_command_that_takes_too_long_is_killed_with_all_it_has_started() {
     let store = TestStore::embedded();

@@ -29,7 +29,7 @@ on_one_store!(
     force_release_asks_first_and_hits_no_other,
 );
 
-/// Acquires a key by hand and returns the owner id.
+/// Acquires a key with `acquire`, and returns the owner id.
 #[track_caller]
 fn acquire(store: &TestStore, key: &str, ttl: &str) -> String {
     let output = store
@@ -154,7 +154,7 @@ fn an_expired_lease_is_not_revived(store: &TestStore) {
         .code(77)
         .stdout("")
         .one_line(&["\"k\"", "expired"]);
-    // It stands in nobody's way.
+    // It blocks nobody.
     store.run("k").args(["--", "true"]).run().code(0).quiet();
 }
 
@@ -265,7 +265,7 @@ fn a_card_counts_what_was_skipped_since_the_last_grant(store: &TestStore) {
     let owner = acquire(store, "k", "60s");
     store.run("k").job("true").run().code(75);
     assert!(skipped(0));
-    // A block is no grant, and a free key remembers.
+    // A block is not a grant, and a free key keeps its past.
     store.dblock().args(["block", "k"]).run().code(0);
     assert!(skipped(0));
     store.dblock().args(["unblock", "k"]).run().code(0);
@@ -316,7 +316,7 @@ fn status_shows_what_is_wanted(store: &TestStore) {
         shown(&["--host", "web-9", "tenant-2-mail", "a*b"]),
         ["tenant-2-mail"]
     );
-    // A key is no pattern.
+    // A key is not a pattern.
     assert_eq!(shown(&["a*b"]), ["a*b"]);
     store.dblock().args(["status", "tenant-*"]).run().code(77);
     store

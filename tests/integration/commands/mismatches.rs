@@ -1,4 +1,4 @@
-//! Lines, schedulers and clocks that are not what `--every` says. No start is dropped in silence,
+//! Crontab lines, schedulers and clocks that disagree with `--every`. No start is dropped silently,
 //! and no missed due time is forgotten.
 
 use jiff::Timestamp;

@@ -1,4 +1,4 @@
-//! A history that has grown: what runs delete from it, and how it is read.
+//! A large history: what runs delete from it, and how it is read.
 
 use std::fs;
 use std::time::Duration;
@@ -22,7 +22,7 @@ on_every_store!(
 
 const DAY: i64 = 86_400_000;
 const MONTH: Duration = Duration::from_secs(30 * 86_400);
-/// So many calls include one whose turn it is to delete.
+/// This many calls include one that trims.
 const CALLS: usize = 1000;
 
 fn key(name: &str) -> Key {
@@ -52,7 +52,7 @@ fn fill<'a>(store: &TestStore<'_>, jobs: impl IntoIterator<Item = (&'a str, u8, 
     ));
 }
 
-/// Returns the tokens of those that are left.
+/// Returns the tokens of the remaining entries.
 fn left(store: &TestStore<'_>) -> Vec<String> {
     store
         .query("SELECT token FROM dblock_history WHERE owner_id = 'o' ORDER BY token")

@@ -84,7 +84,7 @@ fn arguments_after_the_dashes_go_to_the_job(store: &TestStore) {
         .stdin("x\ny\n");
     grep.run().code(0).stdout("y\n").quiet();
 
-    // Also without the dashes, dblock's options end at the command.
+    // Even without `--`, dblock's options end at the command.
     store
         .run("k")
         .args(["sh", "-c", "echo \"$1\"", "sh", "--version"])
@@ -385,7 +385,7 @@ fn busy_and_a_failed_job_differ(store: &TestStore) {
             .code(75)
             .stdout("")
             .quiet();
-        // Another key is none of their business.
+        // Other keys are unaffected.
         store
             .run("K")
             .arg("--no-wait")
@@ -474,7 +474,7 @@ fn a_timeout_is_124(store: &TestStore) {
     assert_promise!(!job.is_alive(), "the job is alive");
     store.assert_free("k");
 
-    // A job that ends in time is not concerned.
+    // A job that ends in time is unaffected.
     store
         .run("k")
         .args(["--timeout", "1m"])
@@ -644,7 +644,7 @@ fn report_of_a_busy_key(store: &TestStore) {
 #[test]
 fn a_whole_run_takes_five_round_trips() {
     let store = TestStore::on_server();
-    // A MySQL that does not know a password yet asks for more.
+    // MySQL needs more round trips for a password that it has not cached.
     store.dblock().arg("status").run().code(0);
     let proxy = Proxy::start(store.database().server().port());
     for _ in 0..3 {
@@ -664,7 +664,7 @@ fn a_whole_run_takes_five_round_trips() {
         );
     }
     store.assert_free("k");
-    // One that finds the key held counts that, and has nothing to release.
+    // A run that finds the key held records a skip, and has nothing to release.
     let acquire = ["acquire", "--key", "k", "--ttl", "10m"];
     store.dblock().args(acquire).run().code(0);
     let turns = proxy.turns();

@@ -1,4 +1,4 @@
-//! What a night may bring to a correct line in every crontab, on each kind of store.
+//! What can happen to a correct scheduled line on several hosts, on each kind of store.
 
 use std::time::Duration;
 
@@ -71,7 +71,7 @@ fn manual_run_keeps_scheduled_run(fleet: &Fleet) {
 }
 
 fn any_success_ends_the_alarm(fleet: &Fleet) {
-    // By the real time, which the servers have: due about twelve hours ago.
+    // By the servers' real clocks, it was due about twelve hours ago.
     let hour = (Timestamp::now().as_second() / 3600 + 12) % 24;
     let every = format!("--every 'CRON_TZ=UTC 0 {hour} * * *'");
     for repair in ["", &every] {
@@ -211,7 +211,7 @@ fn a_store_that_stays_away_costs_one_line() {
         "was due at 02:00 CET and did not run here",
         "dblock run --key job-",
     ]);
-    // A person hears of it at once.
+    // An interactive user is told at once.
     let mut typed = fleet
         .shell("script -qec 'dblock run -k k --every 1d true' /dev/null")
         .start();
@@ -304,7 +304,7 @@ fn the_alarm_knows_weekends_and_lost_crontabs(fleet: &Fleet) {
     );
     check("01-11 08:00").code(2);
 
-    // The short form survives a trial in the afternoon, too.
+    // The short form also survives a manual run in the afternoon.
     assert_eq!(fleet.at("01-11 15:00").typed("--every 1d"), "ran");
     assert!(!fleet.at("01-11 15:01").runs("--every 1d"));
     assert!(fleet.at("01-12 02:00").runs("--every 1d"));

@@ -1,4 +1,4 @@
-//! Whatever dblock offers to type does what it says, in any shell and from any directory.
+//! Each command that dblock suggests works as described, in any shell and from any directory.
 
 use std::fs;
 

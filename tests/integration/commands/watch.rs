@@ -100,7 +100,7 @@ fn a_pipe_gets_tables(store: &TestStore) {
     watch.wait().code(0).quiet();
 }
 
-/// Whoever watches wants to see the database come back.
+/// A watcher wants to see the database come back.
 #[test]
 fn the_screen_outlives_the_database() {
     let store = TestStore::on_server();

@@ -123,7 +123,7 @@ fn a_forced_release_stops_the_script(shell: Shell) {
     }
 }
 
-/// What each store has a part in.
+/// The tests that depend on the store.
 fn works_on(shell: Shell) {
     the_lease_outlasts_its_ttl_and_ends_with_the_script(shell);
     a_release_ends_the_keeper_without_a_signal(shell);
@@ -175,7 +175,7 @@ fn on_zookeeper() {
 #[test]
 fn the_keeper_holds_no_pipe_of_the_caller() {
     let store = TestStore::embedded();
-    // Each command substitution, and `yes`, ends only when nobody else has its pipe.
+    // Each command substitution, and `yes`, ends only when no other process holds its pipe.
     let script = "all=$(yes | dblock acquire --key k --while-pid $$ 2>&1 7>&1) || exit
                   dblock check k --owner \"$all\"";
     store.shell(script).run().code(0);

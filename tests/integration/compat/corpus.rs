@@ -54,7 +54,7 @@ struct Comparison<'case> {
 }
 
 enum Verdict {
-    /// The release does not take this input, and so has promised nothing. With its output.
+    /// The release rejects this input, and so has promised nothing. Holds its output.
     Refused(String),
     Same,
     DiffersAsListed,
@@ -162,7 +162,7 @@ fn every_difference_is_listed() {
     pairs.sort_by_key(|(case, _)| !case.script.contains("LIMIT="));
     let results = in_parallel(&pairs, |&(case, release)| {
         let compare = || judge(case, release, Path::new(PROGRAM), &allowed);
-        // A stalled machine, or a due time between the two trials, does not strike twice.
+        // A stall, or a due time between the two trials, is unlikely to happen twice.
         let verdict = match compare() {
             Verdict::Wrong(_) => compare(),
             verdict => verdict,

@@ -13,7 +13,7 @@ use crate::support::{cleanup, soak};
 /// Competitors of each version.
 const HOSTS: usize = 3;
 
-/// The pause gives a second holder time to show.
+/// The pause gives a second holder time to appear.
 const LOGGING_JOB: &str = "echo begin $DBLOCK_TOKEN >> tokens; echo $VERSION >> versions; \
                        sleep 0.01; echo end $DBLOCK_TOKEN >> tokens";
 

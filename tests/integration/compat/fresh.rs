@@ -127,7 +127,7 @@ impl Fresh {
         init.arg("init").run().code(0);
     }
 
-    /// Returns the parts from which a script can build its own way to this store.
+    /// Returns the parts from which a script can build its own URL for this store.
     pub(super) fn variables(&self) -> Vec<(&'static str, String)> {
         let text = |path: &Path| path.display().to_string();
         let mut variables = vec![
@@ -164,7 +164,7 @@ impl Fresh {
         variables
     }
 
-    /// Carries out a statement behind dblock's back. Tables have their names in MySQL.
+    /// Executes a statement behind dblock's back. Tables have their MySQL names.
     #[track_caller]
     pub(super) fn query(&self, sql: &str) -> Rows {
         match self {
@@ -218,7 +218,7 @@ fn mysql_url(database: &Database<'_>, user: &str) -> String {
     format!("mysql://{user}@{host}/{name}")
 }
 
-/// Carries out a statement in a lock file.
+/// Executes a statement in a lock file.
 #[track_caller]
 pub(super) fn query_file(path: &Path, sql: &str) -> Rows {
     let show = |value| match value {

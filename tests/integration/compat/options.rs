@@ -14,7 +14,7 @@ const SAMPLES: [&str; 4] = ["", "=1", "=5m", "=00000000-0000-4000-8000-000000000
 
 pub(super) fn every_option_is_still_accepted(release: &str) {
     let (old, new) = (released(release), Path::new(PROGRAM));
-    // This proves something only as long as --help hides no mistake in front of it.
+    // This proves something only while --help does not mask an error before it.
     help(new, "run --no-such-option").code(64);
     help(new, "run --wake=no-such-value").code(64);
 
@@ -38,7 +38,7 @@ pub(super) fn every_option_is_still_accepted(release: &str) {
     ));
 }
 
-/// Has a command line parsed, but not carried out.
+/// Parses a command line without executing it.
 fn help(program: &Path, line: &str) -> Output {
     Dblock::program(program)
         .args(line.split_whitespace())
@@ -50,7 +50,7 @@ fn help(program: &Path, line: &str) -> Output {
 fn command_lines(old: &Path, script: &str, command: &str) -> Vec<String> {
     let label = format!(" dblock{})\n", command.replace([' ', '-'], "__subcmd__"));
     let Some(section) = between(script, &label, "esac") else {
-        // The last word is no command but an argument, as in `completions bash`.
+        // The last word is an argument, not a command, as in `completions bash`.
         return vec![command.to_owned()];
     };
     let words = between(section, "opts=\"", "\"").expect("a list of words");
@@ -71,7 +71,7 @@ fn command_lines(old: &Path, script: &str, command: &str) -> Vec<String> {
     lines
 }
 
-/// Returns what to try behind an option.
+/// Returns the values to try after an option.
 fn values(section: &str, option: &str) -> Vec<String> {
     let bare = String::new();
     let Some(case) = between(section, &format!(" {option})\n"), ";;") else {

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::hosts::{Host, Pairing};
 use crate::support::assert_promise;
 
-/// Fields that change between two looks.
+/// Fields that change between two reads.
 const MOVING: [&str; 2] = ["held_ms", "remaining_ms"];
 
 const SCHEDULED: &str = "run -k hourly --every 1h echo ran";
@@ -55,7 +55,7 @@ pub(super) fn locks_and_history_stay(pairing: Pairing) {
     });
 }
 
-/// Compares the fields that both versions print; `surface` sees to it that none goes.
+/// Compares the fields that both versions print. `surface` ensures that none is removed.
 fn assert_same_rows(writer: &Host, reader: &Host, line: &str, count: usize) {
     let [written, read] = [writer, reader].map(|host| {
         let rows = host.ok(line).json();

@@ -1,4 +1,5 @@
-//! Input as people type and save it gives what the clean form gives, or a message with the cause.
+//! Input as people type and save it has the same effect as the clean form, or gives a message with
+//! the cause.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -93,7 +94,7 @@ fn a_lone_word_logs_in_to_redis_if_it_has_a_password() {
     status("default").code(0);
 }
 
-/// Runs a line with `run` in it, as cron would or in a terminal.
+/// Runs a `run` command line, as cron would or in a terminal.
 fn run_line(line: &str, in_terminal: bool) -> Output {
     let mut line = line.replacen("run", "dblock run", 1) + " -- true";
     if in_terminal {

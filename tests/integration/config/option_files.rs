@@ -32,7 +32,7 @@ impl Oracle {
         }
     }
 
-    /// The one of the MySQL that `tests/matrix` has fetched.
+    /// The program from the MySQL that `tests/matrix` has fetched.
     fn mysql() -> Self {
         let root = env::var_os("DBLOCK_TEST_MYSQL").expect("DBLOCK_TEST_MYSQL is set");
         let root = Path::new(&root);
@@ -50,7 +50,7 @@ impl Oracle {
 
     /// Returns what it prints, or nothing if it refuses the file.
     fn read(&self, file: &Path) -> Option<Vec<u8>> {
-        // The option with the file has to come first.
+        // The option that names the file must come first.
         let (front, behind) = match self.arguments.split_last() {
             Some((last, front)) => (front, Some(last)),
             None => (&[][..], None),
@@ -66,7 +66,7 @@ impl Oracle {
     }
 }
 
-/// Returns what dblock reads, in the words of `my_print_defaults`.
+/// Returns what dblock reads, in the format of `my_print_defaults`.
 fn read(file: &Path) -> Option<Vec<u8>> {
     let mut found = Found::default();
     found.read_named(file).ok()?;
@@ -87,8 +87,7 @@ fn read(file: &Path) -> Option<Vec<u8>> {
     Some(text)
 }
 
-/// Texts of the letters that have a meaning somewhere, and of some that have
-/// none.
+/// Strings of special and ordinary characters.
 fn text() -> impl Strategy<Value = String> {
     let letter = prop::sample::select(vec![
         "a", "b", "n", "s", "t", "q", "é", "1", " ", "  ", "\t", "\\", "\\\\", "\"", "'", "#", ";",
@@ -123,8 +122,8 @@ fn line() -> impl Strategy<Value = String> {
     ]
 }
 
-/// The lines of a file. Most begin with a group, as a file has to; others are
-/// refused by both.
+/// The lines of a file. Most files begin with a group, as required; both programs reject the
+/// others.
 fn lines() -> impl Strategy<Value = Vec<String>> {
     let first = prop_oneof![19 => Just("[client]".to_owned()), 1 => line()];
     (first, prop::collection::vec(line(), 0..12)).prop_map(|(first, mut lines)| {
@@ -133,7 +132,7 @@ fn lines() -> impl Strategy<Value = Vec<String>> {
     })
 }
 
-/// Compares what both make of as many files as were asked for.
+/// Compares how both programs read the given number of files.
 fn agree(oracle: &Oracle, files: u32) {
     let folder = cleanup::directory();
     let path = |name: &str| folder.path().join(name);
@@ -157,8 +156,8 @@ fn agree(oracle: &Oracle, files: u32) {
     let file = path("my.cnf");
     let checked = runner.run(&strategy, |(lines, end, closed)| {
         let mut text = lines.join(end);
-        // MySQL's clients lose the last letter of an order to include something
-        // if the file ends with it, without a line end.
+        // MySQL's clients drop the last character of an include directive that ends the file
+        // without a newline.
         let last = lines.last().map(String::as_str).unwrap_or_default();
         if closed || last.trim_start().starts_with('!') {
             text.push_str(end);
@@ -229,7 +228,7 @@ fn login_works_with_or_without_the_file_in_mysql_home() {
         (format!("password='{PASSWORD}'"), "wrong", 0),
         (format!("user=other\npassword='{PASSWORD}'"), "wrong", 0),
         ("password=wrong".to_owned(), "also wrong", 78),
-        // The other login is no way around the file's TLS.
+        // The other login cannot bypass the file's TLS settings.
         (
             "password=wrong\nssl-mode=verify-identity".to_owned(),
             PASSWORD,

@@ -65,12 +65,12 @@ fn keys_of_different_bytes_are_different_locks(store: &TestStore) {
     }
 }
 
-/// The job shows what it has in its environment.
+/// The job prints its environment.
 fn shown(store: &TestStore, options: &[&str]) -> String {
     let secret = store.file("secret");
     fs::write(&secret, PASSWORD).expect("the file can be written");
     let mut shown = String::new();
-    // One of the two at a time, as people do it.
+    // One of the two at a time, as in real use.
     for in_file in [false, true] {
         let run = store.run("k").args(options).may_show_the_secret();
         let run = if in_file {
@@ -98,7 +98,7 @@ fn credentials_stay_with_dblock(store: &TestStore) {
         assert!(!shown.contains(word), "{word:?} in {shown}");
     }
     assert!(shown.contains("DBLOCK_KEY=k\n"), "{shown}");
-    // At no level of output either; the call itself checks that.
+    // Nor at any verbosity; the test helper checks that.
     store
         .run("k")
         .args(["--verbose", "--", "true"])
@@ -354,7 +354,7 @@ fn option_file_group_selects_the_store() {
     };
     write(&format!("database={}", database.name()));
     status().run().code(0).quiet();
-    // Without a database there, the file of another program says nothing.
+    // Another program's file is ignored unless it names a database.
     write("");
     status()
         .run()
@@ -393,7 +393,7 @@ fn the_password_of_mysqls_clients_is_withheld_if_it_is_used() {
     let passed = run().may_show_the_secret().arg("--pass-credentials");
     let passed = passed.job("echo ${MYSQL_PWD-none}").run();
     passed.code(0).stdout(format!("{PASSWORD}\n"));
-    // It is the job's own if dblock does not need it.
+    // The job keeps it if dblock does not need it.
     let kept = run()
         .env(PASSWORD_VARIABLE, PASSWORD)
         .env("MYSQL_PWD", "other");
@@ -455,8 +455,7 @@ fn core_dumps_contain_no_password() {
     running.wait().signal(Signal::SIGABRT);
 }
 
-/// A program that the kernel hands cores to gets them also if the limit is
-/// zero, but not if it is one (core(5)).
+/// A core handler gets the dump even if the limit is zero, but not if it is one (core(5)).
 #[test]
 fn core_dump_is_not_piped_to_a_handler() {
     let store = TestStore::embedded();
@@ -480,7 +479,7 @@ fn core_dump_is_not_piped_to_a_handler() {
 fn world_readable_password_file_causes_a_warning() {
     let store = TestStore::on_server();
     let database = store.database();
-    // The tests' own folders are closed to others.
+    // The tests' own directories are private.
     let folder = tempfile::Builder::new()
         .permissions(fs::Permissions::from_mode(0o755))
         .tempdir_in("/tmp")
@@ -517,7 +516,7 @@ fn world_readable_password_file_causes_a_warning() {
             }
         }
     }
-    // What is not used is none of dblock's business.
+    // dblock does not check what it does not use.
     let open = fs::Permissions::from_mode(0o644);
     fs::set_permissions(path("my.cnf"), open).expect("chmod");
     let other = calls("my.cnf").env(PASSWORD_VARIABLE, PASSWORD);

@@ -1,5 +1,5 @@
-//! How dblock ends: every way in which a job ends, times everything that may
-//! happen to it meanwhile, without a terminal and in one.
+//! How dblock ends: each way in which a job can end, combined with each event that may hit it, with
+//! and without a terminal.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -47,20 +47,20 @@ impl End {
 enum Stopped {
     /// It dies of it.
     Dies,
-    /// It catches it and ends in another way.
+    /// It catches the signal and ends differently.
     Ends(End),
-    /// It goes on.
+    /// It ignores the signal.
     GoesOn,
 }
 
 /// A job.
 #[derive(Clone, Copy, Debug)]
 enum Job {
-    /// Waits until it is let go on, and then ends in a way of its own.
+    /// Waits at the gate, and then ends as specified.
     Waits { stopped: Stopped, last: End },
     /// There is no such command.
     NotFound,
-    /// The command is there and cannot be executed.
+    /// The command exists but is not executable.
     NotExecutable,
 }
 
@@ -81,8 +81,7 @@ impl Job {
         Self::Waits { stopped, last }
     }
 
-    /// Returns the words of the command. The job prints its process id and
-    /// waits at the gate.
+    /// Returns the words of the command. The job prints its pid and waits at the gate.
     fn command(self, gate: &Gate) -> Vec<String> {
         let (stopped, last) = match self {
             Self::Waits { stopped, last } => (stopped, last),
@@ -94,7 +93,7 @@ impl Job {
             Stopped::Ends(end) => format!("trap {} TERM INT; ", quoted(&end.command())),
             Stopped::GoesOn => "trap '' TERM INT; ".to_owned(),
         };
-        // The colons tell a whole number from what a terminal shows of it.
+        // The colons delimit the number, which a terminal may show in parts.
         let script = format!("{trap}echo job:$$:; {}; {}", gate.wait(), last.command());
         ["sh", "-c", &script].map(str::to_owned).to_vec()
     }
@@ -103,16 +102,16 @@ impl Job {
 /// What happens while the job waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Happening {
-    /// Nothing: it is let go on.
+    /// Nothing: the gate opens.
     Nothing,
     /// dblock is sent TERM.
     Term,
     /// The job's first process alone is sent TERM.
     JobTerm,
-    /// The job's process group is sent INT, by the keyboard if there is one.
-    /// If that does not end the job, it is let go on.
+    /// The job's process group is sent INT, from the keyboard if there is one. If the job survives,
+    /// the gate opens.
     Interrupt,
-    /// It takes longer than it may.
+    /// It exceeds its timeout.
     Timeout,
     /// The row is deleted.
     RowDeleted,
@@ -123,8 +122,7 @@ enum Happening {
 }
 
 const HAPPENINGS: [Happening; 8] = [
-    // Those that take longest come first, so that all end at about the same
-    // time.
+    // The slowest come first, so that all end at about the same time.
     Happening::NetworkLost,
     Happening::RowDeleted,
     Happening::RowStolen,
@@ -135,7 +133,7 @@ const HAPPENINGS: [Happening; 8] = [
     Happening::Nothing,
 ];
 
-/// What is in the table of locks at the end.
+/// What the lock table holds at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Left {
     Nothing,
@@ -152,8 +150,7 @@ fn expected(job: Job, happening: Happening) -> (End, Left) {
         Job::NotExecutable => return (End::Exit(126), Left::Nothing),
         Job::Waits { stopped, last } => (stopped, last),
     };
-    // dblock ends like its job, unless it has itself ended the job for a
-    // reason of its own: then nothing matters but the reason.
+    // dblock ends as its job does, unless it stopped the job itself. Then only its reason matters.
     match happening {
         Happening::Nothing => (last, Left::Nothing),
         Happening::Term => match stopped {
@@ -174,7 +171,7 @@ fn expected(job: Job, happening: Happening) -> (End, Left) {
     }
 }
 
-/// One job to which one thing happens.
+/// One job and one event.
 #[derive(Clone, Copy, Debug)]
 struct Cell {
     number: usize,
@@ -183,7 +180,7 @@ struct Cell {
 }
 
 impl Cell {
-    /// Tells whether dblock has nothing to say, as the job ends by itself.
+    /// Returns whether dblock must be silent, because the job ends by itself.
     fn is_quiet(self) -> bool {
         use Happening::{JobTerm, Nothing, Term};
         match self.job {
@@ -197,8 +194,7 @@ impl Cell {
     }
 }
 
-/// Returns the whole product. What cannot be started is too short for anything
-/// to happen to it but its own end.
+/// Returns all combinations. A job that cannot start meets no other event.
 fn cells() -> VecDeque<Cell> {
     let all = HAPPENINGS
         .into_iter()
@@ -217,7 +213,7 @@ fn cells() -> VecDeque<Cell> {
         .collect()
 }
 
-/// A cell that is being played.
+/// A cell that is being run.
 struct Scene<'a> {
     cell: Cell,
     store: &'a TestStore<'static>,
@@ -261,13 +257,13 @@ impl<'a> Scene<'a> {
         words
     }
 
-    /// Tells whether there will be a job to do something to.
+    /// Returns whether a job will start.
     fn is_played(&self) -> bool {
-        // A timeout needs no help, and may be over before anybody looks.
+        // A timeout needs no trigger, and may already be over.
         matches!(self.cell.job, Job::Waits { .. }) && self.cell.happening != Happening::Timeout
     }
 
-    /// Lets it happen, and returns the row as it has to stay.
+    /// Triggers the event, and returns the row that must remain.
     fn happen(&self, job: Process, interrupt: impl FnOnce()) -> Row {
         let mut row = self.store.row(&self.key);
         match self.cell.happening {
@@ -330,7 +326,7 @@ fn pid_in(shown: &str) -> Process {
     Process::printed(shown.trim_start_matches("job:").trim_end_matches(':'))
 }
 
-/// Plays a cell without a terminal.
+/// Runs a cell without a terminal.
 fn play(scene: &Scene<'_>) {
     let run = scene.processes.mark(scene.store.dblock());
     let run = run.env("DBLOCK_URL", scene.url()).args(scene.words());
@@ -344,20 +340,20 @@ fn play(scene: &Scene<'_>) {
     });
     let cell = scene.cell;
     let (end, _) = expected(cell.job, cell.happening);
-    // A status of 143 is not a death by TERM, although a shell shows both alike.
+    // Status 143 is not a death by TERM, although a shell shows both alike.
     let output = match end {
         End::Exit(code) => running.wait().code(code),
         End::By(signal) => running.wait().signal(signal),
     };
     if cell.is_quiet() {
-        // The shell that is the job may say of what its child died.
+        // The job's shell may report how its child died.
         let silent = !output.stderr.contains("dblock: ");
         assert!(silent, "{cell:?}: {output:?}");
     }
     scene.check(end.shown(), row, &format!("{output:?}"));
 }
 
-/// Plays a cell in a terminal, as a command of an interactive shell.
+/// Runs a cell in a terminal, as a command of an interactive shell.
 fn play_in(terminal: &mut Terminal, scene: &Scene<'_>) {
     let words: Vec<_> = scene.words().iter().map(|word| quoted(word)).collect();
     let script = scene.store.file(&format!("script-{}", scene.cell.number));
@@ -381,10 +377,10 @@ fn play_in(terminal: &mut Terminal, scene: &Scene<'_>) {
     scene.check(found, row, &terminal.facts());
 }
 
-/// How many cells are played at a time. They wait most of the time.
+/// How many cells run at once. They mostly wait.
 const STAGES: usize = 6;
 
-/// Plays all cells on as many stages as there are, each with its own props.
+/// Runs all cells on several threads, each with its own fixture.
 fn play_all<Props>(
     store: &TestStore<'static>,
     props: impl Fn(&TestStore<'static>) -> Props + Sync,

@@ -1,7 +1,7 @@
-//! The guard: whatever is killed or stopped, in whatever order, no process of
-//! the job outlives the lease, and none lives on by itself.
+//! The guard: whichever processes are killed or stopped, in any order, no process of the job
+//! outlives the lease or is left unsupervised.
 //!
-//! `DBLOCK_TEST_ROUNDS` says how often a test hits another moment.
+//! `DBLOCK_TEST_ROUNDS` sets how many different moments each test tries.
 
 use std::env;
 use std::fs;
@@ -30,15 +30,15 @@ on_one_store!(
     a_run_leaves_nothing_but_a_daemon,
 );
 
-/// A job of six processes or so: its first one, a child that ignores TERM, one
-/// in a session of its own, and a daemon whose parents have ended.
+/// A job of about six processes: the leader, a child that ignores TERM, one in its own session, and
+/// a daemon whose parents have exited.
 const TREE: &str = "echo $$; (trap '' TERM; exec sleep 60) & setsid sleep 60 & \
                     setsid sh -c 'setsid sleep 60 & exit' & exec sleep 60";
 
-/// Processes of [`TREE`] that stay.
+/// The long-lived processes of [`TREE`].
 const IN_TREE: usize = 4;
 
-/// Seconds of a lease that nobody has to renew during a test.
+/// A TTL, in seconds, that needs no renewal during a test.
 const LONG: &str = "10m";
 
 fn rounds() -> u64 {
@@ -46,8 +46,7 @@ fn rounds() -> u64 {
     text.parse().expect("DBLOCK_TEST_ROUNDS is a number")
 }
 
-/// Lets a time pass that stands for nothing: what comes next is to hit another
-/// moment in each round.
+/// Sleeps, so that the next step hits a different moment in each round.
 fn pass(time: Duration) {
     thread::sleep(time);
 }
@@ -57,7 +56,7 @@ fn up_to(limit: Duration) -> Duration {
     limit.mul_f64(fastrand::f64())
 }
 
-/// Starts [`TREE`], and waits for all of it unless it is to be hit early.
+/// Starts [`TREE`], and waits for all of its processes unless it is to be hit early.
 #[track_caller]
 fn start(store: &TestStore, processes: &MarkedProcesses, key: &str, settled: bool) -> Running {
     let run = processes.mark(store.run(key)).args(["--ttl", LONG]);
@@ -68,13 +67,13 @@ fn start(store: &TestStore, processes: &MarkedProcesses, key: &str, settled: boo
     running
 }
 
-/// Waits until all processes of [`TREE`] are there.
+/// Waits until all processes of [`TREE`] exist.
 #[track_caller]
 fn settle(running: &mut Running, processes: &MarkedProcesses) {
     running.job();
     wait::until("the job's processes", || {
         let job = processes.job();
-        // sh, setsid and perl on their way to something else do not count.
+        // sh, setsid and perl do not count while they are about to exec.
         let sleeping = job
             .iter()
             .filter(|it| format!("{it:?}").contains("sleep 60"));
@@ -89,15 +88,15 @@ fn settle(running: &mut Running, processes: &MarkedProcesses) {
     clippy::print_stdout,
     reason = "the test harness shows it only if the test fails"
 )]
-/// Runs [`rounds`] rounds, every second of them with a whole job and the
-/// others from the very start of dblock, and each with a random pause.
+/// Runs [`rounds`] rounds with random pauses. Every second one waits for the whole job; the others
+/// count from dblock's start.
 fn at_any_moment(mut round: impl FnMut(&str, bool, Duration)) {
     for number in 0..rounds() {
         let settled = number % 2 == 0;
         let limit = if settled { 20 } else { 120 };
         let pause = up_to(Duration::from_millis(limit));
         println!("round {number}: settled {settled}, {pause:?}");
-        // What was killed leaves its row behind.
+        // A killed dblock leaves its row behind.
         round(&format!("k{number}"), settled, pause);
     }
 }
@@ -131,7 +130,7 @@ fn the_job_dies_when_dblock_is_killed(store: &TestStore) {
     processes.dies_within(A_SECOND);
     running.wait().signal(SIGKILL);
     processes.vanishes();
-    // Nobody is left who could have deleted it, and it is nobody else's yet.
+    // No process is left to delete it, and nobody has taken it over yet.
     assert_eq!(store.rows("k").len(), 1);
 }
 
@@ -185,7 +184,7 @@ fn the_job_dies_when_the_guard_is_killed_at_any_moment() {
         guard.signal(SIGKILL);
         processes.dies_within(A_SECOND);
         let output = running.wait();
-        // Before the job began it is dblock's own fault, after that a loss.
+        // Before the job has started it is an internal error; afterwards it is a loss.
         let allowed = if settled { &[76][..] } else { &[70, 76] };
         assert!(allowed.contains(&status(&output)), "{output:?}");
         processes.assert_gone();
@@ -193,9 +192,8 @@ fn the_job_dies_when_the_guard_is_killed_at_any_moment() {
     });
 }
 
-/// Kills one process, and another one 5 ms after the first is dead, in which
-/// the second must have had a processor: on a busy machine 5 ms may pass
-/// without it, and what did not run at all cannot have reacted.
+/// Kills one process, and a second one 5 ms after the first has died. The second must have been
+/// scheduled in between: on a busy machine it may not be, and then it cannot have reacted.
 #[track_caller]
 fn kill_in_turn(first: Process, second: Process) {
     const APART: Duration = Duration::from_millis(5);
@@ -213,7 +211,7 @@ fn kill_in_turn(first: Process, second: Process) {
         };
         let waited = now.waited.saturating_sub(before.waited);
         let ran = now.ran.saturating_sub(before.ran);
-        // How long it has been waiting right now is not told.
+        // The current wait is not included.
         let its_turn = ran >= APART || (!ran.is_zero() && !now.runnable);
         wait::check(
             its_turn && begin.elapsed().saturating_sub(waited) >= APART,
@@ -225,8 +223,8 @@ fn kill_in_turn(first: Process, second: Process) {
     }
 }
 
-/// What the scheduler has given to the first thread of a process; see
-/// sched-stats in the kernel's documentation.
+/// The scheduler's statistics for the main thread of a process; see sched-stats in the kernel's
+/// documentation.
 #[derive(Debug)]
 struct Scheduled {
     ran: Duration,
@@ -272,15 +270,15 @@ fn both_are_killed(kill: impl Fn(Process, Process)) {
     }
 }
 
-/// Which of the clocks of [`STAMP`] a store's leases are counted on. The
-/// server of the tests is on this host, so that its clock is the host's.
+/// Which clock of [`STAMP`] a store measures leases on. The test server runs on this host, so it
+/// has the host's clock.
 #[derive(Clone, Copy)]
 enum StoreClock {
     Boot = 0,
     TimeOfDay = 1,
 }
 
-/// Returns the last whole stamp in a file.
+/// Returns the last complete timestamp in a file.
 #[track_caller]
 fn last_stamp(path: &Path, clock: StoreClock) -> i64 {
     let text = fs::read_to_string(path).expect("the job has written");
@@ -290,7 +288,7 @@ fn last_stamp(path: &Path, clock: StoreClock) -> i64 {
     word.parse().expect("a number")
 }
 
-/// Stops dblock, and has the job that does not hear TERM killed in time.
+/// Stops dblock, and checks that a job which ignores TERM is killed in time.
 fn a_stopped_dblock(store: &TestStore, clock: StoreClock) {
     let (processes, stamps) = (MarkedProcesses::new(), store.file("stamps"));
     let stamping = perl(STAMP, &[stamps.to_str().expect("the path is UTF-8")]);
@@ -309,7 +307,7 @@ fn a_stopped_dblock(store: &TestStore, clock: StoreClock) {
         "the job was alive {} ms after the lease had expired",
         last - row.expire_at
     );
-    // It is the deadline that has killed it and nothing else before.
+    // The deadline killed it, and nothing did so earlier.
     let early = row.expire_at - last;
     assert!(
         early < 1500,
@@ -360,8 +358,8 @@ fn job_survives_a_brief_stop_of_dblock() {
     store.assert_free("k");
 }
 
-/// Keeps a process from doing much, although dblock continues it whenever it
-/// finds it stopped: until this is dropped, it is stopped again at once.
+/// Keeps a process stopped until this is dropped, although dblock continues it whenever it finds it
+/// stopped.
 struct Held {
     enough: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
@@ -373,9 +371,8 @@ impl Held {
         let over = Arc::clone(&enough);
         let thread = thread::spawn(move || {
             while !over.load(Ordering::Relaxed) && process.is_alive() {
-                // A process that is not reaped yet keeps its number, and
-                // between the look and the signal nobody can be given it:
-                // numbers go round in hours.
+                // An unreaped process keeps its pid, and the pid cannot be reused between the check
+                // and the signal: wrapping around takes hours.
                 kill(Pid::from_raw(process.pid()), SIGSTOP).ok();
                 thread::sleep(Duration::from_micros(200));
             }
@@ -396,7 +393,7 @@ impl Drop for Held {
     }
 }
 
-/// Stops the guard, once or for good.
+/// Stops the guard, once or permanently.
 fn stopped_guards(test: impl Fn(&mut dyn FnMut(Process))) {
     test(&mut |guard| guard.signal(SIGSTOP));
     let mut held = Vec::new();
@@ -435,7 +432,7 @@ fn a_job_that_had_ended_before_the_lease_did_keeps_its_status() {
     let row = store.row("k");
     gate.open();
     processes.dies_within(Duration::from_secs(1));
-    // The guard kills what lives a margin before the end of the lease.
+    // The guard kills the survivors one safety margin before the lease expires.
     assert!(
         store.left_ms("k") > 200,
         "the test was too slow for {row:?}"
@@ -492,8 +489,7 @@ fn a_stopped_guard_does_not_hold_up_the_end() {
         let (running, gate) = gated(&store, &processes, "3s");
         stop(processes.guard(running.pid()));
         gate.open();
-        // The status is the job's, or that of a guard that does not do its
-        // work.
+        // The status is the job's, or reports a guard that has failed.
         let output = running.wait();
         assert!([5, 70, 76].contains(&status(&output)), "{output:?}");
         processes.vanishes();
@@ -508,7 +504,7 @@ fn a_guard_that_was_stopped_knows_of_the_renewals() {
     let guard = processes.guard(running.pid());
     let held = Held::new(guard);
     let row = store.row("k");
-    // Longer than the deadline that the guard has heard of.
+    // Longer than the last deadline that the guard has received.
     wait::until("renewals for longer than the lease", || {
         let now = store.row("k");
         wait::check(
@@ -634,8 +630,8 @@ fn a_daemon_dies_with_a_job_that_has_to_be_killed() {
     store.assert_free("k");
 }
 
-/// A service manager sends its signal to every process that belongs to the
-/// service, and the job must still be able to clean up.
+/// A service manager signals every process of the service, and the job must still be able to clean
+/// up.
 #[test]
 fn signal_to_all_processes_keeps_the_grace_period() {
     for (name, signal) in [("TERM", SIGTERM), ("INT", SIGINT), ("HUP", SIGHUP)] {
@@ -690,8 +686,7 @@ fn a_leftover_dies_when_the_guard_is_killed() {
     store.assert_free("k");
 }
 
-/// Whoever is killed while dblock is stopped, the job dies at once and not
-/// only at the deadline.
+/// Whichever process is killed while dblock is stopped, the job dies at once, not at the deadline.
 #[test]
 fn the_job_dies_when_a_stopped_dblock_is_killed() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
@@ -704,9 +699,8 @@ fn the_job_dies_when_a_stopped_dblock_is_killed() {
     processes.vanishes();
 }
 
-/// A thousand processes with sessions of their own take longer to die than one, and
-/// are dead before the next holder begins all the same. The kernel has the safety margin
-/// for this, here a second.
+/// A thousand processes in separate sessions take longer to die than one, but are still dead before
+/// the next holder starts. The kernel has the safety margin for this: here one second.
 #[test]
 fn a_large_tree_is_dead_before_the_lease_is_over() {
     const LARGE_TREE: &str = r#"

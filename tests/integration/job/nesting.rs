@@ -1,5 +1,5 @@
-//! A run inside the job of another run: it never waits for itself, and with
-//! `--reentrant` it runs its command under the lease that is there.
+//! Nested runs. A run never waits for its own enclosing lease, and with `--reentrant` it runs its
+//! command under that lease.
 
 use std::fs;
 
@@ -45,7 +45,7 @@ fn a_nested_run_of_the_same_key_is_busy_at_once(store: &TestStore) {
     )
     .run();
     output.code(7).stdout("").quiet();
-    // Without the credentials too, where nobody says which store is meant.
+    // Also without credentials, when no store is configured.
     let output = store
         .run("k")
         .job("exec dblock run -k k -w -- echo no")
@@ -107,7 +107,7 @@ fn reentrant_runs_the_command_under_the_lease_that_is_there(store: &TestStore) {
         assert!(said[0].contains("not found: no-such-command") && said[1].contains("/etc/passwd"));
     }
     store.assert_free("k");
-    // No second row, and no process of dblock's own for it.
+    // No second row, and no extra dblock process.
     let gate = store.gate();
     let script = format!(
         "dblock run -k k --reentrant -- sh -c 'echo $$; echo $PPID; {}' & echo $$ $!; wait",
@@ -126,7 +126,7 @@ fn reentrant_runs_the_command_under_the_lease_that_is_there(store: &TestStore) {
     gate.open();
     running.wait().code(0).quiet();
     store.assert_free("k");
-    // What only a run of its own could do is said to be left undone.
+    // Options that need a lease of their own are reported as ignored.
     let script = "exec dblock run -k k --reentrant --timeout 1m --report r -- true";
     let output = outer(store, "k", &[], script).run().code(0);
     output.one_line(&["warning: --timeout, --report has no effect"]);
@@ -175,7 +175,7 @@ fn another_store_is_another_lock(store: &TestStore) {
     assert_eq!(lines[1..3], ["0", "75"]);
     store.assert_free("k");
     other.assert_free("k");
-    // Somebody else's there is not the surroundings'.
+    // Somebody else's lease there is not an enclosing one.
     let gate = other.gate();
     let (running, _) = held_by_another(&other, &gate.wait());
     for option in ["--reentrant", "--no-wait"] {
@@ -228,7 +228,7 @@ fn stale_lease_variables_are_ignored(store: &TestStore) {
     gate.open();
     running.wait().code(0);
 
-    // The lease is lost, and the job lives on for its grace.
+    // The lease is lost, and the job survives for its grace period.
     let script = "trap 'dblock run -k k --reentrant -- echo no; echo $?; exit' TERM; \
                   echo $$; until false; do sleep 0.05; done";
     let mut running = outer(store, "k", &["--ttl", "6s"], script).start();
@@ -241,7 +241,7 @@ fn stale_lease_variables_are_ignored(store: &TestStore) {
 fn copied_environment_does_not_prove_a_lease(store: &TestStore) {
     let gate = store.gate();
     let (running, held) = held_by_another(store, &gate.wait());
-    // Not below that dblock: nobody would stop this command with its job.
+    // Not a descendant of that dblock, so nothing would stop this command with the job.
     let copy = store.run("k").env("DBLOCK_HELD", &held);
     copy.args(["--reentrant", "--", "echo", "no"])
         .run()
@@ -261,7 +261,7 @@ fn copied_environment_does_not_prove_a_lease(store: &TestStore) {
     gate.open();
     running.wait().code(0).quiet();
     store.assert_free("k");
-    // A lease that was taken by hand is no run.
+    // A lease from `acquire` is not a run.
     let script = "o=$(dblock acquire -k k) && DBLOCK_KEY=k DBLOCK_OWNER=$o dblock run -k k --reentrant -- echo no";
     store
         .shell(script)
@@ -285,7 +285,7 @@ fn slots_must_agree_and_buckets_nest(store: &TestStore) {
         assert_eq!(around, under);
         output.says(&["\"k\" is held with --slots 3 by the enclosing job, but --slots 1"]);
     }
-    // Each bucket is a lock of its own.
+    // Each bucket is a separate lock.
     let bucket = |value: &str| dblock::lock::slot_of(value, 2);
     let mut values = ["b", "c", "d", "e"].into_iter();
     let other = values.find(|value| bucket(value) != bucket("a"));
@@ -349,7 +349,7 @@ fn rejects_unreadable_input() {
     running.wait().code(0).quiet();
 }
 
-/// The lists of surroundings that are too long for one message to the guard.
+/// Lists of enclosing leases that are too long for one message to the guard.
 #[test]
 fn jobs_that_are_nested_too_deep_are_refused() {
     let store = TestStore::embedded();

@@ -1,5 +1,5 @@
-//! The job is its process tree: also what has left the group, what is stopped,
-//! what does not listen, and what comes and goes.
+//! The job is its whole process tree, including processes that have left the group, are stopped,
+//! ignore signals, or keep forking.
 
 use std::fs;
 use std::thread;
@@ -41,8 +41,8 @@ fn wait_for_processes(running: &Running, processes: &MarkedProcesses, count: usi
     });
 }
 
-/// Takes the lease away, and checks that all of the job is dead before dblock
-/// ends, and before the lease would have.
+/// Takes the lease away, and checks that the whole job is dead before dblock exits and before the
+/// lease would have expired.
 #[track_caller]
 fn assert_all_dies_on_a_loss(store: &TestStore, running: Running, processes: &MarkedProcesses) {
     let left = u64::try_from(store.left_ms("k")).expect("the lease is alive");
@@ -100,12 +100,12 @@ fn a_job_that_hops_from_session_to_session_dies_on_a_loss() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let hopper = perl(HOPPER, &[]);
     let job = format!("{hopper} & {hopper} & {hopper} & exec {hopper}");
-    // The first process hops away, too, and with that the job has ended, unless
-    // another one stays in the group.
+    // The leader also forks and exits, which ends the job unless another process stays in the
+    // group.
     let job = format!("({job}) & trap '' TERM; echo $$; while :; do sleep 1; done");
     let mut running = start(&store, &processes, &job);
     running.job();
-    // The shell, its sleep, and one of those who are gone before they are looked at.
+    // The shell, its sleep, and one of the processes that exit before they can be inspected.
     wait_for_processes(&running, &processes, 3);
     assert_all_dies_on_a_loss(&store, running, &processes);
 }
@@ -254,7 +254,7 @@ fn a_leftover_dies_on_a_loss() {
     assert_all_dies_on_a_loss(&store, running, &processes);
 }
 
-/// The status is the job's although its leftovers had to be stopped.
+/// The status is the job's, although its leftovers had to be stopped.
 #[test]
 fn a_stop_signal_ends_the_wait_for_leftovers() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
@@ -316,8 +316,7 @@ fn headless(store: &TestStore, gate: &std::path::Path) -> String {
     format!("{} {}", word(&program), word(gate))
 }
 
-/// Waits until a process looks like a zombie, as one does whose first thread
-/// has ended.
+/// Waits until a process looks like a zombie, as it does once its main thread has exited.
 fn wait_until_headless(pid: &str) {
     wait::until("the first thread to end", || {
         let stat = fs::read_to_string(format!("/proc/{pid}/stat")).map_err(|e| e.to_string())?;
@@ -422,8 +421,7 @@ fn run_ends_with_the_job_even_if_its_output_stays_open() {
         ("", "setsid sleep 60 & echo done; exit 3"),
     ] {
         let begin = Instant::now();
-        // The reader of the pipe reads one line only, as the writer's end is
-        // still held by what is left.
+        // Reads only one line, because the leftovers still hold the write end of the pipe.
         let script = format!(
             "{{ env {} dblock run --key k {options} -- sh -c '{job}'; echo \"status $?\"; }} | \
              {{ read -r line; echo \"$line\"; read -r line; echo \"$line\"; }}",
@@ -443,7 +441,7 @@ fn run_ends_with_the_job_even_if_its_output_stays_open() {
 #[test]
 fn a_pipe_ends_with_the_job() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
-    // Whatever helps dblock must not hold the pipe open.
+    // dblock's helpers must not hold the pipe open.
     let script = format!(
         "env {} dblock run --key k -- sh -c 'echo done' | cat; echo end",
         processes.assignment()
@@ -479,7 +477,7 @@ fn second_signal_halves_the_grace_period() {
     let second = Instant::now();
     running.signal(SIGTERM);
     running.wait().signal(SIGKILL);
-    // Six seconds less what has passed, and half of that.
+    // Half of what is left of the six seconds.
     let most = (Duration::from_secs(6) - (second - begin)) / 2 + Duration::from_millis(800);
     let took = second.elapsed();
     assert!(
@@ -514,7 +512,7 @@ fn ten_seconds_of_a_cancelled_ci_job_are_enough() {
     store.assert_free("k");
 }
 
-/// Waits for lines of the job's, and returns those after the first.
+/// Waits for lines from the job, and returns all but the first.
 #[track_caller]
 fn heard(running: &mut Running, count: usize) -> Vec<String> {
     running.lines(1 + count).split_off(1)
@@ -539,7 +537,7 @@ fn each_signal_arrives_once() {
             expected.push(signal.as_str()[3..].to_owned());
             assert_eq!(heard(&mut running, expected.len()), expected);
         }
-        // What would still be on its way comes before these two.
+        // Any signal still in flight arrives before these two.
         running.signal(SIGINT);
         expected.push("INT".to_owned());
         assert_eq!(heard(&mut running, expected.len()), expected);
@@ -553,8 +551,7 @@ fn each_signal_arrives_once() {
     }
 }
 
-/// A program means such a signal for itself; the helpers that it has started
-/// would die of it.
+/// Such a signal is meant for the program itself, and would kill its helpers.
 #[test]
 fn a_signal_for_the_program_does_not_reach_its_helpers() {
     let store = TestStore::embedded();
@@ -582,8 +579,8 @@ fn a_member_that_cannot_be_signalled_keeps_the_lock() {
         Ok(copy) => copy,
         Err(why) => return skipped(&why),
     };
-    // A program like sudo: it becomes root with all of its ids, so that an
-    // ordinary user may not signal it any more.
+    // A program like sudo: it sets all of its ids to root, so that an ordinary user can no longer
+    // signal it.
     let sudo = format!(
         "{} --reuid 0 sleep 60",
         quoted(rooted.to_str().expect("UTF-8"))
@@ -616,7 +613,7 @@ fn a_member_that_cannot_be_signalled_keeps_the_lock() {
                 .collect::<Vec<_>>()
         })
     };
-    // Where programs with this bit are not honoured there is nothing to see.
+    // There is nothing to test where the setuid bit is ignored.
     let became = wait::until("the member to have changed its user", || {
         let users = user_of(member).ok_or("it is gone")?;
         let name = fs::read_to_string(format!("/proc/{}/comm", member.pid()));
@@ -630,7 +627,7 @@ fn a_member_that_cannot_be_signalled_keeps_the_lock() {
     }
     running.signal(SIGTERM);
     wait_for_the_end_of(&lines[1]);
-    // What can be killed is dead, and the lease goes on for the other.
+    // The killable processes are dead, and the lease is kept for the other one.
     wait::until("a line that names what cannot be killed", || {
         let facts = running.facts();
         let said = facts
@@ -652,8 +649,7 @@ fn a_member_that_cannot_be_signalled_keeps_the_lock() {
     store.assert_free("k");
 }
 
-/// Who forks and ends while dblock looks for the rest of the group does not hide its
-/// child.
+/// A process that forks and exits while dblock scans the group cannot hide its child.
 #[test]
 fn member_forked_during_a_scan_keeps_the_lock() {
     let store = TestStore::embedded();
@@ -672,8 +668,7 @@ fn member_forked_during_a_scan_keeps_the_lock() {
     });
 }
 
-/// A start script may have helpers of its own, and what these leave behind is none of
-/// the job's.
+/// A start script may have its own helpers, whose orphans are not part of the job.
 #[test]
 fn earlier_children_of_the_script_survive() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());

@@ -1,5 +1,5 @@
-//! A job that is stuck in the kernel, as on a network file system whose server
-//! is gone: SIGKILL does not end it. It keeps the lock as long as there is one.
+//! A job that is stuck in the kernel, as on a network file system whose server is gone. SIGKILL
+//! does not end it, and it keeps the lock for as long as possible.
 
 use std::time::{Duration, Instant};
 
@@ -44,14 +44,14 @@ fn wait_for_the_end_of(process: Process) {
     });
 }
 
-/// Tells whether the text holds the number as a word of its own.
+/// Returns whether the text contains the number as a whole word.
 fn names(text: &str, process: Process) -> bool {
     let number = process.pid().to_string();
     let mut words = text.split(|c: char| !c.is_ascii_digit());
     words.any(|word| word == number)
 }
 
-/// Returns what dblock has said so far on standard error.
+/// Returns dblock's stderr so far.
 fn said(running: &Running) -> String {
     let facts = running.facts();
     let said = facts.split_once("--- stderr\n");
@@ -100,7 +100,7 @@ fn loss_is_reported_despite_a_stuck_job(store: &TestStore) {
     wait_for_the_end_of(shell);
     let killed = Instant::now();
     let output = running.wait().code(76).says(&["\"k\""]);
-    // Five seconds after the first kill, and what a busy machine adds.
+    // Five seconds after the first kill, plus slack for a busy machine.
     let took = killed.elapsed();
     assert!(took < Duration::from_secs(10), "{took:?}");
     assert!(took > Duration::from_secs(3), "{took:?}");
@@ -112,8 +112,7 @@ fn loss_is_reported_despite_a_stuck_job(store: &TestStore) {
     processes.vanishes();
 }
 
-/// The guard ends with the job: what could still be let go on by whoever thaws
-/// the file system is never alone.
+/// The guard stays until the job ends, so a process that a thaw could resume is never unsupervised.
 fn a_stuck_job_dies_when_it_can_after_dblock_was_killed(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let frozen = match Frozen::new() {
@@ -129,8 +128,8 @@ fn a_stuck_job_dies_when_it_can_after_dblock_was_killed(store: &TestStore) {
     processes.vanishes();
 }
 
-/// The job is lost when the database cannot be reached in time. If it then can
-/// be, and nobody else has taken the key, the lease is kept for what is left.
+/// The lease is lost if the database cannot be reached in time. If it comes back and nobody else
+/// has taken the key, the lease is kept for the remaining processes.
 #[test]
 fn a_stuck_job_keeps_the_lock_when_the_database_is_back() {
     let (store, processes) = (TestStore::on_server(), MarkedProcesses::new());

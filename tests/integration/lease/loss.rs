@@ -1,5 +1,5 @@
-//! The lease is lost: the job is dead before anybody else can be granted the
-//! key, and nothing of the successor's is touched.
+//! After a lost lease, the job is dead before anybody else can get the key, and the successor's row
+//! is untouched.
 
 use std::time::{Duration, Instant};
 
@@ -24,10 +24,10 @@ on_one_store!(
     a_job_that_ends_before_the_loss_is_noticed_keeps_its_status,
 );
 
-/// A job of a shell and a child; both print their process ids.
+/// A job of a shell and a child; both print their pids.
 const TREE: &str = "echo $$; sleep 60 & echo $!; wait; :";
 
-/// The same, deaf to TERM.
+/// The same, but it ignores TERM.
 const DEAF_TREE: &str = "trap '' TERM; echo $$; sleep 60 & echo $!; wait; :";
 
 fn alive(processes: &[Process]) -> Vec<Process> {
@@ -38,8 +38,8 @@ fn alive(processes: &[Process]) -> Vec<Process> {
         .collect()
 }
 
-/// Waits for dblock's end and checks that it is 76, that the loss and its reason
-/// are told in one line, and that the job ended first; returns how long that took.
+/// Waits for dblock, and checks that it exits with 76, reports the loss and its reason in one line,
+/// and outlives the job. Returns how long that took.
 #[track_caller]
 fn lost(running: Running, tree: &[Process], reason: &str) -> Duration {
     let (output, took) = lost_somehow(running, tree);
@@ -47,7 +47,7 @@ fn lost(running: Running, tree: &[Process], reason: &str) -> Duration {
     took
 }
 
-/// The same, but there may have been other things to tell before.
+/// The same, but other messages may come first.
 #[track_caller]
 fn lost_somehow(running: Running, tree: &[Process]) -> (Output, Duration) {
     let begin = Instant::now();
@@ -122,7 +122,7 @@ fn a_holder_that_slept_changes_nothing_of_its_successors(store: &TestStore) {
     first.process().wait_until_stopped();
     let gate = store.gate();
     let job = format!("echo $$; {}", gate.wait());
-    // The lease runs out, since nobody renews it.
+    // The lease expires, because nobody renews it.
     let mut second = store.run("k").args(["--wait", "20s"]).job(&job).start();
     second.job();
     let successor = store.row("k");
@@ -135,12 +135,12 @@ fn a_holder_that_slept_changes_nothing_of_its_successors(store: &TestStore) {
     store.assert_free("k");
 }
 
-/// Watches the job of `k` die, and checks by the store's own clock that the
-/// lease has not expired then. The row must be one that nobody extends.
+/// Waits for the job of `k` to die, and checks by the store's clock that the lease had not expired
+/// by then. Nobody may extend the row meanwhile.
 #[track_caller]
 fn assert_dead_before_expiry(store: &TestStore, tree: &[Process]) {
     let left = wait::until("the job to die", || {
-        // In this order: what is dead now was dead when the store is asked.
+        // The order matters: a process that is dead now is also dead when the store is queried.
         let alive = alive(tree);
         let left = store.left_ms("k");
         if alive.is_empty() {
@@ -169,8 +169,8 @@ fn a_job_that_ends_before_the_loss_is_noticed_keeps_its_status(store: &TestStore
     assert_eq!(store.row("k"), successor);
 }
 
-/// Runs a deaf job through a proxy and breaks the network right after a
-/// renewal, so that the row has its longest life.
+/// Runs a job that ignores TERM through a proxy, and breaks the network right after a renewal, when
+/// the lease has the most time left.
 fn the_network_is_lost(store: &TestStore<'_>, lose: impl FnOnce(&Proxy)) {
     let (url, proxy) = store.proxy();
     let run = store.run("k").env("DBLOCK_URL", url);
@@ -236,7 +236,7 @@ fn run_survives_a_server_restart() {
     running.wait().code(5);
     store.assert_free("k");
 
-    // Tokens rise over a restart of an empty table, too.
+    // Tokens also rise across a restart with an empty table.
     server.kill();
     server.start_again();
     let run = store

@@ -1,5 +1,5 @@
-//! Waiting for a key: in a queue of the server's where there is one, without
-//! a statement of its own, in turn, and without a trace when it is over.
+//! Waiting for a key. Waiters use the server's queue if it has one, do not poll, are served in
+//! order, and leave nothing behind.
 //!
 //! `DBLOCK_TEST_SECONDS` scales the number of waiters and the length of the tests for
 //! `tests/soak`.
@@ -33,7 +33,7 @@ on_every_store!(
     killed_waiter_does_not_block_others,
 );
 
-/// Makes a test on each server with a queue out of each function that takes a store.
+/// Generates a test for each server that has a queue, from each function that takes a store.
 macro_rules! in_a_queue {
     ($($test:ident),+ $(,)?) => {
         $(mod $test {
@@ -51,8 +51,7 @@ in_a_queue!(
     a_waiter_whose_connection_is_cut_goes_on,
 );
 
-/// Starts a job that prints its process id and waits at the gate, and waits
-/// until it runs.
+/// Starts a job that prints its pid and waits at the gate, and waits until it runs.
 #[track_caller]
 fn hold(store: &TestStore<'_>, options: &[&str], gate: &Gate) -> Running {
     let job = format!("echo $$; {}", gate.wait());
@@ -61,7 +60,7 @@ fn hold(store: &TestStore<'_>, options: &[&str], gate: &Gate) -> Running {
     running
 }
 
-/// Returns dblock as it waits forever.
+/// Returns a run that waits without a limit.
 fn waiting(store: &TestStore<'_>) -> Dblock {
     store.run("k").arg("--wait")
 }
@@ -71,7 +70,7 @@ fn waiters(store: &TestStore<'_>) -> usize {
     rows.len()
 }
 
-/// Waits until so many are shown to wait for the key.
+/// Waits until this many waiters are listed for the key.
 #[track_caller]
 fn await_waiters(store: &TestStore<'_>, count: usize) {
     wait::within(LONG_LIMIT, "the waiters to be shown", || {
@@ -82,10 +81,10 @@ fn await_waiters(store: &TestStore<'_>, count: usize) {
     });
 }
 
-/// The limit for crowds on a busy machine.
+/// The time limit for many waiters on a busy machine.
 const LONG_LIMIT: Duration = Duration::from_secs(120);
 
-/// Connections to the store's database that sleep in a queue of the server's.
+/// Counts the connections to the store's database that sleep in the server's queue.
 fn sleepers(store: &TestStore<'_>) -> usize {
     if store.url().starts_with("postgres:") {
         // The server does not show who listens.
@@ -100,7 +99,7 @@ fn sleepers(store: &TestStore<'_>) -> usize {
     store.database().query(queued).len()
 }
 
-/// Waits until so many sleep in the server's queue.
+/// Waits until this many connections sleep in the server's queue.
 #[track_caller]
 fn await_sleepers(store: &TestStore<'_>, count: usize) {
     wait::until("the waiters to sleep", || match sleepers(store) {
@@ -109,8 +108,8 @@ fn await_sleepers(store: &TestStore<'_>, count: usize) {
     });
 }
 
-/// Returns what is left of calls on the server: connections of the store's
-/// user, locks of the queue's, and waiters.
+/// Returns what calls have left on the server: connections of the store's user, queue locks, and
+/// waiters.
 fn traces(store: &TestStore<'_>) -> [String; 3] {
     let one = |sql: &str| store.query(sql)[0][0].clone();
     if store.url().starts_with("postgres:") {
@@ -153,7 +152,7 @@ fn long_wait_names_the_holder() {
     let store = TestStore::on_one_server();
     let gate = store.gate();
     let holder = hold(&store, &["--note", "the holder"], &gate);
-    // It is told again after 30 s.
+    // The message is repeated after 30 s.
     let long = || store.run("k").args(["--wait", "32s"]);
     let quiet = long().arg("--quiet").job("echo no").start();
     await_waiters(&store, 1);
@@ -225,7 +224,7 @@ fn a_waiter_is_shown_while_it_waits(store: &TestStore) {
     store.assert_free("k");
 }
 
-/// A waiter that dies without a word is forgotten after a while.
+/// A waiter that dies without deregistering expires after a while.
 fn stale_waiter_is_hidden(store: &TestStore) {
     let gate = store.gate();
     let holder = hold(store, &[], &gate);
@@ -248,11 +247,11 @@ fn a_wait_ends_in_time(store: &TestStore) {
         .code(75)
         .stdout("")
         .one_line(&["\"k\" has been held for "]);
-    // On a machine at rest it is a few milliseconds late.
+    // On an idle machine it is a few milliseconds late.
     late.took_at_least(LENGTH)
         .took_at_most(LENGTH + Duration::from_secs(3));
     await_waiters(store, 0);
-    // No time at all is not waited for.
+    // A limit of zero does not wait.
     let busy = store.run("k").args(["--wait", "0"]).job("echo ran").run();
     busy.code(75).stdout("").took_at_most(LENGTH);
     gate.open();
@@ -270,7 +269,7 @@ fn a_signal_ends_a_wait_at_once(store: &TestStore) {
         waiter.signal(signal);
         waiter.wait().signal(signal).stdout("").quiet();
         let took = begin.elapsed();
-        // It takes some ten milliseconds; the sleep would take half a minute.
+        // It takes tens of milliseconds; the sleep would take half a minute.
         assert!(took < Duration::from_secs(3), "{took:?}");
         await_waiters(store, 0);
     }
@@ -343,7 +342,7 @@ fn refused_removal_of_a_waiter_is_retried() {
     job.open();
     waiter.wait().code(0).quiet();
 
-    // By the same call once more, where no other follows.
+    // By a retry of the same call, if no other follows.
     let (gate, holder, waiter) = wait("1m", "exit 0");
     waiter.signal(SIGTERM);
     waiter.wait().signal(SIGTERM).quiet();
@@ -418,7 +417,7 @@ fn killed_waiter_does_not_block_others(store: &TestStore) {
     let took = begin.elapsed();
     assert!(took < Duration::from_secs(10), "{took:?}");
     store.assert_free("k");
-    // The dead one's row stays until it is forgotten.
+    // The dead waiter's row stays until it expires.
     assert_eq!(waiters(store), 1);
 }
 
@@ -444,8 +443,8 @@ fn waiters_are_served_in_order(store: &TestStore<'_>) {
     await_no_traces(store);
 }
 
-/// A first attempt that comes between a release and that of the first waiter
-/// would leave the waiter with the queue lock and the holder without it.
+/// A first attempt between a release and the first waiter's attempt would leave the waiter with the
+/// queue lock and the holder without it.
 fn newcomer_queues_behind_waiters(store: &TestStore<'_>) {
     const WAITERS: usize = 4;
     const NEWCOMERS: usize = 24;
@@ -478,7 +477,7 @@ fn newcomer_queues_behind_waiters(store: &TestStore<'_>) {
     await_no_traces(store);
 }
 
-/// The row of one that was killed is there for as long as it may live.
+/// A killed waiter's row stays until it expires.
 fn a_dead_waiters_row_costs_a_newcomer_no_time(store: &TestStore<'_>) {
     let gate = store.gate();
     let holder = hold(store, &[], &gate);
@@ -493,7 +492,7 @@ fn a_dead_waiters_row_costs_a_newcomer_no_time(store: &TestStore<'_>) {
     let patient = waiting(store).args(["--report", "/dev/stdout"]).arg("--");
     let report = patient.arg("true").run().code(0).json();
     let waited = report["waited_ms"].as_u64().expect("a time");
-    // The shortest sleep of one who waits behind others is a second.
+    // A waiter behind others sleeps for at least a second.
     assert!(waited < 900, "{report}");
 }
 
@@ -512,7 +511,7 @@ fn waiters_leave_connections_free_on_a_small_server() {
          WHERE state = 'User lock') FROM {}.dblock_waiter",
         store.database().name()
     );
-    // As long as all come at once, there may be no connection to be had.
+    // While all start at once, connections may run out.
     let leaves_half = |waiters: usize| {
         let rows = server.try_query(&seen).map_err(|error| error.to_string())?;
         let [all, sleeping] = [0, 1].map(|column| rows[0][column].parse().unwrap_or(0_usize));
@@ -522,7 +521,7 @@ fn waiters_leave_connections_free_on_a_small_server() {
     wait::within(LONG_LIMIT, "half of the connections to be free", || {
         leaves_half(30)
     });
-    // Who waits without a connection leaves like those with one.
+    // Waiters without a connection leave in the same way.
     let last = format!(
         "SELECT pid FROM {}.dblock_waiter ORDER BY place DESC LIMIT 5",
         store.database().name()
@@ -644,7 +643,7 @@ fn a_job_is_orphaned_if_its_shell_exits_during_the_wait() {
     let holder = hold(&store, &[], &gate);
     let job = "until [ $(cut -d ' ' -f 6 /proc/$PPID/stat) = $PPID ]; do sleep 0.05; done";
     let run = r#"dblock run --key k --wait --timeout 5s --report "$REPORT" -- sh -c "$JOB""#;
-    // The pause makes it a wait, however fast the test is.
+    // The pause forces a wait, however fast the test is.
     let script = format!("set -m; {run} & {}; sleep 0.1", logout.wait());
     let shell = store.shell(r#"setsid -w bash -c "$SCRIPT""#);
     let report = store.file("report");

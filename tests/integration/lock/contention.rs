@@ -1,6 +1,5 @@
-//! Many processes on one key, for as long as `DBLOCK_TEST_SECONDS` says, on
-//! stores that work and on a server that dies again and again. `tests/soak`
-//! takes its time; here a few seconds show that it works at all.
+//! Many processes compete for one key, on healthy stores and on a server that is killed repeatedly.
+//! `DBLOCK_TEST_SECONDS` sets the length: a few seconds by default, and more in `tests/soak`.
 
 use std::fs;
 use std::path::Path;
@@ -15,11 +14,11 @@ use crate::support::{assert_promise, on_every_store, soak, wait};
 
 on_every_store!(one_of_twelve_at_a_time);
 
-/// Processes that go for the key in turn.
+/// The number of competing processes.
 const PROCESSES: usize = 12;
 
-/// Each job appends when it begins and when it ends, with its token. With one
-/// at a time the file is a row of pairs, and the tokens rise.
+/// Each job logs its start and its end with its token. Without overlaps, the log consists of pairs
+/// with rising tokens.
 fn one_of_twelve_at_a_time(store: &TestStore) {
     let job_log = store.file("jobs");
     let job = format!(
@@ -52,34 +51,34 @@ fn one_of_twelve_at_a_time(store: &TestStore) {
     store.assert_free("stress");
 }
 
-/// Loops that go for the key while its server dies and comes back.
+/// The number of loops that compete for the key while its server is killed and restarted.
 const LOOPS: usize = 8;
 
-/// Time between two deaths of the server.
+/// Time between two kills of the server.
 const DEATHS: Duration = Duration::from_secs(5);
 
-/// Shortest time, in seconds, for which a lease would keep the key closed that
-/// nobody knows of, and some air.
+/// The shortest time, in seconds, for which an orphaned lease would keep the key closed, plus some
+/// slack.
 const NO_LEASE_LEFT: u64 = 25;
 
-/// Longest pause between two calls of a loop, in which others come to it.
+/// The longest pause between two calls of a loop, which gives others a turn.
 const PAUSE_MS: u64 = 500;
 
-/// How long the last calls may take when the time is over.
+/// How long the last calls may take after the deadline.
 const LAST_CALLS: Duration = Duration::from_secs(60);
 
-/// What came of the calls under a server that dies again and again.
+/// The outcomes of the calls while the server is killed repeatedly.
 #[derive(Debug, Default)]
 struct Tally {
     /// Calls whose job ran and succeeded.
     ran: usize,
     /// Calls that ended without a job because the database could not be used.
     refused: usize,
-    /// Calls that had something to tell.
+    /// Calls that printed a message.
     told: usize,
 }
 
-/// Returns the longest time between the beginnings of two jobs, in seconds.
+/// Returns the longest time between two job starts, in seconds.
 #[track_caller]
 fn longest_pause(times: &Path) -> u64 {
     let times = fs::read_to_string(times).expect("the jobs wrote");
@@ -91,7 +90,7 @@ fn longest_pause(times: &Path) -> u64 {
     pauses.max().unwrap_or(0)
 }
 
-/// Calls dblock in turn until the moment comes, and counts what comes of it.
+/// Calls dblock repeatedly until the deadline, and counts the outcomes.
 fn until_the_end(store: &TestStore<'_>, files: &Path, end: Instant) -> Tally {
     let mut tally = Tally::default();
     while Instant::now() < end {
@@ -114,8 +113,8 @@ fn until_the_end(store: &TestStore<'_>, files: &Path, end: Instant) -> Tally {
     tally
 }
 
-/// A server that is back within a second or two costs no job its lease of
-/// 30 s: every job that was started comes to its end, alone.
+/// A server that is back within a second or two costs no job its 30 s lease: every job that starts
+/// also finishes, without an overlap.
 #[test]
 fn a_server_that_is_killed_again_and_again() {
     let server = Server::start();
@@ -129,7 +128,7 @@ fn a_server_that_is_killed_again_and_again() {
             .collect();
         let mut deaths = 0;
         while Instant::now() + DEATHS < end {
-            // The pace of the storm; nothing waits for the end of it.
+            // This sets the pace of the kills; it does not wait for a condition.
             thread::sleep(DEATHS);
             server.kill();
             server.start_again();

@@ -1,5 +1,5 @@
-//! A job that checks its token at each write: what `docs/fencing.md` shows,
-//! with the holder that was stopped for longer than its lease.
+//! A job that checks its token at each write, as in `docs/fencing.md`, with a holder that is
+//! stopped for longer than its lease.
 
 use mysql::prelude::Queryable as _;
 use mysql::{Conn, Error};
@@ -33,8 +33,8 @@ fn assert_refused(answer: Result<Vec<mysql::Row>, Error>) {
     }
 }
 
-/// Counts the statements of dblock's that have begun with this word, and are
-/// not done for so long that they must be waiting for something.
+/// Counts dblock's statements that start with this word and have run for so long that they must be
+/// blocked.
 fn waiting_for_the_row(word: &str) -> String {
     format!(
         "SELECT COUNT(*) FROM information_schema.processlist \
@@ -168,7 +168,7 @@ fn nobody_takes_over_between_the_statement_and_the_commit() {
         .expect("a write");
     let held: Vec<mysql::Row> = connection.query(&sql).expect("it is held");
     assert_eq!(held.len(), 1);
-    // From here on nobody renews, and the lease runs out.
+    // From here on nobody renews, and the lease expires.
     stale.signal(SIGSTOP);
     wait::until("the lease to expire", || {
         let left = store.left_ms("k");
@@ -188,7 +188,7 @@ fn nobody_takes_over_between_the_statement_and_the_commit() {
     waiting.assert_running();
     connection.query_drop("COMMIT").expect("a commit");
     waiting.lines(1);
-    // The next transaction of the stale holder is refused, and undone.
+    // The stale holder's next transaction is refused and rolled back.
     connection
         .query_drop("START TRANSACTION")
         .expect("a transaction");
@@ -203,7 +203,7 @@ fn nobody_takes_over_between_the_statement_and_the_commit() {
     waiting.wait().code(0);
 }
 
-/// The document says to ask last: then a long transaction hinders no renewal.
+/// The document says to check last, so that a long transaction blocks no renewal.
 #[test]
 fn renewals_wait_for_the_row_only_behind_the_statement() {
     let store = TestStore::on_one_server();

@@ -19,8 +19,8 @@ pub(crate) struct Tally {
     longest_wait_of_a_writer: Duration,
 }
 
-/// The kernel is the witness: a job that is granted its lock can always take the same one on a
-/// file.
+/// flock(1) detects overlaps: a job that is granted its lock can always take the same kind of lock
+/// on a file.
 fn job(mode: &str, name: &str) -> String {
     format!(
         "exec 9>>lock; flock -n {mode} 9 || echo {name} $DBLOCK_TOKEN >> overlaps; \

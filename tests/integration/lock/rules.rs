@@ -1,5 +1,5 @@
-//! What `run`, `acquire` and the operator's commands say beyond a key and a
-//! TTL: slots, times for which a key stays closed, and blocks.
+//! The options of `run`, `acquire` and the operator's commands beyond a key and a TTL: slots, times
+//! for which a key stays closed, and blocks.
 
 use std::time::{Duration, Instant};
 
@@ -39,7 +39,7 @@ on_one_store!(
     values_out_of_range_are_usage_errors,
 );
 
-/// Nobody waits so long.
+/// Longer than any test.
 const AN_HOUR: &str = "1h";
 
 /// Starts a job that prints its slot and waits at the gate, and waits until it
@@ -68,7 +68,7 @@ fn state(store: &TestStore<'_>) -> String {
     rows[0]["state"].as_str().expect("a state").to_owned()
 }
 
-/// Waits until somebody waits for the key.
+/// Waits until the key has a waiter.
 #[track_caller]
 fn await_waiter(store: &TestStore<'_>, running: &Running) {
     wait::until("the waiter to be shown", || {
@@ -121,7 +121,7 @@ fn as_many_jobs_as_there_are_slots(store: &TestStore) {
         assert!(table.text().contains(slot), "{}", table.text());
     }
 
-    // A slot that was released is the next one's.
+    // The next run gets the released slot.
     let (running, slot) = held.remove(1);
     running.signal(SIGTERM);
     running.wait().fails();
@@ -140,7 +140,7 @@ fn another_number_of_slots_is_refused(store: &TestStore) {
     // One slot is free at first, then none.
     for _ in 0..2 {
         held.push(hold(store, &["--slots", "2"], &gate).0);
-        // By chance it is the same slot, or another one.
+        // It may or may not be the same slot.
         for (number, waiting) in [("1", "--no-wait"), ("3", "--no-wait"), ("1", "--wait")] {
             for _ in 0..2 {
                 let run = store
@@ -210,7 +210,7 @@ fn slot_by_excludes_only_the_same_slot(store: &TestStore) {
         let line = again.code(75).stdout("").one_line(&["\"k\"", &pid]);
         assert!(!line.stderr.contains("all 5 slots"), "{}", line.stderr);
     }
-    // Who takes any slot takes another one.
+    // A run that accepts any slot gets another one.
     let any = store
         .run("k")
         .args(["--slots", "5"])
@@ -220,7 +220,7 @@ fn slot_by_excludes_only_the_same_slot(store: &TestStore) {
     let taken = [VALUES[0].1, VALUES[1].1];
     assert!(!taken.contains(&any.text().trim()), "{}", any.text());
 
-    // Who waits for its slot is not helped by the others.
+    // A run that needs a particular slot cannot use the others.
     let waiting = store.run("k").args(by(VALUES[0].0)).arg("--wait");
     let waiting = waiting.job("echo $DBLOCK_SLOT").start();
     await_waiter(store, &waiting);
@@ -270,7 +270,7 @@ fn at_least_keeps_the_key_closed(store: &TestStore) {
     waiting.code(0).quiet();
     let took = begin.elapsed();
     assert!(took >= LENGTH, "{took:?}");
-    // A waiter that would not look before its own pause is over looks later.
+    // A waiter that slept through its whole backoff would come later.
     assert!(took < LENGTH + Duration::from_secs(10), "{took:?}");
     store.assert_free("k");
 }
@@ -300,7 +300,7 @@ fn a_job_that_was_not_started_closes_nothing(store: &TestStore) {
     }
 }
 
-// What has been done.
+// Earlier successes.
 
 fn a_job_that_has_succeeded_is_skipped(store: &TestStore) {
     let once = |job: &str| store.run("k").args(["--once-per", AN_HOUR]).job(job);
@@ -316,7 +316,7 @@ fn a_job_that_has_succeeded_is_skipped(store: &TestStore) {
 
     let words = ["\"k\"", "done", &pid];
     once("echo ran").run().code(75).stdout("").one_line(&words);
-    // It is not waited for: it would be done again.
+    // A run does not wait for it, or the job would run twice.
     for wait in [&["--wait"][..], &["--wait", "1h"]] {
         let run = store.run("k").args(["--once-per", AN_HOUR]).args(wait);
         let skipped = run.job("echo ran").run().code(75).stdout("");
@@ -328,7 +328,7 @@ fn a_job_that_has_succeeded_is_skipped(store: &TestStore) {
     run.job("echo ran").run().code(0).stdout("").quiet();
     assert_eq!(store.query("SELECT * FROM dblock_waiter").len(), 0);
 
-    // Who does not ask for it is not hindered.
+    // A run without the option is not affected.
     store
         .run("k")
         .job("echo ran")
@@ -347,7 +347,7 @@ fn a_success_is_cleared_by_force_release(store: &TestStore) {
     store.assert_free("k");
     once().run().code(0).quiet().stdout("ran\n");
 
-    // And it is over some time.
+    // It expires eventually.
     let short = || store.run("j").args(["--once-per", "2s"]).job("echo ran");
     short().run().code(0).quiet().stdout("ran\n");
     wait::until("the success not to count any more", || {
@@ -360,7 +360,7 @@ fn a_success_is_cleared_by_force_release(store: &TestStore) {
     .took_at_most(wait::LIMIT);
 }
 
-/// What is taken and released by hand is under the same terms.
+/// The same terms apply to `acquire` and `release`.
 fn terms_hold_for_what_is_held_by_hand(store: &TestStore) {
     let acquire = |options: &[&str]| {
         let acquire = store.dblock().args(["acquire", "--key", "k", "--json"]);
@@ -403,8 +403,8 @@ fn terms_hold_for_what_is_held_by_hand(store: &TestStore) {
 
 // After an unclean end.
 
-/// Waits for the key with a job that holds it, and checks that it was granted
-/// at this time of the store's or later.
+/// Waits for the key with a job that holds it, and checks that the grant came no earlier than this
+/// time on the store's clock.
 #[track_caller]
 fn granted_not_before(store: &TestStore<'_>, moment: i64) {
     let gate = store.gate();
@@ -416,7 +416,7 @@ fn granted_not_before(store: &TestStore<'_>, moment: i64) {
     store.assert_free("k");
 }
 
-/// Waits until the lease has expired, and checks what is seen of the key then.
+/// Waits until the lease has expired, and checks the key's status.
 #[track_caller]
 fn assert_shut(store: &TestStore<'_>) {
     wait::until("the lease to expire", || match state(store).as_str() {
@@ -437,7 +437,7 @@ fn crash_closes_the_key_for_the_lock_delay(store: &TestStore) {
     let mut running = run.job("echo $$; exec sleep 30").start();
     running.job();
     processes.guard(running.pid());
-    // Who is killed first may end another one.
+    // Killing one process may end another.
     for own in processes.own() {
         own.process.destroy();
     }
@@ -462,14 +462,13 @@ fn loss_closes_the_key_for_the_lock_delay(store: &TestStore) {
     assert_shut(store);
     running.signal(SIGCONT);
     running.wait().code(76).says(&["\"k\""]);
-    // Whether a late renewal came first or not: the row stays.
+    // The row stays, whether or not a late renewal came first.
     let left = store.row("k");
     assert_eq!((&left.owner, left.token), (&row.owner, row.token));
     granted_not_before(store, left.expire_at + 4000);
 }
 
-/// The network is cut for good: dblock loses its lease by time, and cannot
-/// touch the row.
+/// The network stays cut: dblock's lease times out, and it cannot touch the row.
 #[test]
 fn network_cut_closes_the_key_for_the_lock_delay() {
     let store = TestStore::on_server();
@@ -537,7 +536,7 @@ fn a_blocked_key_is_busy_and_its_holder_goes_on(store: &TestStore) {
     gate.open();
     holder.wait().code(0).quiet();
 
-    // Nobody comes after it, by whatever way.
+    // Nobody gets the key afterwards, by any command.
     let acquire = store.dblock().args(["acquire", "--key", "k"]).run();
     acquire.code(75).stdout("").one_line(&words);
     let slots = store.run("k").args(["--slots", "4"]).job("echo ran").run();
@@ -608,7 +607,7 @@ fn a_block_is_shown(store: &TestStore) {
     for word in ["k: blocked by ", "new disks", "dblock unblock k"] {
         assert!(table.text().contains(word), "{}", table.text());
     }
-    // Repeating it changes it.
+    // Repeating the command updates the block.
     block(store, &["--for", "1h"]).run().code(0).quiet();
     let row = status(store).remove(0);
     assert!(row["note"].is_null(), "{row}");

@@ -1,4 +1,4 @@
-//! What is told on standard error: the story of a run, for people and as JSON.
+//! The log of a run on stderr, as text and as JSON.
 
 use serde_json::Value;
 
@@ -12,7 +12,7 @@ on_one_store!(
     errors_are_json_too,
 );
 
-/// How each line of a run begins. Only a server is connected to.
+/// The start of each line of a run. Only a server store logs a connection.
 fn story(store: &TestStore<'_>) -> Vec<&'static str> {
     let mut story = vec![
         "asking ",

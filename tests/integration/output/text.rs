@@ -1,4 +1,4 @@
-//! What dblock shows, stores and writes of texts that are not its own.
+//! How dblock shows, stores and writes untrusted text.
 
 use std::fs;
 
@@ -6,8 +6,8 @@ use crate::support::dblock::Dblock;
 use crate::support::store::TestStore;
 use crate::support::wait;
 
-/// Retitles a terminal's window, begins a line of its own, turns the direction of
-/// text, and has a letter without a shape.
+/// Sets the terminal's title, starts a new line, reverses the text direction, and has an invisible
+/// character.
 const LOUD: &str = "a\u{1b}]0;x\u{7}\u{9b}2J\nb\u{202e}c\u{200b}|d";
 
 #[test]
@@ -31,7 +31,7 @@ fn foreign_rows_cannot_control_the_terminal() {
     shown(&["status"]);
     shown(&["status", "--json"]);
     shown(&["metrics", "k"]);
-    // A monitoring system would take for figures what follows a bar.
+    // A monitoring system would parse what follows a `|` as performance data.
     let check = shown(&["status", "--check"]);
     assert!(
         check.matches('|').count() == 1 && check.lines().count() == 1,
@@ -78,7 +78,7 @@ fn a_file_is_not_written_through_a_link_in_its_place() {
     let store = TestStore::embedded();
     let (victim, figures) = (store.file("victim"), store.file("figures"));
     fs::write(&victim, "mine").expect("a file");
-    // The shell's number is that of the dblock which takes its place.
+    // dblock replaces the shell, and so has its pid.
     let script = "ln -s \"$0\" \"$1.$$.tmp\" && exec dblock metrics --output \"$1\"";
     let call = store.shell(script).arg(&victim).arg(&figures);
     call.run().code(0).quiet();

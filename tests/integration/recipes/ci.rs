@@ -72,7 +72,7 @@ fn a_cancelled_github_step_deploys_only_without_exec() {
     }
 }
 
-/// A job on a runner, for which this process stands, with a mirror of the releases.
+/// A job on a runner, which this process stands in for, with a mirror of the releases.
 struct Job(Host);
 
 impl Job {

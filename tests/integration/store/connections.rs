@@ -61,7 +61,7 @@ fn a_slow_line_is_not_taken_for_blocked_tables() {
     assert_eq!(proxy.connections(), 1);
 }
 
-/// Logs in and looks at the tables, in this process.
+/// Logs in and inspects the tables, in this process.
 fn look(endpoint: &dyn Endpoint) {
     let mut store = endpoint.open(Limits::for_command(wait::LIMIT));
     store.holders(None).expect("the login works");

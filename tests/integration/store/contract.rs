@@ -1,4 +1,4 @@
-//! One suite that holds every store to the contract of the trait `Store`.
+//! One suite that tests every store against the contract of the `Store` trait.
 //!
 //! The tests know a store only through that trait and a fixture. This file lists the tests,
 //! and the stores that they run on. `mysql` has the tests that apply to that store alone.
@@ -37,7 +37,7 @@ macro_rules! tests {
     };
 }
 
-/// What holds for stores that offer a history.
+/// The tests for stores that have a history.
 macro_rules! history {
     ($when:meta, $setup:ident) => {
         tests! { $when, $setup::ready:

@@ -17,7 +17,7 @@ use crate::support::{assert_promise, cleanup, wait};
 /// After this time a job with the default TTL was stopped, unless its lease was renewed.
 const UNRENEWED: Duration = Duration::from_secs(22);
 
-/// Checks that jobs keep their locks through a fault, whichever member they talk to.
+/// Checks that jobs keep their locks through a fault, whichever member they use.
 fn assert_jobs_survive(ensemble: &Ensemble, fault: impl FnOnce()) {
     let files = cleanup::directory();
     let run = |first: usize| {
@@ -117,7 +117,8 @@ fn a_member_that_lags_grants_nothing(ensemble: &Ensemble) {
     assert!(holder.renews());
 }
 
-/// A ZooKeeper gets the data from its leader. An etcd stays out until it is added anew.
+/// A ZooKeeper member gets the data from its leader. An etcd member stays out until it is added
+/// again.
 fn one_member_that_loses_data_loses_no_lock(ensemble: &Ensemble) {
     let member = ensemble.follower();
     ensemble.save(member);
@@ -132,8 +133,7 @@ fn one_member_that_loses_data_loses_no_lock(ensemble: &Ensemble) {
     }
 }
 
-/// Nothing shows the second holder that there is a first one. Their locks may well have the
-/// same version.
+/// The second holder cannot see the first. Their locks may even have the same version.
 fn assert_the_first_holder_yields(ensemble: &Ensemble, lose: fn(&Ensemble, usize)) {
     let mut first = Holder::new(&ensemble.url_from(0));
     (0..3).for_each(|member| lose(ensemble, member));

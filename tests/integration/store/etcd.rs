@@ -1,4 +1,4 @@
-//! What etcd may do to a lease, and what becomes of locks then.
+//! What happens to locks when etcd ends or changes a lease.
 
 use std::path::Path;
 use std::process::Command;
@@ -14,10 +14,10 @@ use crate::support::server::free_port;
 use crate::support::turns::{assert_stops_with, dblock, hold, hold_with_ttl, let_go, run, stress};
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, soak, wait};
 
-/// What exists as long as the lease of the one slot.
+/// The key that exists for as long as the slot's lease.
 const LIVE: &str = "dblock/k\0live:0";
 
-/// Returns the lease of etcd on which a lock hangs.
+/// Returns the etcd lease to which a lock is attached.
 fn lease(server: &Etcd) -> Option<Value> {
     let pairs = server.pairs(LIVE);
     pairs.first().map(|pair| pair["lease"].clone())
@@ -62,7 +62,7 @@ fn a_wait_longer_than_the_ttl_ends_with_a_full_lease() {
     waiter.wait().code(0);
 }
 
-/// So does an old leader that does not know yet that it is none.
+/// So does a former leader that does not yet know it was replaced.
 #[test]
 fn a_lease_that_the_server_revokes_too_early_frees_nothing() {
     let (server, files) = (Etcd::start(&[]), cleanup::directory());
@@ -95,7 +95,7 @@ fn a_key_that_outlives_its_lease_can_be_removed() {
     run(&server.url(), &[]).job("true").run().code(0);
 }
 
-/// etcd limits the number of changes that it makes at once.
+/// etcd limits the number of operations in a transaction.
 #[test]
 fn many_expired_slots_are_removed() {
     let server = Etcd::start(&[]);
@@ -175,7 +175,7 @@ fn administer(server: &Etcd, commands: &str) {
     assert!(output.status.success(), "{commands}: {told}");
 }
 
-/// The rights are those of `docs/stores.md`.
+/// The privileges are those of `docs/stores.md`.
 #[test]
 fn an_account_with_few_rights_is_enough() {
     let (server, files) = (Etcd::start(&[]), cleanup::directory());

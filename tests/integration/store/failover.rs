@@ -1,5 +1,5 @@
-//! Several hosts, and one that changes its role, its address or its rows:
-//! dblock goes on where it may write, and never takes a failure for an answer.
+//! Several hosts, one of which changes its role, address or rows. dblock continues on a writable
+//! host, and never mistakes a failure for an answer.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -24,13 +24,13 @@ use crate::support::store::{THIEF, TestStore};
 use crate::support::users::skipped;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_promise, wait};
 
-/// A server that nobody but an administrator may write to.
+/// A server that only an administrator may write to.
 static READ_ONLY: LazyLock<Server> = LazyLock::new(|| Server::start_with(&["--read-only"]));
 
-/// A job of a shell and a child, both deaf to TERM; both print their ids.
+/// A job of a shell and a child. Both ignore TERM and print their pids.
 const DEAF_TREE: &str = "trap '' TERM; echo $$; sleep 60 & echo $!; wait; :";
 
-/// The time for a connection, where it matters.
+/// The connect timeout, where it matters.
 const CONTACT: Duration = Duration::from_secs(2);
 
 /// What a busy machine may add to a documented time.
@@ -38,7 +38,7 @@ fn generous(limit: Duration) -> Duration {
     limit * 2 + Duration::from_secs(2)
 }
 
-/// Returns a call of dblock with other hosts than the store's own.
+/// Returns a call of dblock with a different list of hosts.
 fn at(call: Dblock, url: &str) -> Dblock {
     call.env("DBLOCK_URL", url)
 }
@@ -77,8 +77,7 @@ fn wait_for_connections(proxy: &Proxy, more: usize, running: &Running) {
 
 // Read-only hosts.
 
-/// Checks that neither `run` nor `acquire` gets anywhere at this URL, that the
-/// reason is named, and that this is told soon.
+/// Checks that both `run` and `acquire` fail promptly at this URL, and name the reason.
 #[track_caller]
 fn assert_read_only(store: &TestStore<'_>, url: &str, wait: &[&str]) {
     let marker = store.file("started");
@@ -95,10 +94,10 @@ fn assert_read_only(store: &TestStore<'_>, url: &str, wait: &[&str]) {
     store.assert_free("k");
 }
 
-/// Who does not want to wait asks each host once.
+/// Without `--wait`, each host is asked once.
 const AT_ONCE: &[&str] = &["--no-wait"];
 
-/// Who waits gives a failover the time for a first contact.
+/// With `--wait`, a failover gets until the connect timeout.
 const PATIENTLY: &[&str] = &["--wait", "60s", "--connect-timeout", "1s"];
 
 #[test]
@@ -116,7 +115,7 @@ fn reports_that_all_hosts_are_read_only() {
     let url = store.database().url_over(&ports);
     assert_read_only(&store, &url, AT_ONCE);
     for proxy in &proxies {
-        // One call of each of two commands, and none asks twice.
+        // One call for each of two commands, without retries.
         assert_eq!(proxy.connections(), 2);
     }
     assert_read_only(&store, &url, PATIENTLY);
@@ -125,8 +124,8 @@ fn reports_that_all_hosts_are_read_only() {
     }
 }
 
-/// The primary that was gone is back before the others have chosen a new one:
-/// for a while none may be written to.
+/// The lost primary returns before the others have elected a new one, so for a while no host is
+/// writable.
 #[test]
 fn waiter_outlasts_a_failover() {
     let server = Server::start();
@@ -145,8 +144,8 @@ fn waiter_outlasts_a_failover() {
     store.assert_free("k");
 }
 
-/// The host that is gone may be the one that could be written to, and another
-/// one is about to take its place: that is a matter of time, not of settings.
+/// The missing host may be the writable one, and about to be replaced. That is a temporary failure,
+/// not a configuration error.
 #[test]
 fn a_failover_is_not_over_while_a_host_is_missing() {
     let store = TestStore::on(&READ_ONLY);
@@ -176,8 +175,7 @@ fn fails_over_from_a_read_only_host() {
     assert_eq!(rows(database), [(owner.clone(), 0)]);
     assert_eq!(rows(&replica), []);
 
-    // The replica knows of the grant by now. What changes it goes on to where
-    // that is possible.
+    // The replica has the grant by now. Writes move on to a writable host.
     database.replicate(&replica);
     let by_hand = |command: &str| {
         let call = store.dblock().args([command, "--key", "k"]);
@@ -221,7 +219,7 @@ fn job_survives_a_briefly_read_only_server() {
     assert!(lines[1].contains("works again"), "{lines:?}");
     store.assert_free("k");
 
-    // Who has no lease to lose is told at once.
+    // A caller without a lease fails at once.
     set_read_only(&server, true);
     assert_read_only(&store, &store.url(), AT_ONCE);
     set_read_only(&server, false);
@@ -229,8 +227,8 @@ fn job_survives_a_briefly_read_only_server() {
     store.assert_free("k");
 }
 
-/// The job ends while the server is read-only. dblock has two limits of a call
-/// to release the row, which is more than the server needs here.
+/// The job ends while the server is read-only. dblock has two call timeouts to release the row,
+/// which is more than the server needs here.
 #[test]
 fn row_is_released_once_the_server_is_writable() {
     let server = Server::start();
@@ -271,7 +269,7 @@ fn a_run_moves_to_the_host_that_was_promoted() {
     second.execute("SET GLOBAL read_only=0");
     wait_for_renewal(&new, &running);
     gate.open();
-    // The first refusal is no incident, because the next attempt works.
+    // The first refusal is not reported, because the next attempt works.
     running.wait().code(5).quiet();
     assert_eq!(rows(&new), []);
     assert_eq!(rows(old).len(), 1, "the demoted host was not written to");
@@ -302,7 +300,7 @@ fn the_second_host_is_used_when_the_first_is_down() {
         run.code(0).quiet().took_at_most(generous(CONTACT));
         store.assert_free("k");
     }
-    // The silent one delivers at last what it was sent, to nobody's harm.
+    // The silent host finally delivers what it was sent, which does no harm.
     silent.pass();
     store.run("k").args(["--", "true"]).run().code(0).quiet();
     store.assert_free("k");
@@ -326,9 +324,8 @@ fn silence_of_all_hosts_is_reported_in_time() {
     store.assert_free("k");
 }
 
-/// Runs a job through two ways to one server, takes the first away after it
-/// was used, and returns what dblock says, once its lease was renewed through
-/// the other.
+/// Runs a job with two routes to one server, and breaks the first after it was used. Returns
+/// dblock's output once the lease has been renewed through the second.
 #[track_caller]
 fn the_first_way_is_lost(ttl: &str, lose: impl FnOnce(&Proxy)) -> Output {
     let store = TestStore::on_server();
@@ -361,14 +358,14 @@ fn a_run_goes_on_through_the_second_host_when_the_first_dies() {
     the_first_way_is_lost("9s", Proxy::refuse).quiet();
 }
 
-/// A network that loses every packet costs a call until it is noticed. The
-/// lease must have room for that and for an attempt elsewhere.
+/// Noticing total packet loss costs one call timeout. The lease must allow for that, and for an
+/// attempt elsewhere.
 #[test]
 fn a_run_goes_on_through_the_second_host_when_the_first_falls_silent() {
     the_first_way_is_lost("10s", Proxy::hold);
 }
 
-/// The same for a release, which has the time of two calls.
+/// The same for a release, which has two call timeouts.
 #[test]
 fn a_row_is_released_through_the_second_host_when_the_first_falls_silent() {
     let store = TestStore::on_server();
@@ -400,7 +397,7 @@ fn the_job_is_dead_before_the_lease_ends_when_every_host_dies() {
     ways[1].refuse();
     let before = store.row("k");
     let left = wait::until("the job to die", || {
-        // In this order: what is dead now was dead when the store is asked.
+        // The order matters: a process that is dead now is also dead when the store is queried.
         let alive = tree.iter().any(|process| process.is_alive());
         match (alive, store.left_ms("k")) {
             (false, left) => Ok(left),
@@ -412,7 +409,7 @@ fn the_job_is_dead_before_the_lease_ends_when_every_host_dies() {
     running.wait().code(76).says(&["\"k\""]);
 }
 
-// Names.
+// Name resolution.
 
 /// Files that one call sees in place of the system's.
 struct Names {
@@ -421,7 +418,7 @@ struct Names {
 }
 
 impl Names {
-    /// Fails unless the tests may give a process a file system of its own.
+    /// Fails unless the tests may create a mount namespace.
     fn new(store: &TestStore<'_>) -> Result<Self, String> {
         if !geteuid().is_root() {
             return Err("only root can give a process names of its own".to_owned());
@@ -440,7 +437,7 @@ impl Names {
         }
     }
 
-    /// Says what `db.test` is. The file stays the same, since it is mounted.
+    /// Sets the addresses of `db.test`. The file is rewritten in place, because it is mounted.
     fn set(&self, addresses: &[&str]) {
         let lines: String = addresses
             .iter()
@@ -449,14 +446,13 @@ impl Names {
         fs::write(&self.hosts, lines).expect("the table can be written");
     }
 
-    /// Says who else is asked for names.
+    /// Sets the name server.
     fn ask(&self, server: &str) {
         let line = format!("nameserver {server}\n");
         fs::write(&self.resolver, line).expect("the file can be written");
     }
 
-    /// Returns `dblock run --key k` as it sees the names; options and `--`
-    /// follow.
+    /// Returns `dblock run --key k` with these files; options and `--` follow.
     fn run(&self, store: &TestStore<'_>) -> Dblock {
         let script = "mount --bind \"$0\" /etc/hosts && mount --bind \"$1\" /etc/resolv.conf && \
                       shift && exec dblock run --key k \"$@\"";
@@ -524,7 +520,7 @@ fn name_is_resolved_for_each_connection() {
     running.wait().code(5).quiet();
     assert_eq!(rows(&new), []);
 
-    // Of several addresses the one that is up is used, wherever it stands.
+    // Of several addresses, the one that is up is used, whatever its position.
     for addresses in [["127.0.0.1", "127.0.0.2"], ["127.0.0.2", "127.0.0.1"]] {
         names.set(&addresses);
         let run = at(names.run(&store), &url);
@@ -538,8 +534,7 @@ fn name_is_resolved_for_each_connection() {
         .took_at_most(generous(CONTACT));
 }
 
-/// Takes questions for names and never answers. If somebody else listens here
-/// already, that is another run of this test.
+/// Receives DNS queries and never answers. If the port is in use, that is another run of this test.
 fn silent_name_server() -> (&'static str, Option<UdpSocket>) {
     const ADDRESS: &str = "127.53.53.53";
     match UdpSocket::bind((ADDRESS, 53)) {
@@ -549,7 +544,7 @@ fn silent_name_server() -> (&'static str, Option<UdpSocket>) {
     }
 }
 
-/// A name server that loses its packets makes a lookup take ten seconds.
+/// A name server that drops packets makes a lookup take ten seconds.
 #[test]
 fn dns_timeout_leaves_time_for_the_next_host() {
     let store = TestStore::on_server();
@@ -632,8 +627,7 @@ fn an_older_row_of_its_own_is_extended() {
     store.assert_free("k");
 }
 
-/// The commits that are missing are the release of an earlier holder and the
-/// grant of the present one.
+/// The missing commits are an earlier holder's release and the current holder's grant.
 #[test]
 fn the_row_of_an_earlier_owner_is_left_alone() {
     let store = TestStore::on_server();
@@ -663,8 +657,8 @@ fn the_row_of_an_earlier_owner_is_left_alone() {
     store.assert_free("k");
 }
 
-/// A member that has lost its group keeps the rows of what it cannot commit, so
-/// that whoever stays there waits forever.
+/// A member that has lost its group keeps the row locks of what it cannot commit, so a client that
+/// stays there waits forever.
 #[test]
 fn a_host_that_keeps_the_row_is_left_for_another() {
     let stuck = Server::start();
@@ -686,8 +680,7 @@ fn a_host_that_keeps_the_row_is_left_for_another() {
     assert_eq!(rows(&other), []);
 }
 
-/// That the others are replicas is not why the one that may be written to does
-/// not do it.
+/// The replicas must not be blamed when the writable host fails.
 #[test]
 fn error_of_the_primary_outranks_those_of_replicas() {
     let store = TestStore::on_one_server();
@@ -703,15 +696,15 @@ fn error_of_the_primary_outranks_those_of_replicas() {
     at(run, &url).run().code(69).one_line(&[&host, "(1205)"]);
 }
 
-/// Where several servers are behind one address, the connection that is to end an
-/// attempt may lead to another one, where the same number is somebody else's.
+/// With several servers behind one address, the connection that cancels an attempt may reach
+/// another server, where the same id belongs to somebody else.
 #[test]
 fn a_signal_ends_no_session_of_another_server() {
     let (server, other) = (Server::start(), Server::start());
     let store = TestStore::on(&server);
     let database = store.database();
     let twin = database.twin(&other);
-    // So that the other server's next numbers are below those here.
+    // So that the other server's next ids are below those here.
     for _ in 0..100 {
         server.connect().expect("a connection");
     }

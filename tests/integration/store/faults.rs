@@ -1,9 +1,7 @@
-//! What dblock does on a bad day: each fault of a network or a server, in each
-//! phase of a run, and how the run ends.
+//! How a run ends for each network or server fault, in each of its phases.
 //!
-//! [`SECTIONS`] says what is expected. One test makes all of it happen, another
-//! one holds `faults/matrix.md` to it; `BLESS=1 tests/run faults` writes
-//! that document anew.
+//! [`SECTIONS`] has the expectations. One test runs them all, and another compares them with
+//! `faults/matrix.md`, which `BLESS=1 tests/run faults` regenerates.
 
 use std::env;
 use std::fmt::Write as _;
@@ -29,32 +27,31 @@ mod table;
 
 use table::SECTIONS;
 
-/// The lease of every run. What follows from it: a renewal after 2 s, a limit
-/// of 1.8 s for each call, TERM for the job when no renewal has worked for
-/// 4.2 s.
+/// The TTL of every run. It implies a renewal after 2 s, a timeout of 1.8 s for each call, and TERM
+/// for the job when no renewal has succeeded for 4.2 s.
 const TTL: Duration = Duration::from_secs(6);
 
-/// The limit for a first contact, in place of the default of 5 s.
+/// The connect timeout, instead of the default of 5 s.
 const CONNECT: Duration = Duration::from_secs(3);
 
-/// How long those wait who wait.
+/// The value of `--wait`.
 const WAIT: Duration = Duration::from_secs(8);
 
-/// How much later something may happen on a machine that has more to do.
+/// The slack for a busy machine.
 const SLACK: Duration = Duration::from_secs(3);
 
-/// Cells that are tried at a time. Nearly all of the time is waiting.
+/// How many cells run at once. They mostly wait.
 const AT_A_TIME: usize = 20;
 
-/// What the job ends with if nobody ends it.
+/// The job's status if it runs to completion.
 const STATUS: i32 = 7;
 
 /// What a shell shows for a dblock that SIGTERM has ended.
 const TERMINATED: i32 = 128 + Signal::SIGTERM as i32;
 
-/// The job: appends its owner id and then the boot-time clock in milliseconds
-/// to the file that is its first argument, for as many milliseconds as the
-/// second one says, and until the file is there that is the third.
+/// The job. It appends its owner id, and then the boot-time clock in milliseconds, to the file in
+/// its first argument. It runs for at least the milliseconds in the second, and until the file in
+/// the third exists.
 const JOB: &str = r#"
 use Time::HiRes qw(clock_gettime sleep);
 open(F, '>>', $ARGV[0]) or die;
@@ -68,7 +65,7 @@ for (; $now < $end || !-e $ARGV[2]; $now = clock_gettime(7)) {
 exit 7;
 "#;
 
-/// When it happens.
+/// When the fault happens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     Connect,
@@ -81,15 +78,15 @@ enum Phase {
     Acquire,
     /// SIGTERM comes while the attempt to acquire is under way.
     Signal,
-    /// The same, and what dblock sends to cancel it is lost.
+    /// The same, and dblock's cancel request is lost.
     DeafSignal,
     Renew,
     Release,
 }
 
 impl Phase {
-    /// Returns how long the job lives: just long enough to see it, or until
-    /// what goes wrong has had its consequences.
+    /// Returns how long the job runs: just long enough to be seen, or until the fault has taken
+    /// effect.
     fn job(self) -> Duration {
         match self {
             Self::Idle | Self::Renew => Duration::from_secs(5),
@@ -136,12 +133,12 @@ impl Phase {
     }
 }
 
-/// What became of the key's row.
+/// What happened to the key's row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Left {
     /// It is gone.
     Nothing,
-    /// It stays until the lease has expired, or somebody takes it then.
+    /// It stays until the lease expires, or is taken over then.
     Expiring,
 }
 
@@ -150,17 +147,17 @@ enum Left {
 enum When {
     /// Without waiting for anything but the job.
     AtOnce,
-    /// After the wait for one answer that does not come in time.
+    /// After one call timeout.
     OneCall,
-    /// As soon as a call could be cancelled, or could not.
+    /// As soon as cancelling the call has succeeded or failed.
     LastWord,
-    /// When a server is back that was away for a second.
+    /// When the server is back after a second's outage.
     Back,
-    /// When the limit for a first contact is over, at the latest.
+    /// At the connect timeout, at the latest.
     Contact,
-    /// When the time of `--wait` is over.
+    /// When `--wait` has expired.
     WaitLimit,
-    /// When it has tried to release for the limits of two calls.
+    /// After retrying the release for two call timeouts.
     TwoCalls,
     /// When the job had to be stopped, so that it is dead before the lease
     /// ends.
@@ -177,10 +174,10 @@ struct End {
     when: When,
 }
 
-/// A fault, and how a run ends that it happens to in each phase of a section.
+/// A fault, and how it makes a run end in each phase of a section.
 #[derive(Clone, Copy, Debug)]
 struct Fault {
-    /// Where it happens, if the phase does not tell.
+    /// Where it happens, unless the phase implies that.
     stage: Option<Stage>,
     /// What happens, in words.
     what: &'static str,
@@ -219,12 +216,11 @@ fn cells() -> Vec<Cell> {
     cells
 }
 
-/// What was seen of one run.
+/// The observations of one run.
 #[derive(Debug)]
 struct Seen {
     end: End,
-    /// How long it took, without the time that a job took which ended by
-    /// itself.
+    /// The duration, not counting a job that ran to completion.
     took: Duration,
     facts: String,
 }
@@ -253,7 +249,7 @@ impl JobLog {
     }
 }
 
-/// Makes one cell happen.
+/// Runs one cell.
 fn happen(store: &TestStore<'_>, key: &str, cell: &Cell) -> Seen {
     let server = store.database().server();
     let proxy = MysqlProxy::start(Upstream::Server(server.port()));
@@ -285,8 +281,7 @@ fn happen(store: &TestStore<'_>, key: &str, cell: &Cell) -> Seen {
     }
     let output = running.wait();
     let now = clock::now();
-    // A statement that arrives late must not count for less than one that is
-    // there at once.
+    // A statement that arrives late must be checked like one that arrives at once.
     proxy.wait_for_the_late();
     let rows = store.rows(key);
     let job_log = JobLog::read(job_log);
@@ -319,7 +314,7 @@ fn happen(store: &TestStore<'_>, key: &str, cell: &Cell) -> Seen {
         }
         more => panic!("{} rows: {facts}", more.len()),
     };
-    // Whatever was left, the next one gets the key.
+    // Whatever was left, the next run gets the key.
     let next = store.run(key).args(["--wait", "15s"]).job("exit 0");
     next.run().code(0);
     store.assert_free(key);
@@ -355,7 +350,7 @@ fn job_of(running: &Running, job_log: &Path) -> Option<String> {
     })
 }
 
-/// Has the proxy do what the cell says.
+/// Makes the proxy inject the cell's fault.
 fn prepare(proxy: &MysqlProxy, cell: &Cell) {
     let Fault {
         stage, act, times, ..
@@ -370,8 +365,8 @@ fn prepare(proxy: &MysqlProxy, cell: &Cell) {
     }
 }
 
-/// Ends what is between the job's start and the next command; or ends only the
-/// connection, so that the fault happens while the next one is made.
+/// Ends whatever lies between the job's start and the next command, or only the connection, so that
+/// the fault hits the reconnect.
 fn strike(proxy: &MysqlProxy, fault: &Fault) {
     let Some(stage) = fault.stage else {
         return proxy.strike(fault.act);
@@ -380,7 +375,7 @@ fn strike(proxy: &MysqlProxy, fault: &Fault) {
     proxy.strike(Act::HangUp);
 }
 
-/// What holds whatever goes wrong.
+/// The invariants, which hold under every fault.
 fn assert_sound(proxy: &MysqlProxy, job_log: &JobLog, status: i32, facts: &str) {
     let starts = job_log.owners.len();
     assert!(starts <= 1, "the job was started {starts} times: {facts}");
@@ -395,13 +390,13 @@ fn assert_sound(proxy: &MysqlProxy, job_log: &JobLog, status: i32, facts: &str) 
         assert!(first(Stage::Acquire).is_some(), "no lease: {facts}");
     }
     if let (Some(last), Some(release)) = (job_log.last, first(Stage::Release)) {
-        // The clock of the job's stamps is cut to whole milliseconds.
+        // The job's timestamps are truncated to milliseconds.
         assert!(last <= release, "released under a living job: {facts}");
     }
 }
 
-/// Checks that dblock says what a person has to know, and nothing of a fault
-/// that it has got over, unless it had to try more than once.
+/// Checks that dblock names the reason for a failure. After a single fault that it has recovered
+/// from, it must be silent or report the recovery.
 fn assert_told(said: &str, end: &End, times: Times, facts: &str) {
     let ours = said.lines().all(|line| line.starts_with("dblock: "));
     assert!(ours, "a line of another kind: {facts}");
@@ -414,7 +409,7 @@ fn assert_told(said: &str, end: &End, times: Times, facts: &str) {
     }
 }
 
-/// Tells whether it took as long as the table says.
+/// Returns whether the duration matches the table.
 fn is_in_time(seen: &Seen) -> bool {
     let call = TTL * 3 / 10;
     let last_word = Duration::from_secs(1);
@@ -428,7 +423,7 @@ fn is_in_time(seen: &Seen) -> bool {
         When::TwoCalls => (2 * call, 2 * call),
         When::Lease => (TTL * 7 / 10, TTL),
     };
-    // The tick of a timer, and what the job itself took longer.
+    // A timer tick, plus the job's own overrun.
     let early = Duration::from_millis(100);
     seen.took + early >= least && seen.took <= most + SLACK
 }
@@ -464,7 +459,7 @@ fn each_fault_ends_as_the_table_says() {
                     let number = next.fetch_add(1, Ordering::Relaxed);
                     let Some(cell) = cells.get(number) else { break };
                     let key = format!("fault-{number}");
-                    // One that goes quite wrong must not hide the others.
+                    // One that fails badly must not hide the others.
                     let seen = panic::catch_unwind(AssertUnwindSafe(|| happen(&store, &key, cell)));
                     let saw = match seen {
                         Ok(seen) if seen.end == cell.end && is_in_time(&seen) => continue,

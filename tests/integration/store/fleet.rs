@@ -1,5 +1,5 @@
-//! What a fleet of jobs leaves of one small server, whose limits are the default ones.
-//! These take minutes, and `tests/soak` runs them.
+//! The load that a fleet of jobs puts on one small server with default limits. These tests take
+//! minutes, and `tests/soak` runs them.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -44,8 +44,8 @@ fn connect_often(database: &Database<'_>, stop: &AtomicBool) -> (u32, u32) {
     (tries, refusals)
 }
 
-/// Does something while an application uses the server, which must be refused in one
-/// percent of its tries at most.
+/// Runs `work` while an application uses the server. At most one percent of the application's
+/// connections may be refused.
 fn beside_an_application(database: &Database<'_>, work: impl FnOnce()) {
     let stop = AtomicBool::new(false);
     thread::scope(|scope| {
@@ -62,7 +62,7 @@ fn beside_an_application(database: &Database<'_>, work: impl FnOnce()) {
 
 fn a_thousand_jobs(server: &Server) {
     let store = TestStore::on(server);
-    // A job reads until nobody can write any more.
+    // Each job reads until the last writer has closed.
     let path = store.file("gate");
     mkfifo(&path, Mode::S_IRWXU).expect("a pipe");
     let gate = File::options().read(true).write(true).open(&path);
@@ -103,11 +103,11 @@ fn a_thousand_jobs_run_on_one_mysql() {
     a_thousand_jobs(&Server::start_mysql(&[]));
 }
 
-/// A lease of the ten thousand.
+/// One of the ten thousand leases.
 struct Lease {
     store: Box<dyn Store>,
     name: String,
-    /// What is held, and since when it counts.
+    /// The grant, and the time from which it counts.
     held: Option<(Grant, Instant)>,
 }
 
@@ -178,7 +178,7 @@ fn ten_thousand_leases_live_on_one_mariadb() {
     let begun = Instant::now();
     let all = (0..LEASES).map(|number| Mutex::new(Lease::new(&*endpoint, number)));
     let all: Vec<_> = all.collect();
-    // They come within ten seconds.
+    // They start within ten seconds.
     let due =
         (0..LEASES).map(|number| Reverse((begun + Duration::from_millis(number as u64), number)));
     let due = Mutex::new(due.collect::<BinaryHeap<_>>());

@@ -1,5 +1,5 @@
-//! Servers that do what no real one does: impostors, very old ones, and those that
-//! fall silent or never come to an end.
+//! Misbehaving servers: impostors, very old versions, and those that fall silent or never stop
+//! sending.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -12,7 +12,7 @@ use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 const SHA2: &[u8] = b"caching_sha2_password\0";
 
-/// Calls dblock with a URL behind which somebody else answers, once.
+/// Calls dblock with the URL of a fake server, which answers once.
 fn answered_by(impostor: impl FnOnce(TcpStream) -> io::Result<()> + Send + 'static) -> Output {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let port = listener.local_addr().expect("it has an address").port();
@@ -33,7 +33,7 @@ fn answered_by(impostor: impl FnOnce(TcpStream) -> io::Result<()> + Send + 'stat
     output
 }
 
-/// Fails if the client says more than goodbye.
+/// Fails if the client sends anything but a goodbye.
 fn ends(client: &mut TcpStream) -> io::Result<()> {
     match Packet::read(client) {
         Ok(packet) if packet.payload != [wire::QUIT] => {
@@ -43,8 +43,7 @@ fn ends(client: &mut TcpStream) -> io::Result<()> {
     }
 }
 
-/// Whoever answers in the server's place may say that there is no TLS, ask for the
-/// password, and send a key for it.
+/// An impostor may deny having TLS, ask for the password, and send its own key to encrypt it.
 #[test]
 fn impostor_is_not_sent_the_password() {
     const PROTECTED: &[&str] = &["ssl-mode=required", "server-public-key-path"];
@@ -70,7 +69,7 @@ fn impostor_is_not_sent_the_password() {
     }
 }
 
-/// What came before TLS must not be read as if it had come through it.
+/// Bytes that arrived before TLS must not be treated as protected.
 #[test]
 fn answers_in_plain_text_do_not_count_for_tls() {
     let output = answered_by(|mut client| {
@@ -133,7 +132,7 @@ fn an_error_of_the_server_comes_with_advice() {
     }
 }
 
-/// Sends this byte by byte, so that no single wait is long, until the client has gone.
+/// Sends this byte by byte, so that no single read times out, until the client has gone.
 fn trickle(client: &mut TcpStream, bytes: impl IntoIterator<Item = u8>) -> io::Result<()> {
     client.set_read_timeout(Some(Duration::from_millis(50)))?;
     for byte in bytes {

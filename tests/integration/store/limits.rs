@@ -1,5 +1,5 @@
-//! A server at its limits: too many clients, blocked tables, connections that
-//! end while they are idle, and rows that somebody else has written.
+//! A server at its limits: too many clients, locked tables, idle connections that are closed, and
+//! foreign rows.
 
 use std::fs;
 use std::io::Write as _;
@@ -25,9 +25,9 @@ fn generous(limit: Duration) -> Duration {
     limit * 2 + Duration::from_secs(2)
 }
 
-// Everybody at once.
+// Many runs at once.
 
-/// Runs that are started at once.
+/// How many runs start at once.
 const STARTERS: usize = 100;
 
 /// A lease so short that it keeps its connection on a full server.
@@ -80,8 +80,8 @@ impl<'store> Burst<'store> {
         });
     }
 
-    /// Opens the gate, checks that each job ran whose dblock says so, alone
-    /// and once, and returns the outputs.
+    /// Opens the gate, checks that each job that dblock reports as run did run once and alone, and
+    /// returns the outputs.
     #[track_caller]
     fn finish(self) -> Vec<Output> {
         self.gate.open();
@@ -100,7 +100,7 @@ impl<'store> Burst<'store> {
     }
 }
 
-/// Waits until a counter of the server's has got this far.
+/// Waits until a server counter reaches this value.
 #[track_caller]
 fn wait_for_status(server: &Server, name: &str, least: u64) {
     wait::until(name, || {
@@ -109,7 +109,7 @@ fn wait_for_status(server: &Server, name: &str, least: u64) {
     });
 }
 
-/// Jobs and waiters connect only for their calls where half of the connections are in use.
+/// Once half of the connections are in use, jobs and waiters connect only for their calls.
 #[test]
 fn a_small_server_has_room_for_many_jobs() {
     let server = Server::start_with(&["--max-connections=20"]);
@@ -139,7 +139,7 @@ fn waiter_gets_a_connection_and_the_lock() {
     let server = Server::start_with(&["--max-connections=20"]);
     let store = TestStore::on(&server);
     let burst = Burst::start(&store, STARTERS, &["--wait", "60s", KEEPS]);
-    // More than once for each of those who found no room.
+    // More than once for each run that found the server full.
     wait_for_status(&server, "Connection_errors_max_connections", 200);
     for output in burst.finish() {
         output.code(0).quiet();
@@ -175,7 +175,7 @@ fn an_account_with_few_connections_waits_for_one() {
         "ALTER USER {user}@'%' WITH MAX_USER_CONNECTIONS 3"
     ));
     let burst = Burst::start(&store, 20, &["--wait", "60s"]);
-    // A holder or a waiter has each.
+    // Each belongs to a holder or a waiter.
     let used = format!("SELECT id FROM information_schema.processlist WHERE user = '{user}'");
     wait::until("all connections to be in use", || {
         match store.query(&used).len() {
@@ -211,8 +211,8 @@ fn cut_connections_are_retried_with_backoff() {
 
 /// Answers each connection with an error in place of a greeting, and counts.
 ///
-/// A real server blocks a host only by a name lookup that not every machine
-/// has; what it sends is the same.
+/// A real server blocks a host only after a name lookup that not every machine supports. It sends
+/// the same packet.
 fn server_that_greets_with(code: u16, text: &'static str) -> (u16, Arc<AtomicUsize>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("there is a free port");
     let port = listener.local_addr().expect("it has an address").port();
@@ -229,7 +229,7 @@ fn server_that_greets_with(code: u16, text: &'static str) -> (u16, Arc<AtomicUsi
             client.write_all(&packet).ok();
         }
     };
-    // It ends with the tests, as it has nothing to give back.
+    // It ends with the test process, and needs no cleanup.
     thread::spawn(greet);
     (port, count)
 }
@@ -279,14 +279,14 @@ fn a_wrong_password_is_not_tried_again_and_again() {
             .stdout("")
             .one_line(&["Access denied", store.database().user()]);
     }
-    // A server that locks accounts counts each.
+    // A server that locks accounts counts each attempt.
     assert_eq!(proxy.connections(), CALLS);
     store.run("k").args(["--", "true"]).run().code(0).quiet();
 }
 
 // Somebody blocks the table.
 
-/// What somebody else does to the table of locks, until it is dropped.
+/// What another session does to the lock table, until it is dropped.
 struct Blocker {
     session: Option<Conn>,
     waiting: Option<JoinHandle<()>>,
@@ -326,7 +326,7 @@ fn locked_tables(store: &TestStore<'_>) -> Blocker {
     block(store, &["LOCK TABLES dblock_lock WRITE"])
 }
 
-/// A change of the table that waits for a transaction, before everybody else.
+/// A schema change that waits for a transaction, ahead of everybody else.
 fn waiting_change(store: &TestStore<'_>) -> Blocker {
     let mut blocker = block(store, &["BEGIN", "SELECT * FROM dblock_lock"]);
     let mut other = store.database().connect();
@@ -349,19 +349,18 @@ fn waiting_change(store: &TestStore<'_>) -> Blocker {
     blocker
 }
 
-/// The limit that all commands are given here.
+/// The timeout of all commands here.
 const CONTACT: Duration = Duration::from_secs(4);
 
-/// Who may go on while somebody else blocks.
+/// Which commands may proceed meanwhile.
 enum Effect {
-    /// All but those who want to change the row of `k`.
+    /// All but those that change the row of `k`.
     OneRow,
     /// Nobody.
     WholeTable,
 }
 
-/// Checks what all commands say and that each ends in its time, and that none
-/// of them has done anything afterwards.
+/// Checks each command's message and duration, and that none of them takes effect later.
 fn all_commands_under(blocker: fn(&TestStore<'_>) -> Blocker, effect: &Effect) {
     let store = &TestStore::on_one_server();
     let acquire = store
@@ -376,7 +375,7 @@ fn all_commands_under(blocker: fn(&TestStore<'_>) -> Blocker, effect: &Effect) {
     };
     let waiting = ["--wait", "3s"];
     let reads = matches!(effect, Effect::OneRow);
-    // Each with the time that it is given, and whether it goes on.
+    // Each with its time limit, and whether it proceeds.
     let calls: [(Dblock, Duration, bool); 10] = [
         (store.run("k"), CONTACT, false),
         (store.run("k").args(waiting), Duration::from_secs(3), false),
@@ -413,7 +412,7 @@ fn all_commands_under(blocker: fn(&TestStore<'_>) -> Blocker, effect: &Effect) {
         }
     });
     drop(blocking);
-    // Those who have ended may have left something behind on the server.
+    // Commands that have exited may have left something on the server.
     let user = store.database().user();
     let left =
         format!("SELECT id, state, info FROM information_schema.processlist WHERE user = '{user}'");
@@ -474,7 +473,7 @@ fn run_survives_a_briefly_locked_table() {
     store.assert_free("k");
 }
 
-// Connections that end while they are idle.
+// Idle connections that are closed.
 
 #[test]
 fn a_server_that_ends_idle_connections_soon_costs_nothing() {
@@ -489,9 +488,8 @@ fn a_server_that_ends_idle_connections_soon_costs_nothing() {
     store.assert_free("k");
 }
 
-/// Kills the connection of a user's if it is idle, and returns how many there were.
-/// One that was just made may be in use before the KILL arrives, which is another
-/// fault.
+/// Kills a user's idle connections, and returns their number. A new one may be in use before the
+/// KILL arrives, which is a different fault.
 fn kill_connections(store: &TestStore<'_>) -> usize {
     let user = store.database().user();
     let list = format!(
@@ -557,9 +555,9 @@ fn release_reconnects_after_an_idle_cut() {
     store.assert_free("k");
 }
 
-// Rows that somebody else has written.
+// Foreign rows.
 
-/// Inserts a row as a server takes it that is not strict.
+/// Inserts a row that only a non-strict server accepts.
 fn insert(store: &TestStore<'_>, key: &str, expire_at: &str, owner: &str) {
     store.database().query_leniently(&format!(
         "INSERT INTO dblock_lock (lock_key, owner_id, token, \
@@ -635,8 +633,8 @@ fn rows_of_the_far_future_are_busy_and_can_be_removed() {
     }
 }
 
-/// Keys that dblock refuses to make, so that nobody can ask for them. They are
-/// shown without harm to a terminal, and harm no other key.
+/// Keys that dblock rejects, so nobody can request them. They are safe to print, and affect no
+/// other key.
 #[test]
 fn invalid_keys_are_shown_and_do_no_harm() {
     let store = TestStore::on_one_server();

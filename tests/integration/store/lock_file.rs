@@ -1,5 +1,5 @@
-//! The file of the embedded store: who may open it, and what becomes of locks
-//! if it is found under another name, is deleted, or lies on a full disk.
+//! The embedded store's file: who may open it, and what happens to locks if it has a second name,
+//! is deleted, or is on a full disk.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -14,8 +14,8 @@ use crate::support::store::TestStore;
 use crate::support::users::skipped;
 use crate::support::wait;
 
-/// Returns a script with mounts and clocks of its own; its arguments follow,
-/// from `$0` on. Fails unless the tests may do that.
+/// Returns a script with its own mount and time namespaces; its arguments follow, from `$0` on.
+/// Fails unless the tests may create them.
 fn in_namespaces(store: &TestStore<'_>, options: &str, script: &str) -> Result<Dblock, String> {
     if !geteuid().is_root() {
         return Err("only root can make namespaces".to_owned());
@@ -68,7 +68,7 @@ fn a_monitoring_account_reads_it_if_its_mode_allows() {
         .args(["acquire", "--key", "k", "--ttl", "1h"])
         .run()
         .code(0);
-    // Without its capabilities, root is a stranger to the files of others.
+    // Without its capabilities, root cannot open other users' files.
     let monitor = |command: &str| {
         store
             .shell(&format!(
@@ -118,14 +118,14 @@ fn other_boot_id_alone_does_not_count_as_a_reboot() {
         Err(why) => return skipped(&why),
     };
     let elsewhere = |arguments: &[&str]| elsewhere(arguments).expect("it could be done before");
-    // Somebody has set the time of day, which must not matter.
+    // The wall clock has been set, which must not matter.
     store.query("UPDATE dblock_lock SET acquired_at = acquired_at - 3600000");
     elsewhere(&run).code(75);
     gate.open();
     holder.wait().code(0).quiet();
     elsewhere(&run).code(0).quiet();
 
-    // A lease that is held by hand has no process that could prove it.
+    // A lease from `acquire` has no process to vouch for it.
     let acquire = ["acquire", "--key", "k", "--ttl", "1m"];
     let owner = store.dblock().args(acquire).run().code(0);
     elsewhere(&run).code(75);

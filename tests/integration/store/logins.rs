@@ -1,9 +1,8 @@
-//! How one gets into a server: TLS, certificates and ways of logging in, and
-//! what is said where that does not work.
+//! Logging in to a server: TLS, certificates, authentication methods, and the messages when they
+//! fail.
 //!
-//! [`expected`] says what has to come of each combination. One test for each
-//! kind of server makes all of them happen, and holds the table in
-//! `logins/` to what was seen; with `BLESS=1` it writes the table anew.
+//! [`expected`] gives the outcome of each combination. One test for each kind of server tries them
+//! all, and compares the results with the table in `logins/`, which `BLESS=1` regenerates.
 
 mod certificates;
 mod clear_text;
@@ -30,7 +29,7 @@ use crate::support::server::Server;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, outcome, wait};
 
-/// What the server has to show.
+/// The certificate that the server presents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Shows {
     Right,
@@ -50,7 +49,7 @@ const SHOWS: [(Shows, &str); 6] = [
     (Shows::NoTls, "none, the server has no TLS"),
 ];
 
-/// What is asked for: the name of the mode, and whether there is an authority.
+/// The client's settings: the name of the mode, and whether it has a CA.
 const MODES: [(Option<&str>, bool); 7] = [
     (None, false),
     (None, true),
@@ -64,15 +63,15 @@ const MODES: [(Option<&str>, bool); 7] = [
 /// An account, and how dblock logs in to it.
 pub(super) struct Login {
     name: &'static str,
-    /// Upstream CREATE USER and its name.
+    /// The name of the account.
     account: &'static str,
-    /// Whether the account demands TLS.
+    /// Whether the account requires TLS.
     wants_tls: bool,
-    /// Whether it demands a client's certificate, and whether dblock has one.
+    /// Whether it requires a client certificate, and whether dblock has one.
     certificate: Option<bool>,
-    /// Whether the server forgets before that it knows the password.
+    /// Whether the server's password cache is flushed first.
     is_cold: bool,
-    /// Whether the server knows the password.
+    /// Whether the server has cached the password.
     is_warm: bool,
     /// Whether dblock knows the server's public key.
     has_public_key: bool,
@@ -152,17 +151,17 @@ const MYSQL_LOGINS: [Login; 6] = [
     X509_WITHOUT,
 ];
 
-/// What comes of a combination.
+/// The outcome of a combination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Outcome {
     /// The job ran, over a connection with TLS or without.
     Ran { encrypted: bool },
-    /// The job did not run, and this was said.
+    /// The job did not run, with this message.
     Refused(String),
 }
 
-/// Tells what has to come of a combination: whether the job runs, and whether
-/// the connection is encrypted.
+/// Returns the expected outcome of a combination: whether the job runs, and whether the connection
+/// is encrypted.
 fn expected(shows: Shows, mode: Option<&str>, authority: bool, login: &Login) -> Option<bool> {
     let mode = mode.unwrap_or(if authority {
         "verify-identity"
@@ -178,23 +177,23 @@ fn expected(shows: Shows, mode: Option<&str>, authority: bool, login: &Login) ->
         }
         _ => true,
     };
-    // No stranger is to get the password, and the key of one would give it to him.
+    // An impostor's key would reveal the password to it.
     let must_send = login.is_cold && !login.has_public_key && !encrypted;
     let satisfied = (encrypted || !login.wants_tls) && login.certificate != Some(false);
     let satisfied = satisfied && !must_send;
     satisfied.then_some(encrypted)
 }
 
-/// How long a certificate is valid that is to expire.
+/// The lifetime of a certificate that is meant to expire.
 const LIFE: Duration = Duration::from_secs(5);
 
-/// A server whose certificate can be exchanged, and the files beside it.
+/// A server whose certificate can be replaced, and its files.
 struct Stage {
     server: Server,
     folder: tempfile::TempDir,
     authority: Authority,
     other: Authority,
-    /// What makes the server read its certificate again.
+    /// The statement that makes the server reload its certificate.
     reload: &'static str,
 }
 
@@ -213,7 +212,7 @@ impl Stage {
         let authority = Authority::new("the tests' authority");
         let other = Authority::new("another authority");
         authority.write(folder.path(), "ca.pem");
-        // A MySQL does not show a certificate whose authority it does not know.
+        // MySQL does not present a certificate whose CA it does not know.
         let both = format!("{}{}", authority.pem(), other.pem());
         fs::write(folder.path().join("both.pem"), both).expect("the file can be written");
         let server = authority.issue("server", &["localhost"]);
@@ -261,7 +260,7 @@ impl Stage {
     }
 }
 
-/// Starts a MariaDB that knows all ways of logging in.
+/// Starts a MariaDB that supports all authentication methods.
 pub(super) fn mariadb_with(flags: &[&str]) -> Server {
     let plugins = env::var("DBLOCK_TEST_PLUGINS");
     let plugins = plugins.expect("tests/run says where the server's plugins are");
@@ -280,7 +279,7 @@ pub(super) fn account(server: &Server, database: &Database<'_>, name: &str, logi
     ));
 }
 
-/// Tries every combination, checks what comes of it and returns the table.
+/// Tries every combination, checks the outcomes and returns the table.
 fn table(stage: &Stage, without_tls: &Server, logins: &[Login]) -> String {
     let databases = [&stage.server, without_tls].map(Database::new);
     for database in &databases {
@@ -359,7 +358,7 @@ fn attempt(
         server.execute("FLUSH PRIVILEGES");
     }
     if login.is_warm {
-        // Over a socket the password may go.
+        // The password may be sent over a socket.
         let socket = server.socket();
         let url = format!(
             "mysql://{name}@/{}?socket={}",
@@ -399,7 +398,7 @@ fn attempt(
         0 => Outcome::Ran {
             encrypted: told.contains(" with TLS in "),
         },
-        // What can be mended only by somebody is configuration.
+        // Whatever needs a person to fix it is a configuration error.
         status => {
             assert_eq!(status, 78, "{told}");
             let line = told.lines().last().unwrap_or_default();
@@ -409,7 +408,7 @@ fn attempt(
     }
 }
 
-/// Holds a snapshot to what was seen.
+/// Compares a snapshot with the results.
 fn check_snapshot(name: &str, table: &str) {
     let name = format!("tests/integration/store/logins/{name}.txt");
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(&name);
@@ -470,8 +469,8 @@ fn a_restart_of_mysql_without_tls_is_harmless_or_announced() {
     }
 }
 
-/// A reconnect works as the first connection did, also if the server has
-/// forgotten meanwhile that it knows the password.
+/// A reconnect works like the first connection, even if the server's password cache was flushed
+/// meanwhile.
 #[track_caller]
 fn reconnects_after_the_server_forgot(stage: &Stage, login: &Login, mode: &str) {
     let database = Database::new(&stage.server);
@@ -490,7 +489,7 @@ fn reconnects_after_the_server_forgot(stage: &Stage, login: &Login, mode: &str) 
             .env(PASSWORD_VARIABLE, PASSWORD)
             .args(words)
     };
-    // Warm is how it is on a usual day.
+    // The cache is usually warm.
     call(&["status"]).run().code(0);
     let mut run = call(&["run", "--verbose", "--key", "k", "--ttl", "3s"])
         .job(&format!("echo up; {}", gate.wait()))
@@ -570,8 +569,8 @@ fn a_socket_leads_to_the_server() {
     through_the_socket(database.server(), &database, database.user());
 }
 
-/// `mysql:///db?socket=PATH` is the socket, and so is `localhost` for whom its
-/// path is known.
+/// `mysql:///db?socket=PATH` means the socket, and so does `localhost` if the socket's path is
+/// known.
 fn through_the_socket(server: &Server, database: &Database<'_>, user: &str) {
     let socket = server.socket();
     let socket = socket.to_str().expect("UTF-8");
@@ -596,7 +595,7 @@ fn through_the_socket(server: &Server, database: &Database<'_>, user: &str) {
     let local = format!("mysql://{user}@localhost/{name}");
     let known = call(local).env("MYSQL_UNIX_PORT", socket);
     known.run().code(0).says(&[&connected]);
-    // An address is an address.
+    // An IP address never means the socket.
     let port = server.port();
     let by_address = format!("mysql://{user}@127.0.0.1:{port}/{name}?ssl-mode=disabled");
     let by_address = call(by_address).env("MYSQL_UNIX_PORT", socket);
@@ -648,8 +647,7 @@ fn invalid_tls_files_are_named() {
     }
 }
 
-/// The connection that ends another one goes to the same server, with the same
-/// demands.
+/// The connection that cancels another goes to the same server, with the same requirements.
 #[test]
 fn a_signal_ends_a_wait_over_tls() {
     let stage = Stage::mariadb();
@@ -698,7 +696,7 @@ fn a_signal_ends_a_wait_over_tls() {
     holding.wait().code(0).quiet();
 }
 
-/// Somebody has to change something, and nobody is to wait for it.
+/// This is a configuration error, so dblock must not wait.
 #[test]
 fn locked_account_is_78() {
     let database = Database::new(Server::alone());

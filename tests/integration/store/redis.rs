@@ -1,4 +1,4 @@
-//! What a Redis may lose, and what becomes of locks then.
+//! What happens to locks when Redis loses data.
 
 mod advice;
 mod sentinel;
@@ -51,7 +51,7 @@ fn follow(replica: &Redis, server: &Redis) {
     });
 }
 
-/// Returns whether the doctor finds that the server grants nothing yet.
+/// Returns whether `doctor` finds that the server grants nothing yet.
 fn settles(url: &str) -> bool {
     let doctor = dblock(url).arg("doctor").run();
     doctor.text().contains("grants no lease yet")
@@ -165,7 +165,7 @@ fn a_clock_that_is_set_back_does_not_prolong_the_settle_time() {
     run(&url, &[]).job("true").run().code(0);
 }
 
-/// Version 0.1 has noted less about the server.
+/// Version 0.1 recorded less about the server.
 #[test]
 fn an_upgrade_closes_no_key() {
     let server = Redis::start(&[]);
@@ -235,13 +235,13 @@ fn promoted_replica_without_the_lease_does_not_grant() {
     await_restored(&second);
     run(&both, &[]).job("echo two").run().code(75).stdout("");
     let_go(holder, files.path());
-    // Afterwards everybody can have it.
+    // Afterwards it is available again.
     for _ in 0..2 {
         run(&both, &["--wait", "10s"]).job("true").run().code(0);
     }
 }
 
-/// Somebody has emptied a cache, and meant no locks.
+/// Somebody flushed a cache, without thinking of the locks.
 #[test]
 fn a_flush_gives_no_lock_away() {
     let (server, files) = (Redis::start(&[]), cleanup::directory());
@@ -313,7 +313,7 @@ fn waiters_are_woken_in_the_order_of_their_arrival() {
     assert_eq!(order, "1\n2\n3\n4\n");
 }
 
-/// The rights are those of `docs/stores.md`.
+/// The privileges are those of `docs/stores.md`.
 #[test]
 fn an_account_with_few_rights_is_enough() {
     let server = Redis::start(&[]);
@@ -381,8 +381,8 @@ fn independent(count: usize) -> (Vec<Redis>, String) {
     (servers, url)
 }
 
-/// Two of five are away, and a third has forgotten everything: those that do not know the
-/// lease are more than half (redis.io, "Distributed Locks", on crash recovery).
+/// Two of five are down, and a third has lost its data, so a majority does not know the lease
+/// (redis.io, "Distributed Locks", on crash recovery).
 #[test]
 fn emptied_servers_do_not_outvote_intact_ones() {
     let (servers, url) = independent(5);

@@ -101,7 +101,7 @@ fn the_row_of_a_silent_holder_is_free_with_its_lease() {
     assert!(clock::now() - sent >= ttl.get());
 }
 
-/// A row lock is for one key alone, and costs nobody else a wait.
+/// A row lock covers only one key, and delays nobody else.
 #[test]
 fn many_keys_are_locked_at_once() {
     let database = Database::new(Server::alone());

@@ -1,8 +1,8 @@
-//! dblock means the same whatever a server or a proxy presets in a session,
-//! and also if every packet is answered by another session.
+//! dblock behaves the same whatever a server or a proxy presets in a session, even if each packet
+//! is answered by a different session.
 //!
-//! One scenario goes once through all that a lease can do. It runs under each
-//! setting; that of every statement's text is in `contract`.
+//! One scenario covers the whole life of a lease, and runs under each setting. The settings that
+//! affect the text of statements are tested in `contract`.
 
 use std::thread;
 
@@ -15,10 +15,10 @@ use crate::support::server::{Server, knows, query_on};
 use crate::support::store::{THIEF, TestStore};
 use crate::support::{assert_promise, wait};
 
-/// A key that no character set but one of Unicode's can hold.
+/// A key that only a Unicode character set can hold.
 const KEY: &str = "schlüssel-日本-🔒";
 
-/// Somebody who calls dblock, by a certain way to the database.
+/// A user of dblock, with one route to the database.
 struct Caller<'a> {
     store: &'a TestStore<'a>,
     url: String,
@@ -72,8 +72,8 @@ impl<'a> Caller<'a> {
 /// been started beside many others.
 const SHORT: &str = "6s";
 
-/// Goes through the life of a lease: taken, busy, renewed, lost, expired, taken
-/// over, released, and seen from outside all the while.
+/// Goes through the life of a lease (acquired, busy, renewed, lost, expired, taken over, released),
+/// and checks its status throughout.
 fn the_life_of_a_lease(caller: &Caller<'_>) {
     let store = caller.store;
     // Held, and nobody else gets it.
@@ -179,7 +179,7 @@ fn a_waiter(caller: &Caller<'_>) {
     waiting.wait().code(0).stdout("started\n");
 }
 
-/// Checks that a lease of so many seconds has most of them left.
+/// Checks that a lease of this many seconds has most of them left.
 #[track_caller]
 fn assert_lasts(row: &Value, seconds: u64) {
     let left = row["remaining_ms"].as_u64().expect("a number");
@@ -200,9 +200,8 @@ fn assert_acquired_just_now(row: &Value) {
     assert!(ago.unsigned_abs() <= wait::LIMIT, "{row}");
 }
 
-/// Does something with each of several things, some at a time, and says with
-/// which ones it has failed. Each may start a server, and very many that write
-/// their first files at once make all others wait for the disk.
+/// Runs a check on each item, a few at a time, and reports those that fail. Each may start a
+/// server, and too many starts at once would stall the disk for all tests.
 fn each<T: Copy + Send>(things: &[(&'static str, T)], test: fn(T)) {
     let failed: Vec<_> = things
         .chunks(8)
@@ -295,7 +294,7 @@ fn each_packet_may_go_over_a_connection_of_its_own() {
     in_a_pool(None);
 }
 
-/// What is preset then is not undone by what the first packet has set.
+/// The first packet's settings do not undo a later preset.
 #[test]
 fn each_packet_may_go_over_a_connection_with_settings_of_its_own() {
     let settings = [
@@ -310,8 +309,8 @@ fn each_packet_may_go_over_a_connection_with_settings_of_its_own() {
     each(&settings.map(|sql| (sql, Some(sql))), in_a_pool);
 }
 
-/// A renewal counts only if the server keeps it, under its own clock: as long
-/// as a job runs, nobody else gets its key.
+/// A renewal counts only if the server commits it, by its own clock: while a job runs, nobody else
+/// gets its key.
 #[test]
 fn a_key_stays_taken_whatever_the_next_connection_presets() {
     let settings = [
@@ -342,9 +341,9 @@ fn a_rival_waits_in_vain(prepared: &'static str) {
     store.assert_free(KEY);
 }
 
-/// Whoever waits for a block to end is granted the key, gives it back, and tells of
-/// the holder before, who never came back: in a transaction, whose COMMIT begins
-/// another one here.
+/// A run that waits for a block to end is granted the key, releases it, and records the previous
+/// holder, which never came back. It does so in a transaction, whose COMMIT starts another one
+/// here.
 #[test]
 fn grant_is_committed_despite_chained_transactions() {
     let store = TestStore::on_one_server();
@@ -383,7 +382,7 @@ fn proxy_may_count_found_rows() {
     the_life_of_a_lease(&Caller::through(&store, &proxy));
 }
 
-/// A splitter between a server and a copy of it that lags behind.
+/// A read/write splitter between a server and a lagging replica.
 struct Split<'a> {
     copy: TestStore<'static>,
     proxy: MysqlProxy,
@@ -391,7 +390,7 @@ struct Split<'a> {
 }
 
 impl<'a> Split<'a> {
-    /// Starts one whose copy has no rows (yet).
+    /// Starts one whose replica has no rows yet.
     fn of(store: &'a TestStore<'static>) -> Self {
         let copy = TestStore::on_server();
         let writer = Backend::new(store, None);
@@ -416,7 +415,7 @@ fn stale_replica_does_no_harm() {
     let store = TestStore::on_server();
     let split = Split::of(&store);
     let caller = split.caller();
-    // Held by somebody who has released it where it counts.
+    // Still held on the replica, but released on the primary.
     Caller::direct(&split.copy).acquire("k", "600s");
     let run = caller.dblock(&["run", "--key", "k"]).job("exit 5");
     run.run().code(5).quiet();
@@ -425,7 +424,7 @@ fn stale_replica_does_no_harm() {
     let waiting = waiting(&caller, "k");
     caller.by_hand("renew", "k", &owner, 0);
     caller.by_hand("release", "k", &owner, 0);
-    // The copy catches up.
+    // The replica catches up.
     split.copy.delete("k");
     waiting.wait().code(0).stdout("started\n");
     store.assert_free("k");
@@ -451,8 +450,8 @@ fn waiting(caller: &Caller<'_>, key: &str) -> Running {
 
 // Time zones.
 
-/// Makes a time zone whose clocks have been two hours ahead of UTC until
-/// `after` seconds from now and one hour ahead since, or the other way round.
+/// Creates a time zone that is two hours ahead of UTC until `after` seconds from now and one hour
+/// ahead afterwards, or the other way round.
 fn time_zone(server: &Server, name: &str, after: i64, hours: [i64; 2]) {
     let mut connection = server.connect().expect("the administrator can connect");
     let mut execute = |sql: &str| {
@@ -475,8 +474,7 @@ fn time_zone(server: &Server, name: &str, after: i64, hours: [i64; 2]) {
     ));
 }
 
-/// The hour that there is twice: the local time of now is also that of one
-/// hour ago.
+/// The repeated hour: the local time is the same as an hour ago.
 #[test]
 fn repeated_hour_at_the_end_of_summer_time() {
     let server = Server::shared();
@@ -521,8 +519,7 @@ fn binary_logs_of_statements() {
     on_a_server_with(&["--log-bin=log", "--binlog-format=STATEMENT"]);
 }
 
-/// Binary logs as MariaDB's own defaults have them, and a server whose clock
-/// no session may set.
+/// Binary logs with MariaDB's defaults, and a server whose clock no session may set.
 #[test]
 fn binary_logs_of_both_kinds_and_a_clock_of_mariadbs_own() {
     on_a_server_with(&[
@@ -532,7 +529,7 @@ fn binary_logs_of_both_kinds_and_a_clock_of_mariadbs_own() {
     ]);
 }
 
-/// All defaults that matter, changed for real and all at once.
+/// All relevant defaults, changed on the server at once.
 #[test]
 fn server_with_unusual_settings() {
     let server = Server::start_with(&[
@@ -556,7 +553,7 @@ fn server_with_unusual_settings() {
     store.assert_free(KEY);
 }
 
-/// A key is never cut: the limit is known before there is a connection.
+/// A key is never truncated: the limit is checked before connecting.
 fn keys_that_are_too_long(store: &TestStore<'_>) {
     let proxy = MysqlProxy::start(Upstream::None);
     let caller = Caller::through(store, &proxy);

@@ -1,5 +1,5 @@
-//! Tables of another version than dblock's: both go on, and `dblock init` brings
-//! them up to date while jobs run.
+//! Tables of an older or newer version keep working, and `dblock init` upgrades them while jobs
+//! run.
 
 use crate::support::database::Database;
 use crate::support::dblock::{Dblock, Output};
@@ -67,7 +67,7 @@ fn the_printed_statements_create_all_that_a_job_needs() {
     let database = Database::without_tables(Server::shared());
     let server = database.server();
     let (address, port) = (server.address(), server.port());
-    // Names that have to be quoted, and that nobody has created.
+    // Names that need quoting, and do not exist yet.
     let name = format!("{}-ops", database.name());
     let user = format!("{}'s-job", database.user());
     let url = format!("mysql://{user}@{address}:{port}/{name}");

@@ -1,4 +1,4 @@
-//! What becomes of locks when sessions of ZooKeeper end, and when they do not.
+//! What happens to locks when ZooKeeper sessions end, and when they do not.
 
 use std::fs;
 use std::net::TcpStream;
@@ -20,7 +20,7 @@ use crate::support::turns::{assert_stops_with, dblock, hold, let_go, run, stress
 use crate::support::zookeeper::{Client, ZooKeeper};
 use crate::support::{assert_promise, cleanup, soak, wait};
 
-/// A server of which every test here has a part of its own, unless it stops it.
+/// A server in which each test has its own subtree, unless the test stops the server.
 static SHARED: LazyLock<ZooKeeper> = LazyLock::new(ZooKeeper::start);
 
 /// A job that runs until it is stopped.
@@ -38,8 +38,8 @@ fn cell(client: &mut Client, root: &str) -> String {
     cells.remove(0)
 }
 
-/// Sets the time back at which a lease was granted and renewed, as if the server's clock had
-/// been set forward by an hour.
+/// Moves a lease's grant and renewal an hour into the past, as if the server's clock had jumped
+/// forward.
 fn set_clock_forward(client: &mut Client, cell: &str) {
     let node = client.get(cell).expect("a cell");
     let text = node.text.splitn(3, ' ').nth(2).expect("a text").to_owned();
@@ -47,7 +47,7 @@ fn set_clock_forward(client: &mut Client, cell: &str) {
     client.set(cell, &format!("{earlier} {earlier} {text}"));
 }
 
-/// Asserts that the successor of a job begins when that is dead.
+/// Asserts that a job's successor starts only after the job is dead.
 #[track_caller]
 fn assert_dead_before_the_next(holder: Running, url: &str, pid: i32) {
     let alone = format!("! kill -0 {pid} 2>/dev/null");
@@ -99,7 +99,7 @@ fn a_holder_whose_lease_was_deleted_stops_its_job() {
     holder.wait().code(76);
 }
 
-/// Each of these keys has another node above it, which does not exist yet.
+/// Each of these keys has a different parent node, which does not exist yet.
 #[test]
 fn rights_below_the_path_are_enough() {
     let server = ZooKeeper::start();
@@ -112,7 +112,7 @@ fn rights_below_the_path_are_enough() {
     ["a", "b", "c"].into_iter().for_each(run);
 }
 
-/// A session goes on after its connection, and so does the lease.
+/// A session outlives its connection, and so does the lease.
 #[test]
 fn a_broken_connection_ends_no_session() {
     let proxy = Proxy::start(SHARED.port());
@@ -166,7 +166,7 @@ fn open(url: &str, call: Duration) -> Box<dyn Store> {
     endpoint.open(Limits::for_command(call))
 }
 
-/// The server carries out an attempt after its client has given up.
+/// The server executes an attempt after its client has given up.
 #[test]
 fn an_attempt_whose_answer_was_lost_is_removed_by_the_next() {
     let server = ZooKeeper::start();
@@ -222,7 +222,7 @@ fn waiters_are_woken_in_the_order_of_their_arrival() {
     assert_eq!(order, "1\n2\n3\n4\n");
 }
 
-/// A waiter may be idle for longer than a session lasts without a sign of life.
+/// A waiter may be idle for longer than the session timeout.
 #[test]
 fn a_waiter_keeps_its_session() {
     let (url, mut client) = (SHARED.url("idle"), SHARED.client());

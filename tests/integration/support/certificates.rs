@@ -1,4 +1,4 @@
-//! Authorities and certificates for TLS.
+//! Certificate authorities and certificates for TLS.
 
 use std::fs;
 use std::path::Path;

@@ -1,6 +1,5 @@
-//! Removes what a test has started and written when the test process ends, in
-//! whatever way: a shell holds the other end of a pipe, and the kernel closes the
-//! pipe also when the test process is killed.
+//! Removes whatever the tests have started and written, however the test process ends. A shell
+//! holds the other end of a pipe, which the kernel closes even if the test process is killed.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::process::CommandExt as _;
@@ -10,9 +9,9 @@ use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
 use tempfile::TempDir;
 
-/// Makes the directory for all files of the tests, and reads `add PID` and
-/// `gone PID`. At the end it kills what was not gone, by process groups, and
-/// removes the files, after a second in which a killed dblock's job dies too.
+/// Creates the directory for all test files, and reads `add PID` and `gone PID`. At the end it
+/// kills the remaining process groups, waits a second for the jobs of killed dblocks to die, and
+/// removes the files.
 const CLEAN_UP: &str = r#"
 base=$(mktemp -d "$1/dblock-tests-XXXXXX") || exit 1
 echo "$base"
@@ -36,8 +35,8 @@ static CLEANUP: LazyLock<(Shell, PathBuf)> = LazyLock::new(|| {
     (shell, base)
 });
 
-/// A script of `/bin/sh` that takes commands on standard input, a line each, and
-/// cleans up when that ends: on drop, or with the test process.
+/// A `/bin/sh` script that reads one command per line from stdin, and cleans up at EOF: on drop, or
+/// when the test process ends.
 #[derive(Debug)]
 pub(crate) struct Shell(Mutex<Pipes>);
 
@@ -50,8 +49,8 @@ struct Pipes {
 impl Shell {
     /// Starts a script.
     ///
-    /// The shell has a process group of its own and ignores what a terminal sends,
-    /// so that whatever ends the tests does not end it as well.
+    /// The shell has its own process group and ignores terminal signals, so that it survives
+    /// whatever ends the tests.
     #[track_caller]
     pub(crate) fn start(script: &str, arguments: &[&str]) -> Self {
         let deaf = "trap '' HUP INT QUIT TERM PIPE";
@@ -116,18 +115,18 @@ impl Drop for Shell {
     }
 }
 
-/// Returns a new directory, which is gone when it is dropped or when the test
-/// process ends.
+/// Returns a new directory, which is removed on drop or when the test process ends.
 pub(crate) fn directory() -> TempDir {
     TempDir::new_in(&CLEANUP.1).expect("a directory for a test")
 }
 
-/// Has a child and its process group killed if the test process ends before [`forget`] is called.
+/// Arranges for a child's process group to be killed if the test process ends before [`forget`] is
+/// called.
 pub(crate) fn watch(child: &Child) {
     CLEANUP.0.send(&format!("add {}", child.id()));
 }
 
-/// Takes back [`watch`], once the child has been reaped.
+/// Undoes [`watch`], once the child has been reaped.
 pub(crate) fn forget(child: &Child) {
     CLEANUP.0.send(&format!("gone {}", child.id()));
 }

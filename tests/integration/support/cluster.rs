@@ -1,5 +1,5 @@
-//! Servers that stand for each other, started and joined as their manuals say,
-//! with the defaults of their makers but where it is said.
+//! Replicated servers, started and joined as their manuals describe, with the vendors' defaults
+//! unless noted.
 
 use std::thread;
 use std::time::Duration;
@@ -8,25 +8,25 @@ use super::network::Network;
 use super::server::{Make, Rows, Server, free_port};
 use super::{PASSWORD, wait};
 
-/// How many servers a cluster has; it goes on without one of them.
+/// The number of servers in a cluster, which tolerates the loss of one.
 pub(crate) const MEMBERS: usize = 3;
 
 /// How long a member may take to come back, or a cluster to notice that one is
 /// gone.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// What joins the servers.
+/// The replication technology.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// MariaDB with Galera: each node may be written to.
+    /// MariaDB with Galera: every node is writable.
     Galera,
-    /// MySQL Group Replication that elects the member that is written to.
+    /// MySQL Group Replication with a single primary.
     SinglePrimary,
-    /// MySQL Group Replication in which each member may be written to.
+    /// MySQL Group Replication in multi-primary mode.
     MultiPrimary,
 }
 
-/// A cluster that works, in whole.
+/// A cluster whose members are all healthy.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     kind: Kind,
@@ -41,7 +41,7 @@ impl Cluster {
         Self::start_on(kind, None)
     }
 
-    /// Starts a cluster whose members are on hosts of their own.
+    /// Starts a cluster with each member on its own host.
     #[track_caller]
     pub(crate) fn start_apart(kind: Kind) -> Self {
         Self::start_on(kind, Some(Network::new(MEMBERS)))
@@ -78,7 +78,7 @@ impl Cluster {
             Server::start_in(space.as_deref(), make, &flags)
         };
         let members = match kind {
-            // A node gets all its data from those that are there.
+            // A node gets all its data from the existing ones.
             Kind::Galera => (0..MEMBERS).map(start).collect(),
             Kind::SinglePrimary | Kind::MultiPrimary => thread::scope(|scope| {
                 let starts: Vec<_> = (0..MEMBERS)
@@ -111,7 +111,7 @@ impl Cluster {
                 "GRANT REPLICATION SLAVE, CONNECTION_ADMIN, BACKUP_ADMIN, \
                  GROUP_REPLICATION_STREAM ON *.* TO replica@'%'",
             );
-            // All begin with the same, which nobody has to be told.
+            // All start with the same data, so nothing needs to be replicated.
             member.execute("RESET BINARY LOGS AND GTIDS");
             member.execute(&format!(
                 "CHANGE REPLICATION SOURCE TO SOURCE_USER='replica', SOURCE_PASSWORD='{PASSWORD}' \
@@ -139,9 +139,8 @@ impl Cluster {
         hosts.join(",")
     }
 
-    /// Returns the hosts of a URL for one of many callers. Each begins with
-    /// another member, unless there is only one that may be written to: to go on
-    /// to the next host is not up to a store, but to whoever uses it.
+    /// Returns the hosts of a URL for one of many callers. Each starts with a different member,
+    /// unless only one is writable: failover is the job of a store's caller, not of the store.
     #[track_caller]
     pub(crate) fn hosts_for(&self, caller: usize) -> String {
         self.hosts_from(match self.kind {
@@ -150,14 +149,14 @@ impl Cluster {
         })
     }
 
-    /// Tells whether this server is a member.
+    /// Returns whether this server is a member.
     pub(crate) fn has(&self, server: &Server) -> bool {
         self.members
             .iter()
             .any(|member| std::ptr::eq(member, server))
     }
 
-    /// Returns a member that may be written to now.
+    /// Returns a member that is writable now.
     #[track_caller]
     pub(crate) fn writer(&self) -> &Server {
         &self.members[self.writer_number()]
@@ -173,14 +172,13 @@ impl Cluster {
         })
     }
 
-    /// Keeps a member and the others from each other.
+    /// Isolates a member from the others.
     #[track_caller]
     pub(crate) fn cut(&self, number: usize) {
         self.network.as_ref().expect("a network").cut(number);
     }
 
-    /// Takes [`cut`](Self::cut) back, and waits until the member is with the
-    /// others again.
+    /// Undoes [`cut`](Self::cut), and waits until the member has rejoined.
     #[track_caller]
     pub(crate) fn mend(&self, number: usize) {
         self.network.as_ref().expect("a network").mend(number);
@@ -209,8 +207,8 @@ impl Cluster {
         self.wait_until_whole();
     }
 
-    /// A node of Galera joins by itself; a member of a group whose operator did
-    /// not say so does not, or not if it was expelled.
+    /// A Galera node rejoins by itself. A group member does so only if it is configured to, and not
+    /// after it was expelled.
     fn rejoin(&self, member: &Server) {
         if self.kind == Kind::Galera {
             return;
@@ -228,7 +226,7 @@ impl Cluster {
         });
     }
 
-    /// Waits until each member sees all others at work.
+    /// Waits until each member sees all others online.
     #[track_caller]
     pub(crate) fn wait_until_whole(&self) {
         wait::within(TIMEOUT, "all members to be at work", || {
@@ -240,7 +238,7 @@ impl Cluster {
         });
     }
 
-    /// Waits until a member says that it has this state.
+    /// Waits until a member reports this state.
     #[track_caller]
     pub(crate) fn wait_for_state(&self, number: usize, name: &str) {
         wait::within(TIMEOUT, "a member to have another state", || {
@@ -265,15 +263,15 @@ impl Cluster {
     }
 }
 
-/// What a member says of itself.
+/// A member's own view of its state.
 #[derive(Debug)]
 struct State {
     name: String,
     /// Whether it is a full member.
     works: bool,
-    /// Whether it may be written to.
+    /// Whether it is writable.
     writes: bool,
-    /// How many members it sees at work.
+    /// How many members it sees online.
     members: usize,
 }
 
@@ -359,7 +357,7 @@ fn group_state(member: &Server) -> Option<State> {
     Some(State {
         name: own[1].clone(),
         works: own[1] == "ONLINE",
-        // One that is cut off takes itself for the primary.
+        // An isolated member still believes that it is the primary.
         writes: own[1] == "ONLINE" && own[2] == "PRIMARY" && members * 2 > MEMBERS,
         members,
     })

@@ -1,4 +1,4 @@
-//! A throwaway server of any kind: its own data directory, gone with the test process.
+//! A throwaway server of any kind, with its own data directory. It ends with the test process.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -95,7 +95,7 @@ impl Daemon {
         self.shell.ask("freeze");
     }
 
-    /// Lets it go on.
+    /// Continues the server.
     #[track_caller]
     pub(crate) fn thaw(&self) {
         self.shell.ask("thaw");

@@ -11,7 +11,7 @@ use super::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 static NUMBER: AtomicU32 = AtomicU32::new(0);
 
-/// The columns of the table of locks.
+/// The columns of the lock table.
 const COLUMNS: [&str; 19] = [
     "lock_key",
     "slot",
@@ -34,8 +34,8 @@ const COLUMNS: [&str; 19] = [
     "done_until",
 ];
 
-/// A database with the tables, and a user with a password and the least
-/// rights. Both are dropped at the end.
+/// A database with the tables, and a user with a password and minimal privileges. Both are dropped
+/// at the end.
 #[derive(Debug)]
 pub(crate) struct Database<'server> {
     server: &'server Server,
@@ -69,7 +69,7 @@ impl<'server> Database<'server> {
         database
     }
 
-    /// Creates a database that nobody has prepared.
+    /// Creates a database without tables.
     #[track_caller]
     pub(crate) fn without_tables(server: &'server Server) -> Self {
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
@@ -85,7 +85,7 @@ impl<'server> Database<'server> {
         twin
     }
 
-    /// Copies the rows of the table of locks to a twin, as replication does.
+    /// Copies the rows of the lock table to a twin, as replication does.
     #[track_caller]
     pub(crate) fn replicate(&self, twin: &Database<'_>) {
         let values = COLUMNS.map(|column| format!("QUOTE({column})")).join(", ");
@@ -109,7 +109,7 @@ impl<'server> Database<'server> {
             "GRANT SELECT, INSERT, UPDATE, DELETE ON {name}.* TO {user}@'%'"
         ));
         let database = Self { server, name, user };
-        // Each member answers only when it has seen that.
+        // Each member answers only after it has applied that.
         for member in database.cluster().map_or(&[][..], Cluster::members) {
             member.execute("SELECT 1");
         }
@@ -140,7 +140,7 @@ impl<'server> Database<'server> {
         &self.name
     }
 
-    /// Returns the name of the user with the least rights.
+    /// Returns the name of the user with minimal privileges.
     pub(crate) fn user(&self) -> &str {
         &self.user
     }
@@ -156,7 +156,7 @@ impl<'server> Database<'server> {
         members.iter().map(Server::port).collect()
     }
 
-    /// Returns the URL for the user with the least rights.
+    /// Returns the URL for the user with minimal privileges.
     ///
     /// In a cluster the hosts are those of all members.
     pub(crate) fn url(&self) -> String {
@@ -173,9 +173,9 @@ impl<'server> Database<'server> {
         self.url_of(&format!("127.0.0.1:{port}"))
     }
 
-    /// Returns the URL with other hosts, as they stand in it.
+    /// Returns the URL with a different list of hosts.
     pub(crate) fn url_of(&self, hosts: &str) -> String {
-        // MySQL has TLS by itself, which the proxies of the tests cannot read.
+        // MySQL enables TLS by default, which the test proxies cannot read.
         let (user, name) = (&self.user, &self.name);
         format!("mysql://{user}@{hosts}/{name}?ssl-mode=disabled&get-server-public-key=1")
     }
@@ -199,13 +199,13 @@ impl<'server> Database<'server> {
         connection
     }
 
-    /// Carries out one statement in this database as the administrator.
+    /// Executes one statement in this database as the administrator.
     #[track_caller]
     pub(crate) fn query(&self, sql: &str) -> Rows {
         query_on(&mut self.connect(), sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
     }
 
-    /// Carries out one statement as a server does that is not strict.
+    /// Executes one statement with strict mode off.
     #[track_caller]
     pub(crate) fn query_leniently(&self, sql: &str) {
         let mut connection = self.connect();
@@ -217,7 +217,7 @@ impl<'server> Database<'server> {
 
 impl Drop for Database<'_> {
     fn drop(&mut self) {
-        // The server may be dead, when its test has failed.
+        // The server may be dead if its test has failed.
         self.server
             .try_query(&format!("DROP DATABASE {}", self.name))
             .ok();

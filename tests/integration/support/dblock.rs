@@ -1,4 +1,4 @@
-//! Calls dblock with a clean environment and keeps all that it says.
+//! Runs dblock in a clean environment, and captures its output.
 
 use std::ffi::{OsStr, OsString};
 use std::fmt::Write as _;
@@ -13,8 +13,8 @@ use tempfile::TempDir;
 use super::running::Running;
 use super::{BROKEN, PASSWORD, cleanup};
 
-/// The statuses by which dblock says that no job was run, or that it was stopped:
-/// the database did not answer in time, a key was held, a lease was lost.
+/// The statuses for a job that was not run or was stopped: the database did not answer in time, the
+/// key was held, or the lease was lost.
 const TROUBLE: [i32; 5] = [69, 75, 76, 77, 78];
 
 /// Path of the program under test.
@@ -22,10 +22,9 @@ pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_dblock");
 
 /// A call of dblock, or of a script around it, that has not been made yet.
 ///
-/// The environment holds `PATH` (with dblock first), `HOME` and `TMPDIR` (both
-/// empty and the call's own), and nothing else. The working directory is
-/// `TMPDIR`, standard input is empty, and the process group is the call's own,
-/// so that a terminal in which the tests run has no part in them.
+/// The environment has only `PATH` (with dblock first), `HOME` and `TMPDIR` (both empty and
+/// private). The working directory is `TMPDIR`, and stdin is empty. The call has its own process
+/// group, so the terminal in which the tests run does not affect it.
 #[derive(Debug)]
 pub(crate) struct Dblock {
     command: Command,
@@ -50,8 +49,8 @@ impl Scratch {
         self.0.path().join(name)
     }
 
-    /// Opens a file for output, to append to, as everybody writes to it who
-    /// inherits the descriptor.
+    /// Opens an output file for appending, because every process that inherits the descriptor
+    /// writes to it.
     fn sink(&self, name: &str) -> File {
         let opened = OpenOptions::new()
             .create(true)
@@ -77,7 +76,7 @@ impl Dblock {
         Self::program("/bin/sh").args(["-c", script])
     }
 
-    /// Returns another program in the same surroundings, for comparison.
+    /// Returns another program in the same environment, for comparison.
     pub(crate) fn program(program: impl AsRef<OsStr>) -> Self {
         let scratch = Scratch::new();
         let mut command = Command::new(program);
@@ -115,7 +114,7 @@ impl Dblock {
         self.args(["--", "sh", "-c", script])
     }
 
-    /// Sets a variable of the environment.
+    /// Sets an environment variable.
     pub(crate) fn env(mut self, name: &str, value: impl AsRef<OsStr>) -> Self {
         self.command.env(name, value);
         self
@@ -133,7 +132,7 @@ impl Dblock {
         self
     }
 
-    /// Sets what can be read from standard input.
+    /// Sets the contents of stdin.
     pub(crate) fn stdin(mut self, text: &str) -> Self {
         let path = self.scratch.path("stdin");
         fs::write(&path, text).expect("a file for the input");
@@ -149,7 +148,7 @@ impl Dblock {
         self
     }
 
-    /// Lets the output hold the password, because the job was told to show it.
+    /// Allows the password in the output, because the job was told to print it.
     pub(crate) fn may_show_the_secret(mut self) -> Self {
         self.secret_allowed = true;
         self
@@ -184,7 +183,7 @@ impl Dblock {
     }
 }
 
-/// Returns a `PATH` that is the same on every machine and forevery user.
+/// Returns a `PATH` that is the same on every machine and for every user.
 pub(crate) fn search_path() -> OsString {
     let directory = Path::new(PROGRAM).parent().expect("it is in a directory");
     let places = [directory, Path::new("/usr/bin"), Path::new("/bin")];
@@ -212,7 +211,7 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// Returns the call and what it wrote so far, to be shown by a failure.
+    /// Returns the call and its output so far, for a failure message.
     pub(crate) fn facts(&self) -> String {
         let mut facts = self.shown.clone();
         for name in ["stdout", "stderr"] {
@@ -256,8 +255,7 @@ impl Call {
     }
 }
 
-/// What came of a call. The methods check one thing each, and fail with
-/// everything that is known.
+/// The result of a call. Each method checks one thing, and fails with the full details.
 #[derive(Debug)]
 pub(crate) struct Output {
     status: ExitStatus,
@@ -281,8 +279,8 @@ impl Output {
         self
     }
 
-    /// Describes an end that was not expected. One that tells of trouble around
-    /// dblock may be true on a busy machine; any other is a lie.
+    /// Describes an unexpected end. A status that reports trouble outside dblock may be true on a
+    /// busy machine; any other is a safety violation.
     fn unexpected(&self) -> String {
         match self.status.code() {
             Some(status) if TROUBLE.contains(&status) => self.status.to_string(),
@@ -290,19 +288,19 @@ impl Output {
         }
     }
 
-    /// Returns what was said on standard error, to take it apart.
+    /// Returns stderr, for parsing.
     pub(crate) fn told(&self) -> &str {
         &self.stderr
     }
 
-    /// Checks that it did not end well.
+    /// Checks that it failed.
     #[track_caller]
     pub(crate) fn fails(self) -> Self {
         assert!(!self.status.success(), "success of {}", self.facts);
         self
     }
 
-    /// Checks that a signal was the end, and that no core was dumped.
+    /// Checks that it died of a signal, without a core dump.
     #[track_caller]
     pub(crate) fn signal(self, expected: nix::sys::signal::Signal) -> Self {
         let as_expected = self.status.signal() == Some(expected as i32);
@@ -329,15 +327,14 @@ impl Output {
         self
     }
 
-    /// Checks that nothing was said on standard error.
+    /// Checks that stderr is empty.
     #[track_caller]
     pub(crate) fn quiet(self) -> Self {
         assert_eq!(self.stderr, "", "stderr of {}", self.facts);
         self
     }
 
-    /// Checks that standard error is one line of dblock's that holds all of
-    /// `words`.
+    /// Checks that stderr is one line from dblock that contains all of `words`.
     #[track_caller]
     pub(crate) fn one_line(self, words: &[&str]) -> Self {
         let one = self.stderr.ends_with('\n') && self.stderr.lines().count() == 1;
@@ -349,7 +346,7 @@ impl Output {
         self.says(words)
     }
 
-    /// Checks that standard error holds all of `words`.
+    /// Checks that stderr contains all of `words`.
     #[track_caller]
     pub(crate) fn says(self, words: &[&str]) -> Self {
         for word in words {

@@ -16,7 +16,7 @@ use super::wait;
 /// The variable that says where `tests/run` has unpacked an etcd.
 pub(crate) const ROOT: &str = "DBLOCK_TEST_ETCD";
 
-/// How long a start may take on a crowded machine. Many tests share one server.
+/// How long a start may take on a busy machine. Many tests share one server.
 pub(crate) const START: Duration = Duration::from_secs(180);
 
 /// A running server.
@@ -35,7 +35,7 @@ impl Deref for Etcd {
 }
 
 impl Etcd {
-    /// Starts a server with flags, each word by itself.
+    /// Starts a server with flags, one word each.
     #[track_caller]
     pub(crate) fn start(flags: &[&str]) -> Self {
         let server = Self::start_unready(flags);
@@ -43,13 +43,13 @@ impl Etcd {
         server
     }
 
-    /// Starts a server that may not answer the tests themselves.
+    /// Starts a server that may refuse the tests' own requests.
     #[track_caller]
     pub(crate) fn start_unready(flags: &[&str]) -> Self {
         Self::member("alone", free_port(), &[("alone", free_port())], flags)
     }
 
-    /// Starts three servers that belong together.
+    /// Starts a cluster of three.
     #[track_caller]
     pub(crate) fn cluster() -> [Self; 3] {
         let members = ["one", "two", "three"].map(|name| (name, free_port()));
@@ -58,7 +58,7 @@ impl Etcd {
         cluster
     }
 
-    /// Starts one of several members, of which each has a name and a port for the others.
+    /// Starts one of several members, each of which has a name and a peer port.
     fn member(name: &str, port: u16, members: &[(&str, u16)], flags: &[&str]) -> Self {
         let url = |port: u16| format!("http://127.0.0.1:{port}");
         let own = members.iter().find(|(member, _)| *member == name);
@@ -67,7 +67,7 @@ impl Etcd {
             .iter()
             .map(|(name, port)| format!("{name}={}", url(*port)));
         let all = all.collect::<Vec<_>>().join(",");
-        // Short pauses, as on a fast network, also allow leases of one second.
+        // Short intervals, as on a fast network, allow leases of one second.
         let own = [
             "etcd",
             "--name",
@@ -119,7 +119,7 @@ impl Etcd {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port))?;
         stream.set_read_timeout(Some(wait::LIMIT))?;
         let text = request.to_string();
-        // With HTTP/1.0 the answer is all that comes.
+        // With HTTP/1.0, the response ends with the connection.
         let head = format!("POST /v3/{path} HTTP/1.0\r\nContent-Length: {}", text.len());
         write!(stream, "{head}\r\n\r\n{text}")?;
         let mut answer = String::new();
@@ -136,7 +136,7 @@ impl Etcd {
         answer
     }
 
-    /// Returns the keys that begin like this, as the server shows them.
+    /// Returns the keys with this prefix, as the server shows them.
     #[track_caller]
     pub(crate) fn pairs(&self, prefix: &str) -> Vec<Value> {
         let end = format!("{prefix}\u{7f}");

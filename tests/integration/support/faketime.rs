@@ -1,5 +1,5 @@
-//! A time of day that a test steps while programs run under it, by
-//! libfaketime. `tests/run` installs it.
+//! A wall clock that a test can step while programs run, using libfaketime. `tests/run` installs
+//! it.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -12,8 +12,8 @@ use super::cleanup::{self, Shell};
 use super::dblock::Dblock;
 use super::jobs::quoted;
 
-/// Prints the environment that puts a program under a false clock, and keeps
-/// what it needs until its standard input ends.
+/// Prints the environment that gives a program a fake clock, and keeps its resources until stdin
+/// closes.
 ///
 /// libfaketime leaves a semaphore and a piece of shared memory behind for each
 /// process that is killed. Those that `faketime` itself makes are shared by
@@ -22,7 +22,7 @@ const KEEP: &str = r#"
 exec faketime -f +0 sh -c 'echo "$LD_PRELOAD"; echo "$FAKETIME_SHARED"; unset LD_PRELOAD; exec cat >&2'
 "#;
 
-/// A clock that shows another time of day than this host's, by an offset.
+/// A clock with an offset from this host's.
 #[derive(Debug)]
 pub(crate) struct FalseClock {
     /// Keeps what the processes under this clock share.
@@ -33,7 +33,7 @@ pub(crate) struct FalseClock {
 }
 
 impl FalseClock {
-    /// Returns a clock that is right so far.
+    /// Returns a clock that is still correct.
     #[track_caller]
     pub(crate) fn new() -> Self {
         let shell = Shell::start(KEEP, &[]);
@@ -65,7 +65,7 @@ impl FalseClock {
             offset.abs() / 1000,
             offset.abs() % 1000
         );
-        // In one step, as it is read whenever somebody asks for the time.
+        // Atomically, because it is read whenever a program asks for the time.
         let new = self.files.path().join("new");
         fs::write(&new, seconds).expect("the offset can be written");
         fs::rename(&new, self.file()).expect("the offset can be put in place");
@@ -81,8 +81,8 @@ impl FalseClock {
 
     /// Returns the environment of a program under this clock.
     ///
-    /// Left alone, libfaketime also makes `CLOCK_MONOTONIC` and
-    /// `CLOCK_BOOTTIME` false, which nothing can do to them on a real host.
+    /// By default, libfaketime also fakes `CLOCK_MONOTONIC` and `CLOCK_BOOTTIME`, which cannot be
+    /// stepped on a real host.
     fn environment(&self) -> [(&'static str, String); 5] {
         let file = self.file();
         [
@@ -103,8 +103,7 @@ impl FalseClock {
         variables.fold(call, |call, (name, value)| call.env(name, value))
     }
 
-    /// Returns a program that is the given one under this clock, in a time
-    /// zone.
+    /// Returns a wrapper that runs a program with this clock, in a time zone.
     #[track_caller]
     pub(crate) fn wrap(&self, program: &Path, zone: &str) -> PathBuf {
         let mut script = format!("#!/bin/sh\nexport TZ={}", quoted(zone));

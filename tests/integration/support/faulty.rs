@@ -1,4 +1,4 @@
-//! The embedded store with calls that go wrong as a test wants.
+//! The embedded store with injected faults.
 
 use std::collections::VecDeque;
 use std::panic;
@@ -11,22 +11,22 @@ use dblock::store::{
     Acquired, End, Endpoint, Limits, Released, Renewed, Revive, Store, StoreError,
 };
 
-/// What becomes of a call. When no fault is left, calls succeed.
+/// What happens to a call. When no fault is left, calls succeed.
 #[derive(Debug)]
 pub(crate) enum Fault {
     /// Nothing: lets one call through.
     Pass,
-    /// It is carried out, and its answer comes so much later.
+    /// It is executed, and its answer is delayed by this much.
     Delay(Duration),
-    /// It is not carried out, and answered by this error.
+    /// It is not executed, and fails with this error.
     Refuse(StoreError),
-    /// It is carried out, and the caller cannot know.
+    /// It is executed, but the answer is lost.
     LoseReply,
-    /// It takes its thread along.
+    /// It kills its thread.
     Die,
 }
 
-/// A store whose first client meets these faults, one a call.
+/// A store whose first client suffers these faults, one per call.
 #[derive(Debug)]
 pub(crate) struct Faulty {
     sound: Box<dyn Endpoint>,
@@ -66,7 +66,7 @@ impl Client {
         let fault = self.faults.pop_front().unwrap_or(Fault::Pass);
         match fault {
             Fault::Refuse(error) => return Err(error),
-            // As a panic, but without a word.
+            // Like a panic, but without the message.
             Fault::Die => panic::resume_unwind(Box::new("the store has a fault")),
             Fault::Pass | Fault::Delay(_) | Fault::LoseReply => {}
         }

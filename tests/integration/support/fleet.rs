@@ -16,7 +16,7 @@ use super::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 pub(crate) const NIGHTLY: &str = "--every '0 2 * * *'";
 
-/// Makes a test on each kind of store out of each function that takes a fleet. The servers keep
+/// Generates a test for each kind of store from each function that takes a fleet. The servers keep
 /// the real time.
 macro_rules! on_every_fleet {
     ($($test:ident),+ $(,)?) => {
@@ -157,13 +157,13 @@ impl<'server> Fleet<'server> {
         .start()
     }
 
-    /// Returns whether the job ran, on a night without mail.
+    /// Returns whether the job ran, and checks that cron has nothing to mail.
     #[track_caller]
     pub(crate) fn runs(&self, options: &str) -> bool {
         ran(self.cron(options, "echo ran"))
     }
 
-    /// Returns what a person sees who types the line.
+    /// Returns what a user sees after typing the line.
     #[track_caller]
     pub(crate) fn typed(&self, options: &str) -> String {
         let line = quoted(&format!(

@@ -1,6 +1,5 @@
-//! A file system that is frozen: who writes to it is stuck in the kernel, and
-//! SIGKILL ends nobody before it is thawed. Until then sync(2) is stuck as
-//! well, whoever calls it, so no test takes longer than it must.
+//! A frozen file system. A process that writes to it is stuck in the kernel, and survives SIGKILL
+//! until the thaw. Any sync(2) on the machine blocks meanwhile, so these tests are kept short.
 
 use std::env;
 use std::fs;
@@ -12,8 +11,8 @@ use super::cleanup::Shell;
 use super::process::Process;
 use super::wait;
 
-/// Makes a small file system in a file, mounts and freezes it, and thaws it
-/// when it is told to, or when its standard input ends.
+/// Creates a small file system in a file, mounts and freezes it, and thaws it on command or when
+/// stdin closes.
 const SERVE: &str = r#"
 PATH=$PATH:/usr/sbin:/sbin
 place=$(mktemp -d "$1/dblock-frozen-XXXXXX") || exit 1
@@ -45,7 +44,7 @@ pub(crate) struct Frozen {
 }
 
 impl Frozen {
-    /// Freezes a new file system, if this machine lets us.
+    /// Freezes a new file system, if this machine allows it.
     pub(crate) fn new() -> Result<Self, String> {
         if !geteuid().is_root() {
             return Err("only root can freeze a file system".to_owned());
@@ -60,12 +59,12 @@ impl Frozen {
         Err(format!("no file system can be frozen here: {log:?}"))
     }
 
-    /// Returns a file to write to which is to be stuck.
+    /// Returns a file whose writers get stuck.
     pub(crate) fn file(&self) -> PathBuf {
         self.place.join("mounted/file")
     }
 
-    /// Lets everybody go on who is stuck.
+    /// Releases all stuck processes.
     #[track_caller]
     pub(crate) fn thaw(&self) {
         assert_eq!(self.shell.ask("thaw"), "thawed");
@@ -77,7 +76,7 @@ impl Frozen {
 pub(crate) fn wait_until_stuck(process: Process) {
     let path = Path::new("/proc").join(process.pid().to_string());
     wait::until("the process to be stuck", || {
-        // It is in this state for a moment also whenever it waits for a disk.
+        // It is also briefly in this state whenever it waits for a disk.
         let wait = fs::read_to_string(path.join("wchan")).unwrap_or_default();
         let stat = fs::read_to_string(path.join("stat")).unwrap_or_default();
         wait::check(

@@ -1,5 +1,5 @@
-//! Programs that misbehave, for a plain Debian: shell and perl-base. Each ends
-//! by itself within a minute, whatever becomes of the test.
+//! Misbehaving programs that need only a shell and perl-base. Each exits within a minute, whatever
+//! happens to the test.
 
 /// Ignores TERM and appends the boot-time clock and the time of day, both in
 /// milliseconds, to the file that is its first argument, every 10 ms.
@@ -13,8 +13,8 @@ for (1 .. 6000) {
 }
 "#;
 
-/// Starts its like in a new session every few milliseconds and ends itself, so
-/// that whoever looks at it sees a process that is gone already.
+/// Forks into a new session and exits every few milliseconds, so that any process found is already
+/// gone.
 pub(crate) const HOPPER: &str = r#"
 use POSIX; use Time::HiRes qw(time sleep);
 $SIG{TERM} = 'IGNORE';
@@ -28,8 +28,8 @@ while (time < $end) {
 }
 "#;
 
-/// A chain of processes, each the child of the one before, as many as the
-/// first argument says; the last one makes the file that is the second.
+/// A chain of processes, each the child of the previous one. The first argument is its length; the
+/// last process creates the file in the second.
 pub(crate) const CHAIN: &str = r#"
 use POSIX;
 my ($left, $file) = @ARGV;
@@ -44,8 +44,7 @@ close F;
 sleep 60;
 "#;
 
-/// Leaves the group, but has a child in it that has ended and that it never
-/// reaps; prints when it is so far.
+/// Leaves the group, but keeps an unreaped child in it. Prints a line when it is ready.
 pub(crate) const ZOMBIE_KEEPER: &str = r#"
 use POSIX;
 $| = 1;
@@ -61,9 +60,8 @@ open(STDOUT, '>', '/dev/null');
 sleep 60;
 "#;
 
-/// Ends its first thread and works on with another one, so that the kernel
-/// shows it as a zombie, until the file that is its argument is there. For a C
-/// compiler, which Rust needs anyway.
+/// Exits its main thread, so that the kernel shows it as a zombie, and continues in another one
+/// until the file in its argument exists. It is in C, because Rust needs a C compiler anyway.
 pub(crate) const HEADLESS: &str = r#"
 #include <pthread.h>
 #include <signal.h>
@@ -81,9 +79,8 @@ int main(int count, char **arguments) {
 }
 "#;
 
-/// Counts the signals that it is sent, and prints the name of each. USR2 ends
-/// it with status 5 if it comes after INT; that is how a test says that it
-/// has sent all.
+/// Counts the signals that it receives, and prints the name of each. USR2 after INT ends it with
+/// status 5, which is how a test signals that it has finished.
 pub(crate) const COUNTER: &str = r#"
 $| = 1;
 my @names = qw(HUP INT QUIT USR1 USR2 ALRM TERM WINCH TSTP CONT);
@@ -99,8 +96,8 @@ syswrite(STDOUT, "$$\n");
 for (1 .. 6000) { select(undef, undef, undef, 0.01) }
 "#;
 
-/// As many busy loops as the first argument says, until the file that is the
-/// second one is there; then it ends with status 5.
+/// Runs as many busy loops as the first argument says until the file in the second exists, and then
+/// exits with 5.
 pub(crate) const BUSY: &str = r#"
 my ($loops, $gate) = @ARGV;
 my $end = time + 120;

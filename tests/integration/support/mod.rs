@@ -1,5 +1,4 @@
-//! What the tests stand on: servers, proxies that break, dblock itself, and
-//! waiting with a limit.
+//! Test support: servers, faulty proxies, calls of dblock, and bounded waits.
 
 pub(crate) mod certificates;
 pub(crate) mod cleanup;
@@ -33,19 +32,17 @@ pub(crate) mod wait;
 pub(crate) mod wire;
 pub(crate) mod zookeeper;
 
-/// The one password of all tests. No output may hold it.
+/// The password of all tests. No output may contain it.
 pub(crate) const PASSWORD: &str = "s3cr3t-pw";
 
 /// The variable through which dblock gets it.
 pub(crate) const PASSWORD_VARIABLE: &str = "DBLOCK_PASSWORD";
 
-/// Begins the message of a failure that shows dblock's promise broken. `tests/run`
-/// runs other tests that fail again, and these never.
+/// The prefix of a safety violation's message. `tests/run` retries other failures, but never these.
 pub(crate) const BROKEN: &str = "PROMISE BROKEN";
 
-/// Asserts a part of the promise: one holder at a time, tokens that rise, a job
-/// that is dead before its lease is over, a status that is true. Chance is how
-/// such faults show, so one failure is enough.
+/// Asserts a safety property: one holder at a time, rising tokens, a job that is dead before its
+/// lease expires, a truthful status. Such bugs are intermittent, so one failure is enough.
 macro_rules! assert_promise {
     ($holds:expr, $($text:tt)+) => {
         assert!($holds, "{}: {}", $crate::support::BROKEN, format_args!($($text)+))
@@ -53,10 +50,10 @@ macro_rules! assert_promise {
 }
 pub(crate) use assert_promise;
 
-/// Makes a test on each store out of each function that takes a store.
+/// Generates a test for each store from each function that takes a store.
 ///
-/// For what the store has a part in. What a job sees, exit statuses, hooks, logs
-/// and signals are the same on all of them: see [`on_one_store`].
+/// Use it for behaviour that depends on the store. A job's environment, exit statuses, hooks, logs
+/// and signals do not: see [`on_one_store`].
 macro_rules! on_every_store {
     ($($test:ident),+ $(,)?) => {
         mod embedded {
@@ -84,8 +81,8 @@ macro_rules! on_every_store {
 }
 pub(crate) use on_every_store;
 
-/// Makes a test on the embedded store, which is the fastest, out of each
-/// function that takes a store.
+/// Generates a test on the embedded store, which is the fastest, from each function that takes a
+/// store.
 macro_rules! on_one_store {
     ($($test:ident),+ $(,)?) => {
         mod embedded_alone {

@@ -1,9 +1,8 @@
-//! A proxy that understands the MySQL protocol, so that a test can say what
-//! happens to a single command on a bad day.
+//! A proxy that understands the MySQL protocol, so that a test can inject a fault into a single
+//! command.
 //!
-//! Each command is read as a whole, its reply too, and in between acts what
-//! the test has ordered with [`MysqlProxy::order`]. Whatever a server could say
-//! can also be said without asking one.
+//! It reads each command and each reply whole, and applies the fault from [`MysqlProxy::order`] in
+//! between. It can also send any reply without asking a server.
 
 use std::collections::{HashMap, HashSet};
 use std::io;
@@ -27,7 +26,7 @@ pub(crate) struct MysqlProxy {
     shared: Arc<Shared>,
 }
 
-/// What stands behind the proxy.
+/// The proxy's backend.
 #[derive(Clone, Debug)]
 pub(crate) enum Upstream {
     /// The server on this port. Logins pass.
@@ -78,12 +77,12 @@ impl Backend {
     }
 }
 
-/// Where on its way a connection is when something happens.
+/// The stage of a connection at which a fault happens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Stage {
     /// Before the server has said anything.
     Greeting,
-    /// The client has said who it is.
+    /// The client has sent its login.
     Login,
     /// The attempt to take a key.
     Acquire,
@@ -91,9 +90,9 @@ pub(crate) enum Stage {
     Release,
     /// Removing what attempts of unknown outcome may have left.
     Forget,
-    /// Showing others that somebody waits.
+    /// Registering a waiter.
     Show,
-    /// A question that changes nothing.
+    /// A read-only query.
     Look,
     /// Ending another connection.
     Kill,
@@ -105,26 +104,26 @@ pub(crate) enum Stage {
 /// What happens at a stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Act {
-    /// The answer is this error, and the server has not heard of anything.
+    /// The client gets this error, and the server receives nothing.
     Error(ServerError),
-    /// The server carries it out, and the answer is this error all the same.
+    /// The server executes it, but the client gets this error.
     ErrorAfter(ServerError),
-    /// The connection ends before the server has heard of it: RST.
+    /// The connection is reset before the server receives it.
     Cut,
-    /// The same, in an orderly way: FIN.
+    /// The same, but with a FIN.
     HangUp,
-    /// The server carries it out; the connection ends instead of an answer.
+    /// The server executes it; the connection ends instead of an answer.
     CutAfter,
-    /// The server carries it out; the answer never comes.
+    /// The server executes it; the answer never comes.
     HoldAfter,
     /// Nothing passes on this connection any more.
     Hold,
-    /// Nothing passes any more, on any connection, but all seem to be there.
+    /// Nothing passes any more on any connection, but all stay open.
     BlackHole,
-    /// The server ends: all connections are cut and new ones refused; for good
-    /// or for this long.
+    /// The server goes down: connections are cut and new ones refused, permanently or for this
+    /// long.
     Down(Option<Duration>),
-    /// The server carries it out and ends then, for good or for this long.
+    /// The server executes it and then goes down, permanently or for this long.
     DownAfter(Option<Duration>),
     /// The command reaches the server this much later, whether the client
     /// still waits or not.
@@ -133,18 +132,18 @@ pub(crate) enum Act {
     LateAnswer(Duration),
     /// The client gets half of the reply, then the connection ends.
     HalfAnswer,
-    /// The client gets bytes that make no sense.
+    /// The client gets garbage.
     Garbage,
 }
 
-/// How often an order holds.
+/// How often a fault applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Times {
     Once,
     Always,
 }
 
-/// A command that the proxy has given to the server.
+/// A command that the proxy has forwarded.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Sent {
     pub(crate) stage: Stage,
@@ -172,7 +171,7 @@ struct State {
     /// Connections up to this number end with an RST.
     reset: u32,
     sent: Vec<Sent>,
-    /// Stages of which the server has answered a command.
+    /// The stages at which the server has answered a command.
     done: HashSet<Stage>,
     /// Commands that are held back for a while.
     late: usize,
@@ -191,7 +190,7 @@ enum Mode {
     Gone,
 }
 
-/// Whether a connection goes on.
+/// Whether a connection continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Then {
     GoesOn,
@@ -199,8 +198,8 @@ enum Then {
 }
 
 impl Stage {
-    /// Returns the stage of a command by its text. Keys and owners are sent as
-    /// hexadecimal digits, so that no text of a test can be mistaken.
+    /// Returns the stage of a command from its text. Keys and owners are sent in hexadecimal, so no
+    /// test's text can be mistaken for SQL.
     fn of(command: &Packet) -> Self {
         match command.payload.split_first() {
             Some((&wire::QUIT, _)) => Self::Quit,
@@ -254,19 +253,17 @@ impl MysqlProxy {
         self.shared.port
     }
 
-    /// Says what happens at a stage. The first order of a stage holds.
+    /// Sets the fault for a stage. The first one for a stage applies.
     pub(crate) fn order(&self, stage: Stage, act: Act, times: Times) {
         self.shared.lock().orders.push((stage, act, times));
     }
 
-    /// Closes the port, so that the kernel refuses connections; for good or
-    /// for this long.
+    /// Closes the port, so that the kernel refuses connections, permanently or for this long.
     pub(crate) fn down(&self, length: Option<Duration>) {
         self.shared.fall(length);
     }
 
-    /// Does something to the connections that there are, and on which nothing
-    /// is under way.
+    /// Applies a fault to the existing idle connections.
     pub(crate) fn strike(&self, act: Act) {
         self.shared.strike(act);
     }
@@ -276,8 +273,7 @@ impl MysqlProxy {
         self.shared.lock().connections
     }
 
-    /// Waits until what was ordered for a stage happens, and until the server
-    /// has done what it will do then.
+    /// Waits until a stage's fault has happened, and the server has done its part.
     pub(crate) fn wait_for(&self, stage: Stage, act: Act) {
         let carried_out = !matches!(act, Act::Hold | Act::BlackHole | Act::Late(_));
         wait::until("an order to be obeyed", || {
@@ -292,13 +288,12 @@ impl MysqlProxy {
         });
     }
 
-    /// Waits until the server has been given every command that comes late,
-    /// and has carried it out.
+    /// Waits until the server has received and executed every delayed command.
     pub(crate) fn wait_for_the_late(&self) {
         drop(self.shared.wait_until(|state| state.late == 0));
     }
 
-    /// Returns what the server was given so far, and when.
+    /// Returns the commands that the server has received so far, with their times.
     pub(crate) fn sent(&self) -> Vec<Sent> {
         self.shared.lock().sent.clone()
     }
@@ -326,7 +321,7 @@ impl Shared {
         self.changed.notify_all();
     }
 
-    /// Waits until something holds.
+    /// Waits for a condition.
     fn wait_until(&self, holds: impl Fn(&State) -> bool) -> MutexGuard<'_, State> {
         let state = self.changed.wait_while(self.lock(), |state| {
             !holds(state) && state.mode != Mode::Gone
@@ -334,7 +329,7 @@ impl Shared {
         state.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Lets time pass, unless the proxy ends.
+    /// Sleeps, unless the proxy ends.
     fn pause(&self, length: Duration) {
         let over = self
             .changed
@@ -342,7 +337,7 @@ impl Shared {
         drop(over);
     }
 
-    /// Waits while nothing passes on a connection; fails if nothing will.
+    /// Waits while a connection is held, and fails if it is held for good.
     fn may_pass(&self, number: u32) -> io::Result<()> {
         let passes = |state: &State| state.mode != Mode::BlackHole && number > state.silent;
         match self.wait_until(passes).mode {
@@ -369,8 +364,7 @@ impl Shared {
         drop(self.wait_until(|state| state.listening));
     }
 
-    /// Accepts connections as long as the port is to be open, and again when
-    /// it is to be open again.
+    /// Accepts connections whenever the port should be open.
     fn serve(self: &Arc<Self>) {
         loop {
             self.accept();
@@ -394,7 +388,7 @@ impl Shared {
             if matches!(self.lock().mode, Mode::Down | Mode::Gone) {
                 return;
             }
-            // A client that gave up already is none of the proxy's business.
+            // Ignores a client that has already given up.
             let Ok(client) = stream else { continue };
             let mut state = self.lock();
             state.connections += 1;
@@ -436,7 +430,7 @@ impl Shared {
         }
     }
 
-    /// Returns what is to happen at a stage, and takes note that it has.
+    /// Returns the fault for a stage, and records that it has happened.
     fn ordered(&self, stage: Stage) -> Option<Act> {
         let mut state = self.lock();
         let at = state.orders.iter().position(|order| order.0 == stage)?;
@@ -459,7 +453,7 @@ impl Shared {
                 let mut state = self.lock();
                 state.reset = state.connections;
                 for client in state.open.values().filter_map(|ends| ends.first()) {
-                    // The other side sees nothing of it, but our thread wakes.
+                    // The peer sees nothing, but our thread wakes.
                     client.shutdown(Shutdown::Read).ok();
                 }
             }
@@ -476,7 +470,7 @@ impl Shared {
         }
     }
 
-    /// Goes down, and comes up again after a time, if there is one.
+    /// Goes down, and comes back after the given time, if any.
     fn fall(self: &Arc<Self>, length: Option<Duration>) {
         self.go_down();
         if let Some(length) = length {
@@ -495,7 +489,7 @@ struct Connection<'a> {
     number: u32,
     client: TcpStream,
     server: Servers,
-    /// Whether the client's end is to be an RST.
+    /// Whether to reset the client's connection.
     reset: bool,
 }
 
@@ -534,8 +528,8 @@ impl Connection<'_> {
         }
     }
 
-    /// Ends the connection for both sides. An RST is what the system sends
-    /// when the last descriptor of a socket that does not linger is closed.
+    /// Ends the connection for both sides. The kernel sends an RST when the last descriptor of a
+    /// socket with a zero linger time is closed.
     fn end(&self) -> io::Result<()> {
         let mut state = self.shared.lock();
         let ends = state.open.remove(&self.number);
@@ -571,7 +565,7 @@ impl Connection<'_> {
         }
     }
 
-    /// Lets the server greet the client and judge its login.
+    /// Relays the server's greeting and the client's login.
     fn pass_login(&mut self, port: u16, flag: u32, prepared: Option<&str>) -> io::Result<Then> {
         let mut server = self.connect(port)?;
         let greeting = Packet::read(&mut server)?;
@@ -586,7 +580,7 @@ impl Connection<'_> {
         loop {
             let packet = Packet::read(&mut server)?;
             if packet.ends_login() {
-                // Before the client knows, as a server does it.
+                // Before the client is told, as a server does.
                 let prepared = prepared.map(|sql| wire::execute(&mut server, sql));
                 prepared.transpose()?;
                 self.answer(&[packet])?;
@@ -602,7 +596,7 @@ impl Connection<'_> {
         Ok(Then::GoesOn)
     }
 
-    /// Takes every login.
+    /// Accepts every login.
     fn accept_login(&mut self, upstream: Upstream) -> io::Result<Then> {
         self.answer(&[wire::greeting(self.number)])?;
         let login = Packet::read(&mut self.client)?;
@@ -631,7 +625,7 @@ impl Connection<'_> {
         Ok(server)
     }
 
-    /// Does what is ordered for a stage of the login.
+    /// Applies the fault for a stage of the login.
     fn before(&mut self, stage: Stage, asked: Option<&Packet>) -> io::Result<Then> {
         let number = asked.map_or(0, |packet| packet.number.wrapping_add(1));
         let greeted = asked.is_some();
@@ -706,7 +700,7 @@ impl Connection<'_> {
         })
     }
 
-    /// Gives a command to the server and returns its whole reply.
+    /// Forwards a command to the server, and returns its whole reply.
     fn carry_out(&mut self, command: &Packet, stage: Stage) -> io::Result<Vec<Packet>> {
         let server = match &mut self.server {
             Servers::None => {
@@ -723,13 +717,13 @@ impl Connection<'_> {
                 let mut server = self.log_in_at(&backend, &login)?;
                 command.write(&mut server)?;
                 let reply = wire::read_reply(&mut server);
-                // It is not used again, and ends with all that is open in it.
+                // It is not reused, and closing it ends any open transaction.
                 server.shutdown(Shutdown::Both)?;
                 return reply;
             }
             Servers::One(server) => server,
             Servers::Two { writer, reader } => {
-                // The first word decides, as a splitter knows nothing else.
+                // The first word decides, as in a simple splitter.
                 if command.payload.get(1..7) == Some(b"SELECT") {
                     reader
                 } else {
@@ -744,7 +738,7 @@ impl Connection<'_> {
         wire::read_reply(server)
     }
 
-    /// Does what has nothing to do with an answer.
+    /// Applies the faults that do not involve a reply.
     fn act(&mut self, act: Act) -> io::Result<Then> {
         match act {
             Act::Cut => {
@@ -783,9 +777,8 @@ impl Connection<'_> {
     }
 }
 
-/// Listens on a free port that was asked for by its number: such a socket keeps
-/// its port while it does not listen, so that connections are refused and no
-/// other program gets them.
+/// Listens on a free port that is bound by number. Such a socket keeps its port while it does not
+/// listen, so connections are refused and no other program gets them.
 fn listen() -> io::Result<TcpListener> {
     loop {
         let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();

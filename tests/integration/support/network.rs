@@ -1,6 +1,5 @@
-//! Hosts of a test's own: network namespaces with two networks, one that joins
-//! them to each other and one that joins each to the tests. Either can be cut.
-//! Needs root and `ip` (iproute2).
+//! Private hosts for a test: network namespaces with one network between them, and one from each to
+//! the tests. Either can be cut. Needs root and `ip` (iproute2).
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -63,7 +62,7 @@ impl Network {
     pub(crate) fn new(hosts: usize) -> Self {
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let pid = std::process::id();
-        // A link's name has 15 letters at most.
+        // An interface name has at most 15 characters.
         let name = format!("dbl{pid}-{number}");
         // A block for private use (RFC 1918); other tests may run beside these.
         let base = format!("10.{}", 64 + (pid + number) % 128);
@@ -93,13 +92,13 @@ impl Network {
         format!("{}.{}.2", self.base, host + 101)
     }
 
-    /// Keeps a host and the others from each other. The tests reach them all.
+    /// Isolates a host from the others. The tests still reach them all.
     #[track_caller]
     pub(crate) fn cut(&self, host: usize) {
         self.order("cut", host);
     }
 
-    /// Takes [`cut`](Self::cut) back.
+    /// Undoes [`cut`](Self::cut).
     #[track_caller]
     pub(crate) fn mend(&self, host: usize) {
         self.order("mend", host);

@@ -1,12 +1,12 @@
-//! Ends of which more than one is right.
+//! Runs that have more than one correct outcome.
 
 use super::dblock::Output;
 
-/// Returns the status as a shell shows it: 128 and the number of a signal.
+/// Returns the status as a shell shows it: 128 + n for signal n.
 #[track_caller]
 pub(crate) fn status(output: &Output) -> i32 {
-    // What std::process::ExitStatus shows of itself is the only part of an
-    // outcome that can be looked at without an expectation.
+    // The text of std::process::ExitStatus is the only part of an outcome that can be read without
+    // asserting it.
     let shown = format!("{output:?}");
     let status = shown.split_once("unix_wait_status(");
     let number = status.and_then(|(_, rest)| rest.split_once(')')?.0.parse::<i32>().ok());

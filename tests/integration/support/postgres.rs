@@ -1,4 +1,5 @@
-//! A throwaway PostgreSQL: its own data directory, socket and port, gone with the test process.
+//! A throwaway PostgreSQL with its own data directory, socket and port. It ends with the test
+//! process.
 
 mod database;
 mod pool;
@@ -22,7 +23,7 @@ pub(crate) use session::Session;
 
 /// Makes the data directory, as a copy if there is a primary, then obeys commands.
 ///
-/// Each process of the server has a process group of its own, so each is killed by its number.
+/// Each server process has its own process group, so each is killed by its pid.
 const SERVE: &str = r#"
 temp=$1 bin=$2 program=$3 user=$4 primary=$5
 unset $(env | sed -n 's/^\(PG[A-Z_]*\)=.*/\1/p')
@@ -76,7 +77,7 @@ destroy
 cd / && rm -rf "$place"
 "#;
 
-/// A small server that keeps every promise, and all of its files in its directory.
+/// The settings of a small server that has all of its files in its directory.
 const SETTINGS: &[&str] = &[
     "listen_addresses=127.0.0.1",
     "shared_buffers=32MB",
@@ -91,13 +92,13 @@ const SETTINGS: &[&str] = &[
     "ssl_key_file=server-key.pem",
 ];
 
-/// The superuser as whom the tests look behind the scenes.
+/// The superuser with which the tests inspect the server.
 const SUPERUSER: &str = "postgres";
 
-/// Returns the words that run a server which refuses to be root.
+/// Returns the command prefix for a server that refuses to run as root.
 ///
-/// It keeps root's access to files, also in the eyes of access(2), because its program, its
-/// directory and a false clock may all be in folders that only root can enter.
+/// It keeps root's file access, also for access(2), because its program, its directory and a fake
+/// clock may all be in directories that only root can enter.
 pub(crate) fn not_as_root() -> &'static str {
     if nix::unistd::geteuid().is_root() {
         "setpriv --reuid 65534 --regid 65534 --clear-groups --securebits +no_setuid_fixup \
@@ -124,12 +125,12 @@ pub(crate) struct Postgres {
     port: u16,
     place: PathBuf,
     shell: Shell,
-    /// It serves many tests, none of which ends it.
+    /// It serves many tests, none of which stops it.
     is_shared: bool,
 }
 
 impl Postgres {
-    /// Returns the server that all tests share, and starts it for the first.
+    /// Returns the shared server, and starts it on first use.
     #[track_caller]
     pub(crate) fn shared() -> &'static Self {
         static SHARED: LazyLock<Postgres> = LazyLock::new(|| Postgres::start_shared(&[]));
@@ -146,13 +147,13 @@ impl Postgres {
         }
     }
 
-    /// Starts a server of the test's own.
+    /// Starts a private server.
     #[track_caller]
     pub(crate) fn start() -> Self {
         Self::start_with(&[])
     }
 
-    /// Starts a server of the test's own with settings, such as `max_connections=20`.
+    /// Starts a private server with settings, such as `max_connections=20`.
     #[track_caller]
     pub(crate) fn start_with(settings: &[&str]) -> Self {
         Self::start_as(Setup {
@@ -161,13 +162,13 @@ impl Postgres {
         })
     }
 
-    /// Starts a server of the test's own as described.
+    /// Starts a private server as described.
     #[track_caller]
     pub(crate) fn start_as(setup: Setup<'_>) -> Self {
         Self::start_program(&Self::program("postgres"), setup)
     }
 
-    /// Starts a server of the test's own whose clock the test sets, in a time zone.
+    /// Starts a private server whose clock the test sets, in a time zone.
     #[track_caller]
     pub(crate) fn start_under(clock: &FalseClock, zone: &str) -> Self {
         let setup = Setup {
@@ -194,7 +195,7 @@ impl Postgres {
         server
     }
 
-    /// Starts a copy that follows this server under the name `standby`.
+    /// Starts a standby of this server, named `standby`.
     #[track_caller]
     pub(crate) fn standby(&self) -> Self {
         let (place, port) = (self.place.display(), self.port);
@@ -221,7 +222,7 @@ impl Postgres {
         }
     }
 
-    /// Adds settings; of two with one name the server obeys the last.
+    /// Adds settings. If a name is repeated, the last value wins.
     #[track_caller]
     fn configure(&self, settings: &[&str]) {
         let path = self.place.join("data/postgresql.conf");
@@ -290,7 +291,7 @@ impl Postgres {
         self.port
     }
 
-    /// Returns the address and the port, as they stand in a URL.
+    /// Returns the address and the port, as written in a URL.
     pub(crate) fn host(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }
@@ -315,7 +316,7 @@ impl Postgres {
         let socket = self.place().join(format!(".s.PGSQL.{}", self.port));
         let mut parameters = vec![("user", user), ("database", database)];
         if user == SUPERUSER {
-            // What a test does to dblock must not stop the test itself.
+            // A fault that a test injects for dblock must not block the test itself.
             parameters.extend([
                 ("synchronous_commit", "local"),
                 ("default_transaction_read_only", "off"),
@@ -341,13 +342,13 @@ impl Postgres {
             .expect("the superuser can connect")
     }
 
-    /// Carries out statements as the superuser.
+    /// Executes statements as the superuser.
     #[track_caller]
     pub(crate) fn query(&self, sql: &str) -> Rows {
         self.connect().query(sql)
     }
 
-    /// The same, where they or the login may fail.
+    /// The same, but the statements or the login may fail.
     pub(crate) fn try_query(&self, sql: &str) -> Result<Rows, String> {
         self.log_in(SUPERUSER, "postgres")?.try_query(sql)
     }
@@ -394,7 +395,7 @@ impl Postgres {
         standby.wait_until(&format!("pg_last_wal_replay_lsn() >= '{end}'"));
     }
 
-    /// Makes a primary of this standby.
+    /// Promotes this standby.
     #[track_caller]
     pub(crate) fn promote(&self) {
         assert_eq!(self.query("SELECT pg_promote()"), [["t"]], "{}", self.log());
@@ -406,7 +407,7 @@ impl Postgres {
         self.shell.ask("kill");
     }
 
-    /// Shuts the server down, which tells its clients so.
+    /// Shuts the server down cleanly, which notifies its clients.
     #[track_caller]
     pub(crate) fn stop(&self) {
         self.shell.ask("stop");

@@ -1,5 +1,4 @@
-//! Processes as the kernel shows them, identified so that a number which is
-//! given to a new process is never taken for the old one.
+//! Processes, identified so that a reused pid is never mistaken for the old process.
 
 use std::fs;
 
@@ -8,7 +7,7 @@ use nix::unistd::Pid;
 
 use super::wait;
 
-/// One process: its number and the moment when it started.
+/// One process: its pid and its start time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Process {
     pid: i32,
@@ -24,7 +23,7 @@ struct Stat {
 
 fn stat(pid: i32) -> Option<Stat> {
     let text = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The command's name stands in parentheses and may hold anything.
+    // The command's name is in parentheses and may contain anything.
     let (_, rest) = text.rsplit_once(')')?;
     let fields: Vec<&str> = rest.split_whitespace().collect();
     Some(Stat {
@@ -35,13 +34,13 @@ fn stat(pid: i32) -> Option<Stat> {
 }
 
 impl Process {
-    /// Returns the process that has this number now.
+    /// Returns the process that has this pid now.
     pub(crate) fn of(pid: i32) -> Option<Self> {
         let started = stat(pid)?.started;
         Some(Self { pid, started })
     }
 
-    /// Returns the living process whose number a job has printed.
+    /// Returns the living process whose pid a job has printed.
     #[track_caller]
     pub(crate) fn printed(line: &str) -> Self {
         let pid = line
@@ -51,7 +50,7 @@ impl Process {
         Self::of(pid).unwrap_or_else(|| panic!("process {pid} is gone already"))
     }
 
-    /// Returns the process's number.
+    /// Returns the pid.
     pub(crate) fn pid(self) -> i32 {
         self.pid
     }
@@ -60,8 +59,7 @@ impl Process {
         stat(self.pid).filter(|now| now.started == self.started)
     }
 
-    /// Tells whether the process can still carry out an instruction. One that
-    /// has ended and is not reaped yet cannot.
+    /// Returns whether the process can still execute. A zombie cannot.
     pub(crate) fn is_alive(self) -> bool {
         self.stat()
             .is_some_and(|now| !matches!(now.state, 'Z' | 'X'))
@@ -89,8 +87,8 @@ impl Process {
         kill(Pid::from_raw(self.pid), signal).expect("the process can be signalled");
     }
 
-    /// Kills the process and its group, if it is still there: the last resort
-    /// of a test that failed, so nothing is asked and nothing is told.
+    /// Kills the process and its group, if it still exists. This is the cleanup after a failed
+    /// test, so errors are ignored.
     pub(crate) fn destroy(self) {
         if let Some(now) = self.stat() {
             if now.group == self.pid {

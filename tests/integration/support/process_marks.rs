@@ -18,13 +18,13 @@ const VARIABLE: &str = "TEST_PROCESS_MARK";
 /// The name that the guard gives itself.
 const GUARD: &str = "lock-guard";
 
-/// How soon a job must be dead after SIGKILL to whoever looks after it.
+/// How soon a job must be dead after its supervisor is killed.
 pub(crate) const A_SECOND: Duration = Duration::from_secs(1);
 
 static NUMBER: AtomicU32 = AtomicU32::new(0);
 
-/// The processes of one call of dblock. What is left of them at the end of the
-/// test is killed, however the test ends.
+/// The processes of one call of dblock. Any that remain are killed when the test ends, however it
+/// ends.
 #[derive(Debug)]
 pub(crate) struct MarkedProcesses {
     mark: String,
@@ -81,8 +81,8 @@ impl MarkedProcesses {
 
     /// Returns all living processes with the mark, dblock's own processes included.
     ///
-    /// A process that is in the middle of execve(2) may be overlooked, which
-    /// nothing can do to a process that has ended.
+    /// A process in the middle of execve(2) may be missed. That cannot happen to one that has
+    /// exited.
     pub(crate) fn all(&self) -> Vec<MarkedProcess> {
         let entries = fs::read_dir("/proc").expect("the kernel shows processes");
         entries
@@ -93,8 +93,8 @@ impl MarkedProcesses {
     }
 
     fn find(&self, pid: i32) -> Option<MarkedProcess> {
-        // In this order, so that all that is read is of the process whose
-        // moment of start was taken first.
+        // In this order, so that everything read belongs to the process whose start time was read
+        // first.
         let process = Process::of(pid)?;
         let place = Path::new("/proc").join(pid.to_string());
         let environment = fs::read(place.join("environ")).ok()?;
@@ -105,7 +105,7 @@ impl MarkedProcesses {
         let (state, parent) = state_and_parent(&place)?;
         let command = fs::read(place.join("cmdline")).ok()?;
         let program = fs::read_link(place.join("exe")).unwrap_or_default();
-        // The tests may be running when the program is built anew.
+        // The program may be rebuilt while the tests run.
         let program = program.to_string_lossy();
         let program = program.strip_suffix(" (deleted)").unwrap_or(&program);
         let own = fs::canonicalize(PROGRAM).is_ok_and(|own| own.to_str() == Some(program));
@@ -183,7 +183,7 @@ impl MarkedProcesses {
         assert_promise!(left.is_empty(), "alive: {left:?}");
     }
 
-    /// Fails if any process is alive, also one of dblock's.
+    /// Fails if any process is alive, including dblock's own.
     #[track_caller]
     pub(crate) fn assert_gone(&self) {
         let left = self.all();
@@ -224,7 +224,7 @@ fn state_and_parent(place: &Path) -> Option<(char, i32)> {
     Some((state, fields.next()?.parse().ok()?))
 }
 
-/// Returns the children of a process that have ended and are not reaped.
+/// Returns the zombie children of a process.
 pub(crate) fn zombies_of(parent: Process) -> Vec<i32> {
     let entries = fs::read_dir("/proc").expect("the kernel shows processes");
     let pids = entries
@@ -237,7 +237,7 @@ pub(crate) fn zombies_of(parent: Process) -> Vec<i32> {
     .collect()
 }
 
-/// Returns a number of the line `NAME:` in `/proc/PID/status`.
+/// Returns a number from the line `NAME:` in `/proc/PID/status`.
 pub(crate) fn status_field(process: Process, name: &str) -> Option<String> {
     let mut text = String::new();
     fs::File::open(format!("/proc/{}/status", process.pid()))

@@ -34,8 +34,8 @@ struct State {
 enum Mode {
     /// Bytes pass.
     Pass,
-    /// Connections are accepted and stay open, but no byte passes, in either
-    /// direction: what a network does that loses every packet.
+    /// Connections are accepted and stay open, but nothing passes in either direction, as under
+    /// total packet loss.
     Hold,
     /// Connections are closed as soon as they are made.
     Refuse,
@@ -64,7 +64,7 @@ impl Proxy {
                 if proxy.lock().mode == Mode::Gone {
                     return;
                 }
-                // A client that gave up already is none of the proxy's business.
+                // Ignores a client that has already given up.
                 stream.and_then(|client| proxy.connect(client)).ok();
             }
         });
@@ -81,19 +81,18 @@ impl Proxy {
         self.shared.connections.load(Ordering::SeqCst)
     }
 
-    /// Returns how often the server has begun to speak: after a connection was
-    /// made, or after the client has spoken. Each is one round trip.
+    /// Returns the number of round trips: how often the server has started sending after a connect,
+    /// or after data from the client.
     pub(crate) fn turns(&self) -> usize {
         self.shared.turns.load(Ordering::SeqCst)
     }
 
-    /// Leads new connections to another port, as something does that has several
-    /// servers behind one address.
+    /// Sends new connections to another port, as a load balancer does.
     pub(crate) fn lead_to(&self, target: u16) {
         self.shared.target.store(target, Ordering::SeqCst);
     }
 
-    /// Lets bytes pass again, those that were held first.
+    /// Lets bytes pass again, starting with those that were held.
     pub(crate) fn pass(&self) {
         self.shared.switch(Mode::Pass);
     }
@@ -109,7 +108,7 @@ impl Proxy {
         self.cut();
     }
 
-    /// Cuts the connections that there are; new ones work.
+    /// Cuts the existing connections; new ones work.
     pub(crate) fn cut(&self) {
         self.shared.cut();
     }
@@ -141,7 +140,7 @@ impl Shared {
         }
     }
 
-    /// Waits while bytes are held; tells whether they may pass then.
+    /// Waits while bytes are held, and returns whether they may pass.
     fn may_pass(&self) -> bool {
         let state = self
             .changed
@@ -187,7 +186,7 @@ impl Shared {
                 break;
             }
         }
-        // The end of one direction passes like a byte; the other goes on.
+        // EOF in one direction is forwarded like a byte; the other direction continues.
         self.may_pass();
         to.shutdown(Shutdown::Write).ok();
     }

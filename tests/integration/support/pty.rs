@@ -1,5 +1,4 @@
-//! A terminal with somebody who types: a pseudo-terminal whose session leader
-//! is an interactive shell, or any other program.
+//! A pseudo-terminal whose session leader is an interactive shell, or any other program.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read as _, Write as _};
@@ -31,18 +30,18 @@ pub(crate) const CTRL_D: u8 = 0x04;
 /// A terminal and its session.
 #[derive(Debug)]
 pub(crate) struct Terminal {
-    /// The side of who types and reads. Everybody else hangs up when it goes.
+    /// The master side. Closing it hangs up the terminal.
     master: Option<File>,
     path: PathBuf,
     session: Option<Running>,
     leader: Process,
     shown: String,
-    /// How much of `shown` has been expected already.
+    /// How much of `shown` has been matched already.
     read: usize,
 }
 
-/// An interactive bash that keeps its hands off the home directory, and does
-/// not edit what is typed, so that the terminal shows each key as it is.
+/// An interactive bash without startup files or line editing, so that the terminal echoes each key
+/// as it is.
 pub(crate) const BASH: &str = "bash --norc --noprofile --noediting +o history -i";
 
 /// Debian's plain shell, interactive.
@@ -62,15 +61,15 @@ impl Terminal {
     /// the first process of a container is.
     #[track_caller]
     pub(crate) fn of(store: &TestStore<'_>, command: &str) -> Self {
-        // Closed in every program that any test starts meanwhile: a terminal
-        // that somebody has open on this side never hangs up.
+        // Close-on-exec, because a terminal never hangs up while a child of another test holds this
+        // side open.
         let master =
             posix_openpt(OFlag::O_RDWR | OFlag::O_NOCTTY | OFlag::O_CLOEXEC | OFlag::O_NONBLOCK)
                 .expect("a terminal");
         grantpt(&master).expect("the terminal is ours");
         unlockpt(&master).expect("the terminal is ours");
         let path = PathBuf::from(ptsname_r(&master).expect("the terminal has a name"));
-        // Until the program has opened it, so that nobody sees it hung up.
+        // Kept until the program has opened it, so that the terminal never appears hung up.
         let slave = OpenOptions::new()
             .read(true)
             .write(true)
@@ -79,8 +78,8 @@ impl Terminal {
             .expect("the terminal can be opened");
         let master = File::from(OwnedFd::from(master));
 
-        // setsid starts the program in a session of its own, with the terminal
-        // as its controlling one, and passes on how it ended.
+        // setsid starts the program in a new session with this controlling terminal, and passes on
+        // its status.
         let leader = store.file(&format!("leader-{}", path.display()).replace('/', "-"));
         let call = store
             .shell(
@@ -131,7 +130,7 @@ impl Terminal {
         self.input(text.as_bytes());
     }
 
-    /// Hits a key.
+    /// Presses a key.
     #[track_caller]
     pub(crate) fn key(&mut self, key: u8) {
         self.input(&[key]);
@@ -144,7 +143,7 @@ impl Terminal {
             .expect("the terminal takes what is typed");
     }
 
-    /// Takes in what the terminal shows by now.
+    /// Reads the terminal's pending output.
     fn look(&mut self) {
         let Some(mut master) = self.master.as_ref() else {
             return;
@@ -162,8 +161,8 @@ impl Terminal {
         }
     }
 
-    /// Waits until the terminal shows a text after what was waited for last,
-    /// and returns what is in between.
+    /// Waits until the terminal shows a text after the previous match, and returns the output in
+    /// between.
     #[track_caller]
     pub(crate) fn expect(&mut self, text: &str) -> String {
         self.expect_within(wait::LIMIT, text)
@@ -237,7 +236,7 @@ impl Terminal {
         assert_eq!(Some(self.foreground()), group, "{}", self.facts());
     }
 
-    /// Makes the window another size.
+    /// Resizes the window.
     #[track_caller]
     pub(crate) fn resize(&self, columns: u16) {
         let stty = std::process::Command::new("stty")
@@ -248,14 +247,13 @@ impl Terminal {
         assert!(stty.expect("stty can be started").success());
     }
 
-    /// Switches the line off: what the kernel does when a connection is lost
-    /// or a terminal's window is closed.
+    /// Hangs up, as when a connection is lost or a terminal window is closed.
     pub(crate) fn hang_up(&mut self) {
         self.look();
         drop(self.master.take());
     }
 
-    /// Returns all that is known, to be shown by a failure.
+    /// Returns the details for a failure message.
     pub(crate) fn facts(&self) -> String {
         let processes = members(self.leader.pid()).into_iter().map(describe);
         let processes: Vec<_> = processes.collect();
@@ -277,7 +275,7 @@ impl Terminal {
         session.wait()
     }
 
-    /// Leaves the shell.
+    /// Exits the shell.
     #[track_caller]
     pub(crate) fn exit(mut self) {
         self.line("exit 0");

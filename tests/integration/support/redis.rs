@@ -29,7 +29,7 @@ impl Deref for Redis {
 }
 
 impl Redis {
-    /// Starts a server with flags, such as `--appendonly yes`, each word by itself.
+    /// Starts a server with flags such as `--appendonly yes`, one word each.
     #[track_caller]
     pub(crate) fn start(flags: &[&str]) -> Self {
         let port = free_port();
@@ -102,7 +102,7 @@ impl Redis {
         self.daemon.place().join("socket")
     }
 
-    /// Returns the URL of a database, for clients whom a restart does not stop.
+    /// Returns the URL of a database, for clients that do not wait after a restart.
     pub(crate) fn url(&self, database: u32) -> String {
         format!("redis://127.0.0.1:{}/{database}?settle=0s", self.port)
     }
@@ -116,7 +116,7 @@ impl Redis {
         connection
     }
 
-    /// Carries out a command, written as in a shell.
+    /// Executes a command, written as in a shell.
     #[track_caller]
     pub(crate) fn ask<T: FromRedisValue>(&self, command: &str) -> T {
         let mut words = command.split(' ');
@@ -136,7 +136,7 @@ impl Redis {
     }
 }
 
-/// Returns the URL of independent servers, most of which have to agree.
+/// Returns the URL of a quorum of independent servers.
 pub(crate) fn quorum<S: Borrow<Redis>>(servers: &[S], database: u32, settle: &str) -> String {
     let hosts: Vec<String> = servers
         .iter()

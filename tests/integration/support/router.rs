@@ -20,14 +20,14 @@ pub(crate) struct Router {
 }
 
 impl Router {
-    /// Starts a router that listens on a port for each of the lists of hosts,
-    /// and takes each connection to the first host of the list that answers.
+    /// Starts a router with one port for each list of hosts, which routes each connection to the
+    /// first host that answers.
     #[track_caller]
     pub(crate) fn start(routes: &[String]) -> Self {
         Self::start_with(routes, "")
     }
 
-    /// Starts a router with lines for each route's part of its configuration.
+    /// Starts a router with these configuration lines for each route.
     #[track_caller]
     pub(crate) fn start_with(routes: &[String], lines: &str) -> Self {
         let root = mysql_root().unwrap_or_else(|problem| panic!("{problem}"));

@@ -11,8 +11,8 @@ use super::dblock::{Call, Output};
 use super::process::Process;
 use super::{cleanup, wait};
 
-/// A running dblock. Whatever happens to the test, it and the processes of its
-/// job that the test has heard of are killed at the end.
+/// A running dblock. It is killed when the test ends, together with the job's processes that the
+/// test knows of.
 #[derive(Debug)]
 pub(crate) struct Running {
     child: Child,
@@ -29,7 +29,7 @@ impl Running {
         let began = Instant::now();
         cleanup::watch(&child);
         let pid = i32::try_from(child.id()).expect("a pid fits");
-        // A child that is not reaped yet keeps its number.
+        // An unreaped child keeps its pid.
         let process = Process::of(pid).expect("the child is there");
         Self {
             child,
@@ -51,7 +51,7 @@ impl Running {
         self.process
     }
 
-    /// Returns dblock's process id as the table of locks holds it.
+    /// Returns dblock's pid as the lock table stores it.
     pub(crate) fn pid(&self) -> u32 {
         self.child.id()
     }
@@ -75,8 +75,8 @@ impl Running {
         })
     }
 
-    /// Waits until the job has printed `count` process ids, a line each, and
-    /// returns the processes. The first is the job's first process.
+    /// Waits until the job has printed `count` pids, a line each, and returns the processes. The
+    /// first is the job's first process.
     #[track_caller]
     pub(crate) fn processes(&mut self, count: usize) -> Vec<Process> {
         self.job = self
@@ -87,13 +87,13 @@ impl Running {
         self.job.clone()
     }
 
-    /// Waits until the job has printed its process id, and returns it.
+    /// Waits until the job has printed its pid, and returns it.
     #[track_caller]
     pub(crate) fn job(&mut self) -> Process {
         self.processes(1)[0]
     }
 
-    /// Returns what dblock's descriptors stand for.
+    /// Returns the targets of dblock's file descriptors.
     pub(crate) fn descriptors(&self) -> Vec<PathBuf> {
         let descriptors = fs::read_dir(format!("/proc/{}/fd", self.pid()));
         let entries = descriptors.into_iter().flatten().flatten();
@@ -108,7 +108,7 @@ impl Running {
         assert!(self.process.is_alive(), "ended too early: {}", self.facts());
     }
 
-    /// Returns all that is known, to be shown by a failure.
+    /// Returns the details for a failure message.
     pub(crate) fn facts(&self) -> String {
         let life = if self.process.is_alive() {
             "is running"

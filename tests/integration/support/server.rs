@@ -1,5 +1,5 @@
-//! A throwaway MariaDB or MySQL: its own data directory, socket and port, gone
-//! with the test process.
+//! A throwaway MariaDB or MySQL with its own data directory, socket and port. It ends with the test
+//! process.
 
 use std::env;
 use std::fs;
@@ -20,15 +20,12 @@ use super::faketime::FalseClock;
 use super::process::Process;
 use super::{PASSWORD, wait};
 
-/// Makes the data directory, starts the server, then obeys `start` and `kill`.
-/// The arguments behind the sixth are flags of the server's; of two that
-/// contradict each other it obeys the last.
+/// Creates the data directory, starts the server, and then obeys `start` and `kill`. The arguments
+/// after the sixth are server flags; if two conflict, the last wins.
 ///
-/// The server keeps every promise that dblock relies on (a commit is on the
-/// disk), and is otherwise as small as it can be: with a buffer pool of 16 MB and
-/// its four purge threads MariaDB 10.11 stands still for seconds now and then. A
-/// MySQL comes from a folder with the whole system that it was built for, and so
-/// it is started by the loader there.
+/// The server is durable, as dblock requires, and otherwise as small as possible: with a buffer
+/// pool of 16 MB and four purge threads, MariaDB 10.11 sometimes stalls for seconds. MySQL comes
+/// with the whole system that it was built for, and is started by that system's loader.
 const SERVE: &str = r#"
 temp=$1 port=$2 install=$3 program=$4 user=$5 within=$6
 shift 6
@@ -99,7 +96,7 @@ rm -rf "$data"
 /// The variable that says where `tests/matrix` has put a system with MySQL.
 const MYSQL_ROOT: &str = "DBLOCK_TEST_MYSQL";
 
-/// The variable that says what to start if it is not to be a MariaDB.
+/// The variable that selects a server other than MariaDB.
 const KIND: &str = "DBLOCK_TEST_SERVER";
 
 /// How long the administrator waits for an answer.
@@ -117,14 +114,14 @@ pub(crate) struct Server {
     shell: Shell,
 }
 
-/// Who made a server.
+/// A server's vendor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Make {
     Mariadb,
     Mysql,
 }
 
-/// What serves, and where.
+/// Which server runs, and where.
 #[derive(Debug)]
 struct Program {
     install: PathBuf,
@@ -146,28 +143,27 @@ impl Program {
 
 static ALONE: LazyLock<Result<Server, String>> = LazyLock::new(|| Server::try_start(&[]));
 
-/// Returns what the tests are to run on, if it is not a MariaDB.
+/// Returns the kind of server under test, unless it is MariaDB.
 fn kind() -> Option<String> {
     env::var(KIND).ok()
 }
 
 impl Server {
-    /// Returns the server that all tests share, and starts it for the first.
+    /// Returns the shared server, and starts it on first use.
     #[track_caller]
     pub(crate) fn shared() -> &'static Self {
         Self::shared_cluster().map_or_else(Self::alone, Cluster::writer)
     }
 
-    /// Returns a server that all tests share, and that is no member of a
-    /// cluster: for tests of what one server keeps to itself, such as its
-    /// queues, and who makes whom wait.
+    /// Returns a shared server that is not in a cluster, for tests of what is local to one server,
+    /// such as queues and lock waits.
     #[track_caller]
     pub(crate) fn alone() -> &'static Self {
         ALONE.as_ref().unwrap_or_else(|problem| panic!("{problem}"))
     }
 
-    /// Returns the cluster that stands for the server that all tests share, if
-    /// the tests are to run on one. A server of a test's own is none.
+    /// Returns the cluster that replaces the shared server, if the tests run on one. A private
+    /// server is never a cluster.
     #[track_caller]
     pub(crate) fn shared_cluster() -> Option<&'static Cluster> {
         static GALERA: LazyLock<Cluster> = LazyLock::new(|| Cluster::start(Kind::Galera));
@@ -179,33 +175,31 @@ impl Server {
         }
     }
 
-    /// Starts a server of the test's own, for a test that kills it.
+    /// Starts a private server, for a test that kills it.
     #[track_caller]
     pub(crate) fn start() -> Self {
         Self::start_with(&[])
     }
 
-    /// Starts a server of the test's own with flags, such as `--read-only`,
-    /// which it also has when it is started again.
+    /// Starts a private server with flags such as `--read-only`, which it keeps across restarts.
     #[track_caller]
     pub(crate) fn start_with(flags: &[&str]) -> Self {
         Self::try_start(flags).unwrap_or_else(|problem| panic!("{problem}"))
     }
 
-    /// Starts a MySQL of the test's own, with flags.
+    /// Starts a private MySQL, with flags.
     #[track_caller]
     pub(crate) fn start_mysql(flags: &[&str]) -> Self {
         Self::start_in(None, Make::Mysql, flags)
     }
 
-    /// Starts a server of the test's own in a network namespace, with flags.
+    /// Starts a private server in a network namespace, with flags.
     #[track_caller]
     pub(crate) fn start_in(namespace: Option<&str>, make: Make, flags: &[&str]) -> Self {
         Self::try_start_make(make, namespace, flags).unwrap_or_else(|problem| panic!("{problem}"))
     }
 
-    /// Starts a server of the test's own whose clock the test sets, in a time
-    /// zone.
+    /// Starts a private server whose clock the test sets, in a time zone.
     #[track_caller]
     pub(crate) fn start_under(clock: &FalseClock, zone: &str) -> Self {
         let mariadbd = mariadbd().map(|program| clock.wrap(&program, zone));
@@ -214,7 +208,7 @@ impl Server {
             .unwrap_or_else(|problem| panic!("{problem}"))
     }
 
-    /// Starts a MariaDB of the test's own that sees a folder in place of another.
+    /// Starts a private MariaDB that sees one directory in place of another.
     #[track_caller]
     pub(crate) fn start_with_mount((folder, target): (&Path, &str), flags: &[&str]) -> Self {
         let start = |server: PathBuf| {
@@ -283,7 +277,7 @@ impl Server {
         } else {
             ""
         };
-        // `tests/run` says where there is a place that is faster than a disk.
+        // `tests/run` names a location that is faster than a disk.
         let data = env::var_os("DBLOCK_TEST_DATA");
         let temp = data.map_or_else(env::temp_dir, PathBuf::from);
         let number = port.to_string();
@@ -301,8 +295,8 @@ impl Server {
             shell,
         };
         server.wait_until_ready(&pid)?;
-        // On a node of a cluster that is not ready yet it fails, and on one that
-        // is the others may have done it.
+        // This fails on a cluster node that is not ready yet, and on a ready one the others may
+        // already have done it.
         let account = format!("CREATE USER IF NOT EXISTS admin@'%' IDENTIFIED BY '{PASSWORD}'");
         wait::until("the server to be written to", || {
             let made = server.try_query(&account);
@@ -313,7 +307,7 @@ impl Server {
     }
 
     fn wait_until_ready(&self, pid: &str) -> Result<(), String> {
-        // A node of a cluster first gets what it lacks from the others.
+        // A cluster node first catches up with the others.
         wait::within(TIMEOUT, "the server to start", || match self.connect() {
             Ok(_) => Ok(Ok(())),
             Err(error) if Path::new("/proc").join(pid).exists() => Err(error.to_string()),
@@ -324,7 +318,7 @@ impl Server {
         })
     }
 
-    /// Returns the address that the server listens on, as it stands in a URL.
+    /// Returns the address that the server listens on, as written in a URL.
     pub(crate) fn address(&self) -> String {
         if self.address.contains(':') {
             format!("[{}]", self.address)
@@ -333,7 +327,7 @@ impl Server {
         }
     }
 
-    /// Returns the address and the port, as they stand in a URL.
+    /// Returns the address and the port, as written in a URL.
     pub(crate) fn host(&self) -> String {
         format!("{}:{}", self.address(), self.port)
     }
@@ -380,29 +374,29 @@ impl Server {
             .unwrap_or_else(|problem| panic!("{problem}"));
     }
 
-    /// Connects as the administrator, through the socket, so that no proxy and
-    /// no limit of a test stands in between.
+    /// Connects as the administrator through the socket, which bypasses the proxies and limits of
+    /// tests.
     pub(crate) fn connect(&self) -> mysql::Result<Conn> {
         Conn::new(
             OptsBuilder::new()
                 .socket(self.socket().to_str())
                 .user(Some("root"))
-                // On a node of a cluster, what others have committed is seen.
+                // On a cluster node, reads must see what others have committed.
                 .init(vec!["SET autocommit=1 /*M!100100 , wsrep_sync_wait=7 */"])
                 .prefer_socket(false)
-                // A member that has lost its group keeps who writes waiting.
+                // A member that has lost its group blocks writers.
                 .read_timeout(Some(LONGEST)),
         )
     }
 
-    /// Carries out one statement as the administrator.
+    /// Executes one statement as the administrator.
     #[track_caller]
     pub(crate) fn execute(&self, sql: &str) {
         self.try_query(sql)
             .unwrap_or_else(|error| panic!("{sql}: {error}"));
     }
 
-    /// Carries out one statement on a server that may be dead.
+    /// Executes one statement on a server that may be dead.
     pub(crate) fn try_query(&self, sql: &str) -> mysql::Result<Rows> {
         query_on(&mut self.connect()?, sql)
     }
@@ -415,13 +409,12 @@ impl Server {
     }
 }
 
-/// The condition for a session in `information_schema.processlist` that has been at
-/// the same statement, or idle, for so long that it must be waiting for something.
-/// MySQL counts seconds. InnoDB's own table of waits shows nothing new to whoever
-/// looks more often than every 0.1 s.
+/// The condition for a session in `information_schema.processlist` that has been in the same
+/// statement, or idle, for so long that it must be blocked. MySQL counts whole seconds. InnoDB's
+/// table of lock waits is not refreshed if it is read more often than every 0.1 s.
 pub(crate) const SLOW: &str = "(time>=1 /*M!100100 OR time_ms>100 */)";
 
-/// Tells whether the server knows what a statement sets, and the value.
+/// Returns whether the server knows the variable and the value that a statement sets.
 pub(crate) fn knows(server: &Server, set: &str) -> bool {
     match server.try_query(set) {
         // ER_UNKNOWN_SYSTEM_VARIABLE, ER_WRONG_VALUE_FOR_VAR
@@ -430,10 +423,10 @@ pub(crate) fn knows(server: &Server, set: &str) -> bool {
     }
 }
 
-/// Carries out one statement and returns the rows as text, `NULL` for null.
+/// Executes one statement and returns the rows as text, `NULL` for null.
 pub(crate) fn query_on(connection: &mut Conn, sql: &str) -> mysql::Result<Rows> {
-    // MySQL's information_schema.processlist cannot be read while the session of
-    // any test sends a letter that takes four bytes.
+    // MySQL's information_schema.processlist cannot be read while any session sends a four-byte
+    // character.
     let answer = wait::until("an answer", || match connection.query(sql) {
         Err(mysql::Error::MySqlError(error)) if error.code == 3854 => Err(error.to_string()),
         answer => Ok(answer),
@@ -451,7 +444,7 @@ fn show(value: Value) -> String {
     }
 }
 
-/// Returns what a flag says, if it is given.
+/// Returns the value of a flag, if it is given.
 fn value<'a>(flags: &[&'a str], name: &str) -> Option<&'a str> {
     flags.iter().find_map(|flag| flag.strip_prefix(name))
 }
@@ -460,8 +453,8 @@ fn text(path: &Path) -> &str {
     path.to_str().expect("the path is UTF-8")
 }
 
-/// Returns a port that nothing listens on, and that no client gets by chance: one that
-/// connects to its own port finds itself there while the server is away.
+/// Returns a free port outside the ephemeral range. Otherwise a client could connect to itself
+/// while the server is down.
 pub(crate) fn free_port() -> u16 {
     static NEXT: LazyLock<AtomicU16> = LazyLock::new(|| AtomicU16::new(fastrand::u16(..)));
     let next = || 20_000 + NEXT.fetch_add(1, Ordering::Relaxed) % 12_000;
@@ -477,7 +470,7 @@ pub(crate) fn mysql_root() -> Result<PathBuf, String> {
         .ok_or_else(|| format!("{MYSQL_ROOT} is not set; use tests/matrix"))
 }
 
-/// Stands for the installer of a MySQL, which installs itself.
+/// Replaces the installer for MySQL, which initialises itself.
 const MYSQL: &str = "mysql";
 
 fn installer() -> Result<PathBuf, String> {
@@ -488,8 +481,7 @@ fn mariadbd() -> Result<PathBuf, String> {
     program(&["mariadbd", "mysqld"])
 }
 
-/// Finds the first of the programs that is installed, also where only root
-/// has a look.
+/// Finds the first installed program, also in directories that are only in root's PATH.
 fn program(names: &[&str]) -> Result<PathBuf, String> {
     let path = env::var_os("PATH").unwrap_or_default();
     let places = env::split_paths(&path).chain(["/usr/sbin".into(), "/usr/bin".into()]);

@@ -1,11 +1,11 @@
-//! How long tests take, and what they tell, when they are run for long:
-//! `DBLOCK_TEST_SECONDS` says so, and `tests/soak` sets it.
+//! The length and the reports of long runs. `tests/soak` sets the length with
+//! `DBLOCK_TEST_SECONDS`.
 
 use std::env;
 use std::io::Write as _;
 use std::time::Duration;
 
-/// Returns the time that was asked for, in whole seconds.
+/// Returns the requested length, in whole seconds.
 #[track_caller]
 pub(crate) fn seconds() -> Option<Duration> {
     let text = env::var("DBLOCK_TEST_SECONDS").ok()?;
@@ -13,7 +13,7 @@ pub(crate) fn seconds() -> Option<Duration> {
     Some(Duration::from_secs(seconds))
 }
 
-/// Tells what was measured to those who run a test for long.
+/// Prints a measurement, but only in a long run.
 pub(crate) fn report(text: &str) {
     if seconds().is_some() {
         writeln!(std::io::stderr(), "{text}").ok();

@@ -1,5 +1,5 @@
-//! The store of a test. Most of what dblock promises holds forevery store, so
-//! most tests run on each of them.
+//! The store of a test. Most of dblock's guarantees hold for every store, so most tests run on each
+//! of them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,10 +22,10 @@ use super::{PASSWORD, PASSWORD_VARIABLE, cleanup, wait};
 /// The clock of MySQL's leases, in milliseconds.
 const SERVER_NOW: &str = "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000";
 
-/// The same of PostgreSQL's.
+/// The same for PostgreSQL.
 const POSTGRES_NOW: &str = "(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
 
-/// A store of a test's own, and a directory beside it for the test's files.
+/// A private store, and a directory for the test's files.
 #[derive(Debug)]
 pub(crate) struct TestStore<'server> {
     files: TempDir,
@@ -41,7 +41,7 @@ enum Kind<'server> {
     Postgres(postgres::Database<'server>, u16),
 }
 
-/// A row of the table of locks.
+/// A row of the lock table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Row {
     pub(crate) owner: String,
@@ -73,8 +73,7 @@ impl TestStore<'static> {
         TestStore::on(Server::shared())
     }
 
-    /// Returns a database on a server that is no member of a cluster; see
-    /// [`Server::alone`].
+    /// Returns a database on a server that is not in a cluster; see [`Server::alone`].
     #[track_caller]
     pub(crate) fn on_one_server() -> Self {
         TestStore::on(Server::alone())
@@ -150,8 +149,7 @@ impl<'server> TestStore<'server> {
         }
     }
 
-    /// Returns dblock as somebody calls it who has configured this store by
-    /// the environment.
+    /// Returns dblock with this store configured in its environment.
     pub(crate) fn dblock(&self) -> Dblock {
         self.configure(Dblock::unconfigured())
     }
@@ -172,7 +170,7 @@ impl<'server> TestStore<'server> {
         self.dblock().env("DBLOCK_URL", url)
     }
 
-    /// Makes it a store that an earlier version has created.
+    /// Makes the store look as if an earlier version had created it.
     pub(crate) fn remove_trimming_mark(&self) {
         self.query(match self.kind {
             Kind::Embedded(_) => "DROP TABLE dblock_trim",
@@ -220,7 +218,7 @@ impl<'server> TestStore<'server> {
         Gate { path }
     }
 
-    /// Carries out one statement that all stores understand.
+    /// Executes one statement that all stores understand.
     #[track_caller]
     pub(crate) fn query(&self, sql: &str) -> Rows {
         match &self.kind {
@@ -400,7 +398,7 @@ impl Gate {
         )
     }
 
-    /// Lets everybody through.
+    /// Opens the gate.
     #[track_caller]
     pub(crate) fn open(&self) {
         fs::write(&self.path, "").expect("the gate can be opened");
@@ -412,8 +410,8 @@ fn boot_time_ms() -> i64 {
     now.tv_sec() * 1000 + now.tv_nsec() / 1_000_000
 }
 
-/// Tells whether the process has an established connection to a port of the
-/// loopback address; see proc_net_tcp in the kernel's documentation.
+/// Returns whether the process has an established connection to a port of the loopback address; see
+/// proc_net_tcp in the kernel's documentation.
 fn is_connected(running: &Running, port: u16) -> bool {
     let connections = fs::read_to_string("/proc/net/tcp").expect("the kernel shows connections");
     let remote = format!("0100007F:{port:04X}");
@@ -438,7 +436,7 @@ fn query_file(path: &Path, sql: &str) -> rusqlite::Result<Rows> {
             .collect()
     });
     match answer {
-        // Somebody is about to make the tables.
+        // The tables are about to be created.
         Err(rusqlite::Error::SqliteFailure(error, Some(text)))
             if error.code == ErrorCode::Unknown && text.starts_with("no such table") =>
         {

@@ -1,4 +1,4 @@
-//! Jobs that take turns on a server without tables, while something happens to it.
+//! Jobs that compete on a key-value server while it suffers faults.
 
 use std::fs;
 use std::path::Path;
@@ -44,7 +44,7 @@ pub(crate) fn let_go(holder: Running, files: &Path) {
     holder.wait().code(0);
 }
 
-/// Checks that a job is dead before its lease ends when its server does not answer any more.
+/// Checks that a job is dead before its lease expires if its server stops answering.
 #[track_caller]
 pub(crate) fn assert_stops_with(server: &Daemon, url: &str) {
     let mut running = run(url, &[]).job("echo $$; exec sleep 60").start();
@@ -58,8 +58,8 @@ pub(crate) fn assert_stops_with(server: &Daemon, url: &str) {
     running.wait().code(76);
 }
 
-/// Returns a job that notes in `files` that it alone was there, with which
-/// token, and that it came to its end; it takes 0.2 s to 0.8 s.
+/// Returns a job that logs its start, its token, its end and any overlap in `files`. It takes 0.2 s
+/// to 0.8 s.
 pub(crate) fn logging_job(files: &Path, length_ms: u64) -> String {
     format!(
         "cd '{}' || exit 1; mkdir alone || echo $DBLOCK_TOKEN >> overlaps; \
@@ -69,8 +69,8 @@ pub(crate) fn logging_job(files: &Path, length_ms: u64) -> String {
     )
 }
 
-/// Checks that the jobs which wrote this file began and ended one by one, and
-/// that their tokens rose; returns how many there were.
+/// Checks that the jobs which wrote this log ran one at a time, with rising tokens. Returns their
+/// number.
 #[track_caller]
 pub(crate) fn assert_in_pairs(job_log: &Path) -> usize {
     let job_log = fs::read_to_string(job_log).expect("the jobs wrote");
@@ -90,10 +90,10 @@ pub(crate) fn assert_in_pairs(job_log: &Path) -> usize {
     lines.len() / 2
 }
 
-/// Processes that go for the key in turn.
+/// The number of competing processes.
 const PROCESSES: usize = 12;
 
-/// Lets processes run jobs in turn while `disturb` is called again and again.
+/// Lets processes compete for the key while `disturb` is called repeatedly.
 #[track_caller]
 pub(crate) fn stress(url: &str, length: Duration, mut disturb: impl FnMut()) {
     let files = cleanup::directory();
@@ -110,7 +110,7 @@ pub(crate) fn stress(url: &str, length: Duration, mut disturb: impl FnMut()) {
         };
         let loops: Vec<_> = (0..PROCESSES).map(|_| scope.spawn(one)).collect();
         while Instant::now() + Duration::from_secs(6) < end {
-            // The pace of the storm; nothing waits for the end of it.
+            // This sets the pace of the faults; it does not wait for a condition.
             thread::sleep(Duration::from_secs(6));
             disturb();
         }

@@ -1,4 +1,4 @@
-//! Calls as somebody else: an ordinary user, and programs that become root.
+//! Calls as another user: an ordinary one, and programs that become root.
 
 use std::fs;
 use std::io::Write as _;
@@ -13,23 +13,21 @@ use super::store::TestStore;
 
 static USERS: AtomicU32 = AtomicU32::new(0);
 
-/// Says that a test proves nothing here. This is not kept back by the test
-/// harness as the output of a test is.
+/// Reports that a test is skipped here. The test harness does not capture this output.
 pub(crate) fn skipped(why: &str) {
     writeln!(std::io::stderr(), "SKIPPED: {why}").ok();
 }
 
-/// Returns the beginning of a call by an ordinary user, whose processes are
-/// its own alone; the words of the command follow.
+/// Returns the prefix of a call by an ordinary user that has no other processes; the command
+/// follows.
 ///
-/// The user may read and write files like root, so that it finds the program
-/// and the store wherever they are, but nothing else. Fails unless the tests
-/// run as root.
+/// The user has root's file access, so that it finds the program and the store, and no other
+/// privilege. Fails unless the tests run as root.
 pub(crate) fn as_a_user(store: &TestStore<'_>) -> Result<Dblock, String> {
     if !geteuid().is_root() {
         return Err("only root can be somebody else".to_owned());
     }
-    // Numbers that are given to nobody, different in two runs at a time.
+    // Unassigned ids, which differ between concurrent runs.
     let number = std::process::id() % 1000 * 10 + USERS.fetch_add(1, Ordering::Relaxed) % 10;
     let user = (45_000 + number).to_string();
     let call = store.shell("exec \"$@\"");

@@ -1,23 +1,22 @@
 //! Waiting for a condition, with a limit.
 //!
-//! No test sleeps and hopes: each polls for what it waits for, and tells all
-//! it knows when the time is up.
+//! Tests poll for their condition instead of sleeping, and report the last observation on a
+//! timeout.
 
 use std::time::{Duration, Instant};
 
-/// The limit foreverything that should happen at once. It is generous,
-/// because machines that run tests are busy; it costs nothing when all is well.
+/// The limit for everything that should happen at once. It is generous because test machines are
+/// busy, and costs nothing when a test passes.
 pub(crate) const LIMIT: Duration = Duration::from_secs(20);
 
-/// Time between two looks.
+/// The polling interval.
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// Polls `probe` until it returns `Ok`, and returns that.
 ///
 /// # Panics
 ///
-/// Panics after `limit` with `what` was waited for and the facts of the last
-/// look, which `probe` returns as its error.
+/// Panics after `limit`, with `what` and the last error from `probe`.
 #[track_caller]
 pub(crate) fn within<T>(
     limit: Duration,
@@ -26,8 +25,7 @@ pub(crate) fn within<T>(
 ) -> T {
     let begin = Instant::now();
     loop {
-        // The time is taken before the look, so that a look which itself was
-        // held up still counts if it finds what is waited for.
+        // Reads the clock before the probe, so that a delayed probe still counts if it succeeds.
         let late = begin.elapsed() > limit;
         match probe() {
             Ok(found) => return found,
@@ -43,7 +41,7 @@ pub(crate) fn until<T>(what: &str, probe: impl FnMut() -> Result<T, String>) -> 
     within(LIMIT, what, probe)
 }
 
-/// Returns what a probe returns: whether something holds, or else the facts.
+/// Returns a probe's result: success if the condition holds, and otherwise the facts.
 pub(crate) fn check(holds: bool, facts: String) -> Result<(), String> {
     if holds { Ok(()) } else { Err(facts) }
 }

@@ -1,5 +1,5 @@
-//! As much of the MySQL client/server protocol as a proxy needs that acts on
-//! single commands: packets, whole replies, logins and errors.
+//! The parts of the MySQL protocol that a proxy needs to act on single commands: packets, whole
+//! replies, logins and errors.
 
 use std::io::{self, Read, Write};
 
@@ -19,8 +19,8 @@ pub(crate) const PLUGIN_AUTH: u32 = 0x8_0000;
 const LENENC_AUTH: u32 = 0x20_0000;
 const DEPRECATE_EOF: u32 = 0x100_0000;
 
-/// What [`greeting`] offers: enough for the statements of dblock, and nothing
-/// that changes the form of replies.
+/// What [`greeting`] offers: enough for dblock's statements, and nothing that changes the format of
+/// replies.
 pub(crate) const OFFERED: u32 = LONG_PASSWORD
     | FOUND_ROWS
     | LONG_FLAG
@@ -33,21 +33,21 @@ pub(crate) const OFFERED: u32 = LONG_PASSWORD
     | PLUGIN_AUTH
     | LENENC_AUTH;
 
-/// The flag of a reply that more results follow.
+/// The status flag that says that more results follow.
 const MORE_RESULTS: u16 = 0x8;
 
 const NATIVE_PASSWORD: &[u8] = b"mysql_native_password\0";
 
-/// First bytes of the packets that are told apart by it.
+/// The first bytes that identify packets.
 const OK: u8 = 0x00;
 const MORE: u8 = 0x01;
 const END: u8 = 0xfe;
 const ERROR: u8 = 0xff;
 
-/// What follows [`MORE`] where the server knows the password already.
+/// What follows [`MORE`] if the server has cached the password.
 const KNOWN: u8 = 0x03;
 
-/// First bytes of the commands that are told apart.
+/// The first bytes that identify commands.
 pub(crate) const QUIT: u8 = 0x01;
 pub(crate) const QUERY: u8 = 0x03;
 
@@ -94,8 +94,8 @@ impl Packet {
         to.write_all(&self.bytes())
     }
 
-    /// Returns an error packet. An error in place of a greeting has no SQL
-    /// state, because nothing is agreed upon yet.
+    /// Returns an error packet. An error in place of a greeting has no SQL state, because nothing
+    /// has been negotiated yet.
     pub(crate) fn error(number: u8, error: &ServerError, greeted: bool) -> Self {
         let mut payload = vec![ERROR];
         payload.extend_from_slice(&error.code.to_le_bytes());
@@ -107,14 +107,14 @@ impl Packet {
         Self { number, payload }
     }
 
-    /// Returns the packet that says that it worked, and nothing more.
+    /// Returns a plain OK packet.
     pub(crate) fn ok(number: u8) -> Self {
         let payload = vec![OK, 0, 0, 2, 0, 0, 0];
         Self { number, payload }
     }
 
-    /// Tells whether the server asks for something more during a login. That a
-    /// password is known already (`caching_sha2_password`) is no question.
+    /// Returns whether the server asks for more during a login. The notice of a cached password
+    /// (`caching_sha2_password`) does not count.
     pub(crate) fn asks(&self) -> bool {
         self.payload != [MORE, KNOWN]
     }
@@ -123,7 +123,7 @@ impl Packet {
         self.payload.first() == Some(&byte)
     }
 
-    /// Tells whether a login ends with this packet, in whatever way.
+    /// Returns whether this packet ends a login, successfully or not.
     pub(crate) fn ends_login(&self) -> bool {
         self.starts_with(OK) || self.starts_with(ERROR)
     }
@@ -159,7 +159,7 @@ pub(crate) fn greeting(connection: u32) -> Packet {
     greeting_for(connection, OFFERED, NATIVE_PASSWORD)
 }
 
-/// Returns the greeting of a server that offers this, and wants logins of this kind.
+/// Returns the greeting of a server with these capabilities and this authentication method.
 pub(crate) fn greeting_for(connection: u32, offered: u32, plugin: &[u8]) -> Packet {
     let (flags, scramble) = (offered.to_le_bytes(), [b'x'; 20]);
     let mut payload = vec![10];
@@ -179,8 +179,7 @@ pub(crate) fn greeting_for(connection: u32, offered: u32, plugin: &[u8]) -> Pack
     Packet { number: 0, payload }
 }
 
-/// Logs in to a server as an account without a password, as the client would
-/// that answered [`greeting`] with `login`.
+/// Logs in to a server without a password, like the client that answered [`greeting`] with `login`.
 pub(crate) fn log_in(
     server: &mut (impl Read + Write),
     login: &Packet,
@@ -193,7 +192,7 @@ pub(crate) fn log_in(
     // Packet size, character set and reserved bytes.
     payload.extend_from_slice(login.payload.get(4..32).unwrap_or(&[0; 28]));
     payload.extend_from_slice(account.as_bytes());
-    // The end of the name, and a password of no length.
+    // The end of the name, and an empty password.
     payload.extend_from_slice(&[0, 0]);
     payload.extend_from_slice(database.as_bytes());
     payload.push(0);
@@ -203,7 +202,7 @@ pub(crate) fn log_in(
         let answer = Packet::read(server)?;
         match answer.payload.first() {
             Some(&OK) => return Ok(()),
-            // To another way of logging in, too, no password is the answer.
+            // An authentication switch also gets an empty password.
             Some(&END) => Packet {
                 number: answer.number.wrapping_add(1),
                 payload: Vec::new(),
@@ -219,7 +218,7 @@ fn refused(answer: &Packet) -> io::Error {
     io::Error::other(String::from_utf8_lossy(&answer.payload).into_owned())
 }
 
-/// Carries out a statement, which must work.
+/// Executes a statement, which must succeed.
 pub(crate) fn execute(server: &mut (impl Read + Write), sql: &str) -> io::Result<()> {
     let payload = [&[QUERY], sql.as_bytes()].concat();
     Packet { number: 0, payload }.write(server)?;
@@ -236,7 +235,7 @@ pub(crate) fn read_reply(from: &mut impl Read) -> io::Result<Vec<Packet>> {
     Ok(reply)
 }
 
-/// Reads the result of one statement; tells whether another one follows.
+/// Reads the result of one statement, and returns whether another follows.
 fn read_result(from: &mut impl Read, reply: &mut Vec<Packet>) -> io::Result<bool> {
     let mut next = || -> io::Result<Packet> {
         let packet = Packet::read(from)?;
@@ -249,7 +248,7 @@ fn read_result(from: &mut impl Read, reply: &mut Vec<Packet>) -> io::Result<bool
         Some(&OK) => return Ok(status(&first) & MORE_RESULTS != 0),
         _ => {}
     }
-    // The columns, whose number is below 251, and a mark at their end.
+    // The columns (fewer than 251), and their end marker.
     let columns = first.payload.first().copied().unwrap_or(0);
     for _ in 0..=columns {
         next()?;
@@ -266,8 +265,7 @@ fn read_result(from: &mut impl Read, reply: &mut Vec<Packet>) -> io::Result<bool
     }
 }
 
-/// Returns the status of a packet that says that it worked: it stands behind
-/// two numbers of variable length.
+/// Returns the status of an OK packet, which follows two variable-length integers.
 fn status(packet: &Packet) -> u16 {
     let mut at = 1;
     for _ in 0..2 {

@@ -1,5 +1,5 @@
-//! A throwaway ZooKeeper: its own data directory and port, gone with the test process.
-//! And a client that changes nodes behind the store's back.
+//! A throwaway ZooKeeper with its own data directory and port, which ends with the test process,
+//! and a client that changes nodes behind the store's back.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
@@ -10,7 +10,7 @@ use super::daemon::Daemon;
 use super::server::free_port;
 use super::wait;
 
-/// Writes the configuration, and becomes the server.
+/// Writes the configuration, and execs the server.
 pub(crate) const SERVER: &str = r#"
 port=$1
 shift
@@ -33,11 +33,11 @@ exec java -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData \
 /// The variable that says where `tests/run` has unpacked a ZooKeeper.
 pub(crate) const ROOT: &str = "DBLOCK_TEST_ZOOKEEPER";
 
-/// The longest sessions, for leases of any length, and the time after which the server
-/// looks for those that are over.
+/// The longest session timeout, for leases of any length, and the interval at which the server
+/// expires sessions.
 const USUAL: [&str; 2] = ["tickTime=100", "maxSessionTimeout=2147483647"];
 
-/// How long a start may take on a crowded machine. Many tests share one server.
+/// How long a start may take on a busy machine. Many tests share one server.
 const START: Duration = Duration::from_secs(180);
 
 /// A running server.
@@ -91,7 +91,7 @@ impl ZooKeeper {
         self.port
     }
 
-    /// Returns the URL for locks below this node, which need not be there.
+    /// Returns the URL for locks below this node, which need not exist.
     pub(crate) fn url(&self, root: &str) -> String {
         format!("zookeeper://127.0.0.1:{}/{root}", self.port)
     }
@@ -193,7 +193,7 @@ impl Client {
         self.ask(5, &[text(path), text(to), any].concat());
     }
 
-    /// Allows everybody to read a node, and nobody to do anything else with it.
+    /// Makes a node read-only for everybody.
     #[track_caller]
     pub(crate) fn protect(&mut self, path: &str) {
         let rights = [1_i32, 1].map(i32::to_be_bytes).concat();

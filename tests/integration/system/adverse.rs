@@ -1,7 +1,6 @@
-//! Surroundings that are against it: closed and broken streams, a loaded
-//! machine, no processes to be had.
+//! Adverse conditions: closed and broken streams, a loaded machine, and process limits.
 //!
-//! `DBLOCK_TEST_SECONDS` says for how long the machine is loaded.
+//! `DBLOCK_TEST_SECONDS` sets how long the machine is loaded.
 
 use std::fs;
 use std::path::Path;
@@ -27,9 +26,9 @@ fn path_text(path: &Path) -> &str {
     path.to_str().expect("the path is UTF-8")
 }
 
-/// Starts a call of `sleep` from a script, and returns what its standard
-/// streams are, and it as well. They are looked at from outside, as everything
-/// that could tell would itself open something in the place of a closed one.
+/// Starts `sleep` from a script, and returns it with the targets of its standard streams. They are
+/// inspected from outside, because any program that could report them would open a file in place of
+/// a closed one.
 #[track_caller]
 fn streams(store: &TestStore, name: &str, script: &str) -> (Vec<String>, Process, Running) {
     let pid = store.file(name);
@@ -92,12 +91,11 @@ fn closed_streams_are_closed_for_the_job(store: &TestStore) {
 fn without_a_reader(store: &TestStore, name: &str, then: &str) -> String {
     let pipe = store.file(name);
     let pipe = quoted(path_text(&pipe));
-    // Opened for both, so that opening it does not wait for the other side.
+    // Opened read-write, so that opening does not wait for the other side.
     format!("mkfifo {pipe}; exec 4<>{pipe} 5>{pipe} 4<&-; {then}")
 }
 
-/// Returns a script in which descriptor 5 is a full pipe that somebody could
-/// read, and does not.
+/// Returns a script in which descriptor 5 is a full pipe whose reader never reads.
 fn with_a_full_pipe(store: &TestStore, name: &str, then: &str) -> String {
     let pipe = store.file(name);
     let pipe = quoted(path_text(&pipe));
@@ -119,8 +117,7 @@ fn unread_stderr_blocks_nothing(store: &TestStore) {
         );
         let script = match name {
             "gone" => without_a_reader(store, name, &run),
-            // What still has the pipe open for reading is descriptor 4 of a
-            // shell that waits.
+            // The only reader left is descriptor 4 of a waiting shell.
             "full-pipe" => {
                 let waiting = run.replacen("exec ", "", 1);
                 with_a_full_pipe(store, name, &format!("{waiting}; exit $?"))
@@ -132,7 +129,7 @@ fn unread_stderr_blocks_nothing(store: &TestStore) {
         let mut running = processes.mark(store.shell(&script)).start();
         running.job();
         let first = store.row("k");
-        // Longer than the lease, and so by renewals only.
+        // Longer than the lease, so it needs renewals.
         wait::until("renewals", || {
             let now = store.row("k");
             wait::check(
@@ -172,12 +169,10 @@ fn loss_keeps_its_status_if_stderr_is_blocked() {
     }
 }
 
-/// A stop that is asked for is passed on, and what the job makes of it is its
-/// status.
+/// A request to stop is forwarded, and the status is the job's.
 #[test]
 fn stop_keeps_its_status_if_stderr_is_blocked() {
-    // In Perl, because a shell would tell of its children, and then die itself
-    // of having nobody to tell.
+    // In Perl, because a shell would report its children's deaths, and then die of the broken pipe.
     let job = perl(
         "$SIG{TERM} = sub { exit 3 }; syswrite(STDOUT, \"$$\\n\"); \
          select(undef, undef, undef, 0.02) for 1 .. 3000",
@@ -204,8 +199,8 @@ fn stop_keeps_its_status_if_stderr_is_blocked() {
     }
 }
 
-/// Whatever dblock does in order not to wait for its reader, the job must not
-/// see it: the flags belong to the pipe's end, which they share.
+/// The job must not notice how dblock avoids blocking: the flags belong to the pipe's end, which
+/// they share.
 #[test]
 fn the_job_has_streams_that_block() {
     let store = TestStore::embedded();
@@ -250,7 +245,7 @@ fn a_loaded_host_loses_no_lease() {
         51 => Ok(()),
         other => Err(format!("{other} processes; {}", running.facts())),
     });
-    // A row's end tells when its last renewal was sent.
+    // A row's expiry shows when its last renewal was sent.
     let (begin, mut last, mut gap) = (Instant::now(), store.row("k"), 0);
     while begin.elapsed() < soak::seconds().unwrap_or(Duration::from_secs(4)) {
         let next = store.wait_for_renewal("k");
@@ -274,8 +269,7 @@ fn a_loaded_host_loses_no_lease() {
 fn failed_fork_leaves_no_job_and_no_row() {
     let store = TestStore::embedded();
     let mut found = Vec::new();
-    // From too few for anything to enough for all: each limit is met at
-    // another step.
+    // From too few to enough: each limit is hit at a different step.
     for count in 1..=16 {
         let call = match as_a_user(&store) {
             Ok(call) => call,
@@ -305,12 +299,12 @@ fn failed_fork_leaves_no_job_and_no_row() {
     assert_eq!(found.last(), Some(&0), "{found:?}");
 }
 
-/// Makes SIGUSR1 and SIGTERM blocked, and runs its arguments.
+/// Blocks SIGUSR1 and SIGTERM, and runs its arguments.
 const BLOCKED: &str = "use POSIX; \
     sigprocmask(SIG_BLOCK, POSIX::SigSet->new(SIGUSR1, SIGTERM)) or die; exec @ARGV or die;";
 
-/// Shows what a program inherits besides its streams, masks of signals as
-/// numbers without those of the C library's own, 32 and 33.
+/// Prints what a program inherits besides its streams. Signal masks are numbers, without the C
+/// library's own signals 32 and 33.
 const INHERITED: &str = r#"
 open(my $status, '<', '/proc/self/status') or die;
 while (<$status>) {
@@ -361,7 +355,7 @@ fn the_job_inherits_the_rest_unchanged() {
     }
 }
 
-/// A signal that is blocked for dblock must not become a way to outlive it.
+/// A signal that was blocked for dblock must not let the job outlive it.
 #[test]
 fn a_blocked_term_does_not_keep_dblock_from_ending() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());

@@ -1,8 +1,7 @@
 //! Clocks that are wrong, and clocks that are stepped.
 //!
-//! Only the server's UTC clock decides whether a lease has expired; the holder
-//! counts its own on the boot-time clock of its host. So nothing that happens
-//! to the time of day of a host changes anything, nor does a time zone.
+//! Only the server's UTC clock decides whether a lease has expired; the holder measures its own on
+//! its host's boot-time clock. So neither a host's wall clock nor a time zone matters.
 //!
 //! The server's own clock is another matter, and has limits:
 //!
@@ -33,7 +32,7 @@ on_every_store!(
     a_step_of_a_hosts_clock_changes_nothing,
 );
 
-/// Makes tests out of each function that takes a store and the clock of its server.
+/// Generates tests from each function that takes a store and its server's clock.
 macro_rules! under_a_false_clock {
     ($($test:ident),+ $(,)?) => {
         $(mod $test {
@@ -62,7 +61,7 @@ under_a_false_clock!(
 const MINUTE_MS: i64 = 60_000;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
 
-/// How far two looks at a clock may lie apart on a busy machine.
+/// How far apart two clock readings may be on a busy machine.
 const SLACK_MS: i64 = MINUTE_MS;
 
 fn now_ms() -> i64 {
@@ -70,8 +69,8 @@ fn now_ms() -> i64 {
     i64::try_from(now.expect("it is after 1970").as_millis()).expect("a time fits")
 }
 
-/// Checks that a program under the clock sees a time of day that is off by
-/// this much; without that a test would prove nothing.
+/// Checks that a program sees a wall clock that is off by this much. Otherwise a test would prove
+/// nothing.
 #[track_caller]
 fn assert_off_by(shown_s: &str, offset_ms: i64) {
     let shown: i64 = shown_s.trim().parse().expect("seconds");
@@ -82,8 +81,8 @@ fn assert_off_by(shown_s: &str, offset_ms: i64) {
     );
 }
 
-/// Returns what `status` says of a key's only slot. The key is not named to
-/// it, as the status of the call would then depend on the answer.
+/// Returns the status of a key's only slot. The key is not passed to `status`, whose exit status
+/// would then depend on the answer.
 #[track_caller]
 fn status(call: Dblock, key: &str) -> Value {
     let rows = call.args(["status", "--json"]).run().code(0).json();
@@ -173,7 +172,7 @@ fn a_step_of_a_hosts_clock_changes_nothing(store: &TestStore) {
     let step = HOUR_MS;
     for offset in [step, -step] {
         clock.set_offset_ms(offset);
-        // The first answer may be to a question from before.
+        // The first answer may be to an earlier query.
         store.wait_for_renewal("k");
         store.wait_for_renewal("k");
         running.assert_running();
@@ -214,7 +213,7 @@ fn server_s(store: &TestStore<'_>) -> i64 {
     rows[0][0].parse().expect("seconds")
 }
 
-/// Checks that the moment of a grant is told by the server's clock.
+/// Checks that the time of a grant comes from the server's clock.
 #[track_caller]
 fn assert_acquired_about(row: &Value, moment_s: i64) {
     let text = row["acquired_at"].as_str().unwrap_or_default();
@@ -224,8 +223,8 @@ fn assert_acquired_about(row: &Value, moment_s: i64) {
     assert!((seconds - moment_s).abs() < SLACK_MS / 1000, "{row}");
 }
 
-/// Holds leases while the clocks of the server's time zone are changed, which
-/// makes them this many hours ahead of UTC, before and after.
+/// Holds leases across a daylight saving change on the server, with these offsets from UTC in hours
+/// before and after.
 fn leases_live_through(change_s: i64, hours: [&str; 2]) {
     let clock = FalseClock::new();
     let server = Server::start_under(&clock, ZONE);
@@ -275,7 +274,7 @@ fn leases_survive_the_end_of_summer_time() {
     leases_live_through(AUTUMN_S, ["2", "1"]);
 }
 
-/// Starts a job that makes a file, as soon as it is let in.
+/// Starts a job that creates a file as soon as it gets the lock.
 fn waiter(store: &TestStore<'_>, marker: &Path) -> Running {
     let run = store
         .run("k")
@@ -329,7 +328,7 @@ fn a_server_clock_set_forward_is_survived_if_nobody_else_wants_the_key(
     store.assert_free("k");
 }
 
-/// The limit: nothing can be done about it, and the documents say so.
+/// A documented limit, which dblock cannot prevent.
 fn a_server_clock_set_forward_beyond_the_lease_lets_a_second_holder_in(
     store: &TestStore<'_>,
     clock: &FalseClock,
@@ -380,8 +379,8 @@ fn a_server_clock_set_forward_beyond_the_lease_lets_a_second_holder_in(
     store.assert_free("k");
 }
 
-/// The limit in the other direction: a lease that is renewed is right again
-/// soon; one that nobody renews is kept too long, and an owner can free it.
+/// The limit in the other direction: a renewal soon corrects a lease, but an unrenewed one is kept
+/// too long, until its owner releases it.
 fn a_server_clock_set_back_makes_leases_longer_until_they_are_renewed(
     store: &TestStore<'_>,
     clock: &FalseClock,
@@ -397,7 +396,7 @@ fn a_server_clock_set_back_makes_leases_longer_until_they_are_renewed(
     clock.set_offset_ms(-HOUR_MS);
     store.wait_for_renewal("k");
     let row = status(store.dblock(), "k");
-    // The key was taken when the clock showed more.
+    // The key was taken before the clock was set back.
     assert_eq!(row["state"], "held", "{row}");
     let left = number(&row, "remaining_ms");
     assert!(0 < left && left <= 6000, "{row}");
@@ -411,7 +410,7 @@ fn a_server_clock_set_back_makes_leases_longer_until_they_are_renewed(
         .args(["release", "--key", "by hand", "--owner"]);
     release.arg(owner).run().code(0);
     store.assert_free("by hand");
-    // Tokens go on rising all the same.
+    // Tokens still rise.
     store.dblock().args(by_hand).run().code(0);
     assert_promise!(store.row("by hand").token > before, "a token does not rise");
     gate.open();

@@ -1,6 +1,5 @@
-//! dblock in namespaces of its own: as the first process of a container, where
-//! `/proc` hides processes or is missing, and where it can be killed by its name
-//! without harm to the rest of the machine. Only root can make these.
+//! dblock in its own namespaces: as a container's init, with a restricted or missing `/proc`, and
+//! where it can be killed by name without harming the rest of the machine. These tests need root.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -15,8 +14,8 @@ use crate::support::jobs::quoted;
 use crate::support::store::TestStore;
 use crate::support::users::{set_user_id_root, skipped};
 
-/// Returns a call of a shell script by the first process of a new process namespace;
-/// `$0` in it is the folder of the test's files. What it leaves behind is killed.
+/// Returns a shell script that runs as init of a new pid namespace, with the test's directory in
+/// `$0`. Any processes that it leaves are killed.
 fn in_a_container(store: &TestStore<'_>, script: &str) -> Option<Dblock> {
     if !geteuid().is_root() {
         skipped("only root can make a process namespace");
@@ -37,7 +36,7 @@ fn in_a_container(store: &TestStore<'_>, script: &str) -> Option<Dblock> {
     Some(store.shell(&call))
 }
 
-/// A program that becomes another group's, as `ssh-agent` does: `/proc` gives it to root.
+/// A setgid program, like `ssh-agent`: `/proc` shows it as root's.
 const HIDDEN: &str =
     r#"cp "$(command -v sleep)" "$0/hidden"; chgrp 1 "$0/hidden"; chmod 2755 "$0/hidden""#;
 
@@ -46,7 +45,7 @@ const AS_NOBODY: &str = "mount -o remount,hidepid=2 /proc; \
     nobody() { HOME=$0 setpriv --reuid 65534 --regid 65534 --clear-groups \
     --inh-caps -all,+dac_override --ambient-caps -all,+dac_override \"$@\"; }";
 
-/// Who kills dblock by its name leaves those alive who then kill the job.
+/// Killing dblock by name spares the helpers, which then kill the job.
 #[test]
 fn the_job_dies_when_dblock_is_killed_by_its_name() {
     const WAYS: [&str; 5] = [
@@ -82,7 +81,7 @@ fn the_job_dies_when_dblock_is_killed_by_its_name() {
     });
 }
 
-/// What is hidden is not gone: it is killed like the rest.
+/// A hidden process is killed like the rest.
 #[test]
 fn a_hidden_process_is_killed() {
     let store = TestStore::embedded();
@@ -99,8 +98,8 @@ fn a_hidden_process_is_killed() {
     }
 }
 
-/// A member of the job's group that has become root keeps the lock until it ends,
-/// also if its user may not see it.
+/// A member of the job's group that has become root keeps the lock until it exits, even if its user
+/// cannot see it.
 #[test]
 fn a_hidden_member_keeps_the_lock() {
     let store = TestStore::embedded();
@@ -125,7 +124,7 @@ fn no_job_starts_where_its_processes_cannot_be_seen() {
     let store = TestStore::embedded();
     for (view, reason) in [
         ("mount -t tmpfs none /proc", "not mounted"),
-        // That of the processes around it.
+        // The `/proc` of the enclosing namespace.
         ("mount --bind \"$0/outer\" /proc", "another pid namespace"),
     ] {
         if !geteuid().is_root() {
@@ -146,7 +145,7 @@ fn no_job_starts_where_its_processes_cannot_be_seen() {
     }
 }
 
-/// As the first process of a container dblock reaps what is handed to it.
+/// As a container's init, dblock reaps orphans.
 #[test]
 fn the_first_process_leaves_no_zombies() {
     let store = TestStore::embedded();
@@ -176,8 +175,7 @@ fn the_first_process_leaves_no_zombies() {
     call.run().code(0).stdout("");
 }
 
-/// Where the kernel's filters forbid pidfds, processes outside the job's group are
-/// asked to end like the others.
+/// If seccomp forbids pidfds, processes outside the job's group are still asked to stop.
 #[test]
 fn processes_are_signalled_despite_a_seccomp_filter() {
     // seccomp(2): pidfd_open (434 on every architecture) fails with EPERM.

@@ -29,11 +29,11 @@ on_one_store!(
     a_second_signal_shortens_the_wait,
 );
 
-/// How long a signal may take to end dblock where nothing is to be waited for:
-/// about a second, and some air for a busy machine.
+/// How long a signal may take to end dblock if there is nothing to wait for: about a second, plus
+/// slack for a busy machine.
 const AT_ONCE: Duration = Duration::from_secs(3);
 
-/// A job that prints its process id and ends by any signal.
+/// A job that prints its pid and dies of any signal.
 const SLEEP: &str = "echo $$; exec sleep 60";
 
 fn each_signal_ends_the_job_and_then_dblock(store: &TestStore) {
@@ -53,7 +53,7 @@ fn each_signal_ends_the_job_and_then_dblock(store: &TestStore) {
     }
 }
 
-/// A job that catches a signal, prints its process id and never ends by itself.
+/// A job that catches a signal, prints its pid and never ends by itself.
 fn catching(signal: &str, reaction: &str) -> String {
     format!("trap '{reaction}' {signal}; echo $$; while :; do sleep 0.05; done")
 }
@@ -105,8 +105,8 @@ fn end_by(running: Running, signal: Signal) {
 }
 
 fn a_signal_right_at_the_start(store: &TestStore) {
-    // Without a wait for anything, so that the signal hits another phase each
-    // time. A job that was started is ended, and shows it by its status.
+    // Without any wait, so that the signal hits a different phase each time. A job that was started
+    // is stopped, which the status shows.
     for round in 0..20 {
         let running = store.run("k").args(["--", "sleep", "60"]).start();
         let pause = Duration::from_millis(round);
@@ -216,7 +216,7 @@ fn a_second_signal_shortens_the_wait(store: &TestStore) {
     store.assert_free("k");
 }
 
-/// An operator pauses a job for a while, and no terminal takes part.
+/// An operator pauses a job, without a terminal.
 #[test]
 fn a_paused_job_keeps_its_lease_and_goes_on() {
     let store = TestStore::embedded();
@@ -241,14 +241,14 @@ fn a_paused_job_keeps_its_lease_and_goes_on() {
     }
 }
 
-/// Below cron, sshd or in a container nobody could let a process go on that a
-/// signal of job control has stopped, and the kernel does not stop it.
+/// Under cron, sshd or in a container, nobody could continue a process after a job control signal,
+/// so the kernel does not stop it.
 #[test]
 fn where_no_shell_could_continue_a_job_it_is_not_stopped() {
     let store = TestStore::embedded();
     for signal in ["TSTP", "TTIN", "TTOU"] {
         let stop = format!("kill -{signal} $$; echo went on");
-        // The first process as its first act, and another one.
+        // The leader, as its first action, and another process.
         for job in [stop.clone(), format!("sh -c {}; exit 0", quoted(&stop))] {
             for around in [
                 "exec setsid --wait",
@@ -265,8 +265,7 @@ fn where_no_shell_could_continue_a_job_it_is_not_stopped() {
     store.assert_free("k");
 }
 
-/// dblock has something to say, and the log has reached the limit for the size
-/// of files: the line is lost, and nothing else.
+/// dblock has a message, but the log has reached the file size limit. Only the line is lost.
 #[test]
 fn a_full_log_ends_neither_dblock_nor_the_job() {
     let store = TestStore::embedded();
@@ -281,13 +280,13 @@ fn a_full_log_ends_neither_dblock_nor_the_job() {
     };
     run("--timeout 1s", "exec sleep 60").code(124);
     run("--verbose", "exit 3").code(3);
-    // The job has the signal as it would be without dblock.
+    // The job's disposition is the same as without dblock.
     let write = format!("exec dd if=/dev/zero of={} bs=1M count=1", log.display());
     run("", &write).signal(Signal::SIGXFSZ);
     store.assert_free("k");
 }
 
-/// What the job is told of its lease is a file, too.
+/// The lease file is subject to the limit too.
 #[test]
 fn a_limit_that_leaves_no_room_for_any_file_is_refused() {
     let store = TestStore::on_server();
@@ -332,7 +331,7 @@ fn a_signal_inside_a_database_call() {
     )
     .expect("the administrator may");
     let marker = store.file("started");
-    // The limit of the call is far away, so that it is the signal that ends it.
+    // The call's timeout is far away, so it is the signal that ends it.
     let run = store
         .run("k")
         .args(["--connect-timeout", "1m", "--wait", "1h"]);
@@ -350,8 +349,7 @@ fn a_signal_inside_a_database_call() {
     });
     end_by(running, SIGTERM);
     query_on(&mut other, "UNLOCK TABLES").expect("the administrator may");
-    // What dblock has asked for may be carried out now: no client is left that
-    // would wait for it.
+    // dblock's request may be executed now, although no client waits for it any more.
     wait_until_nothing_is_asked(database);
     assert!(!marker.exists(), "the job was started");
     store.assert_free("k");
@@ -361,7 +359,7 @@ fn a_signal_inside_a_database_call() {
 fn a_signal_while_the_server_inserts_the_row() {
     let store = TestStore::on_one_server();
     let database = store.database();
-    // An INSERT that takes its time, and looks for a KILL only before and after.
+    // A slow INSERT that checks for a KILL only before and after.
     let slow = ["LENGTH(SHA2(REPEAT(lock_key,8000000),512))>0"; 2].join(" AND ");
     let table = format!("{}.dblock_lock", database.name());
     let server = database.server();

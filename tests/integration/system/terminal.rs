@@ -1,5 +1,5 @@
-//! In a terminal: whoever types at a job under dblock sees no difference to
-//! the job alone, and what surrounds dblock sees none either.
+//! In a terminal, a job under dblock behaves as it would alone, both for its user and for the
+//! enclosing shell or script.
 
 mod pipeline;
 
@@ -17,17 +17,16 @@ use crate::support::pty::{BASH, CTRL_BACKSLASH, CTRL_C, CTRL_D, CTRL_Z, DASH, Te
 use crate::support::store::TestStore;
 use crate::support::{assert_promise, wait};
 
-/// A job that ends by a signal only.
+/// A job that ends only by a signal.
 const SLEEP: &str = "exec sleep 100";
 
-/// A job that wants a line from the keyboard.
+/// A job that reads a line from the keyboard.
 const READ: &str = "read x; echo got:$x";
 
-/// Waits for the file that is its first argument, and exits with 6; meanwhile
-/// it adds to the file that is its second one, if there is one.
+/// Waits for the file in its first argument, and exits with 6. Meanwhile it appends to the file in
+/// the second, if any.
 ///
-/// Not a loop of the shell's: a shell cannot be stopped while a child of it,
-/// stopped itself, has not become another program yet.
+/// Not a shell loop: a shell cannot be stopped while a stopped child has not yet called exec.
 const WAIT: &str = r#"
 open(my $out, '>>', $ARGV[1] // '/dev/null') or die;
 until (-e $ARGV[0]) {
@@ -37,19 +36,19 @@ until (-e $ARGV[0]) {
 exit 6;
 "#;
 
-/// Shells that differ in how they look after jobs.
+/// Shells that differ in their job control.
 const SHELLS: [&str; 2] = [BASH, DASH];
 
 /// A terminal and the lock that is used in it.
 struct TerminalSession {
-    // In this order, so that the session goes before the files.
+    // In this order, so that the session is dropped before the files.
     terminal: Terminal,
     processes: MarkedProcesses,
     store: TestStore<'static>,
     scripts: usize,
 }
 
-/// A job that has begun.
+/// A job that has started.
 #[derive(Clone, Copy)]
 struct Begun {
     dblock: Process,
@@ -72,8 +71,7 @@ impl TerminalSession {
         }
     }
 
-    /// Makes a script, because what is typed is shown on the terminal, and
-    /// would be taken for what the script says.
+    /// Writes a script, because typed text is echoed and would be mistaken for the script's output.
     #[track_caller]
     fn script(&mut self, text: &str) -> PathBuf {
         self.scripts += 1;
@@ -82,8 +80,8 @@ impl TerminalSession {
         path
     }
 
-    /// Returns the command line of a job that first shows its process id. The
-    /// job dumps no core, which would be found as left behind.
+    /// Returns the command line of a job that first shows its pid. The job dumps no core, which
+    /// would be found as left behind.
     #[track_caller]
     fn run(&mut self, options: &str, job: &str) -> String {
         let job = self.script(&format!("ulimit -c 0; echo \"job:$$:\"; {job}"));
@@ -94,8 +92,8 @@ impl TerminalSession {
         )
     }
 
-    /// Waits until a job has shown its process id, and until it has the
-    /// terminal unless the shell is to keep it.
+    /// Waits until a job has printed its pid, and until it has the terminal unless the shell should
+    /// keep it.
     #[track_caller]
     fn begun(&mut self) -> Begun {
         self.terminal.expect("job:");
@@ -120,7 +118,7 @@ impl TerminalSession {
         self.begun()
     }
 
-    /// Hits Ctrl-Z and waits until the shell is back and all is stopped.
+    /// Presses Ctrl-Z, and waits until the shell is back and everything is stopped.
     #[track_caller]
     fn suspend(&mut self, begun: Begun) {
         self.terminal.key(CTRL_Z);
@@ -215,7 +213,7 @@ fn the_terminal_is_set_as_before() {
     session.left(0);
     assert_eq!(session.terminal.command("stty -a"), before);
 
-    // What a job sets is as it would be without dblock: it stays.
+    // The job's settings persist, as they would without dblock.
     session
         .terminal
         .command("dblock run --key k -- stty -echoctl");
@@ -229,7 +227,7 @@ fn the_terminal_is_set_as_before() {
     session.terminal.exit();
 }
 
-/// Waits until the shell that is the job has given the terminal to its own.
+/// Waits until the shell that is the job has given the terminal to its child.
 #[track_caller]
 fn wait_for_sleep_in_the_foreground(terminal: &Terminal) {
     wait::until("the inner job to be in the foreground", || {
@@ -259,14 +257,13 @@ fn a_shell_inside_of_the_job_controls_jobs() {
     session.terminal.line("kill %1; wait");
     session.terminal.expect("Terminated");
     session.terminal.expect(INNER);
-    // Not `fg`, after which the shell might let it go on once more when it
-    // has been stopped already.
+    // Not `fg`, after which the shell might continue it again when it has already been stopped.
     session.terminal.line("sleep 101");
     wait_for_sleep_in_the_foreground(&session.terminal);
     session.terminal.key(CTRL_Z);
     session.terminal.expect("Stopped");
     session.terminal.expect(INNER);
-    // The outer one has nothing to do with it.
+    // The outer one is not involved.
     assert_ne!(state_of(begun.dblock), Some('T'));
     session.terminal.wait_for_foreground(begun.job);
     session.terminal.line("fg");
@@ -322,8 +319,8 @@ fn ctrl_c_ends_a_surrounding_loop() {
     }
 }
 
-/// Hits a key while a script around dblock waits for it, and checks that the
-/// script ends of it, too.
+/// Presses a key while an enclosing script waits for dblock, and checks that the script also dies
+/// of it.
 #[track_caller]
 fn ends_a_surrounding_script(key: u8, status: i32) {
     for around in ["bash", "sh"] {
@@ -360,7 +357,7 @@ fn ctrl_c_ends_a_surrounding_command_of_bash() {
     session.terminal.exit();
 }
 
-/// `kill -INT` is how many programs are asked to end, also by themselves.
+/// Many programs are stopped with `kill -INT`, or send it to themselves.
 #[test]
 fn an_interrupt_that_nobody_typed_ends_the_job_alone() {
     let mut session = TerminalSession::new(BASH);
@@ -388,7 +385,7 @@ fn an_interrupt_that_nobody_typed_ends_the_job_alone() {
 #[test]
 fn ctrl_backslash_ends_the_job_without_a_core_of_dblock() {
     let mut session = TerminalSession::new(BASH);
-    // Only dblock could dump one, if the machine has it at all.
+    // Only dblock could dump core, if the machine allows that at all.
     session
         .terminal
         .command("ulimit -S -c $(ulimit -H -c) 2>/dev/null");
@@ -404,7 +401,7 @@ fn ctrl_backslash_ends_the_job_without_a_core_of_dblock() {
 fn ctrl_z_returns_the_prompt_and_fg_goes_on() {
     for shell in SHELLS {
         let mut session = TerminalSession::new(shell);
-        // Nobody renews this lease by itself during the test.
+        // No renewal is due during the test.
         let go = session.store.file("go");
         let job = waiting(&[&go]);
         let begun = session.start("--ttl 10m", &job);
@@ -477,7 +474,7 @@ fn bg_leaves_the_foreground_to_the_shell() {
 fn a_lease_that_ends_behind_ctrl_z_kills_the_job_unresumed() {
     let mut session = TerminalSession::new(BASH);
     let written = session.store.file("written");
-    // One that could write on after TERM, if it were continued for that.
+    // A job that could keep writing after TERM, if it were continued to receive it.
     let job = waiting(&[&session.store.file("never"), &written]);
     let begun = session.start("--ttl 2s", &format!("trap '' TERM; {job}"));
     session.terminal.wait_for_foreground(begun.job);
@@ -492,7 +489,7 @@ fn a_lease_that_ends_behind_ctrl_z_kills_the_job_unresumed() {
         left if left < 0 => Ok(()),
         left => Err(format!("{left} ms left")),
     });
-    // Before anybody says `fg`, as the next one may have the lock now.
+    // Before any `fg`, because the next holder may have the lock now.
     session.processes.assert_dead_job(begun);
     session.terminal.line("fg");
     session.over(76);
@@ -571,7 +568,7 @@ fn interactive_shell_in_the_job(command: &str) {
             .next()
             .ok_or_else(|| session.terminal.facts())
     });
-    // Twice the lease: nothing but renewals could keep it.
+    // Twice the lease, so only renewals can keep it.
     wait::until("renewals", || {
         let rows = session.store.rows("k");
         match rows.first() {
@@ -624,8 +621,8 @@ fn ctrl_z_stops_a_surrounding_script() {
     }
 }
 
-/// What programs do that have something to tidy up before they stop, or read
-/// each key themselves: their own stop is the keyboard's.
+/// Like a program that cleans up before it stops, or reads keys itself: stopping itself counts as a
+/// stop from the keyboard.
 #[test]
 fn a_program_that_stops_itself_for_the_keyboard_stops_what_surrounds_it() {
     const TIDY: &str = "$SIG{TSTP} = sub { kill 'STOP', $$ }; print 'ready'; \
@@ -693,7 +690,7 @@ fn stopped_group_continues_with_the_job() {
     let begun = session.begun();
     session.terminal.wait_for_foreground(begun.job);
     session.suspend(begun);
-    // Not by the shell, which would let all go on.
+    // Not through the shell, which would continue everything.
     begun.job.signal(SIGCONT);
     session.store.wait_for_renewal("k");
     fs::write(&go, "").expect("the file can be made");
@@ -750,8 +747,7 @@ fn a_hang_up_ends_a_stopped_job() {
     session.terminal.end();
 }
 
-/// As the program that a terminal's window or a login over the network was
-/// opened for, without any shell around it.
+/// As the only program of a terminal window or an SSH login, without a shell.
 #[test]
 fn a_hang_up_ends_a_job_without_a_shell() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
@@ -857,7 +853,7 @@ fn after_ctrl_z_the_lease_is_renewed_before_the_job_resumes() {
     proxy.hold();
     session.terminal.line("fg");
     session.wait_until_it_goes_on(begun.dblock);
-    // The job has every chance to go on too early.
+    // Gives the job time to continue too early.
     let begin = Instant::now();
     while begin.elapsed() < Duration::from_millis(300) {
         assert_eq!(
@@ -905,7 +901,7 @@ fn a_job_that_is_stopped_is_ended_by_kill() {
     let begun = session.start("", SLEEP);
     session.terminal.wait_for_foreground(begun.job);
     session.suspend(begun);
-    // To a job that is stopped bash sends CONT, too.
+    // bash also sends CONT to a stopped job.
     let mut shown = session.terminal.command("kill %1");
     wait::until("the shell to tell of the end", || {
         shown.push_str(&session.terminal.command(":"));
@@ -916,9 +912,8 @@ fn a_job_that_is_stopped_is_ended_by_kill() {
     session.terminal.exit();
 }
 
-/// Stops a job, lets it go on in the background and takes it into the
-/// foreground again. That dblock is told of the last step is not certain: bash
-/// does not send CONT to what is running.
+/// Stops a job, continues it in the background, and brings it back to the foreground. dblock may
+/// not be told of the last step, because bash sends no CONT to a running job.
 #[track_caller]
 fn fg_after_bg(session: &mut TerminalSession, begun: Begun) {
     session.terminal.wait_for_foreground(begun.job);
@@ -978,8 +973,7 @@ fn a_job_reads_after_bg_and_fg() {
     }
 }
 
-/// The leader of a session, such as the first process of a container, has
-/// nobody around it who could continue it.
+/// Nobody could continue a session leader, such as a container's init.
 #[test]
 fn ctrl_z_without_a_shell_does_not_freeze_the_job() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
@@ -1018,7 +1012,7 @@ fn an_end_in_the_background_takes_the_foreground_from_nobody() {
         session.terminal.command(tostop);
         let go = session.store.file("go");
         let run = session.run("", &waiting(&[&go]));
-        // What the job says in the background would stop it.
+        // Writing from the background would stop the job.
         session.terminal.command(&format!("{run} >/dev/null &"));
         wait::until("the grant", || match session.store.rows("k").len() {
             1 => Ok(()),
@@ -1031,16 +1025,15 @@ fn an_end_in_the_background_takes_the_foreground_from_nobody() {
         session.processes.vanishes();
         assert_eq!(session.terminal.foreground(), foreground, "after {tostop}");
         session.terminal.key(CTRL_C);
-        // The shell tells of the job when it shows its next prompt.
+        // The shell reports the job at its next prompt.
         session.terminal.expect("Exit 6");
         session.over(130);
         session.terminal.exit();
     }
 }
 
-/// Runs a command in a script that reads the terminal afterwards. A script has
-/// no job control: without the foreground it would be stopped, or killed by
-/// what it reads or writes.
+/// Runs a command in a script that reads the terminal afterwards. A script has no job control:
+/// outside the foreground, a read or write would stop or kill it.
 #[track_caller]
 fn the_script_around_reads(
     session: &mut TerminalSession,

@@ -23,7 +23,7 @@ fn gc_removes_and_records_expired_leases(store: &TestStore) {
     }
     let long = store.run("long").args(["--once-per", "1h"]);
     long.job("true").run().code(0).quiet();
-    // What is not shown any more has still a row.
+    // An entry that is no longer shown still has a row.
     let rows = || store.query("SELECT lock_key FROM dblock_lock ORDER BY lock_key");
     wait::until("all to be over", || {
         let status = store.dblock().args(["status", "--json"]).run().json();
@@ -43,14 +43,14 @@ fn gc_removes_and_records_expired_leases(store: &TestStore) {
     assert_eq!(history(store, &["crashed"]).len(), 1);
 }
 
-/// However many are removed at a time.
+/// Regardless of the batch size.
 fn gc_works_until_nothing_is_left(store: &TestStore) {
     crash(store, "k");
     store.copy_a_thousand_times();
     let output = store.dblock().arg("gc").run().code(0).quiet();
     assert_eq!(output.text().lines().count(), 1001);
     assert_eq!(store.query("SELECT lock_key FROM dblock_lock").len(), 0);
-    // The copies are of one grant, of which the history tells once.
+    // The copies belong to one grant, which the history lists once.
     assert_eq!(history(store, &[]).len(), 1);
     store.query("UPDATE dblock_history SET ended_at = 1");
     store.dblock().arg("gc").run().code(0).quiet().stdout("");
@@ -75,7 +75,7 @@ fn gc_forgets_what_is_old(store: &TestStore) {
     });
 }
 
-/// Cleaning up never disturbs those who work.
+/// Cleanup never disturbs running jobs.
 #[test]
 fn gc_disturbs_no_renewal() {
     let store = TestStore::on_server();
@@ -116,7 +116,7 @@ fn gc_disturbs_no_renewal() {
         told += output.text().lines().count();
     }
     assert_eq!(told, 1000, "each is told of once");
-    // They renew for a while yet.
+    // They keep renewing for a while.
     insert(3001, "dead", "1700000000000");
     for _ in 0..5 {
         gc(&store).run().code(0).quiet();

@@ -83,7 +83,7 @@ fn figures_are_printed_for_prometheus(store: &TestStore) {
         has(&text, &format!("dblock_locks{{state=\"{state}\"}} {count}"));
     }
     has(&text, "dblock_waiters 0");
-    // Only a key in trouble is named unasked.
+    // By default, only keys in trouble are named.
     assert_eq!(text.matches("key=").count(), 1, "{text}");
     has(&text, "dblock_key_trouble{key=\"crashed\",");
 
@@ -124,7 +124,7 @@ fn figures_are_printed_for_prometheus(store: &TestStore) {
             assert!(line.starts_with(last), "{line} in {text}");
         }
     }
-    // What is beside the file is gone.
+    // No temporary file is left.
     let folder = fs::read_dir(file.parent().expect("a folder")).expect("a folder");
     let left = folder.filter(|entry| {
         let name = entry.as_ref().expect("an entry").file_name();
@@ -135,7 +135,7 @@ fn figures_are_printed_for_prometheus(store: &TestStore) {
     wrong.run().code(78).stdout("").one_line(&["/not/there/x"]);
 }
 
-/// What cannot be found out is no alarm about the locks.
+/// A failure to check is not an alarm about the locks.
 #[test]
 fn an_alarm_without_a_server_is_unknown() {
     let url = format!("mysql://user@127.0.0.1:{}/locks", free_port());

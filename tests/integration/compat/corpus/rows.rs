@@ -15,7 +15,7 @@ use crate::support::redis::Redis;
 use crate::support::server::Rows;
 use crate::support::zookeeper::Client;
 
-/// Slots 65533 and 65534 hold no leases, but the bookkeeping of `--every`.
+/// Slots 65533 and 65534 hold the state of `--every`, not leases.
 const TABLES: [(&str, &str); 5] = [
     (
         "lock",
@@ -23,7 +23,7 @@ const TABLES: [(&str, &str); 5] = [
          done_until > 0, command, note, revoke_reason FROM dblock_lock \
          WHERE slot NOT IN (65533, 65534)",
     ),
-    // The other columns of this row are a schedule state, in a form that is each version's own.
+    // The other columns of this row are the schedule state, whose form differs between versions.
     (
         "schedule",
         "SELECT lock_key, ttl_ms, command FROM dblock_lock WHERE slot = 65534",
@@ -91,7 +91,7 @@ fn tables(queries: &[(&str, &str)], query: impl Fn(&str) -> Rows) -> Vec<String>
     rows
 }
 
-/// Returns the lasting fields of a cell, unless this is some other value.
+/// Returns the stable fields of a cell, or `None` for any other value.
 fn cell(name: &str, text: &str) -> Option<String> {
     let mut record: Value = serde_json::from_str(&text[text.find('{')?..]).ok()?;
     if name.ends_with("slot:65533") {

@@ -94,7 +94,7 @@ impl Trial {
         }
     }
 
-    /// Returns whether the program took a command line or a setting for invalid.
+    /// Returns whether the program rejected a command line or a setting.
     pub(super) fn is_refused(&self) -> bool {
         self.calls.iter().any(|call| matches!(call.status, 64 | 78))
     }

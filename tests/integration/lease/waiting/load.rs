@@ -4,7 +4,7 @@ use super::*;
 
 on_every_store!(five_slots_are_used_by_many, released_slot_is_taken_soon);
 
-/// Returns the numbers, one a line, that a file's jobs wrote.
+/// Returns the numbers that the jobs wrote to a file, one per line.
 #[track_caller]
 fn numbers(path: &Path) -> Vec<u64> {
     let text = fs::read_to_string(path).expect("the jobs wrote");
@@ -12,9 +12,8 @@ fn numbers(path: &Path) -> Vec<u64> {
     parsed.collect()
 }
 
-/// From the last word of one job to the first of the next. Who polls needs
-/// some hundred milliseconds, and seconds after it has waited for long; and
-/// who polls is not asleep for long.
+/// From the end of one job to the start of the next. Polling would need hundreds of milliseconds,
+/// or seconds after a long wait, and a poller never sleeps for long.
 #[test]
 fn next_waiter_is_woken_at_once() {
     const TURNS: usize = 9;
@@ -50,7 +49,7 @@ fn next_waiter_is_woken_at_once() {
     soak::report(&format!("from job to job: {took:?}"));
 }
 
-/// Statements that the server has been sent so far. The question itself is one.
+/// Counts the statements that the server has received, including this query.
 #[track_caller]
 fn questions(server: &Server) -> u64 {
     server.status("Questions").expect("the server answers")
@@ -58,9 +57,9 @@ fn questions(server: &Server) -> u64 {
 
 /// What many waiters have cost the server.
 struct WaiterLoad {
-    /// From when the key was free until each job began, sorted.
+    /// The sorted times from the release of the key to the start of each job.
     waits: Vec<Duration>,
-    /// Statements a second while they waited.
+    /// Statements per second during the wait.
     rate: f64,
 }
 
@@ -76,8 +75,7 @@ impl WaiterLoad {
     }
 }
 
-/// Has many wait for a key, counts what that costs the server for some time,
-/// and lets them all have it.
+/// Starts many waiters, measures the load on the server for a while, and then lets them all run.
 fn queue_up(server: &Server, count: usize, window: Duration) -> WaiterLoad {
     let store = TestStore::on(server);
     let (gate, alone, stamps) = (store.gate(), store.file("alone"), store.file("stamps"));
@@ -94,7 +92,7 @@ fn queue_up(server: &Server, count: usize, window: Duration) -> WaiterLoad {
         store.database().name()
     );
     wait::within(LONG_LIMIT * 3, "all to wait", || {
-        // As long as all come at once, there may be no connection to be had.
+        // While all start at once, connections may run out.
         match server.try_query(&shown) {
             Ok(rows) if rows == [[count.to_string()]] => Ok(()),
             other => Err(format!("{other:?} of {count}")),
@@ -141,8 +139,8 @@ fn many_waiters_send_few_statements() {
     assert!(load.rate <= 20.0, "{} statements a second", load.rate);
 }
 
-/// More waiters than the server has connections: those in front keep one, half
-/// of what the server has and 64 at most, the others come now and then.
+/// More waiters than the server has connections. Those at the front keep one (at most half of the
+/// server's, and at most 64); the others poll.
 #[test]
 fn waiters_may_outnumber_the_connection_limit() {
     let (count, connections, window) = match soak::seconds() {
@@ -153,12 +151,12 @@ fn waiters_may_outnumber_the_connection_limit() {
     queue_up(&server, count, window).tell(&format!("{count} waiters, {connections}"));
 }
 
-/// Slots, and processes that go for them in turn.
+/// Slots, and processes that compete for them.
 const SLOTS: usize = 5;
 const PROCESSES: usize = 40;
 
-/// The longest time for which a slot may be free although somebody wants it.
-/// In a test it is a matter of what else the machine does.
+/// How long a slot may stay free while somebody wants it. In a test, this depends on the machine's
+/// load.
 const SLOT_FREE: Duration = Duration::from_secs(5);
 
 fn five_slots_are_used_by_many(store: &TestStore) {
@@ -200,7 +198,7 @@ fn five_slots_are_used_by_many(store: &TestStore) {
     await_waiters(store, 0);
 }
 
-/// Nobody comes anew: it is those who wait already that must notice.
+/// No new process arrives, so the existing waiters must notice.
 fn released_slot_is_taken_soon(store: &TestStore) {
     let job_log = store.file("jobs");
     let job = format!(
@@ -231,8 +229,8 @@ fn now_ns() -> u64 {
     u64::try_from(now.expect("it is after 1970").as_nanos()).expect("it is before 2500")
 }
 
-/// Checks that no more jobs ran at a time than there are slots; returns how
-/// many there were, and for how long at most fewer ran while all wanted to.
+/// Checks that no more jobs ran at once than there are slots. Returns the number of jobs, and the
+/// longest time for which a slot was free despite demand.
 #[track_caller]
 fn assert_shared(job_log: &Path, end: u64) -> (usize, Duration) {
     let text = fs::read_to_string(job_log).expect("the jobs wrote");
@@ -257,7 +255,8 @@ fn assert_shared(job_log: &Path, end: u64) -> (usize, Duration) {
     (text.lines().count() / 2, Duration::from_nanos(longest))
 }
 
-/// Returns a run that waits for one of five slots. Forty logins at once take a busy machine seconds.
+/// Returns a run that waits for one of five slots. Forty simultaneous logins take seconds on a busy
+/// machine.
 fn one_of_many(store: &TestStore<'_>) -> Dblock {
     waiting(store).args(["--slots", "5", "--quiet", "--connect-timeout", "20s"])
 }

@@ -1,5 +1,4 @@
-//! A primary and a replica that is promoted although it lacks the last commits:
-//! what locks are worth then.
+//! What happens to locks when a replica is promoted without the last commits.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -10,7 +9,7 @@ use crate::support::outcome::status;
 use crate::support::server::{Make, Server};
 use crate::support::{PASSWORD, assert_promise, soak, wait};
 
-/// Two servers, the second of which reads from the first.
+/// Two servers, the second of which replicates the first.
 struct Pair {
     make: Make,
     primary: Server,
@@ -88,9 +87,9 @@ impl Pair {
     }
 }
 
-/// The grant is lost with the primary, and the promoted replica grants the key
-/// again: only the holder's next renewal can tell. The tokens rise all the same,
-/// so that a job which checks its token harms nobody. See F5 of the cases.
+/// The grant is lost with the primary, and the promoted replica grants the key again. Only the
+/// holder's next renewal detects that. Tokens still rise, so a job that checks its token does no
+/// harm.
 #[track_caller]
 fn a_promotion_that_loses_a_grant_grants_it_again(make: Make) {
     let pair = Pair::start(make);
@@ -152,8 +151,8 @@ fn mysql_promotes_a_replica_that_lacks_a_grant() {
     a_promotion_that_loses_a_grant_grants_it_again(Make::Mysql);
 }
 
-/// A replica that works a statement out anew must come to the same: who goes for
-/// a key in vain, takes it over, or draws a token twice, changes both in one way.
+/// Statement-based replication must give the same result: a refused attempt, a takeover and a
+/// second token draw change both servers alike.
 #[track_caller]
 fn a_replica_has_the_same_rows(make: Make, format: &str) {
     let pair = Pair::start(make);
@@ -207,7 +206,7 @@ fn a_replica_of_mysql_has_the_same_rows() {
     }
 }
 
-/// Whoever may see the replicas is warned of that before it happens.
+/// An account that can see the replicas is warned in advance.
 #[track_caller]
 fn a_replica_that_may_lose_something_is_found(make: Make) {
     let pair = Pair::start(make);
@@ -235,7 +234,7 @@ fn a_replica_that_may_lose_something_is_found(make: Make) {
         let found = admin(0);
         wait::check(seen(&found, "ok", "semi-synchronous"), format!("{found:?}"))
     });
-    // The replica alone cannot be written to.
+    // The replica itself is read-only.
     let alone = diagnose(&database, &pair.replica.host(), "writable", 78);
     assert!(any(&alone, "failure"), "{alone:?}");
     let both = format!("{},{}", pair.replica.host(), pair.primary.host());

@@ -21,11 +21,11 @@ fn galera_loses_a_node_again_and_again() {
     stress("Galera", &cluster, |deaths| deaths % MEMBERS);
 }
 
-/// How often all go for a free key at once.
+/// How many times all hosts compete for a free key.
 const ROUNDS: usize = 200;
 
-/// Two writers on different nodes may both believe to have the row until the
-/// cluster decides; see E6 of the cases. Each round has one winner.
+/// Two writers on different nodes may both believe that they have the row until the cluster
+/// decides. Each round has one winner.
 #[test]
 #[ignore = "needs Galera, which tests/matrix fetches"]
 fn galera_has_one_winner_in_each_round() {
@@ -78,9 +78,8 @@ fn galera_has_one_winner_in_each_round() {
     ));
 }
 
-/// The node that is cut off answers, and can neither grant nor renew. A holder
-/// that knows others goes on there; one that does not is dead before anybody
-/// else is granted the key.
+/// The isolated node answers, but can neither grant nor renew. A holder that knows other nodes
+/// continues there; one that does not is dead before anybody else gets the key.
 #[test]
 #[ignore = "needs Galera, which tests/matrix fetches"]
 fn galera_cuts_a_node_off() {
@@ -137,7 +136,7 @@ fn galera_cuts_a_node_off() {
     let all = diagnose(&database, &cluster.hosts_from(0), "cluster", 0);
     // The other two cannot afford another loss.
     assert!(all.iter().all(|one| one.1 == "warning"), "{all:?}");
-    // The way to these hosts is a network's.
+    // These hosts are reached over a network.
     let plain = diagnose(&database, &cluster.hosts_from(0), "encryption", 0);
     assert!(any(&plain, "warning"), "{plain:?}");
 
@@ -149,8 +148,8 @@ fn galera_cuts_a_node_off() {
     assert_no_row_is_left(&cluster, &database);
 }
 
-/// The server's queue is that of one node, so nobody sleeps in it; the order
-/// of arrival is kept all the same.
+/// The server's queue is local to a node, so nobody sleeps in it. The order of arrival is still
+/// kept.
 #[test]
 #[ignore = "needs Galera, which tests/matrix fetches"]
 fn galera_wakes_nobody() {
@@ -216,9 +215,8 @@ fn wait_for_waiters(node: &Server, database: &Database<'_>, count: usize) {
     });
 }
 
-/// A node reads its clock once for a packet, so that what is preset holds for
-/// the whole of the first one. Where that happens again and again, dblock
-/// refuses to judge a lease by it.
+/// A node reads its clock once per packet, so a preset time holds for the whole first packet. If
+/// that keeps happening, dblock refuses to judge a lease by it.
 #[test]
 #[ignore = "needs Galera, which tests/matrix fetches"]
 fn galera_judges_no_lease_by_a_clock_that_is_preset() {
@@ -237,8 +235,7 @@ fn galera_judges_no_lease_by_a_clock_that_is_preset() {
     store.assert_free("k");
 }
 
-/// Nobody waits for the transaction of a stale holder at another node: the
-/// cluster undoes it.
+/// Nobody waits for a stale holder's transaction on another node: the cluster rolls it back.
 #[test]
 #[ignore = "needs Galera, which tests/matrix fetches"]
 fn galera_undoes_a_fenced_transaction_after_a_takeover() {

@@ -1,5 +1,4 @@
-//! MySQL Group Replication: three members, one or all of which may be written
-//! to.
+//! MySQL Group Replication: three members, with one primary or with three.
 
 use super::{JobLog, any, assert_no_row_is_left, at, dblock, diagnose, end, gate, stress, until};
 use crate::support::cluster::{Cluster, Kind, MEMBERS};
@@ -26,8 +25,8 @@ fn mysql_group_of_primaries_loses_one_again_and_again() {
     stress("a group of primaries", &cluster, |deaths| deaths % MEMBERS);
 }
 
-/// Jobs that are longer than a failover: who has the time lives on at the new
-/// primary, and the others are dead before anybody else is granted their key.
+/// Jobs that outlast a failover. Those with a long enough lease continue on the new primary; the
+/// others are dead before anybody else gets their key.
 #[test]
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
 fn mysql_group_changes_its_primary_under_long_jobs() {
@@ -70,7 +69,7 @@ fn mysql_group_changes_its_primary_under_long_jobs() {
     assert_eq!(status(&taken), 0, "{}", taken.told());
     hasty.assert_one_at_a_time();
     survivor.assert_running();
-    // Once more, with the lease from the primary before.
+    // Again, with a lease from the previous primary.
     cluster.lose(cluster.writer_number());
     survivor.assert_running();
     std::fs::write(gate(&patient), "").expect("a gate");
@@ -79,7 +78,7 @@ fn mysql_group_changes_its_primary_under_long_jobs() {
     assert_no_row_is_left(&cluster, &database);
 }
 
-/// The primary is cut off and expelled. It answers, and can commit nothing.
+/// The primary is cut off and expelled. It answers, but cannot commit.
 #[test]
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
 fn mysql_group_expels_its_primary() {
@@ -140,8 +139,7 @@ fn mysql_group_expels_its_primary() {
     assert_no_row_is_left(&cluster, &database);
 }
 
-/// Nobody waits for the transaction of a stale holder at another member: the
-/// group undoes it.
+/// Nobody waits for a stale holder's transaction on another member: the group rolls it back.
 #[test]
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
 fn mysql_group_of_primaries_undoes_a_fenced_transaction_after_a_takeover() {

@@ -1,5 +1,4 @@
-//! Where one server is not enough: what locks are worth on servers that stand
-//! for each other, when these are lost, cut off, or behind.
+//! Locks on replicated servers whose members are lost, cut off, or lagging.
 //!
 //! `tests/matrix` fetches the servers and runs these tests.
 
@@ -30,13 +29,13 @@ use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_promise, soak, wait};
 /// How many jobs have to run.
 const GRANTS: usize = 500;
 
-/// Time between two deaths.
+/// Time between two kills.
 const DEATHS: Duration = Duration::from_secs(10);
 
-/// How long all of it may take.
+/// The time limit for a whole test.
 const LONGEST: Duration = Duration::from_secs(600);
 
-/// Jobs that note in a folder whether each was alone, and when.
+/// A directory in which jobs log when they ran, and whether they overlapped.
 struct JobLog {
     _store: TestStore<'static>,
     files: PathBuf,
@@ -54,9 +53,8 @@ impl JobLog {
         }
     }
 
-    /// Returns a job that notes that it alone was there, by a lock that the
-    /// kernel frees when its last process is gone, and with which token; then
-    /// `work` is done.
+    /// Returns a job that logs its token and any overlap, and then does `work`. It detects overlaps
+    /// with a lock that the kernel frees when its last process exits.
     fn job(&self, work: &str) -> String {
         format!(
             "cd '{}' || exit 1; exec 9>alone; flock -n 9 || echo $DBLOCK_TOKEN >> overlaps; \
@@ -80,7 +78,7 @@ impl JobLog {
         self.read("grants").lines().map(pair).collect()
     }
 
-    /// Fails if two jobs were there at once, or if tokens did not rise.
+    /// Fails if two jobs overlapped, or if tokens did not rise.
     #[track_caller]
     fn assert_one_at_a_time(&self) {
         assert_promise!(self.read("overlaps").is_empty(), "jobs overlapped");
@@ -89,8 +87,7 @@ impl JobLog {
         }
     }
 
-    /// Returns the longest time between the beginnings of two jobs, in
-    /// milliseconds.
+    /// Returns the longest time between two job starts, in milliseconds.
     fn longest_pause(&self) -> u64 {
         let grants = self.grants();
         let pauses = grants
@@ -112,8 +109,7 @@ fn at(database: &Database<'_>, hosts: &str) -> Dblock {
         .env(PASSWORD_VARIABLE, PASSWORD)
 }
 
-/// Calls the doctor as an account that may see all, and returns what it says of
-/// one thing, at each host.
+/// Runs `doctor` with a privileged account, and returns the result of one check on each host.
 #[track_caller]
 fn diagnose(database: &Database<'_>, hosts: &str, check: &str, status: i32) -> Findings {
     let url = database.url_of(hosts).replace(database.user(), "admin");
@@ -124,7 +120,7 @@ fn diagnose(database: &Database<'_>, hosts: &str, check: &str, status: i32) -> F
     found.into_iter().filter(|one| one.0 == check).collect()
 }
 
-/// Tells whether something is as bad as that at one of the hosts.
+/// Returns whether any host has a finding of this severity.
 fn any(findings: &Findings, severity: &str) -> bool {
     findings.iter().any(|one| one.1 == severity)
 }
@@ -138,7 +134,7 @@ fn end(run: Running) -> crate::support::dblock::Output {
     run.wait()
 }
 
-/// What came of calls.
+/// The outcomes of calls.
 #[derive(Debug, Default)]
 struct Tally {
     granted: AtomicUsize,
@@ -163,7 +159,7 @@ impl Tally {
     }
 }
 
-/// Says that it is over when it is dropped, also by a test that fails.
+/// Signals the end when it is dropped, even if the test fails.
 struct Over<'a>(&'a AtomicBool);
 
 impl Drop for Over<'_> {
@@ -172,16 +168,15 @@ impl Drop for Over<'_> {
     }
 }
 
-/// As [`stress_at`], with one host for each member, who tries that member first.
+/// Like [`stress_at`], with one host for each member, which tries that member first.
 #[track_caller]
 fn stress(name: &str, cluster: &Cluster, victim: impl Fn(usize) -> usize) {
     stress_at(name, cluster, |number| cluster.hosts_from(number), victim);
 }
 
-/// Hosts run short jobs under one key, one after the other, until there were
-/// enough of them, while members are killed. `hosts` says which hosts of the
-/// database each of them knows, and `victim` which is the next to be killed, by
-/// the number of deaths so far.
+/// Hosts run short jobs under one key until enough have run, while members are killed. `hosts`
+/// returns the database hosts that each one knows, and `victim` maps the number of kills so far to
+/// the next member to kill.
 #[track_caller]
 fn stress_at(
     name: &str,
@@ -241,9 +236,9 @@ fn stress_at(
     ));
 }
 
-/// A transaction is fenced at one member, and the lease runs out before it is
-/// committed: somebody else is granted the key at another member, where nobody
-/// knows of the transaction. Returns what the server says to the COMMIT.
+/// A transaction is fenced on one member, and the lease expires before the commit. Somebody else
+/// gets the key on another member, which does not know of the transaction. Returns the server's
+/// response to the COMMIT.
 #[track_caller]
 fn commit_after_a_takeover_elsewhere(cluster: &Cluster) -> mysql::Result<()> {
     let database = Database::on_cluster(cluster);
@@ -268,8 +263,8 @@ fn commit_after_a_takeover_elsewhere(cluster: &Cluster) -> mysql::Result<()> {
     job.query_drop("COMMIT")
 }
 
-/// What a call could not give back while nobody answered, the next one has
-/// taken over and released.
+/// Any lease that could not be released during an outage has been taken over and released by a
+/// later call.
 #[track_caller]
 fn assert_no_row_is_left(cluster: &Cluster, database: &Database<'_>) {
     wait::within(TIMEOUT, "no row to be left", || {
@@ -282,7 +277,7 @@ fn assert_no_row_is_left(cluster: &Cluster, database: &Database<'_>) {
     });
 }
 
-/// Waits until a member that may be written to has renewed a lease once more.
+/// Waits until a writable member has renewed a lease once more.
 #[track_caller]
 fn wait_for_renewal(cluster: &Cluster, database: &Database<'_>, key: &str, run: &Running) {
     let renewals = || {
@@ -313,7 +308,7 @@ fn gate(job_log: &JobLog) -> PathBuf {
     job_log.files.join("go")
 }
 
-/// Returns the work of a job that ends when [`gate`] is there.
+/// Returns a script that runs until [`gate`] exists.
 fn until(gate: &Path) -> String {
     format!("until [ -e '{}' ]; do sleep 0.05; done", gate.display())
 }

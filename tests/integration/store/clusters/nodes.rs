@@ -134,7 +134,7 @@ fn it_lags(cluster: &Cluster, database: &Database<'_>) {
 
 fn it_starts_from_an_old_state(cluster: &Cluster, database: &Database<'_>) {
     let node = &cluster.members()[FAULTY];
-    // Only after a clean shutdown does a node go on from its own data.
+    // A node resumes from its own data only after a clean shutdown.
     let process = node.process();
     process.signal(SIGTERM);
     wait::within(TIMEOUT, "the node to shut down", || {

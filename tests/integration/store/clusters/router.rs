@@ -8,7 +8,7 @@ use crate::support::outcome::status;
 use crate::support::router::Router;
 use crate::support::server::Server;
 
-/// Returns the hosts of a group, each a route of its own.
+/// Returns the hosts of a group, each with its own route.
 fn each(cluster: &Cluster) -> Vec<String> {
     cluster.members().iter().map(Server::host).collect()
 }
@@ -61,14 +61,14 @@ fn mysql_group_behind_routers_changes_its_primary_under_a_job() {
     assert_no_row_is_left(&cluster, &database);
 }
 
-/// A router that lends connections to others while they are idle takes one
-/// statement at a time, and so it is no way to a lock.
+/// A router that shares idle connections accepts only one statement at a time, so dblock cannot use
+/// it.
 #[test]
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
 fn mysql_refuses_locks_behind_a_router_that_shares_connections() {
     let server = Server::start_mysql(&[]);
     let database = Database::new(&server);
-    // It has to learn the password, to log in again; so it asks for TLS.
+    // It needs the password to log in again, so it requires TLS.
     let data = server.data();
     let data = data.display();
     let sharing = format!(

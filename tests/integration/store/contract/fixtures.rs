@@ -22,7 +22,7 @@ pub(super) trait StoreFixture: Sync {
     /// server.
     fn open(&self) -> Box<dyn Store>;
 
-    /// Changes the tables behind the store's back, if it has some.
+    /// Changes the tables behind the store's back, if it has any.
     fn query(&self, sql: &str) {
         panic!("it has no tables for {sql}");
     }
@@ -52,8 +52,7 @@ pub(super) trait StoreFixture: Sync {
     /// connections.
     fn restart(&self) {}
 
-    /// Returns a client like [`open`](Self::open)'s with a limit of its own
-    /// for each call.
+    /// Like [`open`](Self::open), with a different timeout for each call.
     fn open_within(&self, _call: Duration) -> Box<dyn Store> {
         self.open()
     }
@@ -64,8 +63,8 @@ pub(super) trait StoreFixture: Sync {
         Duration::ZERO
     }
 
-    /// Makes every writing call wait, as another program with a transaction
-    /// would, until the answer is dropped. `None` if the store cannot be blocked.
+    /// Blocks every write, as another program's transaction would, until the result is dropped.
+    /// Returns `None` if the store cannot be blocked.
     fn obstruct(&self) -> Option<Box<dyn Any>> {
         None
     }
@@ -83,7 +82,7 @@ pub(super) fn open(url: &str, call: Duration) -> Box<dyn Store> {
     })
 }
 
-/// How a store's fixture is set up and taken down around a test.
+/// The setup and teardown of a store's fixture.
 pub(super) trait Setup {
     /// Runs a test on a fixture that `init` was not called on.
     fn bare(test: fn(&dyn StoreFixture));

@@ -13,7 +13,7 @@ use crate::support::wait;
 /// differ slightly.
 pub(super) const ROUNDING: Duration = Duration::from_millis(2);
 
-/// How a job that has succeeded gives its lease back.
+/// How a successful job releases its lease.
 pub(super) const DONE: End = End::Finished { succeeded: true };
 
 pub(super) fn key(text: &str) -> Key {
@@ -132,8 +132,7 @@ pub(super) fn assert_untouched(before: &[Holder], after: &[Holder]) {
     assert_eq!(still(before), still(after));
     for (before, after) in before.iter().zip(after) {
         if before.state == State::Held {
-            // What has passed and what is left is the whole lease, as long as
-            // nobody moves its end.
+            // Elapsed and remaining time add up to the TTL, unless the expiry was moved.
             let ends = [before, after].map(|row| row.held + row.remaining);
             assert!(
                 ends[0].abs_diff(ends[1]) <= ROUNDING,

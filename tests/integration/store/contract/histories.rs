@@ -1,4 +1,4 @@
-//! Whatever happens to a key, a store answers as the rules of a lock do.
+//! For any sequence of operations on a key, a store agrees with the locking rules.
 
 use std::time::Duration;
 
@@ -15,11 +15,10 @@ use super::fixtures::StoreFixture;
 use super::helpers::{key, request};
 use super::rules::{SHARED, SHARED_SLOT};
 
-/// All lengths are multiples of this one, so that the time which a test takes
-/// changes no answer.
+/// All durations are multiples of this one, so that the test's own running time changes no result.
 const UNIT: Duration = Duration::from_secs(1000);
 
-/// What somebody does to a key. An [`Index`] chooses one of the grants so far.
+/// An operation on a key. An [`Index`] selects one of the grants so far.
 #[derive(Clone, Debug)]
 enum Deed {
     Acquire {
@@ -78,7 +77,7 @@ fn deed() -> impl Strategy<Value = Deed> {
     ]
 }
 
-/// A key in a store, and the same key as the rules know it.
+/// A key in a store, and its model under the rules.
 struct Twins<'a> {
     fixture: &'a dyn StoreFixture,
     store: Box<dyn Store>,
@@ -88,7 +87,7 @@ struct Twins<'a> {
     grants: Vec<Grant>,
 }
 
-/// What of a row does not depend on when a test runs.
+/// The parts of a row that do not depend on when the test runs.
 fn timeless(rows: &[Holder]) -> Vec<String> {
     let row = |row: &Holder| {
         let left = row.remaining.min(1000 * UNIT).as_secs_f64() / UNIT.as_secs_f64();
@@ -127,7 +126,7 @@ impl Twins<'_> {
         self.grants.extend(grant);
     }
 
-    /// Does the same to both, and compares the answers.
+    /// Applies an operation to both, and compares the results.
     fn carry_out(&mut self, deed: &Deed) {
         let (rows, store, now) = (&mut self.rows, &mut self.store, self.now);
         let name = key(&self.key);

@@ -94,7 +94,7 @@ pub(super) fn release_records_a_history_entry(fixture: &dyn StoreFixture) {
         "{moments:?}"
     );
 
-    // Repeated, as after an answer that was lost.
+    // Repeated, as after a lost response.
     let answer = store.release(&grant, DONE, Some(&first));
     assert_eq!(answer.expect("an answer"), Released::NotHeld);
     assert_eq!(all(store.as_mut()).len(), 1);
@@ -246,7 +246,7 @@ pub(super) fn sweep_deletes_obsolete_rows(fixture: &dyn StoreFixture) {
     assert_eq!(shown[0].grant, expired.grant);
     assert_eq!(store.sweep(keep).expect("an answer"), Swept::default());
 
-    // Entries go when they are old enough.
+    // Old entries are deleted.
     wait::until("the entry to be older than a millisecond", || {
         let swept = store.sweep(Duration::from_millis(1)).expect("an answer");
         wait::check(swept.entries == 1, format!("{swept:?}"))
@@ -324,7 +324,7 @@ pub(super) fn skips_are_counted(fixture: &dyn StoreFixture) {
         ("k", Cause::Held, 7),
         ("k", Cause::Held, 9),
         ("k", Cause::Held, 9),
-        // Somebody who had seen an older holder comes late.
+        // A late call from a client that had seen an earlier holder.
         ("k", Cause::Held, 7),
         ("k", Cause::Done, 9),
         ("K", Cause::Blocked, u64::MAX >> 1),

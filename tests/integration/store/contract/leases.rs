@@ -50,7 +50,7 @@ pub(super) fn one_of_many_threads_holds_at_a_time(fixture: &dyn StoreFixture) {
     assert_eq!(rows(fixture.open().as_mut(), "k"), []);
 }
 
-/// Releases, also if the store is too busy to do it at once.
+/// Releases, and retries if the store is busy.
 fn release_with_retries(store: &mut dyn Store, grant: &Grant) {
     let answer = wait::until("a release", || match store.release(grant, DONE, None) {
         Err(StoreError::Transient(text)) => Err(text),
@@ -259,8 +259,8 @@ pub(super) fn rows_and_tokens_outlive_a_restart(fixture: &dyn StoreFixture) {
     release(store.as_mut(), &kept);
     assert_eq!(store.holders(None).expect("an answer"), []);
 
-    // The counter must not be read off the rows: now there are none. And the
-    // client of before the restart must find its way back by itself.
+    // The counter must not be derived from the rows, because there are none now. The client from
+    // before the restart must reconnect by itself.
     fixture.restart();
     let fresh = wait::until("a new connection", || {
         store.holders(None).map_err(|error| {
@@ -277,7 +277,7 @@ pub(super) fn rows_and_tokens_outlive_a_restart(fixture: &dyn StoreFixture) {
 
 // The owner check.
 
-/// Calls that must not change anything, and asserts that they do not.
+/// Makes calls that must not change anything, and asserts that they do not.
 pub(super) fn assert_changes_nothing(store: &mut dyn Store, grant: &Grant) {
     let before = store.holders(None).expect("an answer");
     let of_key: Vec<_> = before
@@ -422,7 +422,7 @@ pub(super) fn an_expired_lease_is_revived_only_where_that_is_allowed(fixture: &d
     assert_remaining(&row, seconds(60), sent);
 }
 
-// Release, and outcomes that nobody knows.
+// Release, and unknown outcomes.
 
 pub(super) fn a_second_release_finds_nothing(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
@@ -447,7 +447,7 @@ pub(super) fn a_renewal_may_be_repeated(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let grant = acquire(store.as_mut(), &request("k", seconds(5)));
     let sent = clock::now();
-    // The answer to the first is thought lost; the second goes another way.
+    // The first response is assumed lost, and the second call takes another route.
     extend(store.as_mut(), &grant, seconds(60), Revive::Allowed);
     extend(
         fixture.open().as_mut(),
@@ -468,7 +468,7 @@ pub(super) fn next_attempt_removes_rows_of_a_lost_one(fixture: &dyn StoreFixture
         let grant = acquire(store.as_mut(), &attempt);
         assert_promise!(grant.token > last, "a token does not rise");
         last = grant.token;
-        // From here on nobody knows that it was granted.
+        // From here on, nobody knows of the grant.
         let unknown = [attempt.former, vec![attempt.owner]].concat();
         attempt = Request {
             former: unknown,
@@ -520,7 +520,7 @@ pub(super) fn forget_removes_rows_of_lost_attempts(fixture: &dyn StoreFixture) {
     assert_eq!(only(rows(store.as_mut(), "other")).grant, elsewhere);
     acquire(store.as_mut(), &request("k", long()));
 
-    // What has expired is removed as well.
+    // Expired leases are removed as well.
     let short = request("short", seconds(1));
     acquire(store.as_mut(), &short);
     await_expiry(store.as_mut(), "short");
@@ -579,8 +579,7 @@ pub(super) fn blocked_call_times_out_without_effect(fixture: &dyn StoreFixture) 
 
 // Keys and texts.
 
-/// Pairs of keys that some collation, some number parser or some pattern
-/// takes for the same.
+/// Pairs of keys that some collation, number parser or pattern treats as equal.
 const ALIKE: &[(&str, &str)] = &[
     ("key", "KEY"),
     ("\u{e9}t\u{e9}", "e\u{301}te\u{301}"),
@@ -629,7 +628,7 @@ pub(super) fn keys_of_different_bytes_are_different_locks(fixture: &dyn StoreFix
                 *grant
             );
         }
-        // Each is renewed and released without the other.
+        // Each is renewed and released independently.
         extend(store.as_mut(), &pair[0], seconds(60), Revive::Refused);
         let untouched = only(rows(store.as_mut(), two));
         assert_eq!((untouched.renewals, untouched.ttl), (0, long().get()));
@@ -776,7 +775,7 @@ pub(super) fn init_may_be_called_by_many_at_once(fixture: &dyn StoreFixture) {
     thread::scope(|scope| {
         for _ in 0..20 {
             scope.spawn(|| {
-                // The server may find that they block each other.
+                // The server may detect a deadlock between them.
                 let mut store = fixture.open();
                 if let Err(error) = retry_until(wait::LIMIT, |_| store.init()) {
                     failures.lock().expect("no panic").push(error);

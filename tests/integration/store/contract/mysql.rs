@@ -26,8 +26,8 @@ fn tokens_rise_although_the_table_was_truncated() {
     assert_promise!(after.token > before.token, "{after:?} after {before:?}");
 }
 
-/// Lets the administrator's triggers do something to the two rows that an attempt inserts:
-/// the first one brings a token along, and the lease has one drawn.
+/// Installs triggers on the two rows that an attempt inserts: the first supplies a token, and the
+/// lease draws one.
 #[track_caller]
 fn interfere(fixture: &OnServer<'_>, round: &str, act: &str) {
     fixture.database.query(&format!(
@@ -47,7 +47,7 @@ fn an_attempt_that_fails_in_the_middle_leaves_nothing() {
         granted => panic!("{granted:?}"),
     }
     fixture.database.query("DROP TRIGGER interfere");
-    // Nor does it keep the row from others.
+    // Nor does it keep the row locked.
     acquire(fixture.open().as_mut(), &request("k", long()));
 }
 
@@ -80,8 +80,8 @@ fn token_rises_if_the_key_expires_during_an_attempt() {
     assert_eq!(only(rows(store.as_mut(), "k")).grant, after);
 }
 
-/// The token is from before the server has the row. Whoever is granted the key
-/// and releases it in between has a larger one.
+/// The token is drawn before the server has the row. Anybody who acquires and releases the key in
+/// between has a larger one.
 #[test]
 fn token_exceeds_that_of_a_grant_during_the_attempt() {
     let fixture = OnServer::ready(Server::alone());
@@ -91,7 +91,7 @@ fn token_exceeds_that_of_a_grant_during_the_attempt() {
     let mut run = |sql: &str| query_on(&mut between, sql).expect(sql);
     let row = "lock_key='k', slot=0, owner_id='x', expire_at=0, acquired_at=NOW(), ttl_ms=0, \
                kind='run', host='', pid=0, user_name='', command=''";
-    // The row of somebody who releases it keeps the attempt waiting.
+    // The row of a holder that is releasing blocks the attempt.
     run(&format!("INSERT INTO dblock_lock SET {row}"));
     for command in ["BEGIN", "DELETE FROM dblock_lock WHERE lock_key='k'"] {
         run(command);

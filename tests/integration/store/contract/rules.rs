@@ -18,10 +18,10 @@ use super::helpers::{
 use super::leases::assert_changes_nothing;
 use crate::support::{assert_promise, wait};
 
-/// How a job that has failed gives its lease back.
+/// How a failed job releases its lease.
 const FAILED: End = End::Finished { succeeded: false };
 
-/// Times that no test outlives, each with its own.
+/// Distinct durations that no test outlives.
 const AN_HOUR: Duration = Duration::from_secs(3600);
 const A_DAY: Duration = Duration::from_secs(24 * 3600);
 
@@ -86,7 +86,7 @@ fn finish(store: &mut dyn Store, grant: &Grant, end: End) {
     assert_eq!(answer, Released::Released);
 }
 
-/// Asserts that the right part of `length` is left, which began between the grant and now.
+/// Asserts the time that is left of `length`, which began between the grant and now.
 fn assert_rest(row: &Holder, length: Duration) {
     let passed = row.held + ROUNDING;
     assert!(
@@ -116,7 +116,7 @@ pub(super) fn slots_are_independent(fixture: &dyn StoreFixture) {
         assert_untouched(&shown, &busy(store.as_mut(), &ask(slot)));
     }
 
-    // Each is renewed and released without the others.
+    // Each is renewed and released independently.
     extend(store.as_mut(), &grants[0], seconds(60), Revive::Refused);
     assert_untouched(&shown[1..], &rows(store.as_mut(), "k")[1..]);
     release(store.as_mut(), &grants[1]);
@@ -150,7 +150,7 @@ pub(super) fn different_slot_count_is_contested(fixture: &dyn StoreFixture) {
         // The slot itself is busy, whatever the slot count.
         let ask = in_slot(slot, slots + 1, request("k", long()));
         assert_untouched(&before, &busy(other.as_mut(), &ask));
-        // It concerns nobody else.
+        // Others are not affected.
         let elsewhere = in_slot(other_slot, other_slots, request("other", long()));
         let elsewhere = acquire(other.as_mut(), &elsewhere);
         release(other.as_mut(), &elsewhere);
@@ -189,7 +189,7 @@ pub(super) fn shared_leases_exclude_only_other_kinds(fixture: &dyn StoreFixture)
 
     let writer = acquire(store.as_mut(), &request("k", seconds(1)));
     assert_promise!(writer.token > last.token, "a token does not rise");
-    // Even an expired lease stands in the way, because its holder could revive it.
+    // Even an expired lease conflicts, because its holder could revive it.
     await_expiry(store.as_mut(), "k");
     let (_, beside) = contested(fixture.open().as_mut(), &read(0, long()));
     assert_eq!(only(beside).grant, writer);
@@ -197,7 +197,7 @@ pub(super) fn shared_leases_exclude_only_other_kinds(fixture: &dyn StoreFixture)
 
 // Blocks.
 
-/// Somebody who blocks a key, and why.
+/// Who blocks a key, and why.
 fn operator(reason: Option<&str>) -> Claimant {
     Claimant {
         host: "desk-1".into(),
@@ -328,7 +328,7 @@ pub(super) fn success_excludes_only_once_per_requests(fixture: &dyn StoreFixture
     let row = only(busy(fixture.open().as_mut(), &ask()));
     assert_eq!((row.state, &row.grant), (State::Done, &done));
     assert_rest(&row, A_DAY);
-    // Also a shorter time than that of the one who succeeded.
+    // Also with a shorter period than that of the successful run.
     let shorter = under(once_per(Duration::from_secs(1)), request("k", long()));
     assert_eq!(only(busy(store.as_mut(), &shorter)).grant, done);
 
@@ -379,8 +379,7 @@ pub(super) fn release_keeps_the_slot_closed_as_its_terms_require(fixture: &dyn S
     }
 }
 
-/// Terms, how the job ended, and the row that is left: its state, and for how
-/// long from the grant on.
+/// The terms, how the job ended, and the remaining row: its state, and its duration from the grant.
 type Left = (Terms, End, Option<(State, Duration)>);
 
 fn outcomes() -> [Left; 8] {
@@ -437,8 +436,8 @@ pub(super) fn closed_row_is_not_a_lease(fixture: &dyn StoreFixture) {
 
 // What a crash leaves.
 
-/// Waits until a request is granted, and returns the grant. Until then only
-/// this row stands in the way, in one of these states.
+/// Waits until a request is granted, and returns the grant. Until then only this row may block it,
+/// in one of these states.
 fn await_grant(
     store: &mut dyn Store,
     ask: impl Fn() -> Request,
@@ -630,7 +629,7 @@ pub(super) fn a_wait_ends_within_its_limit(fixture: &dyn StoreFixture) {
         let begin = clock::now();
         other.wait(&waiter, limit).expect("an answer");
         let passed = clock::now() - begin;
-        // A busy machine may take its time; one that waits for ever does not.
+        // A busy machine may be slow, but not infinitely so.
         assert!(passed < limit + wait::LIMIT / 2, "{limit:?}: {passed:?}");
     }
     assert_eq!(shown(store.as_mut(), Some("k")), [waiter.id]);

@@ -28,7 +28,7 @@ pub(super) struct Ensemble {
     pub(super) network: Network,
 }
 
-/// Returns the flags that say which member of which cluster an etcd is.
+/// Returns the flags that identify an etcd's cluster and member.
 fn identity(network: &Network, own: usize) -> String {
     let url = |member| format!("http://{}:2380", network.among_peers(member));
     let all = [0, 1, 2].map(|member| format!("m{member}={}", url(member)));
@@ -87,7 +87,7 @@ impl Ensemble {
         format!("{:?}://{}", self.kind, hosts.join(",")).to_lowercase()
     }
 
-    /// Returns the URL with all members that begins with this one.
+    /// Returns the URL of all members, starting with this one.
     pub(super) fn url_from(&self, first: usize) -> String {
         self.url(&[first, (first + 1) % 3, (first + 2) % 3])
     }
@@ -163,7 +163,7 @@ impl Ensemble {
 
     fn administer(&self, member: usize, command: &str) {
         let [root, path] = [etcd::ROOT, "PATH"].map(|name| env::var(name).unwrap_or_default());
-        // A proxy in the environment would lead away from the test's hosts.
+        // A proxy in the environment would divert requests from the test's hosts.
         let output = Command::new("/bin/sh")
             .args(["-c", command])
             .env_clear()

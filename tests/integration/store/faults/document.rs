@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::table::SECTIONS;
 use super::{Act, End, Fault, Left, STATUS, Section, TERMINATED, Times, When};
 
-/// What stands above the tables.
+/// The text above the tables.
 const INTRODUCTION: &str = "\
 # Each fault in each phase of a run
 

@@ -7,20 +7,20 @@ use Phase::{Acquire, Connect, DeafSignal, Idle, Patient, Release, Renew, ShortId
 use Stage::{Greeting, Login};
 use Times::{Always, Once};
 
-// What comes of a fault.
+// The outcome of a fault.
 
 /// The job runs as if nothing had happened.
 const RAN: End = ran(Left::Nothing, When::AtOnce);
-/// The same, after one call that had no answer in time.
+/// The same, after one call has timed out.
 const RAN_LATE: End = ran(Left::Nothing, When::OneCall);
 /// The same, after a wait for the server to be back.
 const RAN_BACK: End = ran(Left::Nothing, When::Back);
 /// The job has run, but the row has to expire.
 const RAN_KEPT: End = ran(Left::Expiring, When::AtOnce);
 const RAN_LATE_KEPT: End = ran(Left::Expiring, When::OneCall);
-/// The job has run; the release is tried for a while, in vain.
+/// The job has run; the release is retried for a while, without success.
 const UNRELEASED: End = ran(Left::Expiring, When::TwoCalls);
-/// The same, but one of the attempts has worked without being heard of.
+/// The same, but one attempt succeeded and its response was lost.
 const UNHEARD: End = ran(Left::Nothing, When::TwoCalls);
 /// The job is stopped before its lease ends, and the row is removed.
 const STOPPED: End = stopped(Left::Nothing);
@@ -34,10 +34,10 @@ const NO_ANSWER: End = never(69, Left::Nothing, When::Contact);
 const NO_ANSWER_KEPT: End = never(69, Left::Expiring, When::Contact);
 /// No job, after `--wait`.
 const WAIT_EXPIRED: End = never(69, Left::Nothing, When::WaitLimit);
-/// No job, at once: somebody has to change something.
+/// No job, at once: a configuration error.
 const REFUSED: End = never(78, Left::Nothing, When::AtOnce);
 
-/// Dead of the signal, before there was a job, and nothing is left.
+/// Killed by the signal before the job started, and nothing is left.
 const TERMINATED: End = never(super::TERMINATED, Left::Nothing, When::LastWord);
 /// The same, but the row has to expire.
 const TERMINATED_KEPT: End = never(super::TERMINATED, Left::Expiring, When::LastWord);
@@ -97,8 +97,7 @@ const fn error(code: u16, state: &'static str, message: &'static str) -> ServerE
     }
 }
 
-// How late something comes: below the limit of a call, below that of a first
-// contact, and beyond both.
+// Delays: below the call timeout, below the connect timeout, and above both.
 
 const HALF_A_SECOND: Duration = Duration::from_millis(500);
 const SECOND: Duration = Duration::from_secs(1);

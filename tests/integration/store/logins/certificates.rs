@@ -1,4 +1,4 @@
-//! Certificates as the commands in the servers' manuals make them, and files as people save them.
+//! Certificates made with the commands in the servers' manuals, and files as people save them.
 
 use tempfile::TempDir;
 

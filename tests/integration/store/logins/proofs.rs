@@ -1,5 +1,5 @@
-//! A server has to prove that a certificate is its own: by the key, and with
-//! `verify-password` by the password.
+//! A server must prove that it owns its certificate: with the key or, under `verify-password`, with
+//! the password.
 
 use std::io;
 use std::net::{TcpListener, TcpStream};
@@ -17,7 +17,8 @@ use crate::support::dblock::Dblock;
 use crate::support::wire::{self, Packet, ServerError};
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
-/// Plays a MariaDB 11.4 with one answer to the login, and counts the packets that come over TLS.
+/// Imitates MariaDB 11.4 with one response to the login, and counts the packets that arrive over
+/// TLS.
 fn serve(
     mut client: TcpStream,
     key: CertifiedKey,

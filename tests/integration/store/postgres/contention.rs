@@ -26,7 +26,7 @@ fn many_waiters_keep_their_order_when_some_are_killed() {
     let server = Postgres::start_with(&["max_connections=200"]);
     let store = TestStore::on_postgres(&server);
     let (gate, alone) = (store.gate(), store.file("alone"));
-    // The kernel's lock is a witness that also ends with a killed job.
+    // The kernel's lock detects overlaps, and is released when a job is killed.
     let start = |then: &str| {
         let run = store
             .run("k")
@@ -150,7 +150,8 @@ fn many_distant_clients_do_not_delay_a_renewal() {
 /// Time between two crashes of the server.
 const CRASHES: Duration = Duration::from_secs(5);
 
-/// A server that is back within seconds costs no job its lease, so each ends, and alone.
+/// A server that is back within seconds costs no job its lease, so each one finishes without an
+/// overlap.
 #[test]
 fn twelve_processes_take_turns_while_the_server_is_killed_again_and_again() {
     let server = Postgres::start_with(&["synchronous_commit=off"]);

@@ -1,4 +1,4 @@
-//! Each finding of `dblock doctor`, provoked on a real server and seen with the least rights.
+//! Each finding of `dblock doctor`, provoked on a real server and detected with minimal privileges.
 
 use serde_json::Value;
 
@@ -25,7 +25,7 @@ impl Report {
         Self(findings)
     }
 
-    /// Returns the remedy of the finding that has seen `text`.
+    /// Returns the remedy of the finding that mentions `text`.
     #[track_caller]
     fn has(&self, severity: &str, check: &str, text: &str) -> &str {
         let found = self.0.iter().find(|one| {
@@ -66,7 +66,7 @@ fn a_sound_server_has_no_complaints_with_or_without_a_pool() {
         let pool = Pool::start(&server, mode);
         let pooled = Report::of(&database.url_at(pool.port())).sound();
         pooled.has("ok", "pool", "waiters poll");
-        // Two ways to one server are not two primaries.
+        // Two routes to one server are not two primaries.
         Report::of(&database.url_over(&[pool.port(), server.port()])).sound();
     }
     assert!(!server.log().contains("ERROR"), "{}", server.log());

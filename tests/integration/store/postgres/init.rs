@@ -1,4 +1,4 @@
-//! `dblock init`, its script, the least rights, and tables that must be refused.
+//! `dblock init`, its script, minimal privileges, and tables that must be refused.
 
 use super::queue::{SESSIONS, await_blocked, await_count, hold};
 use crate::support::dblock::Dblock;

@@ -1,5 +1,5 @@
-//! The promises of the simulation, with real processes and a real server: runs share two slots,
-//! and each meets a random mishap at a random moment.
+//! The simulation's invariants, with real processes and a real server: runs share two slots, and
+//! each suffers a random fault at a random moment.
 
 use std::fs;
 use std::path::Path;
@@ -29,7 +29,7 @@ enum Fault {
     Killed,
 }
 
-/// Makes one run, and checks that it ends and that its status is true.
+/// Makes one run, and checks that it ends with a truthful status.
 fn run(store: &TestStore<'_>, files: &Path, fault: Fault) {
     let (url, proxy) = store.proxy();
     // This job would outlast its lease.
@@ -49,7 +49,7 @@ fn run(store: &TestStore<'_>, files: &Path, fault: Fault) {
         Fault::Cut => proxy.cut(),
         Fault::Silence => {
             proxy.hold();
-            // What was sent meanwhile reaches the server when the lease is over.
+            // Whatever was sent meanwhile reaches the server after the lease has expired.
             thread::sleep(Duration::from_millis(3500));
             proxy.pass();
         }
@@ -60,7 +60,7 @@ fn run(store: &TestStore<'_>, files: &Path, fault: Fault) {
     let is_true = match (status(&output), fault) {
         (3, _) => output.text() == "began\nended\n",
         (69 | 75, _) => output.text().is_empty(),
-        // A busy machine may cost any run so short a lease.
+        // On a busy machine, any run may lose such a short lease.
         (76, _) | (137, Fault::Killed) | (143, Fault::Terminated) => true,
         _ => false,
     };
@@ -102,7 +102,7 @@ fn hold_on(store: &TestStore<'_>) {
         jobs += tokens.len();
     }
     assert!(jobs > 0, "no job has run");
-    // Whatever the mishaps have left behind keeps nobody out for long.
+    // Nothing that the faults have left behind blocks the key for long.
     let last = store.run("k").args(["--slots", "2", "--wait"]);
     last.job("true").run().code(0);
     soak::report(&format!("{jobs} jobs among random mishaps"));

@@ -71,7 +71,7 @@ fn waiters_behind_a_pool_poll_in_order() {
 fn release_just_before_the_sleep_is_not_missed() {
     let store = TestStore::postgres();
     let release = hold(&store, "10m");
-    // Behind ten others, a waiter looks only every 20 s.
+    // Behind ten others, a waiter polls only every 20 s.
     store.query(
         "INSERT INTO dblock.waiter (waiter_id,lock_key,since,seen,host,pid,user_name) \
          SELECT n,'k',0,acquired_at,'',0,'' FROM generate_series(1,10) AS n, dblock.lock",

@@ -13,7 +13,7 @@ use crate::support::certificates::Authority;
 use crate::support::dblock::{Dblock, Output};
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
-/// Runs a job against a server that accepts one connection, and returns what that has heard.
+/// Runs a job against a server that accepts one connection, and returns what the server received.
 fn answered_by(query: &str, serve: impl FnOnce(TcpStream) -> Vec<u8> + Send) -> (Output, String) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = listener.local_addr().expect("an address");

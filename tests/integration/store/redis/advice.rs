@@ -1,4 +1,4 @@
-//! What people are told about a Redis that does not fit.
+//! The advice for a Redis that is unsuitable for locks.
 
 use super::{independent, replica_of, url};
 use crate::support::PASSWORD;
@@ -34,7 +34,7 @@ fn a_quorum_of_full_servers_is_not_called_busy() {
     run.job("true").run().code(69).one_line(&["is full"]);
 }
 
-/// Returns how the doctor judges one thing, at each host.
+/// Returns the result of one `doctor` check on each host.
 fn severities(url: &str, check: &str) -> Vec<serde_json::Value> {
     let doctor = dblock(url).args(["doctor", "--json"]).run();
     let all: Vec<serde_json::Value> = serde_json::from_str(doctor.text()).expect("JSON");

@@ -16,7 +16,7 @@ fn servers(settle: &str) -> ([Redis; 3], String) {
     let [second, third] = [(); 2].map(|()| replica_of(&primary));
     let servers = [primary, second, third];
     let url = url(&servers.each_ref()).replace(SETTLE, &format!("settle={settle}&replicas=1"));
-    // Spares the wait of the first use.
+    // Avoids the wait at the first use.
     dblock(&url).args(["status", "k"]).run();
     let () = servers[0].ask("HSET dblock:server since 0");
     (servers, url)
@@ -63,7 +63,7 @@ fn a_job_outlives_a_primary_that_hangs() {
     a_job_outlives(|primary, _| primary.freeze());
 }
 
-/// For some seconds the old primary goes on beside the new one.
+/// For some seconds, the old primary runs beside the new one.
 #[test]
 #[ignore = "takes half a minute; tests/matrix redis"]
 fn a_job_outlives_a_failover_on_request() {

@@ -16,7 +16,7 @@ const VERIFIER: &str = "SCRAM-SHA-256$16:c2FsdCBvZiB0aGUgdGVzdA==$\
                         PktzGPTHbzjaquQIAddnB+KExpq/eJM5uUbkJKF1KVc=:\
                         Gy6kn8tA7eDX8gOo9jRCG6z/qT3nVqKRW1XYy0oq3uo=";
 
-/// A database, and a role with a password and the least rights.
+/// A database, and a role with a password and minimal privileges.
 #[derive(Debug)]
 pub(crate) struct Database<'server> {
     server: &'server Postgres,
@@ -35,7 +35,7 @@ impl<'server> Database<'server> {
         database
     }
 
-    /// Creates a database that nobody has prepared.
+    /// Creates a database without tables.
     #[track_caller]
     pub(crate) fn without_tables(server: &'server Postgres) -> Self {
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
@@ -54,7 +54,7 @@ impl<'server> Database<'server> {
     /// Creates the tables by `dblock init`, and gives the role its rights.
     #[track_caller]
     pub(crate) fn init(&self) {
-        // This login works whatever a test has made of the others.
+        // This login works whatever a test has done to the others.
         let socket = self.server.place().to_string_lossy().replace('/', "%2F");
         let (port, name) = (self.server.port(), &self.name);
         let url = format!("postgres://{SUPERUSER}@{socket}:{port}/{name}");
@@ -62,7 +62,7 @@ impl<'server> Database<'server> {
         self.grant();
     }
 
-    /// Gives the role the least rights on the tables that there are.
+    /// Grants the role minimal privileges on the existing tables.
     #[track_caller]
     pub(crate) fn grant(&self) {
         self.query(&format!(
@@ -82,12 +82,12 @@ impl<'server> Database<'server> {
         &self.name
     }
 
-    /// Returns the name of the role with the least rights.
+    /// Returns the name of the role with minimal privileges.
     pub(crate) fn user(&self) -> &str {
         &self.user
     }
 
-    /// Returns the URL for the role with the least rights.
+    /// Returns the URL for the role with minimal privileges.
     pub(crate) fn url(&self) -> String {
         self.url_of(&self.server.host())
     }
@@ -103,7 +103,7 @@ impl<'server> Database<'server> {
         self.url_of(&hosts.join(","))
     }
 
-    /// Returns the URL with other hosts, as they stand in it.
+    /// Returns the URL with a different list of hosts.
     pub(crate) fn url_of(&self, hosts: &str) -> String {
         format!("postgres://{}@{hosts}/{}", self.user, self.name)
     }
@@ -124,7 +124,7 @@ impl<'server> Database<'server> {
         self.server.connect_to(&self.name)
     }
 
-    /// Connects as the role with the least rights.
+    /// Connects as the role with minimal privileges.
     #[track_caller]
     pub(crate) fn connect_as_user(&self) -> Session {
         self.server
@@ -132,19 +132,19 @@ impl<'server> Database<'server> {
             .expect("the role can connect")
     }
 
-    /// Carries out statements in a new session of the superuser.
+    /// Executes statements in a new session of the superuser.
     #[track_caller]
     pub(crate) fn query(&self, sql: &str) -> Rows {
         self.try_query(sql).expect(sql)
     }
 
-    /// The same, where they or the login may fail.
+    /// The same, but the statements or the login may fail.
     pub(crate) fn try_query(&self, sql: &str) -> Result<Rows, String> {
         self.server.log_in(SUPERUSER, &self.name)?.try_query(sql)
     }
 
-    /// Carries out a statement that was written for the other stores, whose tables have other
-    /// names and no row for a free slot.
+    /// Executes a statement that was written for the other stores, whose tables have other names
+    /// and no row for a free slot.
     #[track_caller]
     pub(crate) fn query_as_elsewhere(&self, sql: &str) -> Rows {
         let taken =
@@ -166,7 +166,7 @@ impl<'server> Database<'server> {
 impl Drop for Database<'_> {
     fn drop(&mut self) {
         self.session = Mutex::default();
-        // Each takes 8 MB, which may be memory.
+        // Each takes 8 MB, possibly of memory.
         if self.server.is_shared {
             let drop = format!("DROP DATABASE {} WITH (FORCE)", self.name);
             self.server.try_query(&drop).ok();

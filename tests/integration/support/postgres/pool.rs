@@ -9,7 +9,7 @@ use crate::support::daemon::Daemon;
 use crate::support::server::free_port;
 use crate::support::{PASSWORD, wait};
 
-/// For how long a client has a connection to the server to itself.
+/// How long a client keeps a server connection to itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
     Session,
@@ -36,11 +36,12 @@ impl Pool {
         POOLS[mode as usize].get_or_init(|| Self::start(Postgres::shared(), mode))
     }
 
-    /// Starts a pool of the test's own.
+    /// Starts a private pool.
     #[track_caller]
     pub(crate) fn start(server: &Postgres, mode: Mode) -> Self {
         let port = free_port();
-        // Few connections, used in turn: clients meet what others have left in a session.
+        // Few connections, used in rotation, so that clients see what others have left in a
+        // session.
         let (mode, size) = match mode {
             Mode::Session => ("session", 100),
             Mode::Transaction => ("transaction", 8),

@@ -71,7 +71,7 @@ impl Session {
         Ok((head[0], body))
     }
 
-    /// Returns the number of the server's process.
+    /// Returns the pid of the backend.
     pub(crate) fn pid(&self) -> i32 {
         self.pid
     }
@@ -95,13 +95,13 @@ impl Session {
         }
     }
 
-    /// Carries out statements that may fail.
+    /// Executes statements that may fail.
     pub(crate) fn try_query(&mut self, sql: &str) -> Result<Rows, String> {
         self.send(sql);
         self.receive()
     }
 
-    /// Carries out statements.
+    /// Executes statements.
     #[track_caller]
     pub(crate) fn query(&mut self, sql: &str) -> Rows {
         self.try_query(sql).expect(sql)

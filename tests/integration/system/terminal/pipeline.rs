@@ -1,8 +1,8 @@
-//! A job in a pipeline: somebody else in it may need the terminal, too.
+//! A job in a pipeline, whose other members may also need the terminal.
 
 use super::*;
 
-/// Shows what comes in, like a pager, and waits for a line from the terminal.
+/// Prints its input like a pager, and waits for a line from the terminal.
 const PAGER: &str = "exec 3<&0; cat <&3 & read x </dev/tty; echo pager:$x; wait";
 
 /// Runs a job with its output piped into a program, and waits until it has
@@ -71,8 +71,7 @@ fn ctrl_c_ends_a_pipeline() {
     session.terminal.exit();
 }
 
-/// A job that has taken the foreground gets what the keyboard sends, and what
-/// surrounds dblock is to end with it.
+/// A job in the foreground gets the keyboard's signals, and the enclosing script must end with it.
 #[test]
 fn ctrl_c_after_reading_ends_a_script_around_a_pipeline() {
     let mut session = TerminalSession::new(BASH);

@@ -15,7 +15,7 @@ use crate::support::server::Server;
 const COLUMNS: &str = "lock_key, owner_id, token, expire_at, acquired_at, ttl_ms, kind, \
                            host, pid, user_name, command";
 
-/// Inserts a row as a server that is not strict takes it.
+/// Inserts a row that only a non-strict server accepts.
 fn insert(database: &Database<'_>, name: &str, expire_at: &str, changes: &[(&str, &str)]) {
     let defaults = [
         ("lock_key", format!("'{name}'")),
@@ -48,7 +48,7 @@ fn seen(store: &mut dyn Store, name: &str) -> Holder {
     let row = only(rows(store, name));
     let all = store.holders(None).expect("an answer");
     let among = all.into_iter().filter(|r| r.grant == row.grant).collect();
-    // A row without a sound date does not show how time passes, so the times are left out.
+    // A row with an invalid date does not show how time passes, so the times are left out.
     let timeless = Holder {
         held: row.held,
         remaining: row.remaining,
@@ -128,7 +128,7 @@ fn with_invalid_values_do_no_harm() {
     }
 }
 
-/// Keys that dblock refuses to make, so that nobody can ask for them.
+/// Keys that dblock rejects, so nobody can request them.
 #[test]
 fn with_invalid_keys_can_be_removed() {
     let fixture = OnServer::ready(Server::alone());

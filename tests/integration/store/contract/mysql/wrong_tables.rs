@@ -16,14 +16,13 @@ fn dump(database: &Database<'_>) -> Dump {
     database.query("SELECT * FROM dblock_lock ORDER BY lock_key, slot, token")
 }
 
-/// Asserts that attempts to acquire are refused with a text that holds all
-/// of `says`, and change no row.
+/// Asserts that attempts to acquire fail with a message that contains all of `says`, and change no
+/// row.
 fn assert_refused(fixture: &OnServer<'_>, says: &[&str]) {
     let before = dump(&fixture.database);
     let mut store = fixture.open();
     let widest = "x".repeat(dblock::lock::KEY_MAX_BYTES);
-    // One store twice: it must not take the tables for right at the second
-    // attempt.
+    // The same store twice: it must not accept the tables at the second attempt.
     for name in ["held", "free", &widest] {
         match store.acquire(&request(name, long())) {
             Err(StoreError::Schema(text)) => {
@@ -55,8 +54,7 @@ fn refused_when_empty(changes: &[&str], says: &[&str]) {
     assert_eq!(dump(&fixture.database), Dump::new());
 }
 
-/// The same, and also for a table with a row that was right when it was
-/// written.
+/// The same, and also for a table with a row that was valid when it was written.
 fn refused(changes: &[&str], says: &[&str]) {
     refused_when_empty(changes, says);
     let fixture = OnServer::ready(Server::alone());
@@ -235,7 +233,7 @@ fn that_are_missing() {
     acquire(fixture.open().as_mut(), &request("k", long()));
 }
 
-/// Tables that differ without harm are accepted.
+/// Harmless differences are accepted.
 #[test]
 fn with_harmless_differences() {
     let fixture = OnServer::ready(Server::alone());
@@ -267,7 +265,7 @@ fn with_missing_privileges() {
     }
 }
 
-/// A right that the attempt itself does not need, but renewal and release.
+/// A privilege that only renewal and release need.
 #[test]
 fn with_a_key_that_may_not_be_read() {
     let fixture = OnServer::ready(Server::alone());
