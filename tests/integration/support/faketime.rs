@@ -18,8 +18,12 @@ use super::jobs::quoted;
 /// libfaketime leaves a semaphore and a piece of shared memory behind for each
 /// process that is killed. Those that `faketime` itself makes are shared by
 /// all, and it removes them at its end.
+///
+/// `-m` selects the thread-safe library. With the other, about one reading in a thousand by
+/// concurrent threads returns the real time, which ends a lease early.
 const KEEP: &str = r#"
-exec faketime -f +0 sh -c 'echo "$LD_PRELOAD"; echo "$FAKETIME_SHARED"; unset LD_PRELOAD; exec cat >&2'
+exec faketime -m -f +0 \
+    sh -c 'echo "$LD_PRELOAD"; echo "$FAKETIME_SHARED"; unset LD_PRELOAD; exec cat >&2'
 "#;
 
 /// A clock with an offset from this host's.
