@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -98,25 +99,29 @@ const PROCESSES: usize = 12;
 pub(crate) fn stress(url: &str, length: Duration, mut disturb: impl FnMut()) {
     let files = cleanup::directory();
     let end = Instant::now() + length;
-    let ran: usize = thread::scope(|scope| {
-        let one = || {
-            let mut ran = 0;
-            while Instant::now() < end {
-                let job = logging_job(files.path(), 200);
-                let run = run(url, &["--wait", "10s"]);
-                ran += usize::from(status(&run.job(&job).run()) == 0);
-            }
-            ran
-        };
-        let loops: Vec<_> = (0..PROCESSES).map(|_| scope.spawn(one)).collect();
+    let ran = AtomicUsize::new(0);
+    // On a busy machine, a restarted server may need longer than the whole test for one job.
+    let is_over = || match ran.load(Ordering::Relaxed) {
+        0 => Instant::now() >= end + Duration::from_secs(120),
+        _ => Instant::now() >= end,
+    };
+    thread::scope(|scope| {
+        for _ in 0..PROCESSES {
+            scope.spawn(|| {
+                while !is_over() {
+                    let job = logging_job(files.path(), 200);
+                    let output = run(url, &["--wait", "10s"]).job(&job).run();
+                    ran.fetch_add(usize::from(status(&output) == 0), Ordering::Relaxed);
+                }
+            });
+        }
         while Instant::now() + Duration::from_secs(6) < end {
             // This sets the pace of the faults; it does not wait for a condition.
             thread::sleep(Duration::from_secs(6));
             disturb();
         }
-        let loops = loops.into_iter().map(|one| one.join());
-        loops.map(|ran| ran.expect("a loop ends well")).sum()
     });
+    let ran = ran.into_inner();
     let overlaps = fs::read_to_string(files.path().join("overlaps")).unwrap_or_default();
     assert_promise!(overlaps.is_empty(), "jobs overlapped: {overlaps}");
     let grants = assert_in_pairs(&files.path().join("tokens"));
