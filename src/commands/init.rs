@@ -18,11 +18,7 @@ pub(super) fn init(
         // Prefer the schema of the configured store, if it has tables.
         let own = session.settings_if_any()?;
         let own = own.and_then(|settings| settings.endpoint.schema());
-        let any = || {
-            store::offers()
-                .into_iter()
-                .find_map(|capabilities| capabilities.schema)
-        };
+        let any = || store::offers().into_iter().find_map(|store| store.schema);
         let schema = own.or_else(|| any().map(str::to_owned)).ok_or_else(|| {
             let needs = Feature::Sql.needs_one_of(&store::offers());
             ConfigError::Usage(format!("--print-sql {needs}"))

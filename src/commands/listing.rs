@@ -91,8 +91,7 @@ impl RowFilter {
         let hidden = live.filter(|row| !self.shows(row));
         seen.held_elsewhere = hidden.map(|row| row.grant.key.clone()).collect();
         seen.rows.retain(|row| self.shows(row));
-        seen.schedules
-            .retain(|schedule| self.shows_schedule(schedule));
+        seen.schedules.retain(|it| self.shows_schedule(it));
         let mut pasts = std::mem::take(&mut seen.pasts);
         pasts.retain(|key, past| {
             let host = past.last.as_ref().map(|last| &last.claimant.host);

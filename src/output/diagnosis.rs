@@ -362,9 +362,7 @@ impl Facts<'_> {
     }
 
     fn mismatch(&self) -> Option<Diagnosis> {
-        let schedule = self
-            .schedule
-            .filter(|schedule| schedule.failed_at().is_none())?;
+        let schedule = self.schedule.filter(|it| it.failed_at().is_none())?;
         Some(self.describe(&schedule.mismatch()?))
     }
 
@@ -378,7 +376,7 @@ impl Facts<'_> {
     }
 
     fn not_tried(&self) -> Option<Diagnosis> {
-        let schedule = self.schedule.filter(|schedule| schedule.is_overdue())?;
+        let schedule = self.schedule.filter(|it| it.is_overdue())?;
         let refused = self.past.refused_at.filter(|at| *at > schedule.since());
         let started = schedule.last_start().map(|(_, at)| at);
         let started = started.filter(|at| *at > schedule.since() || schedule.last_host().is_none());

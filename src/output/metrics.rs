@@ -112,10 +112,7 @@ fn totals(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
         let rows = seen.rows.iter().filter(|row| row.state.as_str() == state);
         sample(&[("state", &state)], rows.count())
     });
-    let overdue = seen
-        .schedules
-        .iter()
-        .filter(|schedule| schedule.is_overdue());
+    let overdue = seen.schedules.iter().filter(|it| it.is_overdue());
     let kinds = Trouble::ALL.map(|kind| sample(&[("diagnosis", &kind)], seen.count(kind)));
     let is_named = |key: &Key| named.iter().any(|one| one.facts.key == key);
     let troubles = (0..)

@@ -47,7 +47,7 @@ impl Overview {
     /// Returns every key that has a row, a schedule or a history.
     pub(crate) fn keys(&self) -> BTreeSet<&Key> {
         let held = self.rows.iter().map(|row| &row.grant.key);
-        let scheduled = self.schedules.iter().map(|schedule| schedule.key());
+        let scheduled = self.schedules.iter().map(ScheduleState::key);
         held.chain(scheduled).chain(self.pasts.keys()).collect()
     }
 

@@ -115,11 +115,8 @@ pub(crate) struct News {
 impl News {
     /// Compares the state of the keys with what is `known`. `now` is the store's time.
     pub(crate) fn of(seen: &Overview, known: &BTreeMap<Key, Told>, now: i64) -> Self {
-        let schedules = seen
-            .schedules
-            .iter()
-            .filter(|schedule| schedule.missed().is_some());
-        let keys = schedules.map(|schedule| schedule.key());
+        let schedules = seen.schedules.iter().filter(|it| it.missed().is_some());
+        let keys = schedules.map(ScheduleState::key);
         let keys = BTreeSet::from_iter(keys.chain(seen.diagnoses.keys()).chain(known.keys()));
         let mut news = Self::default();
         for key in keys {
@@ -183,9 +180,7 @@ fn is_alarming(found: &Diagnosis, facts: Facts<'_>) -> bool {
         Trouble::Missed => false,
         // One late renewal, or one start out of turn, is not.
         Trouble::Late => facts.schedule.is_some_and(ScheduleState::is_overdue),
-        Trouble::Mismatch => facts
-            .schedule
-            .is_some_and(|schedule| schedule.mismatch().is_some()),
+        Trouble::Mismatch => facts.schedule.is_some_and(|it| it.mismatch().is_some()),
         _ => true,
     }
 }

@@ -238,9 +238,7 @@ fn idle_table(keys: &[&Key], seen: &Overview, screen: Option<Screen>) -> String 
             run.as_ref().map(|run| moment(run.at, seen.now)),
             run.as_ref().map(|run| run.host.clone()),
             run.and_then(|run| run.took).map(rough),
-            facts
-                .schedule
-                .map(|schedule| moment(schedule.due_at(), seen.now)),
+            facts.schedule.map(|it| moment(it.due_at(), seen.now)),
             last.filter(|last| !last.succeeded()).map(outcome),
         ];
         (cells.map(Option::unwrap_or_default), Tone::Good)
