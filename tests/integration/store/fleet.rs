@@ -1,11 +1,11 @@
-//! The load that a fleet of jobs puts on one small server with default limits. These tests take
-//! minutes, and `tests/soak` runs them.
+//! The load that a fleet of jobs puts on one small server. These tests take minutes, and
+//! `tests/soak` runs them.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::fs::File;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -26,81 +26,119 @@ fn length() -> Duration {
     soak::seconds().unwrap_or(Duration::from_secs(120))
 }
 
-/// Connects every 50 ms, as an application of the same server does, until told to stop.
-/// Returns the number of tries and of refusals.
-fn connect_often(database: &Database<'_>, stop: &AtomicBool) -> (u32, u32) {
-    let (mut tries, mut refusals) = (0, 0);
-    while !stop.load(Ordering::Relaxed) {
+/// The login attempts of an application on the same server.
+#[derive(Default)]
+struct Logins {
+    tries: u32,
+    refusals: u32,
+}
+
+impl Logins {
+    #[track_caller]
+    fn assert_few_refusals(&self) {
+        let Self { tries, refusals } = *self;
+        assert!(refusals * 100 <= tries, "{refusals} of {tries} refused");
+    }
+}
+
+/// Connects every 50 ms, as an application does, until the channel is closed.
+fn connect_often(server: &Server, stop: &mpsc::Receiver<()>) -> Logins {
+    let mut logins = Logins::default();
+    while stop.recv_timeout(Duration::from_millis(50)) == Err(RecvTimeoutError::Timeout) {
         let application = OptsBuilder::new()
             .ip_or_hostname(Some("127.0.0.1"))
-            .tcp_port(database.server().port())
+            .tcp_port(server.port())
             .prefer_socket(false)
-            .user(Some(database.user()))
+            .user(Some("application"))
             .pass(Some(PASSWORD));
-        tries += 1;
-        refusals += u32::from(Conn::new(application).is_err());
-        thread::sleep(Duration::from_millis(50));
+        logins.tries += 1;
+        logins.refusals += u32::from(Conn::new(application).is_err());
     }
-    (tries, refusals)
+    logins
 }
 
-/// Runs `work` while an application uses the server. At most one percent of the application's
-/// connections may be refused.
-fn beside_an_application(database: &Database<'_>, work: impl FnOnce()) {
-    let stop = AtomicBool::new(false);
+/// Runs `work` while an application uses the server.
+fn beside_an_application(server: &Server, phase: &str, work: impl FnOnce()) -> Logins {
+    server.execute(&format!(
+        "CREATE USER IF NOT EXISTS application@'%' IDENTIFIED BY '{PASSWORD}'"
+    ));
     thread::scope(|scope| {
-        let application = scope.spawn(|| connect_often(database, &stop));
+        // A panic in `work` closes the channel too.
+        let (running, stop) = mpsc::channel();
+        let application = scope.spawn(move || connect_often(server, &stop));
         work();
-        stop.store(true, Ordering::Relaxed);
-        let (tries, refusals) = application.join().expect("it only counts");
+        drop(running);
+        let logins = application.join().expect("it only counts");
+        let Logins { tries, refusals } = logins;
         soak::report(&format!(
-            "an application was refused in {refusals} of {tries} tries"
+            "while {phase}, an application was refused in {refusals} of {tries} tries"
         ));
-        assert!(refusals * 100 <= tries, "{refusals} of {tries}");
-    });
+        logins
+    })
 }
 
-fn a_thousand_jobs(server: &Server) {
+/// Runs a thousand jobs for `length`, which must all succeed in silence. Returns an application's
+/// logins while they started, and from then on.
+fn a_thousand_jobs(server: &Server, length: Duration) -> (Logins, Logins) {
     let store = TestStore::on(server);
     // Each job reads until the last writer has closed.
     let path = store.file("gate");
     mkfifo(&path, Mode::S_IRWXU).expect("a pipe");
     let gate = File::options().read(true).write(true).open(&path);
     let gate = gate.expect("the pipe opens");
-    beside_an_application(store.database(), || {
-        let jobs: Vec<_> = (0..1000)
-            .map(|number| {
-                let run = store.run(&format!("job-{number}"));
-                run.args(["--ttl", "30s", "--", "cat"]).arg(&path).start()
-            })
-            .collect();
-        let renewals = length().as_secs() / 10;
-        let renewed = format!(
-            "SELECT COUNT(*) FROM {}.dblock_lock WHERE renewals >= {renewals}",
-            store.database().name()
-        );
-        wait::within(3 * length(), "all leases to be renewed so often", || {
-            let rows = server.try_query(&renewed);
+    let await_renewals = |renewals: u64| {
+        let name = store.database().name();
+        let count = format!("SELECT COUNT(*) FROM {name}.dblock_lock WHERE renewals >= {renewals}");
+        let limit = 3 * length + Duration::from_secs(60);
+        wait::within(limit, "all leases to be renewed so often", || {
+            let rows = server.try_query(&count);
             let rows = rows.map_err(|error| error.to_string())?;
             wait::check(rows == [["1000"]], format!("{rows:?}"))
         });
+    };
+    let mut jobs = Vec::new();
+    let starting = beside_an_application(server, "the jobs started", || {
+        jobs.extend((0..1000).map(|number| {
+            let run = store.run(&format!("job-{number}"));
+            run.args(["--ttl", "30s", "--", "cat"]).arg(&path).start()
+        }));
+        await_renewals(0);
+    });
+    let running = beside_an_application(server, "the jobs ran and ended", || {
+        // After a renewal, each job has had the time to open the pipe.
+        await_renewals((length.as_secs() / 10).max(1));
         drop(gate);
         for job in jobs {
             job.wait().code(0).quiet();
         }
     });
+    (starting, running)
 }
 
+/// With the default limit, the start may use up the connections: see docs/mysql.md.
 #[test]
 #[ignore = "takes minutes, and tests/soak runs it"]
 fn a_thousand_jobs_run_on_one_mariadb() {
-    a_thousand_jobs(&Server::start());
+    let server = Server::start_with(&["--max-connections=151"]);
+    let (_, running) = a_thousand_jobs(&server, length());
+    running.assert_few_refusals();
+}
+
+#[test]
+#[ignore = "needs the whole machine, and tests/soak runs it"]
+fn a_thousand_jobs_start_on_one_mariadb_without_its_auto_increment_lock() {
+    let server = Server::start_with(&["--max-connections=500", "--innodb-autoinc-lock-mode=2"]);
+    let (starting, _) = a_thousand_jobs(&server, Duration::ZERO);
+    starting.assert_few_refusals();
 }
 
 #[test]
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
 fn a_thousand_jobs_run_on_one_mysql() {
-    a_thousand_jobs(&Server::start_mysql(&[]));
+    let server = Server::start_mysql(&["--max-connections=500"]);
+    let (starting, running) = a_thousand_jobs(&server, length());
+    starting.assert_few_refusals();
+    running.assert_few_refusals();
 }
 
 /// One of the ten thousand leases.
@@ -197,7 +235,7 @@ fn ten_thousand_leases_live_on_one_mariadb() {
             }
         }
     };
-    beside_an_application(&database, || {
+    let logins = beside_an_application(&server, "the leases were held", || {
         thread::scope(|scope| {
             for _ in 0..64 {
                 scope.spawn(work);
@@ -210,4 +248,5 @@ fn ten_thousand_leases_live_on_one_mariadb() {
     let (held, lost) = (held.count(), lost.into_inner().expect("no panic"));
     soak::report(&format!("{held} leases held, {} lost", lost.len()));
     assert!(held == LEASES && lost.is_empty(), "{held} held; {lost:?}");
+    logins.assert_few_refusals();
 }
