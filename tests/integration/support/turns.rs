@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -94,31 +94,45 @@ pub(crate) fn assert_in_pairs(job_log: &Path) -> usize {
 /// The number of competing processes.
 const PROCESSES: usize = 12;
 
-/// Lets processes compete for the key while `disturb` is called repeatedly.
+/// The least time between two faults.
+const PACE: Duration = Duration::from_secs(6);
+
+/// How long a busy machine may need to restart a server and run a job on it.
+const RECOVERY: Duration = Duration::from_secs(120);
+
+/// Lets processes compete for the key while `disturb` is called repeatedly for about `length`.
+/// After each fault, a new job must start and a run must succeed.
 #[track_caller]
 pub(crate) fn stress(url: &str, length: Duration, mut disturb: impl FnMut()) {
     let files = cleanup::directory();
     let end = Instant::now() + length;
-    let ran = AtomicUsize::new(0);
-    // On a busy machine, a restarted server may need longer than the whole test for one job.
-    let is_over = || match ran.load(Ordering::Relaxed) {
-        0 => Instant::now() >= end + Duration::from_secs(120),
-        _ => Instant::now() >= end,
+    let (ran, over) = (AtomicUsize::new(0), AtomicBool::new(false));
+    let progress = || {
+        let tokens = fs::read_to_string(files.path().join("tokens")).unwrap_or_default();
+        (tokens.matches("begin").count(), ran.load(Ordering::Relaxed))
     };
     thread::scope(|scope| {
+        let _over = soak::Over(&over);
         for _ in 0..PROCESSES {
             scope.spawn(|| {
-                while !is_over() {
+                while !over.load(Ordering::Relaxed) {
                     let job = logging_job(files.path(), 200);
                     let output = run(url, &["--wait", "10s"]).job(&job).run();
                     ran.fetch_add(usize::from(status(&output) == 0), Ordering::Relaxed);
                 }
             });
         }
-        while Instant::now() + Duration::from_secs(6) < end {
-            // This sets the pace of the faults; it does not wait for a condition.
-            thread::sleep(Duration::from_secs(6));
+        let mut next_fault = Instant::now() + PACE;
+        while next_fault < end {
+            thread::sleep(next_fault.saturating_duration_since(Instant::now()));
             disturb();
+            next_fault = Instant::now() + PACE;
+            let before = progress();
+            wait::within(RECOVERY, "a job after the fault", || {
+                let now = progress();
+                let facts = format!("starts and successes went from {before:?} to {now:?}");
+                wait::check(now.0 > before.0 && now.1 > before.1, facts)
+            });
         }
     });
     let ran = ran.into_inner();

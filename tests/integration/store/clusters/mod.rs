@@ -159,15 +159,6 @@ impl Tally {
     }
 }
 
-/// Signals the end when it is dropped, even if the test fails.
-struct Over<'a>(&'a AtomicBool);
-
-impl Drop for Over<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
-}
-
 /// Like [`stress_at`], with one host for each member, which tries that member first.
 #[track_caller]
 fn stress(name: &str, cluster: &Cluster, victim: impl Fn(usize) -> usize) {
@@ -213,7 +204,7 @@ fn stress_at(
                 }
             });
         }
-        let _over = Over(&over);
+        let _over = soak::Over(&over);
         let mut deaths = 0;
         while tally.granted() < GRANTS || deaths < 2 {
             assert!(
