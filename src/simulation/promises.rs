@@ -137,7 +137,7 @@ impl World {
                 "nobody leaves the job to a dead host",
                 serving().any(|other| other.machine.is_some() || other.truth.released),
             ),
-            _ if self.options.is_ordinary => ("a small mishap costs no run", false),
+            _ if self.options.is_ordinary => ("a small fault costs no run", false),
             Refusal::Busy(rows) | Refusal::Excused(_, rows) | Refusal::SlotsDiffer(rows) => (
                 "a key is busy only because of others",
                 rows.iter().any(|row| row.claimant != run.wanted.claimant),

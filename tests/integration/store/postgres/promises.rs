@@ -105,7 +105,7 @@ fn hold_on(store: &TestStore<'_>) {
     // Nothing that the faults have left behind blocks the key for long.
     let last = store.run("k").args(["--slots", "2", "--wait"]);
     last.job("true").run().code(0);
-    soak::report(&format!("{jobs} jobs among random mishaps"));
+    soak::report(&format!("{jobs} jobs among random faults"));
 }
 
 #[test]
