@@ -11,8 +11,9 @@ use nix::sys::signal::Signal;
 
 use crate::support::database::Database;
 use crate::support::dblock::{Dblock, Output};
+use crate::support::ports::free_port;
 use crate::support::proxy::Proxy;
-use crate::support::server::{Server, free_port};
+use crate::support::server::Server;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, on_one_store};
 

@@ -8,7 +8,8 @@ use crate::support::database::Database;
 use crate::support::dblock::Dblock;
 use crate::support::faketime::FalseClock;
 use crate::support::mysql_proxy::{Backend, MysqlProxy, Upstream};
-use crate::support::server::{Server, free_port};
+use crate::support::ports::free_port;
+use crate::support::server::Server;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 

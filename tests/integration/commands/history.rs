@@ -9,7 +9,8 @@ use nix::sys::signal::Signal::{SIGINT, SIGKILL};
 use serde_json::Value;
 
 use crate::support::dblock::Dblock;
-use crate::support::server::{free_port, query_on};
+use crate::support::ports::free_port;
+use crate::support::server::query_on;
 use crate::support::store::TestStore;
 use crate::support::{assert_promise, on_every_store, on_one_store, wait};
 

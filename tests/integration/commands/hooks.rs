@@ -6,8 +6,8 @@ use std::time::Duration;
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
 use crate::support::dblock::Dblock;
+use crate::support::ports::free_port;
 use crate::support::process::Process;
-use crate::support::server::free_port;
 use crate::support::store::TestStore;
 use crate::support::{assert_promise, on_one_store, wait};
 

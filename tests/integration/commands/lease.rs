@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::support::dblock::Dblock;
-use crate::support::server::free_port;
+use crate::support::ports::free_port;
 use crate::support::store::{THIEF, TestStore};
 use crate::support::{on_every_store, on_one_store, wait};
 

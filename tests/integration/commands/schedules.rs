@@ -6,9 +6,9 @@ use jiff::Timestamp;
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
 use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet, on_fleets_with_one_clock, ran};
+use crate::support::ports::free_port;
 use crate::support::proxy::Proxy;
 use crate::support::redis::Redis;
-use crate::support::server::free_port;
 use crate::support::store::TestStore;
 use crate::support::wait;
 

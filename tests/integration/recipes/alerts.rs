@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{Host, cron_command, recipe_in};
 use crate::support::dblock::{Dblock, Output};
-use crate::support::server::free_port;
+use crate::support::ports::free_port;
 use crate::support::wait;
 
 const PAGE: &str = include_str!("../../../docs/alerts.md");

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use crate::support::certificates::Authority;
 use crate::support::etcd::{Etcd, ROOT, START, encoded};
+use crate::support::ports::free_port;
 use crate::support::running::Running;
-use crate::support::server::free_port;
 use crate::support::turns::{assert_stops_with, dblock, hold, hold_with_ttl, let_go, run, stress};
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, soak, wait};
 

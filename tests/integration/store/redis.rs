@@ -8,9 +8,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::support::certificates::Authority;
+use crate::support::ports::free_port;
 use crate::support::redis::{Redis, quorum};
 use crate::support::running::Running;
-use crate::support::server::free_port;
 use crate::support::turns::{assert_stops_with, dblock, hold, let_go, run, stress};
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_promise, cleanup, soak, wait};
 

@@ -5,7 +5,8 @@ use std::thread;
 use std::time::Duration;
 
 use super::network::Network;
-use super::server::{Make, Rows, Server, free_port};
+use super::ports::free_port;
+use super::server::{Make, Rows, Server};
 use super::{PASSWORD, wait};
 
 /// The number of servers in a cluster, which tolerates the loss of one.

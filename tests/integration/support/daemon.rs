@@ -1,6 +1,7 @@
 //! A throwaway server of any kind, with its own data directory. It ends with the test process.
 
 use std::env;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::cleanup::Shell;
@@ -75,6 +76,11 @@ impl Daemon {
     /// Returns the data directory.
     pub(crate) fn place(&self) -> &Path {
         &self.place
+    }
+
+    /// Returns what the server has printed.
+    pub(crate) fn log(&self) -> String {
+        fs::read_to_string(self.place.join("log")).unwrap_or_default()
     }
 
     /// Kills the server.

@@ -10,7 +10,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
 use super::daemon::Daemon;
-use super::server::free_port;
+use super::ports::free_port;
 use super::wait;
 
 /// The variable that says where `tests/run` has unpacked an etcd.

@@ -15,6 +15,7 @@ pub(crate) mod jobs;
 pub(crate) mod mysql_proxy;
 pub(crate) mod network;
 pub(crate) mod outcome;
+pub(crate) mod ports;
 pub(crate) mod postgres;
 pub(crate) mod process;
 pub(crate) mod process_marks;

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use redis::{Cmd, Connection, FromRedisValue};
 
 use super::daemon::Daemon;
-use super::server::free_port;
+use super::ports::free_port;
 use super::{PASSWORD, wait};
 
 /// The variable that says where `tests/run` has unpacked a Redis.
@@ -83,7 +83,8 @@ impl Redis {
                 let ping = redis::cmd("PING");
                 ping.query(&mut connection)
             });
-            pong.map(drop).map_err(|error| error.to_string())
+            pong.map(drop)
+                .map_err(|error| format!("{error}\n{}", self.log()))
         });
     }
 

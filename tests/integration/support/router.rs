@@ -8,7 +8,8 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-use super::server::{free_port, mysql_root};
+use super::ports::free_port;
+use super::server::mysql_root;
 use super::{cleanup, wait};
 
 /// A router that runs until it is dropped.

@@ -3,12 +3,9 @@
 
 use std::env;
 use std::fs;
-use std::iter;
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
 use mysql::prelude::Queryable as _;
@@ -17,6 +14,7 @@ use mysql::{Conn, OptsBuilder, Value};
 use super::cleanup::Shell;
 use super::cluster::{Cluster, Kind, TIMEOUT};
 use super::faketime::FalseClock;
+use super::ports::free_port;
 use super::process::Process;
 use super::{PASSWORD, wait};
 
@@ -451,16 +449,6 @@ fn value<'a>(flags: &[&'a str], name: &str) -> Option<&'a str> {
 
 fn text(path: &Path) -> &str {
     path.to_str().expect("the path is UTF-8")
-}
-
-/// Returns a free port outside the ephemeral range. Otherwise a client could connect to itself
-/// while the server is down.
-pub(crate) fn free_port() -> u16 {
-    static NEXT: LazyLock<AtomicU16> = LazyLock::new(|| AtomicU16::new(fastrand::u16(..)));
-    let next = || 20_000 + NEXT.fetch_add(1, Ordering::Relaxed) % 12_000;
-    let mut ports = iter::repeat_with(next);
-    let port = ports.find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
-    port.expect("there is a free port")
 }
 
 /// Returns the folder with a system that has MySQL.

@@ -7,7 +7,7 @@ use std::ops::Deref;
 use std::time::{Duration, Instant};
 
 use super::daemon::Daemon;
-use super::server::free_port;
+use super::ports::free_port;
 use super::wait;
 
 /// Writes the configuration, and execs the server.

@@ -3,8 +3,8 @@
 use tempfile::TempDir;
 
 use crate::support::dblock::Dblock;
+use crate::support::ports::free_port;
 use crate::support::redis::Redis;
-use crate::support::server::free_port;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup};
 
 /// Without extensions, `issue` gives version 1 (before OpenSSL 3.2).

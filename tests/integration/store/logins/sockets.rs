@@ -6,7 +6,8 @@ use std::path::Path;
 use super::{SSL, Stage, account};
 use crate::support::database::Database;
 use crate::support::dblock::Dblock;
-use crate::support::server::{Server, free_port};
+use crate::support::ports::free_port;
+use crate::support::server::Server;
 use crate::support::users::skipped;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE};
 

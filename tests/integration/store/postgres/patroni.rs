@@ -1,7 +1,6 @@
 //! Failovers by Patroni, with a synchronous standby.
 
 use std::cell::Cell;
-use std::fs;
 use std::time::Duration;
 
 use serde_json::json;
@@ -9,8 +8,8 @@ use serde_json::json;
 use crate::support::daemon::Daemon;
 use crate::support::dblock::Dblock;
 use crate::support::etcd::Etcd;
+use crate::support::ports::free_port;
 use crate::support::postgres::{Postgres, not_as_root};
-use crate::support::server::free_port;
 use crate::support::{PASSWORD, soak, turns, wait};
 
 /// Patroni elects no new leader before its lease of 20 s has expired.
@@ -62,7 +61,9 @@ impl Member {
     /// Returns whether it is the primary, and has a synchronous standby.
     fn leads(&self) -> bool {
         let url = format!("postgres://admin@127.0.0.1:{}/postgres", self.port);
-        let query = "SELECT 1 FROM pg_stat_replication WHERE sync_state='sync'";
+        // While it copies the data for a new member, pg_basebackup counts as one too.
+        let query = "SELECT 1 FROM pg_stat_replication \
+                     WHERE sync_state='sync' AND application_name LIKE 'member%'";
         let psql = Dblock::program(Postgres::program("psql")).env("PGPASSWORD", PASSWORD);
         psql.args(["-XAtwc", query, &url]).run().text() == "1\n"
     }
@@ -70,10 +71,8 @@ impl Member {
 
 fn leader(members: &[Member]) -> &Member {
     wait::within(ELECTION, "a leader", || {
-        let log =
-            |it: &Member| fs::read_to_string(it.daemon.place().join("log")).unwrap_or_default();
         let leader = members.iter().find(|member| member.leads());
-        leader.ok_or_else(|| members.iter().map(log).collect())
+        leader.ok_or_else(|| members.iter().map(|it| it.daemon.log()).collect())
     })
 }
 

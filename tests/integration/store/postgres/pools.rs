@@ -1,12 +1,10 @@
 //! Pools that are full, and Pgpool-II.
 
-use std::fs;
-
 use crate::support::daemon::Daemon;
 use crate::support::dblock::Dblock;
 use crate::support::outcome::status;
+use crate::support::ports::free_port;
 use crate::support::postgres::{Database, Mode, Pool, Postgres, not_as_root};
-use crate::support::server::free_port;
 use crate::support::{PASSWORD, cleanup, turns, wait};
 
 #[test]
@@ -59,8 +57,7 @@ fn pgpool(database: &Database<'_>, servers: &[&Postgres]) -> (Daemon, u16) {
     wait::until("Pgpool-II to start", || {
         let psql = Dblock::program(Postgres::program("psql")).env("PGPASSWORD", PASSWORD);
         let output = psql.args(["-Xwc", "SELECT", &database.url_at(port)]).run();
-        let log = fs::read_to_string(daemon.place().join("log")).unwrap_or_default();
-        wait::check(status(&output) == 0, log)
+        wait::check(status(&output) == 0, daemon.log())
     });
     (daemon, port)
 }

@@ -1,12 +1,11 @@
 //! A throwaway pgbouncer in front of all databases of a server.
 
-use std::fs;
 use std::io::Write as _;
 use std::sync::OnceLock;
 
 use super::{Postgres, not_as_root};
 use crate::support::daemon::Daemon;
-use crate::support::server::free_port;
+use crate::support::ports::free_port;
 use crate::support::{PASSWORD, wait};
 
 /// How long a client keeps a server connection to itself.
@@ -79,7 +78,7 @@ impl Pool {
 
     /// Returns what it has logged.
     pub(crate) fn log(&self) -> String {
-        fs::read_to_string(self.daemon.place().join("log")).unwrap_or_default()
+        self.daemon.log()
     }
 }
 
