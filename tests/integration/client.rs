@@ -340,7 +340,7 @@ fn a_release_counts_as_success_and_a_drop_does_not(store: &TestStore) {
     let lease = held(daily.acquire());
     assert_eq!(lease.release().expect("it is told"), Ended::Released);
     assert_eq!(busy(daily.acquire()).len(), 1);
-    // A request without the same terms is granted.
+    // A request without `once_per` is granted.
     drop(held(lock(store).acquire()));
 }
 
@@ -446,8 +446,8 @@ fn lease_survives_a_brief_network_outage() {
     store.assert_free("k");
 }
 
-/// A holder that is notified in time keeps others out until it has stopped: the row is renewed
-/// again as soon as possible.
+/// A holder that is notified in time, and stops in time, keeps others out until it has stopped: the
+/// row is renewed again as soon as possible.
 #[test]
 fn a_lost_lease_is_kept_until_the_program_has_stopped() {
     let store = TestStore::on_server();

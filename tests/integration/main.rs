@@ -1,4 +1,4 @@
-//! Black-box tests of dblock and its stores, in one binary.
+//! Black-box tests of dblock, and tests of its stores, in one binary.
 //!
 //! The directories mirror `src/`: each test is filed under the code that it mainly covers.
 //!

@@ -264,7 +264,7 @@ fn unreadable_lease_file_falls_back_to_the_store() {
                 .run()
                 .code(78)
                 .one_line(&["Permission denied", "no store is configured"]);
-            // setpriv(1) keeps the previous user's HOME, which must not cause an error.
+            // setpriv(1) keeps the previous user's HOME. The error must not blame only that.
             let config = store.file("home/.config/dblock/config.toml");
             fs::create_dir_all(config).expect("a folder that is no file");
             let check = call(&store).expect("as before").env_remove("DBLOCK_URL");

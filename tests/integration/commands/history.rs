@@ -671,7 +671,7 @@ fn locked_history_does_not_block_acquire() {
             store.assert_free("k");
         }
     }
-    // Whatever is not blocked is still recorded.
+    // Once the tables are unlocked, runs are recorded again.
     store.run("last").job("true").run().code(0).quiet();
     assert_eq!(only(&store, "last")["outcome"], "exited");
 }

@@ -354,7 +354,7 @@ fn option_file_group_selects_the_store() {
     };
     write(&format!("database={}", database.name()));
     status().run().code(0).quiet();
-    // Another program's file is ignored unless it names a database.
+    // Without a database, another program's file does not select a store by itself.
     write("");
     status()
         .run()

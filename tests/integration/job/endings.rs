@@ -150,7 +150,8 @@ fn expected(job: Job, happening: Happening) -> (End, Left) {
         Job::NotExecutable => return (End::Exit(126), Left::Nothing),
         Job::Waits { stopped, last } => (stopped, last),
     };
-    // dblock ends as its job does, unless it stopped the job itself. Then only its reason matters.
+    // dblock ends as its job does, unless it stopped the job because of a timeout or a lost lease.
+    // Then only that reason matters.
     match happening {
         Happening::Nothing => (last, Left::Nothing),
         Happening::Term => match stopped {
@@ -194,7 +195,7 @@ impl Cell {
     }
 }
 
-/// Returns all combinations. A job that cannot start meets no other event.
+/// Returns all combinations. A job that cannot start meets no event but a timeout.
 fn cells() -> VecDeque<Cell> {
     let all = HAPPENINGS
         .into_iter()
@@ -257,7 +258,7 @@ impl<'a> Scene<'a> {
         words
     }
 
-    /// Returns whether a job will start.
+    /// Returns whether the test must wait for the job and trigger the event.
     fn is_played(&self) -> bool {
         // A timeout needs no trigger, and may already be over.
         matches!(self.cell.job, Job::Waits { .. }) && self.cell.happening != Happening::Timeout

@@ -358,8 +358,8 @@ fn job_survives_a_brief_stop_of_dblock() {
     store.assert_free("k");
 }
 
-/// Keeps a process stopped until this is dropped, although dblock continues it whenever it finds it
-/// stopped.
+/// Stops a process again and again until this is dropped. dblock continues it whenever it finds it
+/// stopped, so it still runs for brief moments.
 struct Held {
     enough: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,

@@ -1,5 +1,5 @@
-//! Waiting for a key. Waiters use the server's queue if it has one, do not poll, are served in
-//! order, and leave nothing behind.
+//! Waiting for a key. In a server's queue, where there is one, waiters sleep instead of polling and
+//! are served in order. A wait leaves nothing behind.
 //!
 //! `DBLOCK_TEST_SECONDS` scales the number of waiters and the length of the tests for
 //! `tests/soak`.
@@ -152,7 +152,7 @@ fn long_wait_names_the_holder() {
     let store = TestStore::on_one_server();
     let gate = store.gate();
     let holder = hold(&store, &["--note", "the holder"], &gate);
-    // The message is repeated after 30 s.
+    // Without a terminal, the first message comes after 30 s.
     let long = || store.run("k").args(["--wait", "32s"]);
     let quiet = long().arg("--quiet").job("echo no").start();
     await_waiters(&store, 1);

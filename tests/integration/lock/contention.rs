@@ -57,8 +57,8 @@ const LOOPS: usize = 8;
 /// Time between two kills of the server.
 const DEATHS: Duration = Duration::from_secs(5);
 
-/// The shortest time, in seconds, for which an orphaned lease would keep the key closed, plus some
-/// slack.
+/// The limit, in seconds, for a pause between jobs: somewhat less than the 30 s for which an
+/// orphaned lease would keep the key closed.
 const NO_LEASE_LEFT: u64 = 25;
 
 /// The longest pause between two calls of a loop, which gives others a turn.

@@ -365,8 +365,8 @@ fn prepare(proxy: &MysqlProxy, cell: &Cell) {
     }
 }
 
-/// Ends whatever lies between the job's start and the next command, or only the connection, so that
-/// the fault hits the reconnect.
+/// Applies the fault to the idle connection. If the fault has a stage, closes the connection
+/// instead, so that the fault hits the reconnect.
 fn strike(proxy: &MysqlProxy, fault: &Fault) {
     let Some(stage) = fault.stage else {
         return proxy.strike(fault.act);

@@ -557,7 +557,7 @@ fn release_reconnects_after_an_idle_cut() {
 
 // Foreign rows.
 
-/// Inserts a row that only a non-strict server accepts.
+/// Inserts a row with strict mode off, so that the server also accepts invalid values.
 fn insert(store: &TestStore<'_>, key: &str, expire_at: &str, owner: &str) {
     store.database().query_leniently(&format!(
         "INSERT INTO dblock_lock (lock_key, owner_id, token, \
@@ -633,8 +633,8 @@ fn rows_of_the_far_future_are_busy_and_can_be_removed() {
     }
 }
 
-/// Keys that dblock rejects, so nobody can request them. They are safe to print, and affect no
-/// other key.
+/// Keys that dblock rejects, so nobody can request them. `status` shows them without harming the
+/// terminal, and they affect no other key.
 #[test]
 fn invalid_keys_are_shown_and_do_no_harm() {
     let store = TestStore::on_one_server();

@@ -68,7 +68,7 @@ fn a_monitoring_account_reads_it_if_its_mode_allows() {
         .args(["acquire", "--key", "k", "--ttl", "1h"])
         .run()
         .code(0);
-    // Without its capabilities, root cannot open other users' files.
+    // Without its capabilities, root is subject to file permissions like any other user.
     let monitor = |command: &str| {
         store
             .shell(&format!(

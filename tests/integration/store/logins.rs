@@ -63,7 +63,7 @@ const MODES: [(Option<&str>, bool); 7] = [
 /// An account, and how dblock logs in to it.
 pub(super) struct Login {
     name: &'static str,
-    /// The name of the account.
+    /// The part of `CREATE USER` that follows the account's name.
     account: &'static str,
     /// Whether the account requires TLS.
     wants_tls: bool,

@@ -381,7 +381,7 @@ fn independent(count: usize) -> (Vec<Redis>, String) {
     (servers, url)
 }
 
-/// Two of five are down, and a third has lost its data, so a majority does not know the lease
+/// Three of five restart without their data, so a majority does not know the lease
 /// (redis.io, "Distributed Locks", on crash recovery).
 #[test]
 fn emptied_servers_do_not_outvote_intact_ones() {

@@ -1,8 +1,8 @@
 //! dblock behaves the same whatever a server or a proxy presets in a session, even if each packet
 //! is answered by a different session.
 //!
-//! One scenario covers the whole life of a lease, and runs under each setting. The settings that
-//! affect the text of statements are tested in `contract`.
+//! One scenario covers the whole life of a lease, and runs under each setting. `contract` tests
+//! the individual statements on a server with unusual defaults.
 
 use std::thread;
 

@@ -1,5 +1,5 @@
-//! Misbehaving programs that need only a shell and perl-base. Each exits within a minute, whatever
-//! happens to the test.
+//! Misbehaving programs, most of them in Perl. Each exits within two minutes, whatever happens to
+//! the test.
 
 /// Ignores TERM and appends the boot-time clock and the time of day, both in
 /// milliseconds, to the file that is its first argument, every 10 ms.

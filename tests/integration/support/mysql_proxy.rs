@@ -337,7 +337,7 @@ impl Shared {
         drop(over);
     }
 
-    /// Waits while a connection is held, and fails if it is held for good.
+    /// Waits while a connection is held, and fails if the proxy is down or being dropped.
     fn may_pass(&self, number: u32) -> io::Result<()> {
         let passes = |state: &State| state.mode != Mode::BlackHole && number > state.silent;
         match self.wait_until(passes).mode {

@@ -78,7 +78,7 @@ destroy
 cd / && rm -rf "$place"
 "#;
 
-/// The settings of a small server that has all of its files in its directory.
+/// The settings of a small server with durable commits and all of its files in its directory.
 const SETTINGS: &[&str] = &[
     "listen_addresses=127.0.0.1",
     "shared_buffers=32MB",

@@ -81,8 +81,7 @@ impl MarkedProcesses {
 
     /// Returns all living processes with the mark, dblock's own processes included.
     ///
-    /// A process in the middle of execve(2) may be missed. That cannot happen to one that has
-    /// exited.
+    /// A process in the middle of execve(2) may be missed. One that has exited is never listed.
     pub(crate) fn all(&self) -> Vec<MarkedProcess> {
         let entries = fs::read_dir("/proc").expect("the kernel shows processes");
         entries
@@ -237,7 +236,7 @@ pub(crate) fn zombies_of(parent: Process) -> Vec<i32> {
     .collect()
 }
 
-/// Returns a number from the line `NAME:` in `/proc/PID/status`.
+/// Returns the value of the line `NAME:` in `/proc/PID/status`.
 pub(crate) fn status_field(process: Process, name: &str) -> Option<String> {
     let mut text = String::new();
     fs::File::open(format!("/proc/{}/status", process.pid()))

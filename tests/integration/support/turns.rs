@@ -1,4 +1,4 @@
-//! Jobs that compete on a key-value server while it suffers faults.
+//! Jobs that compete for a key while its server suffers faults.
 
 use std::fs;
 use std::path::Path;

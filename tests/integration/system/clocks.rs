@@ -379,8 +379,8 @@ fn a_server_clock_set_forward_beyond_the_lease_lets_a_second_holder_in(
     store.assert_free("k");
 }
 
-/// The limit in the other direction: a renewal soon corrects a lease, but an unrenewed one is kept
-/// too long, until its owner releases it.
+/// The limit in the other direction: a renewal soon corrects a lease, but an unrenewed one expires
+/// late, unless its owner releases it.
 fn a_server_clock_set_back_makes_leases_longer_until_they_are_renewed(
     store: &TestStore<'_>,
     clock: &FalseClock,

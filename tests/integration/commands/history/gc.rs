@@ -23,7 +23,7 @@ fn gc_removes_and_records_expired_leases(store: &TestStore) {
     }
     let long = store.run("long").args(["--once-per", "1h"]);
     long.job("true").run().code(0).quiet();
-    // An entry that is no longer shown still has a row.
+    // A key that `status` no longer shows still has a row.
     let rows = || store.query("SELECT lock_key FROM dblock_lock ORDER BY lock_key");
     wait::until("all to be over", || {
         let status = store.dblock().args(["status", "--json"]).run().json();

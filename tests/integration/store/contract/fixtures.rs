@@ -52,7 +52,7 @@ pub(super) trait StoreFixture: Sync {
     /// connections.
     fn restart(&self) {}
 
-    /// Like [`open`](Self::open), with a different timeout for each call.
+    /// Like [`open`](Self::open), but with the given call timeout.
     fn open_within(&self, _call: Duration) -> Box<dyn Store> {
         self.open()
     }

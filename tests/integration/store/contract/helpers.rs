@@ -132,7 +132,7 @@ pub(super) fn assert_untouched(before: &[Holder], after: &[Holder]) {
     assert_eq!(still(before), still(after));
     for (before, after) in before.iter().zip(after) {
         if before.state == State::Held {
-            // Elapsed and remaining time add up to the TTL, unless the expiry was moved.
+            // The sum of elapsed and remaining time stays the same unless the expiry is moved.
             let ends = [before, after].map(|row| row.held + row.remaining);
             assert!(
                 ends[0].abs_diff(ends[1]) <= ROUNDING,

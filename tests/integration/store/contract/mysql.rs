@@ -26,8 +26,8 @@ fn tokens_rise_although_the_table_was_truncated() {
     assert_promise!(after.token > before.token, "{after:?} after {before:?}");
 }
 
-/// Installs triggers on the two rows that an attempt inserts: the first supplies a token, and the
-/// lease draws one.
+/// Installs a trigger that runs `act` for one of the two rows that an attempt inserts. `round`
+/// selects it: the first row supplies a token (`<>0`), and the lease draws one (`=0`).
 #[track_caller]
 fn interfere(fixture: &OnServer<'_>, round: &str, act: &str) {
     fixture.database.query(&format!(

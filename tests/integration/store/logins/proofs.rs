@@ -1,5 +1,5 @@
-//! A server must prove that it owns its certificate: with the key or, under `verify-password`, with
-//! the password.
+//! A server must prove that it owns its certificate: with the key and, under `verify-password`,
+//! also with the password.
 
 use std::io;
 use std::net::{TcpListener, TcpStream};

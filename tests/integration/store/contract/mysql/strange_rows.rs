@@ -15,7 +15,7 @@ use crate::support::server::Server;
 const COLUMNS: &str = "lock_key, owner_id, token, expire_at, acquired_at, ttl_ms, kind, \
                            host, pid, user_name, command";
 
-/// Inserts a row that only a non-strict server accepts.
+/// Inserts a row with strict mode off, so that the server also accepts invalid values.
 fn insert(database: &Database<'_>, name: &str, expire_at: &str, changes: &[(&str, &str)]) {
     let defaults = [
         ("lock_key", format!("'{name}'")),
