@@ -105,7 +105,8 @@ const RECOVERY: Duration = Duration::from_secs(120);
 #[track_caller]
 pub(crate) fn stress(url: &str, length: Duration, mut disturb: impl FnMut()) {
     let files = cleanup::directory();
-    let end = Instant::now() + length;
+    // Even the shortest test has a fault.
+    let end = Instant::now() + length.max(2 * PACE);
     let (ran, over) = (AtomicUsize::new(0), AtomicBool::new(false));
     let progress = || {
         let tokens = fs::read_to_string(files.path().join("tokens")).unwrap_or_default();
