@@ -292,9 +292,9 @@ pub trait Store: Debug + Send {
 /// Makes a server cancel a call. A client that just disconnects leaves a blocked
 /// statement behind, which may be executed when nobody waits for it.
 pub trait Canceller: Debug + Send {
-    /// Tries once, within the store's limit for a connection. Does nothing if there
-    /// is no connection. The cancelled call returns its outcome only after the server has ended
-    /// it, so that the next call sees all its effects, unless that takes most of a second.
+    /// Tries once, within the store's limit for a connection. The cancelled call returns its
+    /// outcome only after the server has ended it, so that the next call sees all its effects,
+    /// unless that takes most of a second. A wait that has not begun to sleep no longer does.
     fn cancel(&self);
 }
 

@@ -1,18 +1,19 @@
 //! A connection that reconnects by itself. All statements go through it.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::cancel::{Activity, ClientCanceller};
 use super::connect;
 use super::database::Database;
 use super::error::{self, Recovery};
 use super::protocol::Connection;
 use super::session::{self, HAS_GALERA, Lacks, Node, PRESET_CLOCK, SESSION, Wsrep};
+use crate::store::Limits;
 use crate::store::StoreError::{self, Denied, Schema, Transient, Unavailable};
-use crate::store::net::{self, Dial, Dialer, Peer};
+use crate::store::net::{self, Dialer};
 use crate::store::sql::{Exchange, Handle, Packet, Result, SqlClient, StatementResult};
-use crate::store::{Canceller, Limits};
 use crate::system::clock::{self, Tick};
 
 /// Shows the number of connections, in its second column. Needs no privilege.
@@ -29,7 +30,7 @@ pub(super) struct ReconnectingClient {
     has_queue_lock: bool,
     /// The settings that the server has refused so far.
     pub(super) lacks: Lacks,
-    live: SharedSession,
+    activity: Arc<Activity>,
 }
 
 impl fmt::Display for ReconnectingClient {
@@ -47,7 +48,7 @@ impl ReconnectingClient {
             early_error: None,
             has_queue_lock: false,
             lacks: Lacks::default(),
-            live: Arc::default(),
+            activity: Arc::default(),
         }
     }
 
@@ -55,7 +56,7 @@ impl ReconnectingClient {
         ClientCanceller {
             database: self.database.clone(),
             limit: self.dialer.limits.connect,
-            live: Arc::clone(&self.live),
+            activity: Arc::clone(&self.activity),
         }
     }
 
@@ -107,14 +108,18 @@ impl ReconnectingClient {
         }
     }
 
-    /// Sends a statement that may take up to `longer` more than usual.
-    pub(super) fn ask_slowly(
+    /// Sends a statement that sleeps for up to `length`. Returns `None` once the client has been
+    /// cancelled, which may happen between two packets, when there is nothing to kill.
+    pub(super) fn sleep(
         &mut self,
         statement: String,
-        longer: Duration,
-    ) -> Result<StatementResult> {
-        let mut results = self.run(&[statement], longer).into_results()?;
-        Ok(results.pop().unwrap_or_default())
+        length: Duration,
+    ) -> Result<Option<StatementResult>> {
+        let open = self.take_connection()?;
+        if !self.activity.may_sleep(self.open.insert(open), &statement) {
+            return Ok(None);
+        }
+        Ok(self.run(&[statement], length).into_results()?.pop())
     }
 
     /// Sends a query that the account may lack the privilege for, or the server may not support.
@@ -235,116 +240,34 @@ impl ReconnectingClient {
         deadline: Tick,
         answers: &mut Vec<StatementResult>,
     ) -> mysql::Result<()> {
-        *lock(&self.live) = Some(ServerSession {
-            peer: open.peer.clone(),
-            number: open.number,
-            packet: packet.to_owned(),
-            has_answered: false,
-        });
-        open.send(packet, deadline)?;
-        while let Some(result) = open.result()? {
-            if let Some(live) = &mut *lock(&self.live) {
-                live.has_answered = true;
+        let progress = self.activity.announce(open, packet);
+        let outcome = open.send(packet, deadline).and_then(|()| {
+            while let Some(result) = open.result()? {
+                progress.set_answered();
+                answers.push(result);
             }
-            answers.push(result);
+            Ok(())
+        });
+        // After any other error, the server may still be at work.
+        if outcome
+            .as_ref()
+            .err()
+            .is_none_or(|it| error::sent(it).is_some())
+        {
+            progress.set_ended();
         }
-        Ok(())
+        outcome
     }
 }
 
 impl SqlClient for ReconnectingClient {
     fn disconnect(&mut self) {
         (self.open, self.has_queue_lock) = (None, false);
-        *lock(&self.live) = None;
+        self.activity.clear();
     }
 
     fn exchange(&mut self, packet: &Packet) -> Exchange {
         self.run(packet.statements(), Duration::ZERO)
-    }
-}
-
-/// The open session, shared with the cancellers.
-type SharedSession = Arc<Mutex<Option<ServerSession>>>;
-
-/// What a canceller needs to know about a session.
-#[derive(Clone, Debug)]
-struct ServerSession {
-    peer: Peer,
-    number: u32,
-    /// The last packet.
-    packet: String,
-    /// Whether the server has begun to answer it.
-    has_answered: bool,
-}
-
-impl ServerSession {
-    /// Returns whether a session with this number is still this one, given its
-    /// current statement. Several servers may share one address, so the number alone
-    /// may belong to another client.
-    fn is_at(&self, statement: Option<&str>) -> bool {
-        match statement {
-            Some(statement) => self.packet.contains(statement),
-            // The packet may still be on its way.
-            None => !self.has_answered,
-        }
-    }
-}
-
-/// Ends a client's connection through a second one to the same peer, because on another
-/// server the number belongs to somebody else.
-#[derive(Debug)]
-pub(super) struct ClientCanceller {
-    database: Database,
-    limit: Duration,
-    live: SharedSession,
-}
-
-/// How long the client waits for a statement that continues after the KILL: most of the
-/// second that the caller has left.
-const KILL_TIMEOUT: Duration = Duration::from_millis(800);
-
-fn lock(live: &SharedSession) -> MutexGuard<'_, Option<ServerSession>> {
-    live.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-impl Canceller for ClientCanceller {
-    fn cancel(&self) {
-        self.kill();
-    }
-}
-
-impl ClientCanceller {
-    /// Returns `None` as soon as the session is gone or out of reach.
-    fn kill(&self) -> Option<()> {
-        let ServerSession { peer, number, .. } = lock(&self.live).clone()?;
-        let dial = Dial {
-            server: &self.database.server.as_last_accepted(),
-            peer,
-            host: 0,
-            deadline: clock::now() + self.limit,
-            call: self.limit,
-        };
-        let mut second = connect::log_in(&self.database, &dial).ok()?;
-        // A server closes a connection as soon as it receives the KILL, but may still
-        // execute the statement. The client's next step, such as removing what the
-        // statement left, must come after that: the client cannot give up the
-        // connection until this lock is released.
-        let live = lock(&self.live);
-        let is_same = |live: &&ServerSession| live.number == number && live.peer == dial.peer;
-        let live = live.as_ref().filter(is_same)?;
-        let until = clock::now() + KILL_TIMEOUT;
-        let mut packet = session::SHOW_SESSIONS.to_owned();
-        while clock::now() < until {
-            second.call = until - clock::now();
-            let mut sessions = second.query(&packet).ok()?.pop()?.rows.into_iter();
-            let row = sessions.find(|row| row.at(0) == Some(&number.to_string()))?;
-            packet = if live.is_at(row.at(7)) {
-                session::kill(number)
-            } else {
-                session::show_sessions_again()
-            };
-        }
-        Some(())
     }
 }
 
@@ -368,21 +291,5 @@ mod tests {
             let error = client.ask("DO 1").expect_err("no server").to_string();
             assert!(error.contains(expected), "{error}");
         }
-    }
-
-    #[test]
-    fn connection_id_alone_does_not_identify_a_session() {
-        let mut session = ServerSession {
-            peer: Peer::Socket("/s".to_owned()),
-            number: 7,
-            packet: "SET a=1;\nSELECT 'ours'".to_owned(),
-            has_answered: false,
-        };
-        assert!(session.is_at(None), "the packet is on its way");
-        assert!(session.is_at(Some("SELECT 'ours'")));
-        assert!(!session.is_at(Some("SELECT 'theirs'")));
-        session.has_answered = true;
-        assert!(!session.is_at(None), "another session is idle");
-        assert!(session.is_at(Some("SELECT 'ours'")));
     }
 }

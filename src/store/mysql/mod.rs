@@ -26,6 +26,7 @@
 //! fail, but never after an unknown outcome.
 
 mod blockers;
+mod cancel;
 mod client;
 mod codes;
 mod connect;

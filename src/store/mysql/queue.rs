@@ -175,8 +175,7 @@ impl Queue {
         let first_polls = self.wake == Wake::FirstPolls;
         let far = view.filter(|at| at.is_far() || (first_polls && at.place.ahead > 0));
         // The waiters ahead may all be disconnected as well, or gone, so a waiter that finds a
-        // slot free
-        // twice takes it. In between, the first one had time to do so.
+        // slot free twice takes it. In between, the first one had time to do so.
         let is_free = far.is_some_and(|far| far.taken < self.slots.into());
         let is_first = view.is_some_and(|at| at.place.ahead == 0);
         let is_left = is_free && (self.saw_free || is_first);
@@ -231,14 +230,15 @@ impl Queue {
     ) -> Result<()> {
         let lock = format!("GET_LOCK({},{seconds})", queue_lock(key));
         let asked = format!("SELECT {}", unless_galera(&lock, client.lacks));
-        let got = client.ask_slowly(asked, Duration::from_secs(seconds));
+        let got = client.sleep(asked, Duration::from_secs(seconds));
         let refusals = got.as_ref().map_or(refusals + 1, |_| 0);
         self.wake = if refusals < TRIES {
             Wake::Sleeps { refusals }
         } else {
             Wake::FirstPolls
         };
-        match got?.cell::<u8>(0) {
+        let Some(answer) = got? else { return Ok(()) };
+        match answer.cell::<u8>(0) {
             Some(1) => client.set_queue_lock(true),
             Some(_) => {}
             // For example on a cluster node, whose user-level locks are local to it.

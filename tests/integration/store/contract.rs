@@ -105,6 +105,7 @@ macro_rules! contract {
                 waiters_are_shown_in_the_order_of_their_arrival,
                 stale_waiter_is_forgotten,
                 a_wait_ends_within_its_limit,
+                cancel_before_the_sleep_is_not_lost,
                 a_revoked_lease_excludes_and_is_not_renewed,
                 revoked_lease_does_not_keep_its_slot_closed,
                 revoked_lease_expires_and_is_taken_over,

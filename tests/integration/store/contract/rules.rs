@@ -635,6 +635,24 @@ pub(super) fn a_wait_ends_within_its_limit(fixture: &dyn StoreFixture) {
     assert_eq!(shown(store.as_mut(), Some("k")), [waiter.id]);
 }
 
+/// A wait registers the waiter and then sleeps, and a signal can arrive in between.
+pub(super) fn cancel_before_the_sleep_is_not_lost(fixture: &dyn StoreFixture) {
+    let mut store = fixture.open();
+    acquire(store.as_mut(), &request("k", long()));
+    let mut other = fixture.open();
+    let waiter = waiter("k", 1);
+    other.wait(&waiter, Duration::ZERO).expect("an answer");
+    if let Some(canceller) = other.canceller() {
+        canceller.cancel();
+    }
+    let begin = clock::now();
+    other.wait(&waiter, wait::LIMIT).expect("an answer");
+    let passed = clock::now() - begin;
+    assert!(passed < wait::LIMIT / 2, "{passed:?}");
+    other.forget(&key("k"), &[waiter.id]).expect("an answer");
+    assert_eq!(shown(store.as_mut(), Some("k")), []);
+}
+
 pub(super) fn stale_waiter_is_forgotten(fixture: &dyn StoreFixture) {
     let mut store = fixture.open();
     let gone = waiter("k", 1);
