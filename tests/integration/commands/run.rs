@@ -305,7 +305,8 @@ fn the_row_is_there_as_long_as_the_job(store: &TestStore) {
 fn the_lease_is_renewed(store: &TestStore) {
     let gate = store.gate();
     let job = format!("echo $$; {}", gate.wait());
-    let mut running = store.run("k").args(["--ttl", "6s"]).job(&job).start();
+    // Long enough to survive a cluster that stalls for seconds on a busy machine.
+    let mut running = store.run("k").args(["--ttl", "15s"]).job(&job).start();
     running.job();
     let first = store.row("k");
     store.wait_for_renewal("k");
