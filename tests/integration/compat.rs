@@ -10,6 +10,7 @@ mod fleet;
 mod fresh;
 pub(crate) mod hosts;
 mod options;
+mod state;
 mod stored;
 mod upgrade;
 
@@ -52,15 +53,15 @@ macro_rules! cases {
     };
 }
 
-/// Generates the test of old history for each store that has a history in a release.
+/// Generates a test of old history for each store that has a history in a release.
 macro_rules! decade {
-    ($release:literal, [$($name:ident: $kind:ident),+]) => {
-        mod ten_years_of_history_stay {
+    ($release:literal, $case:ident, [$($name:ident: $kind:ident),+]) => {
+        mod $case {
             use crate::compat::{decade, fresh::Kind};
             $(#[test]
             #[ignore = "needs the released programs; run tests/compat"]
             fn $name() {
-                decade::every_row_stays($release, Kind::$kind);
+                decade::$case($release, Kind::$kind);
             })+
         }
     };
@@ -68,7 +69,7 @@ macro_rules! decade {
 
 mod beside_b7f870a {
     beside!("b7f870a", [sqlite: Sqlite, mariadb: MariaDb], []);
-    decade!("b7f870a", [sqlite: Sqlite, mariadb: MariaDb]);
+    decade!("b7f870a", ten_years_of_history_stay, [sqlite: Sqlite, mariadb: MariaDb]);
 }
 
 mod beside_19563c4 {
@@ -85,7 +86,7 @@ mod beside_19563c4 {
         ],
         [fleet::a_scheduled_job_runs_once, stored::schedules_stay]
     );
-    decade!("19563c4", [sqlite: Sqlite, mariadb: MariaDb]);
+    decade!("19563c4", ten_years_of_history_stay, [sqlite: Sqlite, mariadb: MariaDb]);
 }
 
 mod beside_71a80f3 {
@@ -108,5 +109,47 @@ mod beside_71a80f3 {
             stored::schedules_stay
         ]
     );
-    decade!("71a80f3", [sqlite: Sqlite, mariadb: MariaDb, postgres: Postgres]);
+    decade!(
+        "71a80f3",
+        ten_years_of_history_stay,
+        [sqlite: Sqlite, mariadb: MariaDb, postgres: Postgres]
+    );
+}
+
+mod beside_c54d5ca {
+    beside!(
+        "c54d5ca",
+        [
+            sqlite: Sqlite,
+            mariadb: MariaDb,
+            row_lock: RowLock,
+            postgres: Postgres,
+            session_lock: SessionLock,
+            etcd: Etcd,
+            redis: Redis,
+            redis_quorum: RedisQuorum,
+            zookeeper: ZooKeeper
+        ],
+        [
+            cross::shared_holders_make_way_for_a_writer,
+            cross::a_script_is_stopped_by_force,
+            fleet::a_scheduled_job_runs_once,
+            fleet::a_cron_line_runs_once_whoever_fails_first,
+            state::marks_turn_the_other_version_away,
+            state::two_jobs_under_one_key_are_noticed,
+            state::a_declared_job_is_known_to_be_gone,
+            state::an_alert_is_told_once,
+            stored::schedules_stay
+        ]
+    );
+    decade!(
+        "c54d5ca",
+        ten_years_of_history_stay,
+        [sqlite: Sqlite, mariadb: MariaDb, postgres: Postgres]
+    );
+    decade!(
+        "c54d5ca",
+        a_new_store_is_still_trimmed,
+        [sqlite: Sqlite, mariadb: MariaDb, postgres: Postgres]
+    );
 }

@@ -62,3 +62,38 @@ pub(super) fn slots_are_shared(pairing: Pairing) {
         second.ok(by_hash).stdout(first.ok(by_hash).text());
     });
 }
+
+pub(super) fn shared_holders_make_way_for_a_writer(pairing: Pairing) {
+    pairing.both_ways(|first, second| {
+        let mut reader = first.call("run -k k --shared").job(ENDLESS).start();
+        reader.job();
+        second.assert_runs("-k k --shared");
+        second.assert_busy("-k k");
+
+        let writer = second.call("run -k k --wait 60s echo ran").start();
+        // A writer shows as a waiter only after it has declared its intent.
+        first.await_waiters("k", 1);
+        first.assert_busy("-k k --shared");
+        reader.signal(SIGTERM);
+        reader.wait().signal(SIGTERM);
+        writer.wait().code(0).stdout("ran\n");
+    });
+}
+
+/// `force-release` has to wait for a lease of `--while-pid`, as for that of a job.
+pub(super) fn a_script_is_stopped_by_force(pairing: Pairing) {
+    pairing.both_ways(|first, second| {
+        let acquire = r#""$0" acquire -k k -t 6s --while-pid $$ >/dev/null || exit"#;
+        let mut script = first.shell(&format!("{acquire}; {ENDLESS}")).start();
+        let job = script.job();
+        second.assert_busy("-k k");
+        second.ok("force-release k --yes");
+        assert_promise!(
+            !job.is_alive(),
+            "the script outlived its lock: {}",
+            script.facts()
+        );
+        script.wait().signal(SIGTERM);
+        second.assert_runs("-k k");
+    });
+}

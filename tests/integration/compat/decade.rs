@@ -1,4 +1,5 @@
-//! Runs of the new program leave the history that a release has stored.
+//! Runs of the new program leave the history that a release has stored, unless the release has
+//! marked the store for trimming.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -22,10 +23,26 @@ const QUERIES: [&str; 2] = [
     "SELECT lock_key, hour_at, cause, token, skips, in_a_row, last_at FROM dblock_skip",
 ];
 
-pub(super) fn every_row_stays(release: &str, kind: Kind) {
+/// The releases that do not mark the stores that they create for trimming, the oldest first.
+const WITHOUT_MARK: [&str; 3] = ["b7f870a", "19563c4", "71a80f3"];
+
+/// Returns a store that `release` has set up, and that nobody has marked for trimming.
+fn unmarked_store(release: &str, kind: Kind, directory: &Path) -> Fresh {
+    if WITHOUT_MARK.contains(&release) {
+        return Fresh::new(kind, &released(release), directory);
+    }
+    // A later release has such a store only through an upgrade.
+    let [.., creator] = WITHOUT_MARK.map(released);
+    let store = Fresh::new(kind, &creator, directory);
+    store.init(&creator);
+    store.init(&released(release));
+    store
+}
+
+pub(super) fn ten_years_of_history_stay(release: &str, kind: Kind) {
     let (old, new) = (released(release), Path::new(PROGRAM));
     let files = cleanup::directory();
-    let store = Fresh::new(kind, &old, files.path());
+    let store = unmarked_store(release, kind, files.path());
     let ages: Vec<_> = (1..=DAYS).map(|days| days * 24).collect();
     store.fill_history(&old, &ages);
     let rows = || BTreeSet::from_iter(QUERIES.iter().flat_map(|sql| store.query(sql)));
@@ -61,4 +78,24 @@ pub(super) fn every_row_stays(release: &str, kind: Kind) {
         stored.len(),
         RUNS[0] + RUNS[1]
     ));
+}
+
+/// The new program finds the release's mark, and keeps the same two years.
+pub(super) fn a_new_store_is_still_trimmed(release: &str, kind: Kind) {
+    let (old, files) = (released(release), cleanup::directory());
+    let store = Fresh::new(kind, &old, files.path());
+    store.fill_history(&old, &[730 * 24, 732 * 24, DAYS * 24]);
+    let copies = || {
+        let notes = store.query("SELECT note FROM dblock_history WHERE note LIKE '%h ago'");
+        notes.concat()
+    };
+    assert_eq!(copies().len(), 3);
+    for _ in 0..RUNS[0] {
+        let run = store.call(Path::new(PROGRAM));
+        run.args(["run", "-k", "k", "true"]).run().code(0).quiet();
+        if copies().len() <= 1 {
+            break;
+        }
+    }
+    assert_eq!(copies(), [format!("{}h ago", 730 * 24)]);
 }

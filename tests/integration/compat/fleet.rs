@@ -104,6 +104,7 @@ pub(super) fn nobody_runs_beside_a_shared_holder(pairing: Pairing) {
     });
 }
 
+/// An old host whose line lacks `--once` runs the job, but must not erase the mark.
 pub(super) fn once_outlasts_an_old_host(pairing: Pairing) {
     pairing.old_then_new(|old, new| {
         new.ok("run -k k --once true");

@@ -162,11 +162,20 @@ pub(crate) struct Host {
 impl Host {
     /// Returns a call with the words of `line` as its arguments.
     pub(crate) fn call(&self, line: &str) -> Dblock {
-        let mut dblock = Dblock::program(&self.program).env("DBLOCK_URL", &self.url);
+        self.configure(Dblock::program(&self.program).args(line.split_whitespace()))
+    }
+
+    /// Returns a shell script in which `$0` is this host's program.
+    pub(super) fn shell(&self, script: &str) -> Dblock {
+        self.configure(Dblock::shell(script).arg(&self.program))
+    }
+
+    fn configure(&self, call: Dblock) -> Dblock {
+        let mut dblock = call.env("DBLOCK_URL", &self.url);
         if !matches!(self.store, Store::Sqlite | Store::Etcd | Store::ZooKeeper) {
             dblock = dblock.env(PASSWORD_VARIABLE, PASSWORD);
         }
-        dblock.args(line.split_whitespace())
+        dblock
     }
 
     /// Makes a call that has to succeed.

@@ -12,7 +12,11 @@ const SCHEDULED: &str = "run -k hourly --every 1h echo ran";
 
 /// Lets one version write and the other read, both ways: once on the store as the
 /// writer has left it, and once after the reader's `init` and `gc`.
-fn hand_over<T>(pairing: Pairing, write: impl Fn(&Host) -> T, read: impl Fn(&Host, &Host, T)) {
+pub(super) fn hand_over<T>(
+    pairing: Pairing,
+    write: impl Fn(&Host) -> T,
+    read: impl Fn(&Host, &Host, T),
+) {
     for with_init in [false, true] {
         pairing.both_ways(|writer, reader| {
             let written = write(writer);

@@ -1,0 +1,73 @@
+//! The state that hosts share from 0.2.1 on: marks, the journal and the ledger of alerts.
+
+use super::hosts::{Host, Pairing};
+use super::stored::hand_over;
+
+const SYNC: &str = "0 2 * * * /srv/shop/bin/sync\n";
+const REPORT: &str = "0 3 * * * /srv/shop/bin/report\n";
+
+pub(super) fn marks_turn_the_other_version_away(pairing: Pairing) {
+    let write = |writer: &Host| {
+        writer.assert_runs("-k migrate --once");
+        writer.assert_runs("-k deploy --order 10");
+    };
+    hand_over(pairing, write, |writer, reader, ()| {
+        reader.ok("run -k migrate --once echo ran").stdout("");
+        reader.ok("retire migrate");
+        writer.assert_runs("-k migrate --once");
+
+        let deploy = |host: &Host, number: u64| {
+            host.call(&format!("run -k deploy --order {number} true"))
+                .run()
+        };
+        deploy(reader, 9).code(79);
+        deploy(reader, 11).code(0);
+        deploy(writer, 10).code(79);
+    });
+}
+
+/// Only the journal knows which command has run.
+pub(super) fn two_jobs_under_one_key_are_noticed(pairing: Pairing) {
+    pairing.both_ways(|first, second| {
+        first.assert_runs("-k k --every 1h");
+        second.ok("run -k k --every 1h echo ran").stdout("").quiet();
+        first.ok("status --check");
+
+        second.call("run -k k --every 1h pwd").run().stdout("");
+        for host in [first, second] {
+            let status = host.call("status k").run().code(77);
+            assert!(status.text().contains("MISMATCH"), "{status:?}");
+        }
+    });
+}
+
+/// Both versions have to derive the same keys, and the same checksum for the crontab.
+pub(super) fn a_declared_job_is_known_to_be_gone(pairing: Pairing) {
+    pairing.both_ways(|first, second| {
+        let declare = |host: &Host, table: &str| {
+            let call = host.call("crontab --declare --format user");
+            call.stdin(table).run().code(0)
+        };
+        declare(first, &[SYNC, REPORT].concat());
+        let shorter = declare(second, SYNC);
+        let told = shorter.told();
+        assert!(told.contains("retire report-"), "{shorter:?}");
+        assert!(!told.contains("retire sync-"), "{shorter:?}");
+    });
+}
+
+pub(super) fn an_alert_is_told_once(pairing: Pairing) {
+    pairing.both_ways(|first, second| {
+        let assert_tells = |host: &Host, words: &str| {
+            let message = host.ok("alert");
+            assert!(message.text().contains(words), "{message:?}");
+        };
+        first.call("run -k k --every 1h false").run().code(1);
+        assert_tells(first, "FAILING");
+        second.ok("alert").stdout("").quiet();
+
+        second.assert_runs("-k k --every 1h");
+        assert_tells(second, "RECOVERED from FAILING");
+        first.ok("alert").stdout("").quiet();
+    });
+}
