@@ -35,6 +35,19 @@ write() {
 # Writes the user's configuration file.
 config() { write ~/.config/dblock/config.toml "$@"; }
 
+# Writes a crontab with these lines, as they are. Cron finds dblock in its PATH, so that a converted
+# line does not name the program, whose place differs between trials. Usage: table FILE LINE...
+table() {
+    [[ $1 != */* ]] || mkdir -p "${1%/*}"
+    printf '%s\n' "PATH=$PATH" "${@:2}" >"$1"
+}
+
+# Adds the lines of a file that `table` has written to what is compared.
+note_table() { note "$(grep -v ^PATH= "$1")"; }
+
+# Runs the job in the last line of a user's crontab. It must not have a %.
+run_last_line() { record sh -c "$(tail -n 1 "$1" | cut -d ' ' -f 6-)"; }
+
 # Starts `dblock run` with these options, and returns once it holds its key. It holds it
 # until the case ends, or for HOLD seconds.
 hold() {

@@ -43,11 +43,11 @@ const TABLES: [(&str, &str); 5] = [
 
 /// The lengths of `--at-least`, `--once-per` and a block, in seconds. Only a lock file has
 /// the time of the grant on the same clocks as their ends. Those of a cron expression depend
-/// on the time of day.
+/// on the time of day, and the success of `--once`, in slot 65532, has no end.
 const TERMS: &str = "SELECT lock_key, max(keep_until - granted_at + 500, 0) / 1000, \
                      max(done_until - acquired_at + 500, 0) / 1000, \
                      iif(state = 'blocked' AND expire_at < 1e15, expire_at - granted_at, 0) / 1000 \
-                     FROM dblock_lock WHERE slot NOT IN (65533, 65534) \
+                     FROM dblock_lock WHERE slot NOT IN (65532, 65533, 65534) \
                      AND lock_key NOT IN \
                      (SELECT lock_key FROM dblock_lock WHERE slot = 65534 AND command <> '')";
 
@@ -99,6 +99,10 @@ fn cell(name: &str, text: &str) -> Option<String> {
     }
     if name.ends_with("slot:65534") {
         record["note"].take();
+    }
+    // The success of `--once` lasts from its moment to the end of time.
+    if name.ends_with("slot:65532") {
+        record["done"].take();
     }
     let fields = CELL_FIELDS.map(|field| record[field].to_string());
     let name = name.split("waiter:").next()?;
