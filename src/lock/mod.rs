@@ -23,6 +23,8 @@ pub mod rules;
 pub mod schedule;
 pub(crate) mod schedule_state;
 mod slots;
+#[cfg(test)]
+mod stored_format;
 mod text_row;
 
 pub use answer::{Acquired, End, Released, Renewed, Revive};

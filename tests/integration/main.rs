@@ -28,12 +28,14 @@ mod support;
 
 mod client;
 mod compat;
+mod crontab_keys;
 mod exit_codes;
 mod generated;
 mod layers;
 mod library;
 mod packaging;
 mod recipes;
+mod stored_format;
 mod surface;
 
 mod system {
