@@ -243,10 +243,14 @@ fn a_systemd_timer() {
         let unit = unit.replace("/usr/bin/dblock", &program);
         fs::write(host.store.file(name), unit).expect("a file");
     }
+    // With an empty search path, systemd reads only this folder, and so cannot warn about the
+    // machine's own units. Every service requires this target.
+    fs::write(host.store.file("sysinit.target"), "[Unit]\n").expect("a file");
     let folder = host.store.file("");
     let verify = "! command -v systemd-analyze >/dev/null || \
                   systemd-analyze verify --man=no ./report.timer ./report.service";
-    let verified = host.call(verify).cwd(&folder).run().code(0);
+    let call = host.call(verify).env("SYSTEMD_UNIT_PATH", "");
+    let verified = call.cwd(&folder).run().code(0);
     assert_eq!(verified.told(), "");
 }
 
