@@ -548,7 +548,10 @@ complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l server-public-
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l check -d 'Print only the mistakes, and exit with 1 if there are any'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l install -d 'Try the store, ask about each job, save a backup, replace the crontab and declare its jobs'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s y -l yes -d 'With --install, take the proposals without asking'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l check -d 'Print the mistakes, and exit with 1 if there are any; mention what is doubtful'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l strict -d 'With --check, count what it mentions as mistakes'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l undo -d 'Take the jobs out again'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l declare -d 'Also tell the store to expect the jobs, so that one which never starts is reported'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'

@@ -70,15 +70,24 @@ fn command_line(text: &str) -> Result<OsString, &'static str> {
 
 /// Put each job of a crontab under a lock, or check a crontab
 ///
-/// It prints the crontab, changed so that each job runs on one of the hosts that have it. Cron
-/// remains the scheduler.
+/// With --install it asks which jobs shall run on only one of the hosts that have them, and
+/// replaces the crontab. Without it, it prints the converted crontab. Cron remains the scheduler.
 #[derive(Debug, Args)]
 pub(crate) struct CrontabArgs {
-    /// The crontab; default: standard input
+    /// The crontab; default: your own with --install, otherwise standard input
     pub file: Option<PathBuf>,
-    /// Print only the mistakes, and exit with 1 if there are any
+    /// Try the store, ask about each job, save a backup, replace the crontab and declare its jobs
+    #[arg(long, conflicts_with = "check")]
+    pub install: bool,
+    /// With --install, take the proposals without asking
+    #[arg(short, long, requires = "install", conflicts_with = "check")]
+    pub yes: bool,
+    /// Print the mistakes, and exit with 1 if there are any; mention what is doubtful
     #[arg(long, conflicts_with_all = ["undo", "declare", "prefix"])]
     pub check: bool,
+    /// With --check, count what it mentions as mistakes
+    #[arg(long, requires = "check", conflicts_with_all = ["install", "undo", "declare", "prefix"])]
+    pub strict: bool,
     /// Take the jobs out again
     #[arg(long, conflicts_with = "declare")]
     pub undo: bool,

@@ -3,12 +3,12 @@
 
 use anyhow::Error;
 
-use super::listing::similar;
+use super::listing::{did_you_mean, is_unknown, similar};
 use super::session::Session;
 use crate::cli::{BlockArgs, KeyArgs, KeyOnlyArgs, RetireArgs};
 use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
-use crate::lock::{Ends, Key, Kind, Query};
+use crate::lock::{Key, Kind};
 use crate::output::{self, diagnosis::on_key};
 
 pub(super) fn block(mut session: Session, args: &BlockArgs) -> Result<Exit, Error> {
@@ -30,7 +30,8 @@ pub(super) fn unblock(mut session: Session, args: &KeyOnlyArgs) -> Result<Exit, 
     let (key, console) = (key(&args.key)?, session.console);
     // An earlier attempt whose outcome is unknown may have removed the block.
     if !session.ask_again(|store, doubtful| Ok(store.unblock(key)? || doubtful))? {
-        console.warn(&format_args!("\"{key}\" was not blocked"));
+        let hint = did_you_mean(&mut session, key);
+        console.warn(&format_args!("\"{key}\" was not blocked{hint}"));
         return Ok(Status::NotHeld.into());
     }
     let others = others(&mut session, key);
@@ -42,8 +43,9 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     let (key, console) = (key(&args.key)?, session.console);
     // An earlier attempt whose outcome is unknown may have removed the schedule.
     if !session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))? {
+        let hint = did_you_mean(&mut session, key);
         console.warn(&format_args!(
-            "\"{key}\" has no schedule, and no run with --once or --order"
+            "\"{key}\" has no schedule, and no run with --once or --order{hint}"
         ));
         return Ok(Status::NotHeld.into());
     }
@@ -61,11 +63,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
 
 /// Points out a key that no job is known to use, which may be misspelled.
 fn doubt(session: &mut Session, key: &Key) -> Result<String, Error> {
-    let last = Query::last(key, Ends::All);
-    if session.rows(key)?.iter().any(|row| row.kind != Kind::Block)
-        || !session.ask(|store| store.logbooks(Some(key)))?.is_empty()
-        || !session.optional(|store| store.history(&last))?.is_empty()
-    {
+    if !is_unknown(session, key)? {
         return Ok(String::new());
     }
     let mut text = "; but this key is unknown".to_owned();

@@ -8,23 +8,21 @@ use std::time::Duration;
 
 use anyhow::{Context, Error};
 
-use self::checks::{Offset, Trial};
+use self::checks::Offset;
 use super::crontab::machine::Machine;
 use super::destination::screen;
 use super::listing::{RowFilter, survey};
 use super::probe::in_background;
 use super::session::Session;
+use super::trial::{self, trial, unavailable};
 use crate::cli::{DoctorArgs, FOREVER};
-use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lease::Timeline;
-use crate::lock::{Holder, Key, Kind, Owner, Request, Terms, Ttl};
+use crate::lock::Ttl;
 use crate::output;
 use crate::store::{
-    Acquired, CLUSTER, End, Endpoint, Finding, GROWTH, Limits, Renewed, Revive, Severity, Store,
-    StoreError, WRITABLE,
+    CLUSTER, Endpoint, Finding, GROWTH, Limits, Severity, Store, StoreError, WRITABLE,
 };
-use crate::system::clock;
 
 /// How many times to read a clock. The fastest reading is the most exact.
 const READINGS: u32 = 5;
@@ -35,12 +33,7 @@ const SUSPICIOUS: Duration = Duration::from_millis(500);
 pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
     let line = Timeline::new(args.ttl, None)?;
     let settings = session.settings()?;
-    let limits = Limits {
-        // The trial is not part of the history.
-        history: false,
-        queue: false,
-        ..Limits::for_command(settings.connect_timeout)
-    };
+    let limits = trial::limits(settings);
     let visit =
         |name: &str, endpoint: &dyn Endpoint| visit(name, endpoint, limits, args.ttl, &line);
     let (store, hosts) = (&*settings.endpoint, settings.endpoint.hosts());
@@ -276,51 +269,4 @@ fn watched_trial(
         )),
     }
     Ok(findings)
-}
-
-/// How long the doctor's own lease lasts if it is not released.
-const OWN_TTL: Duration = Duration::from_secs(30);
-
-/// Takes a lease on a key of its own, renews it and releases it. Returns `None` while
-/// the server settles.
-fn trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
-    let owner = Owner::generate();
-    let key = Key::new(format!("dblock-doctor-{owner}")).map_err(unavailable)?;
-    let ttl = Ttl::new(OWN_TTL).map_err(unavailable)?;
-    let request = Request {
-        key,
-        slot: 0,
-        ttl,
-        terms: Terms::default(),
-        owner,
-        former: Vec::new(),
-        yields: false,
-        kind: Kind::Acquire,
-        claimant: config::claimant(&[], Some("dblock doctor".to_owned())),
-    };
-    let begun = clock::now();
-    let grant = match store.acquire(&request)? {
-        Acquired::Granted(grant) => grant,
-        Acquired::Busy(rows) if rows.iter().any(Holder::is_settling) => return Ok(None),
-        Acquired::Contested(..) | Acquired::Busy(_) | Acquired::Queued(_) => {
-            return Err(unavailable("a key that nobody else uses is busy"));
-        }
-    };
-    let acquired = clock::now();
-    let renewed = store.renew(&grant, ttl, Revive::Refused);
-    let done = clock::now();
-    store.release(&grant, End::Dropped, None)?;
-    let released = clock::now();
-    if renewed? != Renewed::Extended {
-        return Err(unavailable("a lease that was just granted is missing"));
-    }
-    Ok(Some(Trial {
-        acquire: acquired - begun,
-        renew: done - acquired,
-        release: released - done,
-    }))
-}
-
-fn unavailable(why: impl ToString) -> StoreError {
-    StoreError::Unavailable(why.to_string())
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::Error;
 
-use super::listing::{RowFilter, each_row};
+use super::listing::{RowFilter, did_you_mean, each_row};
 use super::session::Session;
 use crate::cli::ForceReleaseArgs;
 use crate::config::{self, ConfigError};
@@ -42,7 +42,8 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
         _ => {}
     })?;
     if rows.is_empty() {
-        console.warn(&nothing_to_release(args, &blocks));
+        let hint = args.key().map(|key| did_you_mean(&mut session, key));
+        console.warn(&(nothing_to_release(args, &blocks) + &hint.unwrap_or_default()));
         return Ok(Status::NotHeld.into());
     }
     if !args.yes {
@@ -66,7 +67,7 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
 
 fn confirm(question: &str) -> io::Result<bool> {
     let answer = output::ask(&format!("{question} Type yes to confirm: "))?;
-    Ok(["y", "yes"].contains(&answer.to_lowercase().as_str()))
+    Ok(["y", "yes"].contains(&answer.unwrap_or_default().to_lowercase().as_str()))
 }
 
 fn filter(key: Option<&Key>) -> RowFilter {

@@ -93,6 +93,9 @@ fn table(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> 
     if keys > FOOTER_KEYS_MAX {
         footer += &format!("and {} more: see 'dblock status'\n", keys - FOOTER_KEYS_MAX);
     }
+    if found.count == 0 {
+        footer += &unknown_keys(&mut session, query);
+    }
     let suggests_chart = !args.failed && found.count >= WORTH_DRAWING && screen().is_some();
     if suggests_chart && let [key] = &query.keys[..] {
         let command = on_key("history", key);
@@ -102,6 +105,20 @@ fn table(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> 
         output::deliver(format!("\n{footer}"))?;
     }
     Ok(())
+}
+
+/// Returns a line for each named key that is unknown, and is near to one that is known.
+fn unknown_keys(session: &mut Session, query: &Query) -> String {
+    let line = |key: &Key| {
+        let near = listing::near_key(session, key)?;
+        Some(output::plain(&format!("{key}: never seen; did you mean {near}?")) + "\n")
+    };
+    query
+        .keys
+        .iter()
+        .take(FOOTER_KEYS_MAX)
+        .filter_map(line)
+        .collect()
 }
 
 fn json(mut session: Session, query: &Query, from: i64) -> Result<(), Error> {

@@ -9,7 +9,10 @@ use wildmatch::WildMatch;
 use super::destination::screen;
 use super::session::{Session, last_grant};
 use crate::cli::StatusArgs;
-use crate::lock::{self, Cause, Holder, Key, Query, ScheduleState, Skips, State, Waiter};
+use crate::crontab;
+use crate::lock::{
+    self, Cause, Ends, Holder, Key, Kind, Query, ScheduleState, Skips, State, Waiter,
+};
 use crate::output::diagnosis::{Deadlock, Past, RUNS};
 use crate::output::{self, Overview, status};
 use crate::store::Recent;
@@ -372,9 +375,42 @@ pub(super) fn similar(session: &mut Session, key: &Key) -> Result<Option<String>
     let schedules = session.ask(|store| store.logbooks(None))?;
     keys.extend(schedules.iter().map(ScheduleState::key).cloned());
     keys.remove(key);
-    let likeness = |other: &Key| strsim::jaro_winkler(key.as_str(), other.as_str());
+    let likeness = |other: &Key| likeness(key.as_str(), other.as_str());
     let keys = keys.iter().map(|other| (likeness(other), other));
     let best = keys.max_by(|one, other| one.0.total_cmp(&other.0));
     let best = best.filter(|(likeness, _)| *likeness > 0.8);
     Ok(best.map(|(_, key)| key.to_string()))
+}
+
+/// Returns a number from 0 to 1. People leave out the checksum of a generated key, and its prefix.
+fn likeness(typed: &str, key: &str) -> f64 {
+    let name = crontab::without_checksum(key);
+    let prefix = name.strip_suffix(typed);
+    if name != key && prefix.is_some_and(|it| it.ends_with(['-', '_', '.', '/', ':'])) {
+        return 0.99;
+    }
+    strsim::jaro_winkler(typed, key).max(strsim::jaro_winkler(typed, name))
+}
+
+/// Returns whether the store knows of no job with this key.
+pub(super) fn is_unknown(session: &mut Session, key: &Key) -> Result<bool, Error> {
+    let last = Query::last(key, Ends::All);
+    Ok(session.rows(key)?.iter().all(|row| row.kind == Kind::Block)
+        && session.ask(|store| store.logbooks(Some(key)))?.is_empty()
+        && session.optional(|store| store.history(&last))?.is_empty())
+}
+
+/// Returns a similar key for one that is unknown. This is only a hint, so an error yields none.
+pub(super) fn near_key(session: &mut Session, key: &Key) -> Option<String> {
+    if is_unknown(session, key).ok()? {
+        similar(session, key).ok()?
+    } else {
+        None
+    }
+}
+
+/// Returns the end of a message that names the [`near_key`], or an empty text.
+pub(super) fn did_you_mean(session: &mut Session, key: &Key) -> String {
+    let near = near_key(session, key);
+    near.map_or(String::new(), |near| format!("; did you mean {near}?"))
 }

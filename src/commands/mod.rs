@@ -23,6 +23,7 @@ mod refusal;
 mod run;
 mod session;
 mod status;
+mod trial;
 mod watch;
 
 use anyhow::Error;

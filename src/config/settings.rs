@@ -28,6 +28,15 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
+    pub(crate) fn has_password_command(&self) -> bool {
+        self.merged.password_command.is_some()
+    }
+
+    /// Returns whether the store is a file, which excludes only the jobs of one host.
+    pub(crate) fn is_lock_file(&self) -> bool {
+        self.address.fields.get(Field::Path).is_some()
+    }
+
     /// Returns a store that keeps its history within `history-keep`, if trimming is enabled in it.
     pub(crate) fn open(&self, limits: Limits) -> Box<dyn Store> {
         let mut store = self.endpoint.open(limits);

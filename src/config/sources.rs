@@ -1,7 +1,7 @@
 //! The sources of settings and their precedence, as dblock(1) lists it under "WHERE THE LOCK
 //! LIVES" and "LOGIN".
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -63,6 +63,14 @@ impl Sources {
             environment: Environment::of_process(),
             file: OnceLock::new(),
         }
+    }
+
+    /// Returns the sources of a process that has only these variables.
+    pub(crate) fn with_variables(args: &StoreArgs, variables: Vec<(&str, OsString)>) -> Self {
+        let mut sources = Self::new(args);
+        let variables = variables.into_iter();
+        sources.environment.variables = variables.map(|(name, it)| (name.into(), it)).collect();
+        sources
     }
 
     pub(crate) fn file(&self) -> Result<&ConfigFile, ConfigError> {

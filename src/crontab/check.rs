@@ -1,25 +1,61 @@
 //! Finds the mistakes in a crontab's lines with dblock.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
-use super::locked::{Locked, place_of_dblock};
+use super::host::{Host, StoreSetting};
+use super::launch::Launch;
+use super::locked::{Locked, NamedKeys, are_for_dblock, named_keys, place_of_dblock, refusal};
 use super::scheduled::{Scheduled, scheduled};
-use super::table::{Host, Job, Note, Table};
+use super::steps::steps as steps_of;
+use super::table::{Job, Note, Table};
 
 /// Returns the problems, in the order of their lines.
 pub(crate) fn check(table: &Table<'_>, host: &dyn Host) -> Vec<Note> {
     let mut problems = table.flaws.clone();
+    let (mut refused, named) = (HashSet::new(), named_keys(table));
     for job in &table.jobs {
+        if let Some(why) = usage_error(job, &named, host) {
+            problems.push(job.note(format!("dblock would exit with 64: {why}")));
+            refused.insert(job.line);
+        }
         problems.extend(job.warning_of_cut());
         problems.extend(Locked::of(job).and_then(|locked| locked.warning_of_gap(job)));
         problems.extend(cannot_start(job, host));
     }
     match scheduled(table) {
-        Ok(jobs) => problems.extend(drifts(&jobs).chain(shared_keys(&jobs))),
+        Ok(jobs) => {
+            problems.extend(drifts(&jobs).filter(|note| !refused.contains(&note.line)));
+            problems.extend(shared_keys(&jobs));
+        }
         Err(problem) => problems.push(problem),
     }
     problems.sort_by_key(|note| note.line);
     problems
+}
+
+/// Returns why dblock would refuse the arguments that a line gives it.
+fn usage_error(job: &Job<'_>, named: &NamedKeys, host: &dyn Host) -> Option<String> {
+    let locked = Locked::of(job);
+    // A conversion may have named dblock by a path with another name.
+    let converted = locked.as_ref().filter(|it| it.is_converted(job, named));
+    let program = converted.map_or("dblock", |locked| locked.program.file_name());
+    // With bash's `<(…)`, the words of a command go on after a bracket.
+    if job.command.contains("<(") || job.command.contains(">(") {
+        return None;
+    }
+    let mut steps = steps_of(&job.tokens);
+    // The job may be a second dblock.
+    steps.extend(locked.iter().flat_map(|locked| steps_of(locked.command)));
+    let mut calls = steps
+        .iter()
+        .filter(|step| step.program() == program && are_for_dblock(&step.words[1..]));
+    if let Some(why) = calls.find_map(|call| refusal(&call.words[1..])) {
+        return Some(why);
+    }
+    match host.store(&Launch::of(job, &locked?)?) {
+        StoreSetting::Refused(why) => Some(why),
+        _ => None,
+    }
 }
 
 /// Returns why a line's dblock would not start, or could not log in.

@@ -56,17 +56,19 @@ pub(super) fn random_delay(tokens: &[Token]) -> Option<Delay> {
     })
 }
 
-/// Returns the words after `dblock run … --` for the command that `tokens` end.
-pub(super) fn under_lock(job: &Job<'_>, tokens: &[Token]) -> String {
-    let text = &job.command[tokens[0].span.start..];
-    let is_plain = tokens.iter().all(|token| token.kind == Kind::Literal)
+/// Returns whether dblock can start a command without a shell, to judge by its text.
+pub(super) fn is_plain(job: &Job<'_>, tokens: &[Token]) -> bool {
+    tokens.iter().all(|token| token.kind == Kind::Literal)
         && !tokens[0].is_assignment()
         && !is_built_in(&tokens[0].text)
-        && job.cut.is_none();
-    // Otherwise, undoing the conversion would remove a shell that has always been there.
-    if is_plain && script(job, tokens).is_none() {
-        return text.to_owned();
-    }
+        && job.cut.is_none()
+        // Otherwise, undoing the conversion would remove a shell that has always been there.
+        && script(job, tokens).is_none()
+}
+
+/// Returns `SHELL -c '…'` for the command that `tokens` end.
+pub(super) fn through_shell(job: &Job<'_>, tokens: &[Token]) -> String {
+    let text = &job.command[tokens[0].span.start..];
     let script = match date_test(tokens) {
         // On the other days the test fails, which must not count as a failure of the job.
         Some(and) => {
@@ -78,11 +80,21 @@ pub(super) fn under_lock(job: &Job<'_>, tokens: &[Token]) -> String {
     format!("{} -c {}", shell_word(job), quoted(&script))
 }
 
+/// Returns a job's command in the form that starts it in the background.
+pub(super) fn in_background(job: &Job<'_>) -> String {
+    let is_list = job.tokens.iter().any(|token| token.is(&[";", "&"]));
+    match job.tokens.last() {
+        Some(last) if last.is(&["&"]) => job.command.to_owned(),
+        _ if is_list => format!("( {} ) &", job.command),
+        _ => format!("{} &", job.command),
+    }
+}
+
 pub(super) fn is_built_in(name: &str) -> bool {
     BUILT_IN.split_whitespace().any(|known| known == name)
 }
 
-/// Reverses [`under_lock`].
+/// Returns the command that a conversion has put under the lock as these words.
 pub(super) fn original(job: &Job<'_>, tokens: &[Token]) -> String {
     let Some(script) = script(job, tokens) else {
         return job.command[tokens[0].span.start..].to_owned();
@@ -109,7 +121,7 @@ fn script(job: &Job<'_>, tokens: &[Token]) -> Option<String> {
 }
 
 /// Returns the place of the operator in `[ $(date …) = … ] && JOB`.
-fn date_test(tokens: &[Token]) -> Option<usize> {
+pub(super) fn date_test(tokens: &[Token]) -> Option<usize> {
     let and = tokens.iter().position(|it| it.kind == Kind::Control)?;
     let (test, rest) = tokens.split_at(and);
     let is_test = ["[", "[[", "test"].contains(&&*test.first()?.text);
@@ -135,4 +147,9 @@ pub(super) fn is_preparation(command: &[Token]) -> bool {
 pub(super) fn simple_commands(tokens: &[Token]) -> impl Iterator<Item = &[Token]> {
     let commands = tokens.split(|token| token.kind == Kind::Control);
     commands.filter(|command| !command.is_empty())
+}
+
+/// Returns the simple commands that do more than prepare for others.
+pub(super) fn main_commands(tokens: &[Token]) -> impl Iterator<Item = &[Token]> {
+    simple_commands(tokens).filter(|command| !is_preparation(command))
 }

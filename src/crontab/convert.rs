@@ -1,32 +1,22 @@
 //! Puts the jobs of a crontab under dblock, and takes them out again.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
-use super::command::{self, random_delay};
+use super::chores::is_chore;
+use super::command;
+use super::doubts::doubts;
+use super::host::Host;
 use super::keys::Keys;
-use super::locked::{self, Locked, mentions_dblock, named_key, named_keys};
+use super::locked::{self, Locked, directed, mentions_dblock, named_keys};
+use super::remedies;
 use super::scheduled::{Scheduled, scheduled, times_of};
 use super::shell::{self, Token, quoted};
-use super::table::{Host, Job, Note, Table};
+use super::table::{Job, Note, Table};
 use super::times;
-use crate::cli;
-use crate::system::shell::quote;
+use super::wrapper::{Mode, Options, Wrapper};
 
 /// The longest command that Debian's cron accepts, in bytes.
 const COMMAND_MAX: usize = 998;
-
-/// The comment that leaves a job to each host.
-const SKIP: &str = "skip";
-
-pub(crate) struct Options<'a> {
-    /// The beginning of all generated keys.
-    pub prefix: &'a str,
-    /// The path of dblock, for a crontab in whose `PATH` it is not.
-    pub program: &'a str,
-    /// The options that select the store, each after a space.
-    pub store: &'a str,
-}
 
 /// A changed crontab.
 #[derive(Debug, Default)]
@@ -34,6 +24,8 @@ pub(crate) struct Edit {
     pub text: String,
     /// What was done, and what deserves a look.
     pub notes: Vec<Note>,
+    /// The warnings about keys that differ from those of version 0.2.1.
+    pub new_keys: Vec<Note>,
 }
 
 /// The new command of each line that changes.
@@ -41,6 +33,7 @@ pub(crate) struct Edit {
 struct Changes {
     commands: BTreeMap<usize, String>,
     notes: Vec<Note>,
+    new_keys: Vec<Note>,
 }
 
 impl Changes {
@@ -68,6 +61,7 @@ impl Changes {
         Edit {
             text: lines.concat(),
             notes: self.notes,
+            new_keys: self.new_keys,
         }
     }
 }
@@ -84,19 +78,23 @@ pub(crate) fn convert(
     let mut edit = align(&again)?;
     let is_new = |note: &Note| table.lines[note.line - 1] != again.lines[note.line - 1];
     edit.notes.retain(|note| !is_new(note));
+    edit.notes.extend(wrapped.notes);
+    edit.new_keys = wrapped.new_keys;
     edit.notes
-        .extend(wrapped.notes.into_iter().chain(table.flaws.clone()));
+        .extend(table.flaws.iter().chain(&table.slips).cloned());
     edit.notes.sort_by_key(|note| note.line);
     Ok(edit)
 }
 
 fn wrap(table: &Table<'_>, options: &Options<'_>, host: &dyn Host) -> Result<Edit, Note> {
     let (mut changes, mut keys) = (Changes::default(), Keys::of(table));
-    let named = named_keys(table);
     for job in &table.jobs {
         changes.notes.extend(job.warning_of_cut());
-        if job.directive == Some(SKIP) {
-            match Locked::of(job).filter(|locked| locked.is_converted(job, &named)) {
+        let locked = Locked::of(job);
+        // That program would write the line again, and no comment can be put between its lines.
+        let is_claimed = job.marker.is_some() && options.mode != Mode::Filter;
+        if job.is_skipped() {
+            match locked.filter(|locked| locked.yields_to_skip(job, options.mode != Mode::Filter)) {
                 Some(locked) => {
                     changes.set(job, unwrapped(job, &locked), "left to each host again")?
                 }
@@ -105,29 +103,12 @@ fn wrap(table: &Table<'_>, options: &Options<'_>, host: &dyn Host) -> Result<Edi
         } else if mentions_dblock(job) {
             changes
                 .notes
-                .extend(Locked::of(job).and_then(|it| it.warning_of_gap(job)));
-        } else if let Some(times) = times_of(job, table)? {
-            let delay = random_delay(&job.tokens).filter(|it| it.longest <= times.period / 2);
-            let tokens = &job.tokens[delay.map_or(0, |delay| delay.length)..];
-            let command = command::under_lock(job, tokens);
-            let key = keys.key_for(job, tokens, &command, options.prefix);
-            let is_found = host.finds("dblock", job.path());
-            let program = if is_found { "dblock" } else { options.program };
-            let sleep = &job.command[..tokens[0].span.start];
-            let (every, store) = (quoted(&times::every(job, [&times])), options.store);
-            let start = format!(
-                "{} run --every {every} --key {}{store}",
-                quote(program),
-                quote(&key)
-            );
-            let start = escaped(&start, table);
-            let shown = named_key(job).unwrap_or(key);
-            changes.set(
-                job,
-                format!("{sleep}{start} -- {command}"),
-                &format!("key {shown}"),
-            )?;
-            changes.notes.extend(doubt(job, &tokens[0], host));
+                .extend(locked.and_then(|it| it.warning_of_gap(job)));
+        } else if is_claimed && job.directive.is_none() {
+            changes.notes.push(job.note("left to each host"));
+        } else if let Some(times) = times_of(job)? {
+            let wrapper = Wrapper::new(job, &times, options, host);
+            wrap_job(&wrapper, &mut keys, &mut changes)?;
         } else {
             changes
                 .notes
@@ -135,6 +116,31 @@ fn wrap(table: &Table<'_>, options: &Options<'_>, host: &dyn Host) -> Result<Edi
         }
     }
     Ok(changes.apply(table))
+}
+
+fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Result<(), Note> {
+    let Wrapper { job, host, .. } = *wrapper;
+    // A chore takes its key too, so that the other lines get the keys that they always got.
+    let key = wrapper.key(keys)?;
+    let is_undecided = wrapper.options.mode == Mode::Filter && job.directive.is_none();
+    if is_undecided && !keys.is_chosen(&key.key) && is_chore(job) {
+        changes.notes.push(job.note(format!(
+            "left to each host, because it serves only its own; to run it on one, put \
+             '# dblock: --key {}' above it",
+            key.key
+        )));
+        return Ok(());
+    }
+    changes.set(job, wrapper.command(&key.key), &format!("key {}", key.key))?;
+    changes.notes.extend(doubt(job, &wrapper.tokens[0], host));
+    let warning = |text| job.note(format!("warning: {text}"));
+    let new_key = key.former.map(|former| remedies::of_new_key(&former));
+    changes.new_keys.extend(new_key.map(warning));
+    if is_undecided {
+        let doubt = remedies::warning(&doubts(job, host), wrapper);
+        changes.notes.extend(doubt.map(warning));
+    }
+    Ok(())
 }
 
 /// Returns what deserves a look about the first word of a converted job.
@@ -150,13 +156,6 @@ fn doubt(job: &Job<'_>, first: &Token, host: &dyn Host) -> Option<Note> {
         && next.text.starts_with(['/', '$']);
     let text = format!("cron does not find {name} here; if that is a user, add --format system");
     (may_be_user && !host.finds(name, job.path())).then(|| job.note(text))
-}
-
-fn escaped(text: &str, table: &Table<'_>) -> String {
-    match table.format {
-        cli::CrontabFormat::Busybox => text.to_owned(),
-        _ => text.replace('%', "\\%"),
-    }
 }
 
 /// Makes the options of each line agree with its fields and its comment.
@@ -180,7 +179,7 @@ fn align(table: &Table<'_>) -> Result<Edit, Note> {
                 what = format!("--grace is now {grace}");
                 wanted.insert("grace", format!("--grace {grace}"));
             }
-            wanted.extend(directed(job, table)?);
+            wanted.extend(directed(job)?);
             let command = with_options(job, locked, wanted);
             if locked.is_converted(job, &named) || command != job.command {
                 verify(job, &command)?;
@@ -189,29 +188,6 @@ fn align(table: &Table<'_>) -> Result<Edit, Note> {
         }
     }
     Ok(changes.apply(table))
-}
-
-/// Returns the options in the comment above a job, each as it is to be written.
-fn directed(job: &Job<'_>, table: &Table<'_>) -> Result<Vec<(&'static str, String)>, Note> {
-    let text = job
-        .directive
-        .filter(|text| *text != SKIP)
-        .unwrap_or_default();
-    let fail = |what: &str| {
-        job.note(format!(
-            "its comment has {what}; write '# dblock: {SKIP}', or options of 'dblock run'"
-        ))
-    };
-    let tokens = shell::tokens(text).ok_or_else(|| fail("an open quotation"))?;
-    let (options, length) = locked::options(&tokens).map_err(|word| fail(&word.text))?;
-    if let Some(word) = tokens.get(length) {
-        return Err(fail(&word.text));
-    }
-    let written = |span: Range<usize>| escaped(&text[span].replace("\\%", "%"), table);
-    Ok(options
-        .into_iter()
-        .map(|it| (it.name, written(it.span)))
-        .collect())
 }
 
 /// Returns a job's command with some options replaced or added.
@@ -232,7 +208,7 @@ fn with_options(job: &Job<'_>, locked: &Locked<'_>, mut wanted: BTreeMap<&str, S
 /// Fails if `dblock run` would refuse the options of a command.
 fn verify(job: &Job<'_>, command: &str) -> Result<(), Note> {
     let tokens = shell::tokens(command).unwrap_or_default();
-    let start = locked::place_of_dblock(&tokens).map_or(tokens.len(), |at| at + 2);
+    let start = locked::place_of_dblock(&tokens).map_or(tokens.len(), |at| at + 1);
     let end = tokens
         .iter()
         .position(|it| it.text == "--")

@@ -1,7 +1,7 @@
 //! Fuzzing of crontabs: a conversion is stable, and changes no other line.
 
-use super::tests::{Machine, converted};
-use super::{Table, check, undo};
+use super::tests::{Machine, OPTIONS, converted};
+use super::{Answers, Mode, Options, Table, check, propose, review, undo};
 use crate::fuzz;
 
 #[test]
@@ -10,6 +10,7 @@ fn crontabs() {
         "SHELL=/bin/bash\n# nightly\n0 2 * * 1-5\tdump | gzip >\"a $(date +\\%F)\" # why\n",
         "@daily /opt/job.sh%input\n# dblock: --tries 2\n5~9 * * * * sleep $((RANDOM\\%9)); x\n",
         "0 9 1-7 * * root [ $(date +\\%u) = 7 ] && y\n* * * * * root dblock run -k k --every 1h z\n",
+        "#Ansible: a\n* * * * * cd /srv; php artisan schedule:run\n@daily x | grep -v y\n",
     ];
     let words = "%|\\%|#|&&|;|`|$(|)|${|~|=|-|@reboot|# dblock: skip\n|dblock run |CRON_TZ=UTC\n";
     fuzz::text(1500, &samples, words, |text| {
@@ -17,7 +18,9 @@ fn crontabs() {
             return false;
         };
         check(&table, &Machine);
+        review(&table, &Machine);
         undo(&table).ok();
+        assert_answers_last(&table);
         let Ok(once) = converted(text, Some(table.format)) else {
             return false;
         };
@@ -26,4 +29,24 @@ fn crontabs() {
         assert_eq!(once.text.lines().count(), text.lines().count());
         true
     });
+}
+
+/// Checks that a second `--install` asks nothing and changes nothing.
+fn assert_answers_last(table: &Table<'_>) {
+    let options = Options {
+        mode: Mode::Install { reruns: false },
+        ..OPTIONS
+    };
+    let install = |table: &Table<'_>| {
+        let proposals = propose(table, &options, &Machine).ok()?;
+        let draft = Answers::to(&proposals).apply(table, &options, &Machine);
+        Some((
+            proposals.iter().any(|it| it.is_open && it.is_new),
+            draft.ok()?.text,
+        ))
+    };
+    if let Some((_, once)) = install(table) {
+        let again = Table::read(&once, Some(table.format), &Machine).expect("its own output");
+        assert_eq!(install(&again), Some((false, once.clone())));
+    }
 }

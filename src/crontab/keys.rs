@@ -2,16 +2,32 @@
 
 use std::collections::{HashMap, HashSet};
 
+use crc32fast::Hasher;
+
 use super::locked::{Locked, named_key, named_keys};
 use super::naming;
 use super::shell::Token;
-use super::table::{Job, Table};
+use super::table::{Job, Note, Table};
+
+/// How many keys are tried for one job: many times the number of checksums.
+const TRIES: usize = 1 << 20;
 
 /// The keys of a crontab's jobs.
 #[derive(Default)]
 pub(super) struct Keys {
     by_job: HashMap<String, String>,
     taken: HashSet<String>,
+    /// The keys of the jobs that are converted or have a comment.
+    chosen: HashSet<String>,
+    /// For each identity, the checksum at which the last search for a free key has ended.
+    searches: HashMap<String, Hasher>,
+}
+
+/// The key of a job.
+pub(super) struct JobKey {
+    pub key: String,
+    /// The key that version 0.2.1 gave, if that had a password in it.
+    pub former: Option<String>,
 }
 
 impl Keys {
@@ -24,6 +40,7 @@ impl Keys {
                 let command = &job.command[locked.command[0].span.start..];
                 keys.by_job.insert(situation(job, command), key.to_owned());
                 keys.taken.insert(key.to_owned());
+                keys.chosen.insert(key.to_owned());
             }
         }
         keys
@@ -35,32 +52,61 @@ impl Keys {
         tokens: &[Token],
         command: &str,
         prefix: &str,
-    ) -> String {
+    ) -> Result<JobKey, Note> {
         let situation = situation(job, command);
         if let Some(key) = self.by_job.get(&situation) {
-            return key.clone();
+            let key = key.clone();
+            return Ok(JobKey { key, former: None });
         }
         let words = Vec::from_iter(tokens.iter().map(|token| job.written(token)));
-        let mut identity = [job.user.unwrap_or_default(), &words.join(" "), job.input()].join("\n");
-        let key = loop {
-            let key = prefix.to_owned() + &naming::generate(tokens, &identity);
-            if !self.taken.contains(&key) {
-                break key;
-            }
-            // The same command with other variables, or a collision.
-            identity.push('\n');
-        };
+        let identity = [job.user.unwrap_or_default(), &words.join(" "), job.input()].join("\n");
+        let name = prefix.to_owned() + &naming::name_of(tokens);
+        let checksum = self.free_checksum(&name, identity).ok_or_else(|| {
+            job.note(format!(
+                "too many jobs are called {name}; name a key in a comment"
+            ))
+        })?;
         // Further lines of the job get the key that a comment names, too.
-        let key = named_key(job).unwrap_or(key);
+        let named = named_key(job);
+        let former = naming::name_with_password(tokens).filter(|_| named.is_none());
+        let key = named.unwrap_or_else(|| naming::key(&name, checksum));
         self.by_job.insert(situation, key.clone());
         self.taken.insert(key.clone());
-        key
+        if job.directive.is_some() {
+            self.chosen.insert(key.clone());
+        }
+        let former = former.map(|name| naming::key(&format!("{prefix}{name}"), checksum));
+        Ok(JobKey { key, former })
+    }
+
+    /// Returns whether the user has put another line with this key under the lock.
+    pub(super) fn is_chosen(&self, key: &str) -> bool {
+        self.chosen.contains(key)
+    }
+
+    fn free_checksum(&mut self, name: &str, identity: String) -> Option<u32> {
+        let hasher = self
+            .searches
+            .entry(identity)
+            .or_insert_with_key(|identity| {
+                let mut hasher = Hasher::new();
+                hasher.update(identity.as_bytes());
+                hasher
+            });
+        for _ in 0..TRIES {
+            let checksum = hasher.clone().finalize();
+            if !self.taken.contains(&naming::key(name, checksum)) {
+                return Some(checksum);
+            }
+            // The same command with other variables, or a collision.
+            hasher.update(b"\n");
+        }
+        None
     }
 }
 
 /// Returns all that decides what a line does. Lines that agree in it are one job.
 fn situation(job: &Job<'_>, command: &str) -> String {
-    let mut variables = (*job.variables).clone();
-    variables.retain(|name, _| !name.starts_with("MAIL"));
+    let variables = job.variables.digest();
     format!("{:?}", (job.user, command, job.input(), variables))
 }

@@ -5,8 +5,10 @@ use std::ops::Range;
 use std::sync::LazyLock;
 
 use clap::Command;
+use clap::error::{ContextKind, ErrorKind};
 
 use super::command::{is_preparation, random_delay, simple_commands};
+use super::comments::SKIP;
 use super::naming::looks_generated;
 use super::shell::{self, Kind, Token};
 use super::table::{Job, Note, Table};
@@ -24,6 +26,8 @@ pub(super) struct RunOption {
     /// Its long name.
     pub name: &'static str,
     pub value: Option<String>,
+    /// Whether it is one of those that select the store.
+    pub is_connection: bool,
     /// Its place in the text.
     pub span: Range<usize>,
 }
@@ -64,6 +68,7 @@ pub(super) fn options(tokens: &[Token]) -> Result<(Vec<RunOption>, usize), &Toke
         found.push(RunOption {
             name: option.get_long().unwrap_or_default(),
             value: attached.or(next.map(|it| &*it.text)).map(str::to_owned),
+            is_connection: cli::is_connection(option),
             span: token.span.start..next.unwrap_or(token).span.end,
         });
         at += 1 + usize::from(next.is_some());
@@ -71,19 +76,43 @@ pub(super) fn options(tokens: &[Token]) -> Result<(Vec<RunOption>, usize), &Toke
     Ok((found, at))
 }
 
-/// Returns what is wrong with the words after `dblock run`, if anything.
-pub(super) fn refusal(words: &[Token]) -> Option<String> {
-    let words = ["dblock", "run"]
-        .into_iter()
-        .chain(words.iter().map(|it| &*it.text));
-    let error = DBLOCK
-        .clone()
-        .try_get_matches_from(words)
-        .err()?
-        .to_string();
-    let first = error.split("\n\n").next().unwrap_or_default();
+/// Returns the usage error that dblock is certain to give for these arguments, if there is one.
+pub(super) fn refusal(arguments: &[Token]) -> Option<String> {
+    let words = arguments.iter().map(|word| &*word.text);
+    let command = cli::command_for(words.clone().next().unwrap_or_default());
+    let error = command
+        .try_get_matches_from(["dblock"].into_iter().chain(words))
+        .err()
+        .filter(clap::Error::use_stderr)?;
+    // A substitution may stand for any number of words. So where there is one, only a mistake
+    // in a word that is written out is certain.
+    let own = arguments.iter().take_while(|word| word.text != "--");
+    if own.into_iter().any(Token::has_substitution) {
+        let culprit = match error.kind() {
+            ErrorKind::UnknownArgument => error.get(ContextKind::InvalidArg)?,
+            ErrorKind::InvalidValue | ErrorKind::ValueValidation => {
+                error.get(ContextKind::InvalidValue)?
+            }
+            _ => return None,
+        };
+        if culprit.to_string().contains(['$', '`', '{']) {
+            return None;
+        }
+    }
+    let text = error.to_string();
+    let first = text.split("\n\n").next().unwrap_or_default();
     let words = Vec::from_iter(first.trim_start_matches("error: ").split_whitespace());
     Some(words.join(" "))
+}
+
+/// Returns whether arguments are meant for dblock, and not for a script that has its name.
+pub(super) fn are_for_dblock(arguments: &[Token]) -> bool {
+    let Some(first) = arguments.first() else {
+        return false;
+    };
+    let is_near =
+        |command: &Command| strsim::damerau_levenshtein(command.get_name(), &first.text) <= 1;
+    first.text.starts_with('-') || DBLOCK.get_subcommands().any(is_near)
 }
 
 /// Returns the place of dblock in a command that starts it, for whatever purpose.
@@ -164,6 +193,13 @@ impl<'a> Locked<'a> {
             && self.after.is_empty()
     }
 
+    /// Returns whether a `# dblock: skip` takes the job out of the lock. Where a person has decided
+    /// about each line, a lock that dblock may not have written stays.
+    pub(super) fn yields_to_skip(&self, job: &Job<'_>, is_cautious: bool) -> bool {
+        let is_own = self.value("key").is_some_and(looks_generated) && job.marker.is_none();
+        job.is_skipped() && self.is_converted(job, &NamedKeys::new()) && (is_own || !is_cautious)
+    }
+
     pub(super) fn warning_of_gap(&self, job: &Job<'_>) -> Option<Note> {
         let operator = job.written(self.unprotected()?);
         Some(job.note(format!(
@@ -218,4 +254,25 @@ pub(super) type NamedKeys = HashSet<String>;
 
 pub(super) fn named_keys(table: &Table<'_>) -> NamedKeys {
     table.jobs.iter().filter_map(named_key).collect()
+}
+
+/// Returns the options in the comment above a job, each as it is to be written.
+pub(super) fn directed(job: &Job<'_>) -> Result<Vec<(&'static str, String)>, Note> {
+    let text = job.directive.filter(|_| !job.is_skipped());
+    let text = text.unwrap_or_default();
+    let fail = |what: &str| {
+        job.note(format!(
+            "its comment has {what}; write '# dblock: {SKIP}', or options of 'dblock run'"
+        ))
+    };
+    let tokens = shell::tokens(text).ok_or_else(|| fail("an open quotation"))?;
+    let (options, length) = options(&tokens).map_err(|word| fail(&word.text))?;
+    if let Some(word) = tokens.get(length) {
+        return Err(fail(&word.text));
+    }
+    let written = |span: Range<usize>| job.escaped(&text[span].replace("\\%", "%"));
+    Ok(options
+        .into_iter()
+        .map(|it| (it.name, written(it.span)))
+        .collect())
 }

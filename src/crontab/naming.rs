@@ -3,7 +3,8 @@
 //!
 //! Hosts that convert their crontabs with different versions must get the same keys.
 
-use super::command::{is_preparation, simple_commands};
+use super::command::main_commands;
+use super::passwords::piped_password;
 use super::shell::{Kind, Token};
 
 /// Programs that start another one, which says more about the job.
@@ -13,18 +14,54 @@ const LAUNCHERS: &str = "bash bundle chronic cronic dash env exec flock ionice j
 const NAME_MAX: usize = 40;
 const CHECKSUM_DIGITS: usize = 4;
 
-/// Returns a key. `identity` is all that tells the job from others.
-pub(super) fn generate(tokens: &[Token], identity: &str) -> String {
-    let mut commands = simple_commands(tokens).filter(|command| !is_preparation(command));
-    let main = commands.next().unwrap_or(tokens);
-    let checksum = crc32fast::hash(identity.as_bytes()) & 0xffff;
-    format!("{}-{checksum:0CHECKSUM_DIGITS$x}", name(main))
+/// Returns a key without its checksum.
+pub(super) fn name_of(tokens: &[Token]) -> String {
+    match piped_password(tokens) {
+        Some((_, reader)) if name_with_password(tokens).is_some() => name(reader),
+        _ => name(main_commands(tokens).next().unwrap_or(tokens)),
+    }
+}
+
+/// Returns the name that version 0.2.1 gave to a job, if it has a word that the job pipes into
+/// another program as a password.
+pub(super) fn name_with_password(tokens: &[Token]) -> Option<String> {
+    let (writer, _) = piped_password(tokens)?;
+    Some(name(writer)).filter(|name| name != writer[0].file_name())
+}
+
+/// Returns a generated key. The checksum is that of all that tells the job from others.
+pub(super) fn key(name: &str, checksum: u32) -> String {
+    format!("{name}-{:0CHECKSUM_DIGITS$x}", checksum & 0xffff)
+}
+
+/// Returns a key for a line that people write by hand. It outlasts a new release directory, and
+/// does not look generated, so that no conversion takes the line for its own.
+pub(super) fn fixed_key(name: &str, command: &str) -> String {
+    let parts = command.split_inclusive(['/', ' ']);
+    let lasting = String::from_iter(parts.filter(|part| !has_date(part)));
+    let checksum = crc32fast::hash(lasting.as_bytes());
+    format!("{name}.{:0CHECKSUM_DIGITS$x}", checksum & 0xffff)
+}
+
+/// Returns whether a name has a date such as 20270105 or 2027-01-05 in it.
+pub(super) fn has_date(name: &str) -> bool {
+    let name = name.replace(['-', '_', '.'], "");
+    let mut numbers = name.split(|letter: char| !letter.is_ascii_digit());
+    numbers.any(|digits| digits.len() >= 8 && digits.starts_with("20"))
 }
 
 pub(super) fn looks_generated(key: &str) -> bool {
-    key.rsplit_once('-').is_some_and(|(_, checksum)| {
-        checksum.len() == CHECKSUM_DIGITS && checksum.bytes().all(|it| it.is_ascii_hexdigit())
-    })
+    without_checksum(key) != key
+}
+
+/// Returns the name in a generated key, and any other key as it is.
+pub(crate) fn without_checksum(key: &str) -> &str {
+    let is_checksum =
+        |text: &str| text.len() == CHECKSUM_DIGITS && text.bytes().all(|it| it.is_ascii_hexdigit());
+    match key.rsplit_once('-') {
+        Some((name, checksum)) if is_checksum(checksum) => name,
+        _ => key,
+    }
 }
 
 fn name(command: &[Token]) -> String {

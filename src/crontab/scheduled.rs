@@ -4,14 +4,15 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use super::command::random_delay;
-use super::locked::{Locked, named_key};
+use super::launch::Launch;
+use super::locked::{Locked, named_key, named_keys};
 use super::table::{Job, Note, Table};
 use super::times::{self, Times};
 use crate::cli;
 use crate::lock::{Every, Key};
 
-pub(super) fn times_of(job: &Job<'_>, table: &Table<'_>) -> Result<Option<Times>, Note> {
-    Times::of(job, table.format).map_err(|why| job.note(format!("in '{}': {why}", job.fields)))
+pub(super) fn times_of(job: &Job<'_>) -> Result<Option<Times>, Note> {
+    Times::of(job).map_err(|why| job.note(format!("in '{}': {why}", job.fields)))
 }
 
 /// A line with `--every`, and its own times.
@@ -27,7 +28,7 @@ pub(super) fn scheduled<'a>(table: &'a Table<'a>) -> Result<Vec<Vec<Scheduled<'a
     for job in &table.jobs {
         let locked = Locked::of(job).filter(|it| it.option("every").is_some());
         let Some(locked) = locked else { continue };
-        let Some(mut times) = times_of(job, table)? else {
+        let Some(mut times) = times_of(job)? else {
             continue;
         };
         if let Some(delay) = random_delay(&job.tokens) {
@@ -58,15 +59,23 @@ impl Scheduled<'_> {
 }
 
 /// A job that the store is to expect.
-pub(crate) struct Expected {
+pub(crate) struct Expected<'a> {
     pub key: Key,
     pub every: Every,
     pub grace: Option<Duration>,
+    /// Its lines. There is at least one.
+    pub lines: Vec<usize>,
+    /// Whether a conversion has written it, so that a comment can give it another key.
+    pub is_converted: bool,
+    /// Whether a comment names its key.
+    pub is_named: bool,
+    pub launch: Option<Launch<'a>>,
 }
 
 /// Returns the scheduled jobs of a crontab.
-pub(crate) fn expected(table: &Table<'_>) -> Result<Vec<Expected>, Note> {
-    let of = |lines: &Vec<Scheduled<'_>>| {
+pub(crate) fn expected<'a>(table: &'a Table<'a>) -> Result<Vec<Expected<'a>>, Note> {
+    let named = named_keys(table);
+    let of = |lines: &Vec<Scheduled<'a>>| {
         let Scheduled { job, locked, .. } = lines.first()?;
         let mut every = locked.value("every")?.to_owned();
         if let Some(zone) = job
@@ -84,6 +93,10 @@ pub(crate) fn expected(table: &Table<'_>) -> Result<Vec<Expected>, Note> {
             .ok()?,
             every: cli::every(&every).ok()?,
             grace: locked.value("grace").and_then(|it| cli::duration(it).ok()),
+            lines: lines.iter().map(|line| line.job.line).collect(),
+            is_converted: locked.is_converted(job, &named),
+            is_named: lines.iter().any(|line| named_key(line.job).is_some()),
+            launch: Launch::of(job, locked),
         })
     };
     Ok(scheduled(table)?.iter().filter_map(of).collect())

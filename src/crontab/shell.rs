@@ -45,6 +45,11 @@ impl Token {
         self.text.rsplit('/').next().unwrap_or_default()
     }
 
+    /// Returns whether it may have a variable, a command or a list in braces, which the shell replaces.
+    pub(super) fn has_substitution(&self) -> bool {
+        self.kind == Kind::Expanded && self.text.contains(['$', '`', '{'])
+    }
+
     pub(super) fn is_assignment(&self) -> bool {
         let is_name = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
         self.text

@@ -1,26 +1,24 @@
 //! The lines of a crontab: crontab(5) of Debian's cron and of cronie, and BusyBox's crond.
 
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use super::comments::{self, Marker, Markers, SKIP};
 use super::shell::{self, Token};
+use super::variables::{Assignments, Variables};
 use crate::cli::CrontabFormat as Format;
+
+/// What cron gives to a job unless the crontab sets them.
+pub(crate) const DEFAULT_SHELL: &str = "/bin/sh";
+pub(crate) const DEFAULT_PATH: &str = "/usr/bin:/bin";
 
 const BLANKS: [char; 2] = [' ', '\t'];
 
-/// The beginning of a comment that is about the next job.
-const DIRECTIVE: &str = "dblock:";
-
-/// What a conversion or a check needs to know about the machine.
-pub(crate) trait Host {
+/// What it takes to tell a user from a program.
+pub(crate) trait Names {
     fn has_user(&self, name: &str) -> bool;
 
     /// Returns whether a shell with this `PATH` can start a program.
     fn finds(&self, program: &str, path: &str) -> bool;
-
-    /// Returns why a user cannot read the password file, given the variables `DBLOCK_PASSWORD_FILE`
-    /// and `DBLOCK_CONFIG`. `None` is the user who asks.
-    fn password_fault(&self, user: Option<&str>, files: [Option<&str>; 2]) -> Option<String>;
 }
 
 /// Something to say about a line.
@@ -38,15 +36,16 @@ pub(crate) struct Table<'a> {
     pub(super) jobs: Vec<Job<'a>>,
     pub(crate) format: Format,
     /// What cron does not read as it was meant.
-    pub(super) flaws: Vec<Note>,
+    pub(crate) flaws: Vec<Note>,
+    /// What was probably meant otherwise, such as a comment for dblock that has no effect.
+    pub(crate) slips: Vec<Note>,
 }
-
-pub(super) type Variables<'a> = BTreeMap<&'a str, &'a str>;
 
 /// A line with a job. It consists of `head`, `command` and `tail`.
 #[derive(Debug)]
 pub(super) struct Job<'a> {
     pub line: usize,
+    pub format: Format,
     /// Five fields, or a name such as `@daily`, with single spaces.
     pub fields: String,
     pub user: Option<&'a str>,
@@ -58,9 +57,12 @@ pub(super) struct Job<'a> {
     pub tail: &'a str,
     /// What a `%` cuts in two, if it does.
     pub cut: Option<&'static str>,
-    pub variables: Rc<Variables<'a>>,
-    /// What follows `# dblock:` above it.
+    pub variables: Variables<'a>,
+    /// What follows `# dblock:` above it, and the line of that comment.
     pub directive: Option<&'a str>,
+    pub directive_line: Option<usize>,
+    /// The marker of the program that has written it.
+    pub marker: Option<Marker>,
 }
 
 impl Job<'_> {
@@ -72,18 +74,27 @@ impl Job<'_> {
     }
 
     pub(super) fn variable(&self, name: &str) -> Option<&str> {
-        self.variables
-            .get(name)
-            .copied()
-            .filter(|it| !it.is_empty())
+        self.variables.get(name).filter(|it| !it.is_empty())
+    }
+
+    pub(super) fn is_skipped(&self) -> bool {
+        self.directive == Some(SKIP)
+    }
+
+    /// Protects the `%` in a new part of its command from cron.
+    pub(super) fn escaped(&self, text: &str) -> String {
+        match self.format {
+            Format::Busybox => text.to_owned(),
+            Format::User | Format::System => text.replace('%', "\\%"),
+        }
     }
 
     pub(super) fn shell(&self) -> &str {
-        self.variable("SHELL").unwrap_or("/bin/sh")
+        self.variable("SHELL").unwrap_or(DEFAULT_SHELL)
     }
 
     pub(super) fn path(&self) -> &str {
-        self.variable("PATH").unwrap_or("/usr/bin:/bin")
+        self.variable("PATH").unwrap_or(DEFAULT_PATH)
     }
 
     /// Returns the text after a `%`, which cron gives to the job as its input.
@@ -109,7 +120,7 @@ impl<'a> Table<'a> {
     pub(crate) fn read(
         text: &'a str,
         format: Option<Format>,
-        host: &dyn Host,
+        host: &dyn Names,
     ) -> Result<Self, Note> {
         let table = Self::parse(text, format.unwrap_or(Format::User))?;
         if format.is_none() && table.has_user_field(host) {
@@ -118,7 +129,7 @@ impl<'a> Table<'a> {
         Ok(table)
     }
 
-    fn has_user_field(&self, host: &dyn Host) -> bool {
+    fn has_user_field(&self, host: &dyn Names) -> bool {
         // Debian has users named mail, sync and backup, which may be programs as well.
         let is_user = |job: &Job<'_>| match &job.tokens[..] {
             [first, second, ..] => {
@@ -135,38 +146,78 @@ impl<'a> Table<'a> {
 
     fn parse(text: &'a str, format: Format) -> Result<Self, Note> {
         let lines = Vec::from_iter(text.split_inclusive('\n'));
-        let (mut jobs, mut variables, mut directive) =
-            (Vec::new(), Rc::new(Variables::new()), None);
+        let assignments = Rc::new(assignments(&lines));
+        let (mut jobs, mut slips) = (Vec::new(), Vec::new());
+        let (mut directive, mut markers) = (None, Markers::default());
         for (line, whole) in (1..).zip(&lines) {
-            let fail = |text: &str| Note {
+            let note = |text: &str| Note {
                 line,
                 text: text.to_owned(),
             };
-            let content = whole.trim_matches([' ', '\t', '\r', '\n', '\u{feff}']);
+            let content = content(whole);
             if whole.contains('\0') {
-                return Err(fail("this is not text; save the file as UTF-8"));
+                return Err(note("this is not text; save the file as UTF-8"));
             } else if let Some(comment) = content.strip_prefix('#') {
-                let rest = comment.trim_start().strip_prefix(DIRECTIVE);
-                if rest.is_some() && std::mem::replace(&mut directive, rest).is_some() {
-                    return Err(fail("a job can have only one '# dblock:' comment"));
+                if let Some(text) = comments::directive(comment) {
+                    if directive.replace((line, text.trim())).is_some() {
+                        return Err(note("a job can have only one '# dblock:' comment"));
+                    }
+                } else if comments::resembles_directive(comment) {
+                    slips.push(note(
+                        "this comment has no effect; begin it with '# dblock:'",
+                    ));
+                } else {
+                    markers.read(line, comment);
                 }
-            } else if let Some((name, value)) = variable(content) {
-                Rc::make_mut(&mut variables).insert(name, value);
-            } else if !content.is_empty() {
-                let job = Job::parse(line, whole, format, variables.clone()).map_err(fail)?;
-                jobs.push(Job {
-                    directive: directive.take().map(str::trim),
-                    ..job
-                });
+            } else if !content.is_empty() && variable(content).is_none() {
+                let variables = Variables::at(line, &assignments);
+                let mut job = Job::parse(line, whole, format, variables).map_err(note)?;
+                (job.directive_line, job.directive) = directive.take().unzip();
+                job.marker = markers.take();
+                let remark = job.tail.trim_start().strip_prefix('#');
+                if remark.is_some_and(comments::resembles_directive) {
+                    let text =
+                        "the comment at its end has no effect; put it on a line above the job";
+                    slips.push(note(text));
+                }
+                // Debian's crontab(1) lists a carriage return in this way.
+                if job.command.ends_with("\\r") {
+                    slips.push(note(
+                        "it seems to have a Windows line end; save the crontab with LF",
+                    ));
+                }
+                jobs.push(job);
             }
         }
+        slips.extend(directive.map(|(line, _)| Note {
+            line,
+            text: "this comment has no effect; put it above its job".to_owned(),
+        }));
         Ok(Self {
             flaws: flaws(&lines),
             lines,
             jobs,
             format,
+            slips,
         })
     }
+}
+
+fn content(line: &str) -> &str {
+    line.trim_matches([' ', '\t', '\r', '\n', '\u{feff}'])
+}
+
+fn assignments<'a>(lines: &[&'a str]) -> Assignments<'a> {
+    let mut assignments = Assignments::default();
+    for (line, whole) in (1..).zip(lines) {
+        let content = content(whole);
+        if !content.starts_with('#')
+            && let Some((name, value)) = variable(content)
+        {
+            assignments.add(line, name, value);
+        }
+    }
+    assignments
 }
 
 fn flaws(lines: &[&str]) -> Vec<Note> {
@@ -224,7 +275,7 @@ impl<'a> Job<'a> {
         line: usize,
         whole: &'a str,
         format: Format,
-        variables: Rc<Variables<'a>>,
+        variables: Variables<'a>,
     ) -> Result<Self, &'static str> {
         let content = whole.trim_end_matches(['\r', '\n']);
         // With a dash, cronie does not log the job.
@@ -248,6 +299,7 @@ impl<'a> Job<'a> {
         let (command, tail) = after.split_at(end);
         Ok(Self {
             line,
+            format,
             fields,
             user,
             head,
@@ -257,6 +309,8 @@ impl<'a> Job<'a> {
             cut,
             variables,
             directive: None,
+            directive_line: None,
+            marker: None,
         })
     }
 }

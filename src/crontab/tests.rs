@@ -1,11 +1,33 @@
+mod corrections;
+mod install;
+mod review;
+
 use super::convert::Edit;
 use super::*;
 use crate::cli::CrontabFormat as Format;
 
-/// A machine with the users `deploy` and `mail`, and with dblock and mail in /usr/bin.
+/// The host web-1, with the users `deploy` and `mail`, and with dblock and mail in /usr/bin. Its
+/// store is PostgreSQL without a password, unless a line has `--local`. Lines with `PATH=/bare`
+/// find none.
 pub(super) struct Machine;
 
-impl Host for Machine {
+const SCRIPTS: [(&str, &str); 7] = [
+    ("/opt/bare", "echo ${BASH_VERSION}\n"),
+    ("/opt/portable", "echo done\n"),
+    ("/opt/functions", "nightly() {\n  :\n}\n"),
+    (
+        "/opt/careful.sh",
+        "#!/bin/sh\npgrep -f \"$0\" | grep -v $$ && exit\n",
+    ),
+    ("/opt/wary.sh", "#!/bin/sh\nps ax | grep -c '[w]ary'\n"),
+    (
+        "/opt/curious.sh",
+        "#!/bin/sh\n# pgrep curious\npgrep mysqld\nfind /tmp/own -delete\n",
+    ),
+    ("/opt/weekly.sh", "#!/bin/sh\nsudo apt-get -y upgrade\n"),
+];
+
+impl Names for Machine {
     fn has_user(&self, name: &str) -> bool {
         ["root", "deploy", "mail"].contains(&name)
     }
@@ -14,19 +36,72 @@ impl Host for Machine {
         let is_in_path = path.split(':').any(|it| it == "/usr/bin");
         program == "/opt/dblock" || ["dblock", "mail"].contains(&program) && is_in_path
     }
+}
+
+impl Host for Machine {
+    fn name(&self) -> &str {
+        "web-1.example"
+    }
+
+    fn read_script(&self, file: &str, _: Option<&str>, _: &str) -> Option<String> {
+        let (_, text) = SCRIPTS
+            .iter()
+            .find(|(path, _)| *path == file.replace("/./", "/"))?;
+        Some((*text).to_owned())
+    }
 
     fn password_fault(&self, user: Option<&str>, files: [Option<&str>; 2]) -> Option<String> {
         Some(format!("{} cannot read {}", user?, files[0]?))
     }
+
+    fn store(&self, launch: &Launch<'_>) -> StoreSetting {
+        let hidden: &[&str] = if launch.store.local {
+            &[]
+        } else {
+            &["PGPASSWORD"]
+        };
+        let is_unconfigured = launch.settings().contains(&("PATH", "/bare"));
+        match &launch.store.url {
+            Some(url) if url == "wrong" => StoreSetting::Refused("no URL".to_owned()),
+            None if is_unconfigured => StoreSetting::Missing,
+            _ => StoreSetting::Found {
+                hidden,
+                has_password_command: false,
+            },
+        }
+    }
 }
 
+pub(super) const OPTIONS: Options<'_> = Options {
+    prefix: "",
+    program: "/opt/dblock",
+    store: "",
+    has_password: |url| url.contains(":pw@"),
+    mode: Mode::Filter,
+};
+
 pub(super) fn converted(text: &str, format: Option<Format>) -> Result<Edit, Note> {
-    let options = Options {
-        prefix: "",
-        program: "/opt/dblock",
-        store: "",
-    };
-    convert(&Table::read(text, format, &Machine)?, &options, &Machine)
+    convert(&Table::read(text, format, &Machine)?, &OPTIONS, &Machine)
+}
+
+/// Splits a table with `=>` between its columns into crontabs and what is expected of each.
+fn cases(table: &str) -> impl Iterator<Item = (String, &str)> {
+    table.lines().skip(1).map(|line| {
+        let (text, expected) = line.split_once("=>").expect(line);
+        let text = text.trim().replace("\\n", "\n") + "\n";
+        let text = text.replace("RUN", "dblock run --every '0 2 * * *' --key k --");
+        (text, expected.trim())
+    })
+}
+
+/// Checks that there is one note with these words, or without words that there is none.
+#[track_caller]
+fn assert_one_note(notes: &[Note], words: &str, text: &str) {
+    match notes {
+        [] if words.is_empty() => {}
+        [one] if !words.is_empty() && one.text.contains(words) => {}
+        _ => panic!("{text}should give {words:?}, not {notes:?}"),
+    }
 }
 
 /// Returns the conversion with `X` for each checksum, after checking that it is stable, passes the
@@ -80,8 +155,8 @@ fn whole_command_runs_under_the_lock() {
         0 9 1-7 * * dblock run --every '0 9 1-7 * *' --key monthly-X -- /bin/sh -c '! [ $(date +\%u) = 7 ] || { cd /srv && ./monthly; }'
         0 1 * * * tar cf "$(date +%F).tar" .
         0 1 * * * dblock run --every '0 1 * * *' --key tar-cf-X -- /bin/sh -c 'tar cf "$(date +%F).tar" .'
-        17 * * * * root cd / && run-parts /etc/cron.hourly
-        17 * * * * root dblock run --every '17 * * * *' --key run-parts-X -- /bin/sh -c 'cd / && run-parts /etc/cron.hourly'
+        17 * * * * root cd / && run-parts /opt/hourly
+        17 * * * * root dblock run --every '17 * * * *' --key run-parts-X -- /bin/sh -c 'cd / && run-parts /opt/hourly'
         5 5 * * * deploy A=1 sync
         5 5 * * * deploy dblock run --every '5 5 * * *' --key sync-X -- /bin/sh -c 'A=1 sync'
         @daily uv run -m jobs.report
@@ -231,21 +306,33 @@ fn check_finds_each_kind_of_mistake() {
         0 2 * * * echo "50% done"                    => within a quotation
         PATH=/sbin\n0 2 * * * RUN x                  => does not find dblock
         DBLOCK_PASSWORD_FILE=/p\n0 2 * * * deploy RUN x => deploy cannot read /p
+        0 2 * * * dblock run --evry @daily -k k x    => 64: unexpected argument '--evry'
+        0 2 * * * dblock run --every 0 2 * * * -k k x => exit with 64
+        0 2 * * * dblock run --every @daily x        => --key
+        0 2 * * * nice dblock run -k $K --ttl 10x x  => invalid value '10x'
+        0 2 * * * sh -c 'dblock run -k k -n -w 1 x'  => cannot be used with
+        0 2 * * * dblock alert --comand x            => unexpected argument
+        0 2 * * * dblock rnu -k k x                  => unrecognized subcommand
+        0 2 * * * flock /l dblock run --kye a -- sh -c 'x' => unexpected argument
+        0 2 * * * RUN dblock run --kye a x           => unexpected argument
+        0 2 * * * cd /srv && nice dblock run -k k --url wrong x => no URL
+        0 2 * * * sh -c "dblock run -k k --ttl '$T' x" =>
+        0 2 * * * dblock run --{key=a,ttl=9} x       =>
+        0 2 * * * flock -xw 5 /run/dblock x          =>
+        0 2 * * * ~/bin/dblock report x              =>
+        0 2 * * * dblock run $OPTIONS -- x           =>
+        0 2 * * * dblock run -k k --ttl "$TTL" x     =>
+        0 2 * * * dblock run >>log -k k x            =>
+        0 2 * * * test -x /usr/bin/dblock && x       =>
+        0 2 * * * dblock --version                   =>
         0 2 * * * cd /srv && RUN x >>log 2>&1        =>
         0 2 * * * RUN x 2>&1 | /usr/bin/logger -t x  =>
         0 2 * * 0-6 RUN x >/dev/null || true         =>
         0 2 * * * RUN sh -c 'a | b >c' %input        =>
         0 2 * * * RUN x\n@reboot RUN x               =>
         0 1 * * * dblock run -k k a\n0 2 * * * dblock run -k k b =>"#;
-    for line in table.lines().skip(1) {
-        let (text, words) = line.split_once("=>").expect(line);
-        let text = text.trim().replace("\\n", "\n") + "\n";
-        let text = text.replace("RUN", "dblock run --every '0 2 * * *' --key k --");
-        let found = check(&Table::read(&text, None, &Machine).expect(line), &Machine);
-        match (&found[..], words.trim()) {
-            ([], "") => {}
-            ([one], words) if !words.is_empty() && one.text.contains(words) => {}
-            _ => panic!("{line}: {found:?}"),
-        }
+    for (text, words) in cases(table) {
+        let found = check(&Table::read(&text, None, &Machine).expect(&text), &Machine);
+        assert_one_note(&found, words, &text);
     }
 }

@@ -19,12 +19,12 @@ pub(super) struct Times {
 
 impl Times {
     /// Returns `None` for a line that has no due times.
-    pub(super) fn of(job: &Job<'_>, format: Format) -> Result<Option<Self>, String> {
+    pub(super) fn of(job: &Job<'_>) -> Result<Option<Self>, String> {
         let (mut fields, mut spread) = match &*job.fields {
             "@reboot" => return Ok(None),
             fields => cli::earliest_times(fields)?,
         };
-        if format == Format::Busybox {
+        if job.format == Format::Busybox {
             fields = as_busybox_reads(&fields);
         }
         let minutes = job

@@ -24,8 +24,8 @@ use nix::libc;
 use nix::unistd::{Pid, getpid};
 
 pub(crate) use self::capture::{CaptureError, capture};
-pub(crate) use self::launch::output_of;
 pub use self::launch::{Helper, JobSpec, replace};
+pub(crate) use self::launch::{call, output_of};
 use crate::job::outcome::StartFault;
 use crate::job::witness::Witness;
 use crate::system::clock::{self, Tick};

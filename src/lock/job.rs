@@ -26,11 +26,10 @@ impl Job {
     pub(crate) fn new(who: &Claimant, schema: Option<&str>) -> Self {
         let schema = schema.filter(|name| *name != "public");
         let constant = constant_part(&who.command, &who.host) + schema.unwrap_or_default();
-        let name = who.host.split('.').next().unwrap_or_default();
         Self {
             id: crc32fast::hash(constant.as_bytes()),
             command: shortened(&who.command, COMMAND_MAX),
-            host: shortened(name, NAME_MAX),
+            host: short_host(&who.host),
             schema: schema.map(|name| shortened(name, NAME_MAX)),
         }
     }
@@ -43,6 +42,11 @@ impl Job {
             .rsplit('/')
             .next()
     }
+}
+
+/// Returns a host's name as the journal has it.
+pub(super) fn short_host(host: &str) -> String {
+    shortened(host.split('.').next().unwrap_or_default(), NAME_MAX)
 }
 
 /// Removes what differs between the starts of one job: the host's name, and dates, times and

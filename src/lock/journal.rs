@@ -54,6 +54,10 @@ pub(super) struct Declaration {
     pub crontab: u32,
     /// When its times became known, if that was not through a start.
     pub since: Option<i64>,
+    /// A checksum of the host's name, while only one host has declared the job. Version 0.2.1 drops
+    /// it when it writes the journal.
+    #[serde(skip_serializing_if = "is_default")]
+    pub host: Option<u32>,
 }
 
 /// What happened at one due time. Times are by the clocks of the hosts.
@@ -179,8 +183,11 @@ impl Journal {
     fn fitted(mut self) -> String {
         loop {
             let text = serde_json::to_string(&self).unwrap_or_default();
+            let mut declaring_host = || self.declared.as_mut()?.host.take();
             match self.dues.len() {
                 ..=DUE_TIMES if text.chars().count() <= ROOM => return text,
+                // It only allows a suggestion, so it must not cost a due time its place.
+                ..=DUE_TIMES if declaring_host().is_some() => {}
                 2.. => drop(self.dues.remove(0)),
                 _ if self.conflict.take().is_some() || self.run.take().is_some() => {}
                 _ => return "{}".to_owned(),

@@ -24,7 +24,7 @@ pub(crate) use self::check_in::{CheckIn, Stage};
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub(crate) use self::check_out::note_unscheduled;
 pub(crate) use self::check_out::{note_run, note_told, release};
-pub(crate) use self::declare::declare;
+pub(crate) use self::declare::{Declarer, declare};
 use super::calendar::Calendar;
 use super::decision::Decision;
 use super::due::{DAY, Due, Every, MINUTE, default_grace};

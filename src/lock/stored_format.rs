@@ -102,10 +102,25 @@ fn journal_of_a_job_that_was_only_declared() {
         declared: Some(Declaration {
             crontab: 3139619323,
             since: Some(1798797600000),
+            host: None,
         }),
         ..Journal::default()
     };
-    assert_journal([text, "", "", ""], journal);
+    assert_journal([text, "", "", ""], journal.clone());
+
+    // Since 0.2.2 a declaration may name its host.
+    let text = text.replace("}}", r#","host":7}}"#);
+    let declared = journal.declared.map(|it| Declaration {
+        host: Some(7),
+        ..it
+    });
+    assert_journal(
+        [&text, "", "", ""],
+        Journal {
+            declared,
+            ..journal
+        },
+    );
 }
 
 #[test]
@@ -173,6 +188,7 @@ fn journal_of_a_job_with_all_kinds_of_trouble() {
         declared: Some(Declaration {
             crontab: 3139619323,
             since: Some(1798711200000),
+            host: None,
         }),
     };
     assert_journal(columns, journal);

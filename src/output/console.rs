@@ -14,7 +14,7 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use serde::Serialize;
 
-use super::screen::{shortened, size};
+use super::screen::{shortened, size, wrapped};
 use super::text::{exactly, json_line, plain, rough, time_of_day};
 use crate::job::supervisor::{Naming, Note};
 use crate::lock::Key;
@@ -287,7 +287,7 @@ fn write_line(level: &str, line: &dyn Display) {
     }
 }
 
-/// Prints several lines to standard error: help for a user who has given no command.
+/// Prints a text for a person to standard error, as it is.
 pub(crate) fn explain(text: &str) {
     io::stderr().write_all(text.as_bytes()).ok();
 }
@@ -334,15 +334,21 @@ pub(crate) fn can_ask() -> bool {
     io::stdin().is_terminal()
 }
 
-/// Asks a question on the terminal and returns the answer.
-pub(crate) fn ask(question: &str) -> io::Result<String> {
+/// Prints a paragraph for a person on standard error, wrapped at words.
+pub(crate) fn paragraph(text: &str, indent: usize) {
+    let line = " ".repeat(indent) + &plain(text);
+    explain(&(wrapped(&line, size(&io::stderr()).0, indent).join("\n") + "\n"));
+}
+
+/// Asks a question on the terminal. Returns the answer, or `None` at the end of the input.
+pub(crate) fn ask(question: &str) -> io::Result<Option<String>> {
     for line in question.split_inclusive('\n') {
         let end = if line.ends_with('\n') { "\n" } else { "" };
         io::stderr().write_all((plain(line.trim_end_matches('\n')) + end).as_bytes())?;
     }
     let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    Ok(answer.trim().to_owned())
+    let length = io::stdin().read_line(&mut answer)?;
+    Ok((length > 0).then(|| answer.trim().to_owned()))
 }
 
 #[cfg(test)]

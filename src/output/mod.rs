@@ -20,7 +20,8 @@ mod text;
 pub(crate) mod watch;
 
 pub(crate) use console::{
-    Console, JsonLog, ProgressLine, ask, can_ask, deliver, explain, is_attended, log_as_json, print,
+    Console, JsonLog, ProgressLine, ask, can_ask, deliver, explain, is_attended, log_as_json,
+    paragraph, print,
 };
 pub(crate) use diagnosis::{Diagnosis, Trouble};
 pub(crate) use history::history_table;

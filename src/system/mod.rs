@@ -3,6 +3,7 @@
 //!
 //! Nothing here depends on locks.
 
+pub(crate) mod account;
 pub mod clock;
 mod disposition;
 pub mod errors;

@@ -8,7 +8,7 @@ mod readme;
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use tempfile::TempDir;
@@ -53,6 +53,18 @@ fn cron_command(crontab: &str) -> String {
     let fields: Vec<&str> = line.split_whitespace().collect();
     assert!(fields.len() > 5, "{line}");
     fields[5..].join(" ").replace("\\%", "%")
+}
+
+/// Returns the path of the configuration file in a home, where cron's jobs find it too.
+fn configuration_in(home: &Path) -> PathBuf {
+    let directory = home.join(".config/dblock");
+    fs::create_dir_all(&directory).expect("a directory");
+    directory.join("config.toml")
+}
+
+/// Returns a command of the documentation for a user who takes each proposal.
+fn taking_proposals(command: &str) -> String {
+    command.replace("--install", "--install --yes")
 }
 
 /// A host with a store, and with stubs that log their calls.
@@ -123,7 +135,7 @@ fn setup_commands_work_as_written() {
     let host = Host::with_crontab("@daily true\n");
     let database = Database::without_tables(Server::alone());
     let home = administrator();
-    let [password, config] = ["password", "config.toml"].map(|name| host.store.file(name));
+    let (password, config) = (host.store.file("password"), configuration_in(home.path()));
     fs::write(&password, PASSWORD).expect("a file");
     // Maps the names in the example to those of the test.
     let (server, name, user) = (Server::alone().host(), database.name(), database.user());
@@ -152,8 +164,9 @@ fn setup_commands_work_as_written() {
     }
     assert_eq!((commands.len(), jobs.len()), (6, 1), "{commands:?}");
     for command in commands.iter().chain(&jobs) {
-        let call = host.call(command).env("HOME", home.path());
-        let call = call.env("DBLOCK_CONFIG", &config);
+        let call = host
+            .call(&taking_proposals(command))
+            .env("HOME", home.path());
         call.env_remove("DBLOCK_URL").run().code(0);
     }
     assert_eq!(host.calls(), "report.sh \n".repeat(jobs.len()));
@@ -176,7 +189,7 @@ fn a_line_by_ansible() {
     let [minute, hour, job] = ["minute: ", "hour: ", "job: "].map(value);
     let path = search_path();
     let host = Host::with_crontab(&format!(
-        "PATH={}\n{minute} {hour} * * * {job}\n",
+        "PATH={}\nDBLOCK_URL=sqlite:/nonexistent/locks.db\n{minute} {hour} * * * {job}\n",
         path.display()
     ));
     for command in [&value("shell: "), &job, &job] {

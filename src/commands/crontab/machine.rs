@@ -1,32 +1,65 @@
 //! What cron would find on this machine.
 
-use std::ffi::CString;
-use std::fs;
+use std::ffi::{CString, OsString};
+use std::fs::{self, File};
+use std::io::Read as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::unistd::{User, geteuid, getgrouplist};
 
 use crate::cli::{CrontabFormat as Format, StoreArgs};
-use crate::config::Sources;
-use crate::crontab::{self, Host, Note, Table};
+use crate::config::{self, ConfigError, Sources};
+use crate::crontab::{self, Host, Launch, Names, Note, StoreSetting, Table};
 use crate::job::child;
+use crate::store::{self, Requirement};
 
 const READ: u32 = 0o4;
 const ENTER: u32 = 0o1;
 
+/// How much of a script is read, in bytes.
+const SCRIPT_MAX: u64 = 64 << 10;
+
 pub(in crate::commands) struct Machine {
     store: StoreArgs,
+    name: String,
+    /// The user of the lines that name none, if that is not the caller.
+    pub(super) owner: Option<String>,
+}
+
+/// The user of a line.
+pub(super) struct Account {
+    pub name: String,
+    pub home: PathBuf,
+    /// `None` for a caller who is not in /etc/passwd.
+    pub user: Option<User>,
+}
+
+impl Account {
+    /// Returns the environment of a job, given the variables of its crontab.
+    pub(super) fn variables<'a>(&self, own: Vec<(&'a str, &str)>) -> Vec<(&'a str, OsString)> {
+        let mut variables = vec![
+            ("HOME", self.home.clone().into()),
+            ("LOGNAME", self.name.clone().into()),
+            ("PATH", crontab::DEFAULT_PATH.into()),
+            ("SHELL", crontab::DEFAULT_SHELL.into()),
+        ];
+        variables.retain(|(name, _)| own.iter().all(|(other, _)| other != name));
+        variables.extend(own.into_iter().map(|(name, value)| (name, value.into())));
+        variables
+    }
 }
 
 impl Machine {
     pub(in crate::commands) fn new(store: &StoreArgs) -> Self {
         Self {
             store: store.clone(),
+            name: config::claimant(&[], None).host,
+            owner: None,
         }
     }
 
-    /// Checks the caller's crontab, if there is one with dblock in it.
+    /// Returns the mistakes and the mentions for the caller's crontab, if it has dblock in it.
     pub(in crate::commands) fn check_own_crontab(&self) -> Vec<Note> {
         let text = child::output_of("crontab", &["-l"]).unwrap_or_default();
         let format = if has_busybox() {
@@ -36,9 +69,31 @@ impl Machine {
         };
         match Table::read(&text, Some(format), self) {
             _ if !text.contains("dblock") => Vec::new(),
-            Ok(table) => crontab::check(&table, self),
+            Ok(table) => [crontab::check(&table, self), crontab::review(&table, self)].concat(),
             Err(problem) => vec![problem],
         }
+    }
+
+    /// Returns the account of a line's user, if this machine has it.
+    pub(super) fn account(&self, name: Option<&str>) -> Option<Account> {
+        let user = match name.or(self.owner.as_deref()) {
+            Some(name) => Some(User::from_name(name).ok()??),
+            None => User::from_uid(geteuid()).ok().flatten(),
+        };
+        // The caller's HOME counts, unless sudo has kept that of another user.
+        let is_caller = user.as_ref().is_none_or(|user| user.uid == geteuid());
+        let is_own = |home: &PathBuf| {
+            home.metadata()
+                .is_ok_and(|it| it.uid() == geteuid().as_raw())
+        };
+        let own_home = std::env::home_dir().filter(|home| is_caller && is_own(home));
+        Some(Account {
+            name: user
+                .as_ref()
+                .map_or(geteuid().to_string(), |it| it.name.clone()),
+            home: own_home.or(user.as_ref().map(|it| it.dir.clone()))?,
+            user,
+        })
     }
 }
 
@@ -47,21 +102,78 @@ pub(super) fn has_busybox() -> bool {
     fs::canonicalize("/usr/sbin/crond").is_ok_and(|path| path.ends_with("busybox"))
 }
 
-impl Host for Machine {
+fn is_program(file: &Path) -> bool {
+    fs::metadata(file).is_ok_and(|facts| facts.is_file() && facts.mode() & 0o111 != 0)
+}
+
+fn search(program: &str, path: &str) -> Option<PathBuf> {
+    let directories = path.split(':').filter(|it| it.starts_with('/'));
+    let mut files = directories.map(|directory| Path::new(directory).join(program));
+    files.find(|file| is_program(file))
+}
+
+impl Names for Machine {
     fn has_user(&self, name: &str) -> bool {
         matches!(User::from_name(name), Ok(Some(_)))
     }
 
     fn finds(&self, program: &str, path: &str) -> bool {
-        let is_program = |file: PathBuf| {
-            fs::metadata(file).is_ok_and(|facts| facts.is_file() && facts.mode() & 0o111 != 0)
-        };
         if program.contains('/') {
             // A relative path begins in the home of the line's user.
-            return !program.starts_with('/') || is_program(program.into());
+            return !program.starts_with('/') || is_program(Path::new(program));
         }
-        let mut directories = path.split(':').filter(|it| it.starts_with('/'));
-        directories.any(|directory| is_program(Path::new(directory).join(program)))
+        search(program, path).is_some()
+    }
+}
+
+impl Host for Machine {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn read_script(&self, file: &str, user: Option<&str>, path: &str) -> Option<String> {
+        let in_path = search(file, path).filter(|_| !file.contains('/'));
+        let file = match in_path {
+            Some(found) => found,
+            None if file.starts_with('/') => file.into(),
+            None => {
+                let mut homes = ["~/", "$HOME/", "${HOME}/"].into_iter();
+                let rest = homes.find_map(|home| file.strip_prefix(home));
+                self.account(user)?.home.join(rest.unwrap_or(file))
+            }
+        };
+        // Opening a pipe or a device may block, or have an effect.
+        if !fs::metadata(&file).ok()?.is_file() {
+            return None;
+        }
+        let mut bytes = Vec::new();
+        let mut beginning = File::open(file).ok()?.take(SCRIPT_MAX);
+        beginning.read_to_end(&mut bytes).ok()?;
+        let is_text = !bytes.is_empty() && !bytes.contains(&0);
+        is_text.then(|| String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    fn store(&self, launch: &Launch<'_>) -> StoreSetting {
+        // The crontab may be meant for another machine, which has other users.
+        let Some(account) = self.account(launch.user).or_else(|| self.account(None)) else {
+            return StoreSetting::Unknown;
+        };
+        let variables = account.variables(launch.settings());
+        match Sources::with_variables(&launch.store, variables).settings() {
+            Ok(Some(settings)) => {
+                let needs = Vec::from_iter(launch.ttl.map(|ttl| ("--ttl", Requirement::Ttl(ttl))));
+                match store::refusal(&*settings.endpoint, &needs) {
+                    Some(why) => StoreSetting::Refused(why),
+                    None => StoreSetting::Found {
+                        hidden: config::credential_variables(Some(&settings)),
+                        has_password_command: settings.has_password_command(),
+                    },
+                }
+            }
+            Ok(None) => StoreSetting::Missing,
+            Err(ConfigError::Usage(why)) => StoreSetting::Refused(why),
+            Err(ConfigError::Config(_)) => StoreSetting::Unknown,
+        }
     }
 
     fn password_fault(
@@ -69,9 +181,7 @@ impl Host for Machine {
         user: Option<&str>,
         [file, config]: [Option<&str>; 2],
     ) -> Option<String> {
-        let user = user
-            .map_or_else(|| User::from_uid(geteuid()), User::from_name)
-            .ok()??;
+        let user = self.account(user)?.user?;
         let mut store = self.store.clone();
         store.config = config.map(PathBuf::from).or(store.config);
         let path = file

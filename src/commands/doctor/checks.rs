@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use crate::commands::trial::Trial;
 use crate::lease::Timeline;
 use crate::lock::{Key, Ttl};
 use crate::output::Diagnosis;
@@ -104,15 +105,6 @@ pub(super) fn clocks(offsets: &[Offset]) -> Option<Finding> {
             "synchronize all hosts with the same time servers, and slew the clocks instead of stepping them",
         )
     })
-}
-
-/// How long each call for the doctor's own lease took.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Trial {
-    /// Includes the login.
-    pub(super) acquire: Duration,
-    pub(super) renew: Duration,
-    pub(super) release: Duration,
 }
 
 /// Checks that the server is fast enough for this TTL.

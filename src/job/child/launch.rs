@@ -5,7 +5,7 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 use std::{fs, io};
 
 use nix::errno::Errno;
@@ -181,12 +181,17 @@ impl Helper {
     }
 }
 
-/// Returns what a program prints, if it exists and succeeds.
-pub(crate) fn output_of(program: &str, arguments: &[&str]) -> Option<String> {
-    signals::heed_children().ok()?;
+/// Runs a program to its end with this input, and returns what it has printed.
+pub(crate) fn call(program: &str, arguments: &[&str], input: Stdio) -> io::Result<Output> {
+    signals::heed_children()?;
     let no_variables: [(&str, String); 0] = [];
     let mut command = command(OsStr::new(program), &[], &no_variables);
-    let output = command.args(arguments).stdin(Stdio::null()).output().ok()?;
+    command.args(arguments).stdin(input).output()
+}
+
+/// Returns what a program prints, if it exists and succeeds.
+pub(crate) fn output_of(program: &str, arguments: &[&str]) -> Option<String> {
+    let output = call(program, arguments, Stdio::null()).ok()?;
     let text = String::from_utf8_lossy(&output.stdout);
     output.status.success().then(|| text.into_owned())
 }

@@ -5,15 +5,35 @@ use std::time::Duration;
 use super::ScheduleState;
 use crate::lock::journal::Declaration;
 use crate::lock::rules::Rows;
-use crate::lock::{Due, Every, Key, Now, SCHEDULE_SLOT, schedule};
+use crate::lock::{Due, Every, Key, Now, SCHEDULE_SLOT, job, schedule};
 
-/// Expects a job from its next due time on. `crontab` identifies the crontab that has it.
+/// A crontab on one host.
+pub(crate) struct Declarer {
+    /// A checksum that is the same for this crontab on every host.
+    pub crontab: u32,
+    host: String,
+}
+
+impl Declarer {
+    pub(crate) fn new(prefix: &str, crontab: &str, host: String) -> Self {
+        Self {
+            crontab: crc32fast::hash(format!("{prefix}\n{crontab}").as_bytes()),
+            host,
+        }
+    }
+
+    fn host_checksum(&self) -> u32 {
+        crc32fast::hash(self.host.as_bytes())
+    }
+}
+
+/// Expects a job from its next due time on.
 pub(crate) fn declare(
     rows: &mut Rows,
     key: &Key,
     every: &Every,
     grace: Option<Duration>,
-    crontab: u32,
+    declarer: &Declarer,
     now: Now,
 ) {
     let mut due = Due::new(every.clone(), now.day);
@@ -43,17 +63,32 @@ pub(crate) fn declare(
         (row.claimant.command, row.ttl) = (new.claimant.command, new.ttl);
         journal.follow(&due);
     }
-    journal.declared = Some(Declaration { crontab, since });
+    let host = Some(declarer.host_checksum());
+    let is_alone = journal.declared.is_none_or(|earlier| earlier.host == host);
+    journal.declared = Some(Declaration {
+        crontab: declarer.crontab,
+        since,
+        host: if is_alone { host } else { None },
+    });
     if schedule.is_none_or(|schedule| schedule.journal != journal) {
         journal.write(rows, now);
     }
 }
 
 impl ScheduleState {
-    pub(crate) fn is_declared_by(&self, crontab: u32) -> bool {
-        self.journal
-            .declared
-            .is_some_and(|it| it.crontab == crontab)
+    /// Returns the checksum of the crontab that declared the job last.
+    pub(crate) fn declaring_crontab(&self) -> Option<u32> {
+        Some(self.journal.declared?.crontab)
+    }
+
+    /// Returns whether a host has declared the job, and no other is known to have declared or
+    /// started it.
+    pub(crate) fn is_known_only_to(&self, declarer: &Declarer) -> bool {
+        let declared_on = self.journal.declared.and_then(|declared| declared.host);
+        let short_name = job::short_host(&declarer.host);
+        declared_on == Some(declarer.host_checksum())
+            && self.last_host().is_none_or(|host| host == declarer.host)
+            && self.journal.dues.iter().all(|due| due.host == short_name)
     }
 
     /// Returns the first due time of a declared job, until it has had a success since.

@@ -1,15 +1,19 @@
 //! `dblock crontab`: a converted line does on three hosts what the original does on one.
 
+mod install;
+mod keys_of_others;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use crate::support::dblock::{Dblock, Output, search_path};
+use crate::support::dblock::{Dblock, Output, PROGRAM, search_path};
 use crate::support::fleet::{Fleet, on_every_fleet, on_fleets_with_one_clock};
 use crate::support::running::Running;
 use crate::support::store::TestStore;
 use crate::support::users::skipped;
+use crate::support::{PASSWORD, PASSWORD_VARIABLE};
 
 on_every_fleet!(declaration_names_the_jobs_that_are_gone);
 
@@ -195,35 +199,118 @@ fn file_that_is_not_utf8_keeps_its_bytes() {
 
 #[test]
 fn check_and_doctor_report_a_mistake() {
-    let path = format!("PATH={}\n", search_path().display());
-    let wrong =
-        format!("{path}{NIGHTLY}dblock run --every '0 2 * * *' -k k -- dump | gzip >dump.gz\n");
+    let store = TestStore::embedded();
+    let variables = format!(
+        "PATH={}\nDBLOCK_URL={}\n",
+        search_path().display(),
+        store.url()
+    );
+    let wrong = format!(
+        "{variables}{NIGHTLY}dblock run --every '0 2 * * *' -k k -- dump | gzip >dump.gz\n"
+    );
     let found = crontab(&["--check"], &wrong).code(1).quiet();
     assert!(
         found
             .text()
-            .starts_with("line 2: the | is outside the lock"),
+            .starts_with("line 3: the | is outside the lock"),
         "{found:?}"
     );
-    let right = crontab(&[], &format!("{path}{NIGHTLY}dump | gzip >dump.gz\n")).code(0);
+    let right = format!("{variables}{NIGHTLY}dump | gzip >dump.gz\n");
+    let right = crontab(&[], &right).code(0);
     crontab(&["--check"], right.text())
         .code(0)
         .quiet()
         .stdout("no problems\n");
     crontab(&["--check", "-q"], right.text()).code(0).stdout("");
 
-    let store = TestStore::embedded();
     let program = store.file("crontab");
-    fs::write(&program, format!("#!/bin/sh\ncat <<'END'\n{wrong}END\n")).expect("a file");
+    fs::write(
+        &program,
+        format!("#!/bin/sh\ncat <<'END'\n{wrong}@daily unlocked\nEND\n"),
+    )
+    .expect("a file");
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("a program");
     let doctor = store
         .shell("PATH=$PWD:$PATH dblock doctor")
         .cwd(&store.file(""))
-        .run();
-    assert!(
-        doctor.text().contains("line 2: the | is outside"),
-        "{doctor:?}"
+        .run()
+        .code(0);
+    for finding in ["line 3: the | is outside", "line 4: this job has no lock"] {
+        assert!(doctor.text().contains(finding), "{doctor:?}");
+    }
+}
+
+#[test]
+fn mentions_change_the_status_only_with_strict() {
+    let converted = crontab(&[], "@daily /opt/report.sh\n").code(0);
+    let text = converted.says(&["no store"]).text().to_owned() + "@daily /opt/other.sh\n";
+    crontab(&["--check"], &text)
+        .code(0)
+        .stdout("no problems\n")
+        .says(&[
+            "line 1: this host has no store",
+            "line 2: this job has no lock",
+        ]);
+    crontab(&["--check", "-q"], &text)
+        .code(0)
+        .quiet()
+        .stdout("");
+    let strict = crontab(&["--check", "--strict"], &text).code(1).quiet();
+    assert_eq!(strict.text().lines().count(), 2, "{strict:?}");
+    crontab(&["--strict"], &text).code(64).stdout(&text);
+}
+
+#[test]
+fn check_fails_for_exactly_the_lines_that_exit_with_64() {
+    for (options, is_refused) in [
+        ("--evry @daily --key a", true),
+        ("--every @daily --key a --ttl 10x", true),
+        ("--every @daily", true),
+        ("--every @daily --key a --wait", true),
+        ("--key a --url mysql:/x", true),
+        ("--key a --url nothing", true),
+        ("--every @daily -ka --ttl=1m", false),
+        ("--key \"a$HOME\" --wait", false),
+    ] {
+        let command = format!("{PROGRAM} run {options} -- true");
+        // Without a store, a line that is accepted ends with 78.
+        let status = if is_refused { 64 } else { 78 };
+        Dblock::shell(&command).run().code(status);
+        crontab(&["--check", "-q"], &format!("@daily {command}\n")).code(is_refused.into());
+    }
+}
+
+#[test]
+fn converted_job_keeps_its_password_and_its_shell() {
+    let store = TestStore::postgres();
+    let job = store.file("dump");
+    fs::write(
+        &job,
+        "echo \"${BASH_VERSION:+bash} ${PGPASSWORD:+password}\"\n",
+    )
+    .expect("a file");
+    fs::set_permissions(&job, fs::Permissions::from_mode(0o755)).expect("a program");
+    let variables = format!(
+        "SHELL=/bin/bash\nDBLOCK_URL={}\nPGPASSWORD=x\n",
+        store.url()
     );
+    let converted = crontab(&[], &format!("{variables}{NIGHTLY}{}\n", job.display())).code(0);
+    let (_, line) = converted.text().split_once(NIGHTLY).expect("a job");
+    let call = store.shell(&line.replace(" -- ", " --grace 1d -- "));
+    let call = call
+        .env_remove(PASSWORD_VARIABLE)
+        .env("PGPASSWORD", PASSWORD);
+    call.run().code(0).stdout("bash password\n");
+}
+
+#[test]
+fn memory_grows_only_with_the_number_of_variables() {
+    let lines = (0..10_000).map(|number| format!("V{number}=x\n@reboot job\n"));
+    let text = String::from_iter(lines) + "@daily job\n";
+    // A copy of the variables for each job would take 2 GB.
+    let call = Dblock::shell("ulimit -d 200000 && exec dblock crontab -q");
+    let converted = call.stdin(&text).run().code(0);
+    assert!(converted.text().ends_with(" -- job\n"));
 }
 
 fn declaration_names_the_jobs_that_are_gone(fleet: &Fleet) {

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{Host, blocks, cron_command};
+use super::{Host, blocks, configuration_in, cron_command, taking_proposals};
 use crate::support::PASSWORD;
 use crate::support::database::Database;
 use crate::support::dblock::search_path;
@@ -47,7 +47,10 @@ fn commands_print_what_is_shown() {
     let (name, user) = (database.name(), database.user());
     database.query(&format!("GRANT CREATE ON {name}.* TO {user}@'%'"));
 
-    let [password, config] = ["password", "config.toml"].map(|name| host.store.file(name));
+    let (password, config) = (
+        host.store.file("password"),
+        configuration_in(&host.store.file("")),
+    );
     fs::write(&password, PASSWORD).expect("a file");
     let settings = blocks(README).into_iter();
     let settings = settings.filter_map(|(language, code)| (language == "toml").then_some(code));
@@ -55,9 +58,11 @@ fn commands_print_what_is_shown() {
     let settings = String::from_iter(settings)
         .replace("jobs@db1/ops", &login)
         .replace("/etc/dblock/password", &password.display().to_string());
-    fs::write(&config, settings).expect("a file");
+    fs::write(config, settings).expect("a file");
     let run = |command: &str| {
-        let call = host.call(command).env("DBLOCK_CONFIG", &config);
+        let call = host
+            .call(&taking_proposals(command))
+            .env("HOME", host.store.file(""));
         let output = call.env_remove("DBLOCK_URL").run().code(0);
         output.text().replace(&path, "")
     };

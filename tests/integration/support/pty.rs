@@ -81,6 +81,8 @@ impl Terminal {
         // setsid starts the program in a new session with this controlling terminal, and passes on
         // its status.
         let leader = store.file(&format!("leader-{}", path.display()).replace('/', "-"));
+        // An earlier terminal of this test may have had the same name.
+        fs::remove_file(&leader).ok();
         let call = store
             .shell(
                 "exec setsid --ctty --wait sh -c 'echo $$ >\"$LEADER\"; unset LEADER; \

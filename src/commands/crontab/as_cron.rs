@@ -1,0 +1,108 @@
+//! Does something in a process like those that cron starts: as a line's user, in that user's home,
+//! without a terminal, and with the crontab's variables in place of the caller's.
+//!
+//! A user's settings can name a command for the password and a file for the locks, so root must
+//! not act on them in its own name.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, Read as _};
+
+use anyhow::{Context as _, Error, anyhow};
+use nix::sys::prctl::set_pdeathsig;
+use nix::sys::signal::Signal;
+use nix::unistd::{self, User, geteuid};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::machine::Account;
+use crate::commands::session::Session;
+use crate::config::{ConfigError, Sources};
+use crate::crontab::Launch;
+use crate::exit::{Exit, Status};
+use crate::output::Console;
+use crate::store::StoreError;
+use crate::system::{account, fork};
+
+/// An error on its way to the parent, with as much of its kind as the exit status needs.
+#[derive(Serialize, Deserialize)]
+enum Failure {
+    Unavailable(String),
+    Settings(String),
+    Internal(String),
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        let (exit, text) = (Exit::of(&error), format!("{error:#}"));
+        if exit == Status::Unavailable.into() {
+            Self::Unavailable(text)
+        } else if exit == Status::Internal.into() {
+            Self::Internal(text)
+        } else {
+            Self::Settings(text)
+        }
+    }
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Unavailable(text) => StoreError::Unreachable(text).into(),
+            Failure::Settings(text) => ConfigError::Config(text).into(),
+            Failure::Internal(text) => anyhow!(text),
+        }
+    }
+}
+
+/// Returns the result of `task`, which gets the session that the line's dblock would have. Call it
+/// while there is one thread.
+pub(super) fn as_cron<T: Serialize + DeserializeOwned>(
+    launch: &Launch<'_>,
+    account: &Account,
+    console: Console,
+    task: impl FnOnce(&mut Session) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let (reader, writer) = io::pipe()?;
+    let (child, mut reader) = fork::spawn(c"dblock", reader, move |mask| {
+        mask.thread_set_mask()?;
+        let result = enter(launch, account).and_then(|()| {
+            let mut session = Session::with(None, Sources::new(&launch.store));
+            session.console = console;
+            task(&mut session)
+        });
+        let answer = serde_json::to_vec(&result.map_err(Failure::from))?;
+        io::Write::write_all(&mut &writer, &answer)
+    })?;
+    let mut answer = Vec::new();
+    reader.read_to_end(&mut answer)?;
+    fork::join(child);
+    let result: Result<T, Failure> =
+        serde_json::from_slice(&answer).context("the process that asks the store has died")?;
+    Ok(result?)
+}
+
+fn enter(launch: &Launch<'_>, account: &Account) -> Result<(), Error> {
+    unistd::setsid()?;
+    unistd::dup2_stdin(File::open("/dev/null")?)?;
+    if let Some(user) = account.user.as_ref().filter(|user| user.uid != geteuid()) {
+        become_user(user)?;
+    }
+    // After the change of the user, which resets it. Ctrl-C no longer reaches this session.
+    set_pdeathsig(Signal::SIGKILL)?;
+    let variables = account.variables(launch.variables());
+    let home = variables.iter().rfind(|(name, _)| *name == "HOME");
+    let home = home.map_or(OsString::new(), |(_, home)| home.clone());
+    // Debian's cron runs the jobs of a user without a home all the same.
+    std::env::set_current_dir(home).or_else(|_| std::env::set_current_dir("/"))?;
+    account::replace_environment(&variables);
+    Ok(())
+}
+
+fn become_user(user: &User) -> Result<(), ConfigError> {
+    account::become_user(user).map_err(|error| {
+        ConfigError::Config(format!(
+            "cannot act as that user ({error}); run this as root"
+        ))
+    })
+}

@@ -1,0 +1,43 @@
+//! `dblock crontab --check`.
+
+use anyhow::Error;
+
+use super::input::Input;
+use super::machine::Machine;
+use crate::cli::CrontabArgs;
+use crate::crontab;
+use crate::exit::{Exit, Status};
+use crate::output::{self, Console};
+
+pub(super) fn check(
+    console: Console,
+    args: &CrontabArgs,
+    input: &Input<'_>,
+) -> Result<Exit, Error> {
+    let machine = Machine::new(&args.store);
+    let (mut problems, mut mentions) = match input.table(args, &machine) {
+        Ok(table) => (
+            crontab::check(&table, &machine),
+            crontab::review(&table, &machine),
+        ),
+        Err(problem) => (vec![problem], Vec::new()),
+    };
+    if args.strict {
+        problems.append(&mut mentions);
+        problems.sort_by_key(|note| note.line);
+    }
+    for mention in &mentions {
+        console.notice(&input.describe(mention));
+    }
+    for problem in &problems {
+        output::print(&(output::plain(&input.describe(problem)) + "\n"))?;
+    }
+    if !problems.is_empty() {
+        return Ok(Status::Warning.into());
+    }
+    if !args.store.quiet {
+        // If this is piped into crontab(1) by mistake, an empty output would be installed.
+        output::print("no problems\n")?;
+    }
+    Ok(Exit::SUCCESS)
+}

@@ -1,0 +1,193 @@
+//! What `--install` shows and asks.
+
+use std::io::{self, IsTerminal as _};
+
+use anyhow::Error;
+
+use crate::config::{self, ConfigError};
+use crate::crontab::{Placement, Proposal};
+use crate::output::{self, Console};
+
+/// How far the text about a job is indented.
+const INDENT: usize = 2;
+
+#[derive(Clone, Copy)]
+pub(super) struct Dialogue {
+    pub console: Console,
+    /// Whether a person answers. Otherwise each proposal is taken.
+    pub asks: bool,
+}
+
+/// An answer, which may be given by its first letters, and what it stands for.
+type Choice<T> = (&'static str, T);
+
+impl Dialogue {
+    /// Whether there are paragraphs for a person, or lines for a log.
+    fn is_on_screen(self) -> bool {
+        self.asks || (io::stderr().is_terminal() && !self.console.quiet)
+    }
+
+    /// Returns the dialogue for something that `--quiet` must not hide.
+    pub(super) fn despite_quiet(mut self) -> Self {
+        self.console.quiet = false;
+        self
+    }
+
+    /// Says something that is not about one job.
+    pub(super) fn say(self, clause: &str) {
+        if self.is_on_screen() {
+            output::paragraph(&sentence(clause), 0);
+        } else {
+            self.console.notice(&clause);
+        }
+    }
+
+    /// Begins a new subject.
+    pub(super) fn gap(self) {
+        if self.is_on_screen() {
+            output::explain("\n");
+        }
+    }
+
+    /// Shows a line, and some clauses about it.
+    pub(super) fn about(self, line: usize, text: &str, clauses: &[String]) {
+        let heading = format!("line {line}: {}", config::without_passwords(text));
+        if self.is_on_screen() {
+            self.gap();
+            output::explain(&(output::plain(&heading) + "\n"));
+            let sentences = Vec::from_iter(clauses.iter().map(|clause| sentence(clause)));
+            output::paragraph(&sentences.join(" "), INDENT);
+        } else {
+            self.console
+                .notice(&format_args!("{heading}: {}", clauses.join("; ")));
+        }
+    }
+
+    /// Shows a proposal, and changes it if the user wants the opposite.
+    pub(super) fn decide(self, proposal: &mut Proposal) -> Result<(), Error> {
+        let verdict = match proposal.placement {
+            Placement::OneHost => "one host",
+            Placement::EveryHost => "every host",
+            Placement::Unchanged => "leave it as it is",
+        };
+        let mut clauses = proposal.reasons.clone();
+        clauses.insert(0, verdict.to_owned());
+        self.about(proposal.line, &proposal.text, &clauses);
+        if let Some(line) = &proposal.line_instead {
+            self.show_line(proposal, &config::without_passwords(line));
+        }
+        if proposal.is_open {
+            let (one, every) = (("one", Placement::OneHost), ("every", Placement::EveryHost));
+            let (question, choices) = match proposal.placement {
+                Placement::OneHost => ("Run it on one host, or on every host?", [one, every]),
+                Placement::EveryHost => ("Run it on every host, or on one host?", [every, one]),
+                Placement::Unchanged if proposal.line_instead.is_some() => (
+                    "Leave it to every host, or take that line for one?",
+                    [("leave", Placement::Unchanged), one],
+                ),
+                Placement::Unchanged => (
+                    "Leave it to every host, or run it on one?",
+                    [("leave", Placement::Unchanged), one],
+                ),
+            };
+            proposal.placement = self.choose(&format!("  {question}"), choices)?;
+            proposal.is_answered = self.asks;
+        }
+        Ok(())
+    }
+
+    /// Shows the line to write in place of a job's. It is not wrapped, so that it can be copied.
+    fn show_line(self, proposal: &Proposal, line: &str) {
+        let mut reminders = Vec::new();
+        if proposal.can_be_marked {
+            reminders.push("a line that is left gets the comment '# dblock: skip'; remove that if you write this one later");
+        }
+        if line.contains("***") {
+            reminders.push("write the password in place of ***");
+        }
+        if self.is_on_screen() {
+            output::explain(&format!("    {}\n", output::plain(line)));
+            for reminder in reminders {
+                output::paragraph(&sentence(reminder), INDENT);
+            }
+        } else {
+            let instead = format!("instead: {line}");
+            for text in [&*instead].into_iter().chain(reminders) {
+                self.console
+                    .notice(&format_args!("line {}: {text}", proposal.line));
+            }
+        }
+    }
+
+    /// Returns whether the next host shall run a job that has failed.
+    pub(super) fn wants_reruns(self) -> Result<bool, Error> {
+        self.gap();
+        if !self.asks {
+            self.say("a job that fails is not run again before its next time (--tries 1)");
+            return Ok(false);
+        }
+        self.say(
+            "cron never repeats a job that has failed. dblock can let the next host try it again, \
+             which is safe only for jobs that can be run twice",
+        );
+        self.choose(
+            "Rerun failed jobs on the next host?",
+            [("no", false), ("yes", true)],
+        )
+    }
+
+    /// Fails unless the user wants the crontab to be replaced.
+    pub(super) fn confirm(self) -> Result<(), Error> {
+        if self.asks {
+            self.gap();
+        }
+        if self.choose("Install the new crontab?", [("yes", true), ("no", false)])? {
+            Ok(())
+        } else {
+            Err(not_confirmed())
+        }
+    }
+
+    /// Asks until the answer is one of the choices. The first is the proposal, which Enter takes.
+    pub(super) fn choose<T: Copy>(
+        self,
+        question: &str,
+        choices: [Choice<T>; 2],
+    ) -> Result<T, Error> {
+        let [(proposed, proposal), (other, _)] = choices;
+        if !self.asks {
+            return Ok(proposal);
+        }
+        let mut prompt = format!("{question} [{}/{other}] ", proposed.to_uppercase());
+        loop {
+            let Some(answer) = output::ask(&prompt)? else {
+                output::explain("\n");
+                return Err(not_confirmed());
+            };
+            let answer = answer.to_lowercase();
+            // An empty answer is the beginning of the first choice.
+            if let Some((_, chosen)) = choices.iter().find(|(word, _)| word.starts_with(&answer)) {
+                return Ok(*chosen);
+            }
+            prompt = format!("  Type {proposed} or {other}, or press Enter for {proposed}: ");
+        }
+    }
+}
+
+fn not_confirmed() -> Error {
+    ConfigError::Usage("not confirmed".to_owned()).into()
+}
+
+/// Returns a clause as a sentence.
+fn sentence(clause: &str) -> String {
+    let mut letters = clause.chars();
+    let first = letters.next().map(|first| first.to_ascii_uppercase());
+    // These names are always written in lower case.
+    if ["dblock", "whenever"]
+        .iter()
+        .any(|name| clause.starts_with(name))
+    {
+        return format!("{clause}.");
+    }
+    first.into_iter().chain(letters).chain(['.']).collect()
+}

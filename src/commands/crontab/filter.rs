@@ -1,0 +1,170 @@
+//! `dblock crontab` as a filter: it prints the changed crontab, or on any error the unchanged one.
+
+use std::ffi::OsString;
+use std::fs;
+use std::io::{self, IsTerminal as _, Read};
+use std::os::fd::AsFd as _;
+use std::panic::{self, AssertUnwindSafe};
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Error, anyhow};
+
+use super::declare;
+use super::input::Input;
+use super::machine::Machine;
+use super::options::{options, program};
+use crate::cli::{self, CrontabArgs};
+use crate::commands::session::Session;
+use crate::config::{self, ConfigError};
+use crate::crontab::{self, Conflict, Mode, Note, Others, Table};
+use crate::exit::Exit;
+use crate::output;
+use crate::system::clock;
+
+/// How long a failing command waits for an input that it may not have been meant to get.
+const INPUT_WAIT: Duration = Duration::from_secs(5);
+
+pub(super) fn filter(
+    mut session: Session,
+    args: &CrontabArgs,
+    file: Option<&Path>,
+) -> Result<Exit, Error> {
+    let (mut source, mut bytes) = (open(file)?, Vec::new());
+    let input = Input::read(file, &mut source, &mut bytes);
+    let edit = AssertUnwindSafe(|| edit(&mut session, args, &input?));
+    match panic::catch_unwind(edit).unwrap_or_else(|_| Err(anyhow!("internal error"))) {
+        Ok(edited) => output::deliver(&edited)?,
+        Err(error) => {
+            // The next command of the pipe would install an empty crontab.
+            output::deliver(&bytes)?;
+            io::copy(&mut source, &mut io::stdout())?;
+            return Err(error.context("the crontab is unchanged"));
+        }
+    }
+    Ok(Exit::SUCCESS)
+}
+
+/// Prints the input of a `dblock crontab` whose command line is wrong, for the same reason.
+pub(crate) fn pass_through(args: &[OsString]) {
+    let definition = cli::command();
+    let options = definition.find_subcommand("crontab").into_iter();
+    let options = options.flat_map(clap::Command::get_arguments);
+    let with_value = options.filter(|option| option.get_action().takes_values());
+    let with_value =
+        Vec::from_iter(with_value.filter_map(|it| Some(format!("--{}", it.get_long()?))));
+    let file = args.windows(2).skip(1).rfind(|pair| {
+        Path::new(&pair[1]).is_file() && !with_value.iter().any(|option| pair[0] == **option)
+    });
+    match file.and_then(|pair| fs::File::open(&pair[1]).ok()) {
+        Some(mut file) => drop(io::copy(&mut file, &mut io::stdout())),
+        None => pass_standard_input(),
+    }
+}
+
+/// Copies standard input to standard output, unless nothing seems to come.
+fn pass_standard_input() {
+    let mut input = io::stdin();
+    if !input.is_terminal() && clock::await_readable(&[input.as_fd()], INPUT_WAIT) == Ok(true) {
+        io::copy(&mut input, &mut io::stdout()).ok();
+    }
+}
+
+pub(super) fn open(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
+    let Some(path) = file else {
+        if io::stdin().is_terminal() {
+            let why = "name a file; to change your own crontab, add --install";
+            return Err(ConfigError::Usage(why.to_owned()));
+        }
+        return Ok(Box::new(io::stdin()));
+    };
+    let error = match fs::File::open(path) {
+        Ok(_) if path.is_dir() => io::ErrorKind::IsADirectory.into(),
+        Ok(file) => return Ok(Box::new(file)),
+        Err(error) => error,
+    };
+    // The name may be a slip within the pipe, such as `undo` without its dashes.
+    pass_standard_input();
+    Err(ConfigError::Config(format!(
+        "cannot read {}: {error}",
+        path.display()
+    )))
+}
+
+fn edit(session: &mut Session, args: &CrontabArgs, input: &Input<'_>) -> Result<Vec<u8>, Error> {
+    let (console, machine) = (session.console, Machine::new(&args.store));
+    let invalid = |note: Note| input.invalid(&note);
+    let table = input.table(args, &machine).map_err(invalid)?;
+    let edit = if args.undo {
+        crontab::undo(&table)
+    } else {
+        crontab::convert(&table, &options(args, &program()?, Mode::Filter)?, &machine)
+    };
+    let edit = edit.map_err(invalid)?;
+    let bytes = input.encode(&edit.text)?;
+    let edited = Table::read(&edit.text, Some(table.format), &machine);
+    let mut lines = Vec::from_iter(edit.notes.iter().map(|note| input.describe(note)));
+    if args.declare {
+        let edited = edited.as_ref().map_err(|note| input.invalid(note))?;
+        lines.extend(declaration(session, args, input, edited, &machine)?);
+    }
+    lines.iter().for_each(|line| console.notice(line));
+    // Even with --quiet, because the job runs twice until all hosts have the new key.
+    for note in &edit.new_keys {
+        console.warn(&input.describe(note));
+    }
+    if edit.text == input.text {
+        console.notice(&"nothing to change");
+    } else if !args.undo {
+        let has_store =
+            args.store.url.is_some() || args.store.local || input.text.contains("DBLOCK_URL");
+        if config::has_url_variable() && !has_store {
+            console.warn(&"warning: cron does not pass DBLOCK_URL on; put the url into /etc/dblock/config.toml");
+        } else if let Some(note) = edited
+            .ok()
+            .and_then(|it| crontab::missing_settings(&it, &machine))
+        {
+            console.notice(&format_args!("warning: {}", note.text));
+        }
+        console.notice(
+            &"each job with a key runs on one host; '# dblock: skip' above one leaves it to all",
+        );
+    }
+    Ok(bytes)
+}
+
+/// Declares the jobs of a converted crontab, and returns what to say about that.
+fn declaration(
+    session: &mut Session,
+    args: &CrontabArgs,
+    input: &Input<'_>,
+    table: &Table<'_>,
+    machine: &Machine,
+) -> Result<Vec<String>, Error> {
+    let jobs = crontab::expected(table).map_err(|note| input.invalid(&note))?;
+    let name = input.name(machine);
+    let declarer = declare::declarer(args.prefix.as_deref(), &name);
+    let known = declare::known(session, &declarer)?;
+    declare::declare(session, &jobs, &declarer)?;
+
+    let others = Others::new(&known, &jobs, declarer.crontab);
+    let (mut lines, mut conflicts) = (vec![format!("jobs declared: {}", jobs.len())], Vec::new());
+    for job in &jobs {
+        let Some(conflict) = others.conflict(job) else {
+            continue;
+        };
+        // A comment that names the key is the answer about its twins.
+        if conflict == Conflict::Clash || !job.is_named {
+            let finding = declare::finding(&conflict, &job.key);
+            let text = format!(
+                "warning: {finding}; {}",
+                declare::remedy(&conflict, job, &name)
+            );
+            let line = job.lines[0];
+            lines.push(input.describe(&Note { line, text }));
+        }
+        conflicts.push(conflict);
+    }
+    lines.extend(declare::gone(&others, &conflicts));
+    Ok(lines)
+}

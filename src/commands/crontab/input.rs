@@ -1,0 +1,100 @@
+//! A crontab as text, and where it has come from.
+
+use std::io::Read;
+use std::path::Path;
+
+use anyhow::{Context as _, Error};
+
+use super::machine::{self, Machine};
+use crate::cli::{CrontabArgs, CrontabFormat as Format};
+use crate::config::{self, ConfigError};
+use crate::crontab::{Names as _, Note, Table};
+
+/// The largest crontab, in bytes.
+const SIZE_MAX: u64 = 4 << 20;
+
+pub(super) struct Input<'a> {
+    pub file: Option<&'a Path>,
+    pub text: String,
+    /// Whether each byte has become one character, because the file is not UTF-8.
+    is_latin: bool,
+}
+
+impl<'a> Input<'a> {
+    /// Reads a crontab. Whether that succeeds or not, `bytes` gets what has been read.
+    pub(super) fn read(
+        file: Option<&'a Path>,
+        source: impl Read,
+        bytes: &mut Vec<u8>,
+    ) -> Result<Self, Error> {
+        let size = source.take(SIZE_MAX + 1).read_to_end(bytes);
+        if size.context("cannot read the crontab")? as u64 > SIZE_MAX {
+            let why = format!("a crontab has at most {SIZE_MAX} bytes");
+            return Err(ConfigError::Config(why).into());
+        }
+        let text = str::from_utf8(bytes).map(str::to_owned);
+        Ok(Self {
+            file,
+            is_latin: text.is_err(),
+            text: text.unwrap_or_else(|_| bytes.iter().copied().map(char::from).collect()),
+        })
+    }
+
+    /// Returns a changed text in the encoding of the original.
+    pub(super) fn encode(&self, text: &str) -> Result<Vec<u8>, Error> {
+        if !self.is_latin {
+            return Ok(text.into());
+        }
+        let bytes: Result<_, _> = text.chars().map(u8::try_from).collect();
+        bytes.context("save the crontab as UTF-8")
+    }
+
+    pub(super) fn table(&self, args: &CrontabArgs, machine: &Machine) -> Result<Table<'_>, Note> {
+        let is_of_a_user = self.file.is_none() || self.spool_user(machine).is_some();
+        let format = if self.system_file().is_some() {
+            Some(Format::System)
+        } else if machine::has_busybox() {
+            Some(Format::Busybox)
+        } else {
+            // The filter goes on judging by the lines, because its output must not change.
+            (is_of_a_user && args.install).then_some(Format::User)
+        };
+        Table::read(&self.text, args.format.or(format), machine)
+    }
+
+    /// Returns the file's name, if it is /etc/crontab or lies in a cron.d.
+    fn system_file(&self) -> Option<String> {
+        let path = std::path::absolute(self.file?).ok()?;
+        let is_system = path == Path::new("/etc/crontab") || path.parent()?.ends_with("cron.d");
+        is_system.then_some(path.file_name()?.display().to_string())
+    }
+
+    /// Returns whose crontab it is, if the file lies where cron keeps those of the users.
+    pub(super) fn spool_user(&self, machine: &Machine) -> Option<String> {
+        let path = std::path::absolute(self.file?).ok()?;
+        let (directory, name) = (path.parent()?, path.file_name()?.to_str()?);
+        let spools = ["crontabs", "spool/cron", "spool/cron/tabs"];
+        let is_spool = spools.iter().any(|spool| directory.ends_with(spool));
+        (is_spool && machine.has_user(name)).then(|| name.to_owned())
+    }
+
+    /// Returns what identifies the crontab on every host: `/` and its name in the system, or its user.
+    pub(super) fn name(&self, machine: &Machine) -> String {
+        let of_system = self.system_file().map(|name| format!("/{name}"));
+        let name = of_system.or_else(|| self.spool_user(machine));
+        name.unwrap_or_else(|| config::claimant(&[], None).user)
+    }
+
+    /// Returns a note with its place. Notes quote commands, so it hides their passwords.
+    pub(super) fn describe(&self, Note { line, text }: &Note) -> String {
+        let text = config::without_passwords(text);
+        match self.file {
+            Some(path) => format!("{}:{line}: {text}", path.display()),
+            None => format!("line {line}: {text}"),
+        }
+    }
+
+    pub(super) fn invalid(&self, note: &Note) -> ConfigError {
+        ConfigError::Config(self.describe(note))
+    }
+}

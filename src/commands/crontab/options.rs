@@ -1,0 +1,36 @@
+//! The options of a conversion, from the command line.
+
+use std::env;
+
+use anyhow::{Context as _, Error};
+
+use crate::cli::CrontabArgs;
+use crate::config::{self, ConfigError};
+use crate::crontab::{Mode, Options};
+use crate::output::diagnosis;
+
+/// Returns the path of this program.
+pub(super) fn program() -> Result<String, Error> {
+    let path = env::current_exe().context("cannot find the path of dblock")?;
+    Ok(path.to_string_lossy().into_owned())
+}
+
+pub(super) fn options<'a>(
+    args: &'a CrontabArgs,
+    program: &'a str,
+    mode: Mode,
+) -> Result<Options<'a>, ConfigError> {
+    let has_password = |url: &str| config::without_passwords(url) != url;
+    let url = args.store.url.as_ref();
+    if url.is_some_and(|url| has_password(&url.to_string_lossy())) {
+        let why = "every user can see a password in a line's --url; use password-file";
+        return Err(ConfigError::Usage(why.to_owned()));
+    }
+    Ok(Options {
+        prefix: args.prefix.as_deref().unwrap_or_default(),
+        program,
+        store: diagnosis::store_options(),
+        has_password,
+        mode,
+    })
+}

@@ -1,0 +1,213 @@
+//! What `--install` does with the stores of a crontab. It does all of it as cron will run the lines.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::path::Path;
+
+use anyhow::{Context as _, Error};
+use serde::{Deserialize, Serialize};
+
+use super::as_cron::as_cron;
+use super::declare;
+use super::machine::{Account, Machine};
+use crate::commands::listing::{RowFilter, each_row};
+use crate::commands::session::Session;
+use crate::commands::trial;
+use crate::config::{self, ConfigError};
+use crate::crontab::{Conflict, Expected, Host as _, Known, Launch, Others, StoreSetting};
+use crate::job::child;
+use crate::lock::schedule_state::Declarer;
+use crate::lock::{Grant, Query};
+use crate::output::Console;
+use crate::store::retry;
+use crate::system::files::expand_home;
+use crate::system::fork;
+
+/// The first version that has all options of a converted line, and understands a declaration.
+const OLDEST: [u8; 3] = [0, 2, 1];
+
+/// How many runs are read to find the versions of the other hosts.
+const RUNS: u32 = 1000;
+
+/// The stores that the jobs of a crontab use.
+pub(super) struct Stores<'a> {
+    pub machine: &'a Machine,
+    pub declarer: Declarer,
+    pub console: Console,
+}
+
+/// What the stores have shown.
+#[derive(Default)]
+pub(super) struct Survey {
+    /// What to say about each store.
+    pub stores: BTreeSet<String>,
+    /// Each with the place of its job among the expected ones.
+    pub conflicts: Vec<(usize, Conflict)>,
+    /// What to say after the declaration.
+    pub remarks: BTreeSet<String>,
+}
+
+/// What one store has shown.
+#[derive(Serialize, Deserialize)]
+struct Findings {
+    store: String,
+    is_lock_file: bool,
+    known: Vec<Known>,
+    /// The hosts whose last run was one of a version before [`OLDEST`].
+    old_hosts: Vec<String>,
+}
+
+impl Stores<'_> {
+    /// Fails unless each job could take its lock.
+    pub(super) fn survey(&self, jobs: &[Expected<'_>]) -> Result<Survey, Error> {
+        let mut survey = Survey::default();
+        for (launch, places) in by_launch(jobs, self.machine) {
+            let account = self.account(launch)?;
+            let examine = |session: &mut Session| examine(session, launch, &self.declarer);
+            let findings = as_cron(launch, &account, self.console, examine)
+                .with_context(|| format!("cron could not run the jobs of {}", account.name))?;
+            survey.stores.insert(describe(&findings, &account));
+            let others = Others::new(&findings.known, jobs, self.declarer.crontab);
+            let conflict = |place: usize| Some((place, others.conflict(&jobs[place])?));
+            let conflicts = Vec::from_iter(places.into_iter().filter_map(conflict));
+            let mentioned = Vec::from_iter(conflicts.iter().map(|(_, it)| it.clone()));
+            survey.remarks.extend(declare::gone(&others, &mentioned));
+            survey.conflicts.extend(conflicts);
+            if !findings.old_hosts.is_empty() {
+                survey.remarks.insert(format!(
+                    "version 0.2.0 or older uses this store, on {}; there, a declared job shows as \
+                     failed until it has run",
+                    findings.old_hosts.join(", ")
+                ));
+            }
+        }
+        let unknown = jobs.iter().filter(|job| job.launch.is_none());
+        survey.remarks.extend(unknown.map(|job| {
+            let key = &job.key;
+            format!("\"{key}\" is not declared, because its store is known only when its line runs")
+        }));
+        Ok(survey)
+    }
+
+    /// Declares the jobs, and returns their number.
+    pub(super) fn declare(&self, jobs: &[Expected<'_>]) -> Result<usize, Error> {
+        let mut count = 0;
+        for (launch, places) in by_launch(jobs, self.machine) {
+            as_cron(launch, &self.account(launch)?, self.console, |session| {
+                // The survey has printed the warnings about the settings.
+                fork::release_streams();
+                let own = places.iter().map(|place| &jobs[*place]);
+                declare::declare(session, own, &self.declarer)
+            })?;
+            count += places.len();
+        }
+        Ok(count)
+    }
+
+    fn account(&self, launch: &Launch<'_>) -> Result<Account, ConfigError> {
+        self.machine.account(launch.user).ok_or_else(|| {
+            let name = launch.user.unwrap_or_default();
+            ConfigError::Config(format!("this host has no user {name}"))
+        })
+    }
+}
+
+fn describe(findings: &Findings, account: &Account) -> String {
+    let mut text = format!("cron can use {}, as {}", findings.store, account.name);
+    if findings.is_lock_file {
+        text += "; but a lock file keeps out only the jobs of this host";
+    }
+    if let Some(user) = account
+        .user
+        .as_ref()
+        .filter(|user| user.dir != account.home)
+    {
+        let (tried, real) = (account.home.display(), user.dir.display());
+        text +=
+            &format!("; that was tried with your HOME, {tried}, whereas cron sets it to {real}");
+    }
+    text
+}
+
+/// Returns each way in which the jobs reach a store, and the places of those jobs.
+fn by_launch<'a>(jobs: &'a [Expected<'a>], machine: &Machine) -> Vec<(&'a Launch<'a>, Vec<usize>)> {
+    let (mut groups, mut has_command) = (BTreeMap::new(), HashMap::new());
+    for (place, job) in jobs.iter().enumerate() {
+        let Some(launch) = &job.launch else { continue };
+        let look_up = || {
+            let setting = machine.store(launch);
+            !matches!(
+                setting,
+                StoreSetting::Found {
+                    has_password_command: false,
+                    ..
+                }
+            )
+        };
+        let has_command = *has_command
+            .entry(launch.identity(false))
+            .or_insert_with(look_up);
+        let group = groups.entry(launch.identity(has_command));
+        group.or_insert((launch, Vec::new())).1.push(place);
+    }
+    groups.into_values().collect()
+}
+
+fn examine(
+    session: &mut Session,
+    launch: &Launch<'_>,
+    declarer: &Declarer,
+) -> Result<Findings, Error> {
+    check_program(&launch.program)?;
+    // This fails for a mistake in the defaults of `run`, as each run would.
+    config::in_force(session.sources.file()?, None, None)?;
+    let Some(settings) = session.settings_if_any()? else {
+        let why = "no store is configured, and cron does not pass your variables on; put \
+                   url = \"mysql://USER@HOST/DATABASE\" into /etc/dblock/config.toml";
+        return Err(ConfigError::Config(why.to_owned()).into());
+    };
+    let mut store = settings.endpoint.open(trial::limits(settings));
+    retry::retry_until(settings.connect_timeout, |_| trial::trial(&mut *store))?;
+    Ok(Findings {
+        store: format!("{:?}", settings.endpoint),
+        is_lock_file: settings.is_lock_file(),
+        known: declare::known(session, declarer)?,
+        old_hosts: old_hosts(session)?,
+    })
+}
+
+/// Fails unless the dblock that cron finds can run a converted line. It need not be this one.
+fn check_program(program: &str) -> Result<(), ConfigError> {
+    let path = expand_home(Path::new(program));
+    let printed = child::output_of(&path.to_string_lossy(), &["--version"]);
+    let version = printed
+        .as_deref()
+        .and_then(|text| text.trim().strip_prefix("dblock "));
+    let numbers =
+        |version: &str| Vec::from_iter(version.split('.').map_while(|it| it.parse().ok()));
+    let why = match version {
+        Some(version) if numbers(version) >= OLDEST.to_vec() => return Ok(()),
+        Some(version) => format!("the {program} that it finds is version {version}"),
+        None => format!("it cannot start {program}"),
+    };
+    Err(ConfigError::Config(format!(
+        "{why}; install this version as /usr/bin/dblock"
+    )))
+}
+
+fn old_hosts(session: &mut Session) -> Result<Vec<String>, Error> {
+    let recent = Query {
+        limit: RUNS,
+        ..Query::default()
+    };
+    let mut is_old_by_host = BTreeMap::new();
+    let is_old = |grant: &Grant| grant.owner.dblock_version().is_some_and(|it| it < OLDEST);
+    // A store without a history has only the rows that runs leave behind.
+    each_row(session, &RowFilter::default(), |row| {
+        is_old_by_host.insert(row.claimant.host, is_old(&row.grant));
+    })?;
+    for entry in session.optional(|store| store.history(&recent))? {
+        is_old_by_host.insert(entry.claimant.host, is_old(&entry.grant));
+    }
+    is_old_by_host.retain(|_, is_old| *is_old);
+    Ok(is_old_by_host.into_keys().collect())
+}

@@ -1,0 +1,177 @@
+//! The crontab that `--install` replaces: the caller's own, or a file.
+//!
+//! Cron must see the old text or the new one, wherever dblock is interrupted.
+
+use std::ffi::OsString;
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Seek as _, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, fchown};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use jiff::ZonedDateTime;
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use nix::unistd::{AccessFlags, access, geteuid};
+
+use crate::config::{self, ConfigError};
+use crate::job::child;
+
+#[derive(Clone, Copy)]
+pub(super) enum Target<'a> {
+    /// The one that crontab(1) manages.
+    Own,
+    File(&'a Path),
+}
+
+impl Target<'_> {
+    pub(super) fn read(self) -> Result<Vec<u8>, ConfigError> {
+        match self {
+            Self::Own => crontab("-l", Stdio::null()),
+            Self::File(path) => read_file(path).map_err(|error| {
+                ConfigError::Config(format!("cannot read {}: {error}", path.display()))
+            }),
+        }
+    }
+
+    /// Fails if the caller may not replace it.
+    pub(super) fn check_rights(self) -> Result<(), ConfigError> {
+        let Self::File(path) = self else {
+            return Ok(());
+        };
+        let may_replace = |path: PathBuf| {
+            let is_own = path
+                .metadata()
+                .is_ok_and(|it| it.uid() == geteuid().as_raw());
+            let directory = path.parent().unwrap_or(&path);
+            (is_own || geteuid().is_root()) && access(directory, AccessFlags::W_OK).is_ok()
+        };
+        if fs::canonicalize(path).is_ok_and(may_replace) {
+            return Ok(());
+        }
+        Err(ConfigError::Config(format!(
+            "you cannot replace {}; that takes its owner or root, and a directory that can be written",
+            path.display()
+        )))
+    }
+
+    /// Returns what to say once it is replaced.
+    pub(super) fn outcome(self) -> String {
+        match self {
+            Self::Own => "the crontab is installed".to_owned(),
+            Self::File(path) => format!("{} is rewritten", path.display()),
+        }
+    }
+
+    /// Replaces the text in one step. After an error it is unchanged.
+    pub(super) fn replace(self, text: &[u8]) -> Result<(), ConfigError> {
+        let cannot = |what: String, error| ConfigError::Config(format!("cannot {what}: {error}"));
+        match self {
+            Self::Own => {
+                // Not a pipe: if dblock died while it wrote to one, half a crontab would be installed.
+                let file = in_memory(text).map_err(|error| cannot("make a file".into(), error))?;
+                crontab("-", file.into()).map(drop)
+            }
+            Self::File(path) => replace_file(path, text)
+                .map_err(|error| cannot(format!("replace {}", path.display()), error)),
+        }
+    }
+}
+
+fn crontab(argument: &str, input: Stdio) -> Result<Vec<u8>, ConfigError> {
+    let output = child::call("crontab", &[argument], input).map_err(|error| {
+        ConfigError::Config(format!(
+            "cannot start crontab: {error}; install cron, or name a file"
+        ))
+    })?;
+    if output.status.success() {
+        return Ok(output.stdout);
+    }
+    let said = String::from_utf8_lossy(&output.stderr);
+    let said = Vec::from_iter(said.split_whitespace()).join(" ");
+    let why = if said.is_empty() {
+        output.status.to_string()
+    } else {
+        said
+    };
+    Err(ConfigError::Config(format!(
+        "'crontab {argument}' has failed: {why}"
+    )))
+}
+
+fn read_file(path: &Path) -> io::Result<Vec<u8>> {
+    if !fs::metadata(path)?.is_file() {
+        return Err(io::Error::other("it is not a regular file"));
+    }
+    crate::system::files::read(path)
+}
+
+fn in_memory(text: &[u8]) -> io::Result<File> {
+    let mut file = File::from(memfd_create("crontab", MFdFlags::MFD_CLOEXEC)?);
+    file.write_all(text)?;
+    file.rewind()?;
+    Ok(file)
+}
+
+/// Replaces a file, and keeps its owner and mode. A symbolic link stays one.
+fn replace_file(path: &Path, text: &[u8]) -> io::Result<()> {
+    let path = fs::canonicalize(path)?;
+    let old = fs::metadata(&path)?;
+    // No cron reads a name of this form, should the file be left behind.
+    let mut name = OsString::from(".");
+    name.push(path.file_name().unwrap_or_default());
+    name.push(format!(".dblock-{}~", uuid::Uuid::new_v4().simple()));
+    let beside = path.with_file_name(name);
+    let file = write_private(&beside, text)?;
+    fchown(&file, Some(old.uid()), Some(old.gid()))
+        .and_then(|()| file.set_permissions(old.permissions()))
+        .and_then(|()| file.sync_all())
+        .and_then(|()| fs::rename(&beside, &path))
+        .inspect_err(|_| drop(fs::remove_file(&beside)))
+}
+
+/// Saves a crontab where cron does not read it, and returns the path. No earlier backup is replaced.
+pub(super) fn back_up(name: &str, text: &[u8]) -> Result<PathBuf, ConfigError> {
+    let time = ZonedDateTime::now().strftime("%Y%m%d-%H%M%S").to_string();
+    let name = name.trim_start_matches('/');
+    let save_in = |directory: &Path| {
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(directory)?;
+        let mut suffix = String::new();
+        for number in 2.. {
+            let path = directory.join(format!("crontab-{name}-{time}{suffix}"));
+            match write_private(&path, text) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+                written => return written.map(|_| path),
+            }
+            suffix = format!("-{number}");
+        }
+        Err(io::Error::from(io::ErrorKind::AlreadyExists))
+    };
+    let mut failures = Vec::new();
+    for directory in config::state_directories() {
+        match save_in(&directory) {
+            Ok(path) => return Ok(path),
+            Err(error) => failures.push(format!("{}: {error}", directory.display())),
+        }
+    }
+    let failures = failures.join(", nor in ");
+    Err(ConfigError::Config(format!(
+        "cannot save a backup in {failures}"
+    )))
+}
+
+/// Creates a file that only its owner can read, since a crontab may have passwords in it.
+fn write_private(path: &Path, text: &[u8]) -> io::Result<File> {
+    let mut options = File::options();
+    let mut file = options
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)?;
+    file.write_all(text)
+        .and_then(|()| file.sync_all())
+        .inspect_err(|_| drop(fs::remove_file(path)))?;
+    Ok(file)
+}

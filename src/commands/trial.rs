@@ -1,0 +1,73 @@
+//! Proves that a store can be used, with a lease of dblock's own.
+
+use std::time::Duration;
+
+use crate::config::{self, Settings};
+use crate::lock::{Holder, Key, Kind, Owner, Request, Terms, Ttl};
+use crate::store::{Acquired, End, Limits, Renewed, Revive, Store, StoreError};
+use crate::system::clock;
+
+/// Returns the limits of a store for a trial, which is not part of the history.
+pub(super) fn limits(settings: &Settings) -> Limits {
+    Limits {
+        history: false,
+        queue: false,
+        ..Limits::for_command(settings.connect_timeout)
+    }
+}
+
+/// How long each call for the lease of a trial took.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Trial {
+    /// Includes the login.
+    pub(super) acquire: Duration,
+    pub(super) renew: Duration,
+    pub(super) release: Duration,
+}
+
+/// How long the lease of a trial lasts if it is not released.
+const OWN_TTL: Duration = Duration::from_secs(30);
+
+/// Takes a lease on a key of its own, renews it and releases it. Returns `None` while
+/// the server settles.
+pub(super) fn trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> {
+    let owner = Owner::generate();
+    let key = Key::new(format!("dblock-doctor-{owner}")).map_err(unavailable)?;
+    let ttl = Ttl::new(OWN_TTL).map_err(unavailable)?;
+    let request = Request {
+        key,
+        slot: 0,
+        ttl,
+        terms: Terms::default(),
+        owner,
+        former: Vec::new(),
+        yields: false,
+        kind: Kind::Acquire,
+        claimant: config::claimant(&[], Some("dblock doctor".to_owned())),
+    };
+    let begun = clock::now();
+    let grant = match store.acquire(&request)? {
+        Acquired::Granted(grant) => grant,
+        Acquired::Busy(rows) if rows.iter().any(Holder::is_settling) => return Ok(None),
+        Acquired::Contested(..) | Acquired::Busy(_) | Acquired::Queued(_) => {
+            return Err(unavailable("a key that nobody else uses is busy"));
+        }
+    };
+    let acquired = clock::now();
+    let renewed = store.renew(&grant, ttl, Revive::Refused);
+    let done = clock::now();
+    store.release(&grant, End::Dropped, None)?;
+    let released = clock::now();
+    if renewed? != Renewed::Extended {
+        return Err(unavailable("a lease that was just granted is missing"));
+    }
+    Ok(Some(Trial {
+        acquire: acquired - begun,
+        renew: done - acquired,
+        release: released - done,
+    }))
+}
+
+pub(super) fn unavailable(why: impl ToString) -> StoreError {
+    StoreError::Unavailable(why.to_string())
+}

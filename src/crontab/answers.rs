@@ -1,0 +1,146 @@
+//! Writes the user's answers into a crontab, as comments that version 0.2.1 understands too.
+
+use std::collections::BTreeMap;
+
+use super::command::in_background;
+use super::comments::{DIRECTIVE, SKIP};
+use super::convert::convert;
+use super::host::Host;
+use super::proposals::Proposal;
+use super::remedies::Placement;
+use super::table::{Job, Note, Table};
+use super::wrapper::Options;
+use crate::system::shell::quote;
+
+/// The answers about some jobs, by line.
+#[derive(Default)]
+pub(crate) struct Answers(BTreeMap<usize, Answer>);
+
+enum Answer {
+    Skip,
+    Lock {
+        key: String,
+        /// Each after a space.
+        options: String,
+        in_background: bool,
+    },
+}
+
+/// The crontab that some answers lead to.
+pub(crate) struct Draft {
+    pub text: String,
+    /// The numbers of the comments that it has gained, in order.
+    new_lines: Vec<usize>,
+}
+
+impl Draft {
+    /// Returns the number that one of its lines has in the original.
+    pub(crate) fn original_line(&self, line: usize) -> usize {
+        line - self.new_lines.partition_point(|new| *new < line)
+    }
+}
+
+impl Answers {
+    /// Returns the answers that take these proposals.
+    pub(crate) fn to(proposals: &[Proposal]) -> Self {
+        let answer = |proposal: &Proposal| match proposal.placement {
+            // Until a person has looked at it, --check has to go on mentioning its doubt.
+            Placement::OneHost if !proposal.is_new && !proposal.is_answered => None,
+            Placement::OneHost => proposal.for_one_host.clone().map(|how| Answer::Lock {
+                key: how.key,
+                options: how.options,
+                in_background: how.in_background,
+            }),
+            Placement::EveryHost | Placement::Unchanged => {
+                proposal.can_be_marked.then_some(Answer::Skip)
+            }
+        };
+        let answers = proposals
+            .iter()
+            .filter_map(|it| Some((it.line, answer(it)?)));
+        Self(answers.collect())
+    }
+
+    /// Gives another key to the job on a line, whose comment must not name one.
+    pub(crate) fn set_key(&mut self, line: usize, new_key: &str) {
+        if let Some(Answer::Lock { key, .. }) = self.0.get_mut(&line) {
+            new_key.clone_into(key);
+        } else {
+            let answer = Answer::Lock {
+                key: new_key.to_owned(),
+                options: String::new(),
+                in_background: false,
+            };
+            self.0.insert(line, answer);
+        }
+    }
+
+    /// Returns the converted crontab. An error has the number of a line in `table`.
+    pub(crate) fn apply(
+        &self,
+        table: &Table<'_>,
+        options: &Options<'_>,
+        host: &dyn Host,
+    ) -> Result<Draft, Note> {
+        let mut draft = self.write_into(table);
+        let edit = Table::read(&draft.text, Some(table.format), host)
+            .and_then(|commented| convert(&commented, options, host));
+        match edit {
+            Ok(edit) => draft.text = edit.text,
+            Err(Note { line, text }) => {
+                let line = draft.original_line(line);
+                return Err(Note { line, text });
+            }
+        }
+        Ok(draft)
+    }
+
+    fn write_into(&self, table: &Table<'_>) -> Draft {
+        let mut lines = Vec::from_iter(table.lines.iter().map(|line| (*line).to_owned()));
+        let mut new_lines = Vec::new();
+        for job in &table.jobs {
+            let Some(answer) = self.0.get(&job.line) else {
+                continue;
+            };
+            if answer.needs_background() {
+                lines[job.line - 1] = [job.head, &in_background(job), job.tail].concat();
+            }
+            let directive = format!("{DIRECTIVE} {}", answer.text());
+            if let Some(line) = job.directive_line {
+                lines[line - 1] = lines[line - 1].replacen(DIRECTIVE, &directive, 1);
+            } else {
+                let line = first_line(job);
+                lines[line - 1].insert_str(0, &format!("# {directive}\n"));
+                new_lines.push(line + new_lines.len());
+            }
+        }
+        // Debian's cron refuses a crontab without a last line end.
+        if let Some(last) = lines.last_mut().filter(|last| !last.ends_with('\n')) {
+            last.push('\n');
+        }
+        Draft {
+            text: lines.concat(),
+            new_lines,
+        }
+    }
+}
+
+/// Returns the line above which a comment for a job goes. A program finds its job directly below
+/// its marker, so nothing may come between them.
+fn first_line(job: &Job<'_>) -> usize {
+    let marker = job.marker.filter(|marker| marker.is_of_one_job());
+    marker.map_or(job.line, |marker| marker.line)
+}
+
+impl Answer {
+    fn text(&self) -> String {
+        match self {
+            Self::Skip => SKIP.to_owned(),
+            Self::Lock { key, options, .. } => format!("--key {}{options}", quote(key)),
+        }
+    }
+
+    fn needs_background(&self) -> bool {
+        matches!(self, Self::Lock { in_background, .. } if *in_background)
+    }
+}

@@ -1,0 +1,98 @@
+//! What the conversion and the check need to know about the machine.
+
+use super::launch::Launch;
+use super::table::{DEFAULT_SHELL, Job, Names};
+
+pub(crate) trait Host: Names {
+    fn name(&self) -> &str;
+
+    /// Returns the beginning of a text file that a line of this user names, who has this `PATH`.
+    /// `None` is the user who asks.
+    fn read_script(&self, file: &str, user: Option<&str>, path: &str) -> Option<String>;
+
+    /// Returns why a user cannot read the password file, given the variables `DBLOCK_PASSWORD_FILE`
+    /// and `DBLOCK_CONFIG`. `None` is the user who asks.
+    fn password_fault(&self, user: Option<&str>, files: [Option<&str>; 2]) -> Option<String>;
+
+    /// Returns what a run would make of its settings. It connects to nothing.
+    fn store(&self, launch: &Launch<'_>) -> StoreSetting;
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum StoreSetting {
+    /// No source names a store.
+    Missing,
+    /// The run would end with this usage error.
+    Refused(String),
+    /// The settings cannot be read from here.
+    Unknown,
+    /// There is a store, and the job would not get these variables.
+    Found {
+        hidden: &'static [&'static str],
+        has_password_command: bool,
+    },
+}
+
+/// Returns the password of the crontab that dblock would take for its own, and keep from the job.
+/// Without the store's settings there is no telling, so then each one counts.
+pub(super) fn withheld_password<'a>(launch: &Launch<'a>, host: &dyn Host) -> Option<&'a str> {
+    let is_withheld = |name: &&str| match host.store(launch) {
+        StoreSetting::Found { hidden, .. } => hidden.contains(name),
+        StoreSetting::Missing | StoreSetting::Refused(_) | StoreSetting::Unknown => true,
+    };
+    launch.passwords().into_iter().find(is_withheld)
+}
+
+/// Why a command of plain words needs its shell all the same.
+#[derive(Clone, Copy)]
+pub(super) struct NeedOfShell {
+    /// What the program is.
+    pub what: &'static str,
+    /// Whether it is known to go wrong without.
+    pub is_certain: bool,
+}
+
+/// Parts of a script that /bin/sh need not understand.
+const BASHISMS: [&str; 16] = [
+    "[[",
+    "<<<",
+    "<(",
+    "&>",
+    "=(",
+    " == ",
+    "$'",
+    "BASH",
+    "RANDOM",
+    "declare ",
+    "echo -e",
+    "function ",
+    "let ",
+    "pipefail",
+    "shopt ",
+    "source ",
+];
+
+pub(super) fn need_of_shell(job: &Job<'_>, program: &str, host: &dyn Host) -> Option<NeedOfShell> {
+    let read = |file| host.read_script(file, job.user, job.path());
+    // A shell runs a script that names no interpreter by itself. Without the shell, glibc falls
+    // back on /bin/sh, and musl on nothing.
+    let has_fallback = cfg!(target_env = "gnu");
+    if !(has_fallback && job.shell() == DEFAULT_SHELL)
+        && let Some(text) = read(program).filter(|text| !text.starts_with("#!"))
+    {
+        return Some(NeedOfShell {
+            what: "a script without a '#!' line",
+            is_certain: !has_fallback || BASHISMS.iter().any(|form| text.contains(form)),
+        });
+    }
+    let definitions = read(job.variable("BASH_ENV")?)?;
+    let defines_it = |line: &str| {
+        let line = line.trim_start();
+        let rest = line.trim_start_matches("function ").strip_prefix(program);
+        rest.is_some_and(|rest| rest.trim_start().starts_with(['(', '{']))
+    };
+    definitions.lines().any(defines_it).then_some(NeedOfShell {
+        what: "a function of BASH_ENV",
+        is_certain: true,
+    })
+}

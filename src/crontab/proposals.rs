@@ -1,0 +1,166 @@
+//! What `--install` proposes for each job, and why.
+
+use super::comments::Marker;
+use super::doubts::{Doubt, doubts};
+use super::host::Host;
+use super::keys::Keys;
+use super::locked::{Locked, mentions_dblock, named_key};
+use super::naming::looks_generated;
+use super::passwords::without_piped_password;
+use super::remedies::{self, Placement};
+use super::review::{Review, doubtful_conversions};
+use super::scheduled::times_of;
+use super::table::{Job, Note, Table};
+use super::wrapper::{Options, Wrapper};
+
+#[derive(Clone, Debug)]
+pub(crate) struct Proposal {
+    pub line: usize,
+    /// The job's line.
+    pub text: String,
+    pub placement: Placement,
+    /// Why, and what the user can do about it. Each is a clause.
+    pub reasons: Vec<String>,
+    /// The line to write in its place.
+    pub line_instead: Option<String>,
+    /// Whether the user has yet to decide.
+    pub is_open: bool,
+    /// Whether it can be put under the lock, and is not there yet.
+    pub is_new: bool,
+    pub has_named_key: bool,
+    /// Whether a person has been asked.
+    pub is_answered: bool,
+    /// What the answer "one host" has to record, if anything.
+    pub(super) for_one_host: Option<OneHost>,
+    /// Whether any other answer becomes a comment.
+    pub can_be_marked: bool,
+}
+
+/// How a doubtful job runs on one host.
+#[derive(Clone, Debug)]
+pub(super) struct OneHost {
+    pub key: String,
+    /// Each after a space.
+    pub options: String,
+    pub in_background: bool,
+}
+
+/// Returns a proposal for each job.
+pub(crate) fn propose(
+    table: &Table<'_>,
+    options: &Options<'_>,
+    host: &dyn Host,
+) -> Result<Vec<Proposal>, Note> {
+    let mut keys = Keys::of(table);
+    let mut reviews = doubtful_conversions(table, host);
+    let mut propose = |job: &Job<'_>| {
+        let locked = Locked::of(job);
+        let loses_lock = locked
+            .as_ref()
+            .is_none_or(|it| it.yields_to_skip(job, true));
+        let (placement, reason) = if job.is_skipped() && loses_lock {
+            (Placement::EveryHost, "its comment says so")
+        } else if let Some((locked, review)) = locked.zip(reviews.remove(&job.line)) {
+            return Ok(for_converted_job(job, &locked, review));
+        } else if mentions_dblock(job) {
+            (Placement::Unchanged, "it already has dblock in it")
+        } else if let Some(times) = times_of(job)? {
+            return for_new_job(&Wrapper::new(job, &times, options, host), &mut keys);
+        } else {
+            (Placement::EveryHost, "it has no due times")
+        };
+        Ok(settled(job, placement, reason))
+    };
+    table.jobs.iter().map(&mut propose).collect()
+}
+
+fn settled(job: &Job<'_>, placement: Placement, reason: &str) -> Proposal {
+    let line = [job.head, job.command].concat();
+    Proposal {
+        line: job.line,
+        text: without_piped_password(line.trim(), job.command, &job.tokens),
+        placement,
+        reasons: vec![reason.to_owned()],
+        line_instead: None,
+        is_open: false,
+        is_new: false,
+        is_answered: false,
+        has_named_key: named_key(job).is_some(),
+        for_one_host: None,
+        can_be_marked: false,
+    }
+}
+
+/// A job that is under the lock stays there unless the user says otherwise, because without the
+/// lock it would run on every host.
+fn for_converted_job(job: &Job<'_>, locked: &Locked<'_>, review: Review) -> Proposal {
+    let mut proposal = settled(job, Placement::OneHost, "it is already converted");
+    if let Some(doubt @ (Doubt::Upkeep(_) | Doubt::NamesHost | Doubt::OwnTest)) = review.doubt
+        && locked.value("key").is_some_and(looks_generated)
+        && job.marker.is_none()
+    {
+        proposal.reasons.push(format!("but {doubt}"));
+        (proposal.is_open, proposal.can_be_marked) = (true, true);
+        proposal.for_one_host = locked.value("key").map(|key| OneHost {
+            key: key.to_owned(),
+            options: String::new(),
+            in_background: false,
+        });
+    } else {
+        proposal.reasons.extend(review.texts);
+    }
+    proposal
+}
+
+fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, Note> {
+    let (job, key) = (wrapper.job, wrapper.key(keys)?);
+    if job.directive.is_some() {
+        return Ok(Proposal {
+            is_new: true,
+            ..settled(job, Placement::OneHost, "its comment says so")
+        });
+    }
+    let doubts = doubts(job, wrapper.host);
+    let mut proposal = Proposal {
+        is_new: true,
+        // The program that writes a line has the last word, so there is nothing to ask.
+        is_open: job.marker.is_none(),
+        // A comment within a block would not outlast the next deployment.
+        can_be_marked: job.marker.is_none_or(Marker::is_of_one_job),
+        line_instead: remedies::line_instead(&doubts, wrapper),
+        ..settled(
+            job,
+            Placement::OneHost,
+            "nothing in the line ties it to its host",
+        )
+    };
+    if let Some(&gravest) = doubts.first() {
+        proposal.placement = remedies::placement(gravest);
+        proposal.reasons = doubts.iter().map(Doubt::to_string).collect();
+        match proposal.placement {
+            Placement::EveryHost => {}
+            Placement::Unchanged => proposal.reasons.push(remedies::remedy(gravest)),
+            Placement::OneHost => {
+                let with_remedy = |doubt: &Doubt| [doubt.to_string(), remedies::remedy(*doubt)];
+                proposal.reasons = doubts.iter().flat_map(with_remedy).collect();
+            }
+        }
+        // A comment would silence --check, which has to go on warning of such a script.
+        let is_only_a_warning = matches!(gravest, Doubt::LooksForItself(_));
+        // Some hosts may get the line that is shown, and others this answer.
+        let is_shown = proposal.line_instead.is_some();
+        proposal.for_one_host = (!is_only_a_warning).then(|| OneHost {
+            key: if is_shown {
+                wrapper.fixed_key()
+            } else {
+                key.key
+            },
+            options: remedies::options(&doubts),
+            in_background: doubts.contains(&Doubt::Dispatcher),
+        });
+    }
+    if let Some(former) = key.former {
+        proposal.reasons.insert(0, remedies::of_new_key(&former));
+    }
+    Ok(proposal)
+}

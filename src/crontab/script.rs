@@ -1,0 +1,73 @@
+//! The scripts that a job starts, as far as this machine has them.
+
+use super::host::Host;
+use super::steps::{Step, steps};
+use super::table::Job;
+use super::{shell, upkeep};
+
+/// How scripts in the usual languages refer to their own name.
+const OWN_NAME: [&str; 6] = [
+    "$0",
+    "${0",
+    "BASH_SOURCE",
+    "__FILE__",
+    "__file__",
+    "argv[0]",
+];
+
+pub(super) struct Script {
+    /// Its file's name without the ending.
+    stem: String,
+    text: String,
+}
+
+pub(super) fn scripts(job: &Job<'_>, steps: &[Step], host: &dyn Host) -> Vec<Script> {
+    let (mut directory, mut scripts) = ("", Vec::new());
+    for step in steps {
+        if step.program() == "cd" {
+            directory = step.operands().next().unwrap_or_default();
+        }
+        let path = match step.script() {
+            file if file.starts_with(['/', '~', '$']) || directory.is_empty() => file.to_owned(),
+            file => format!("{directory}/{file}"),
+        };
+        let name = path.rsplit('/').next().unwrap_or_default();
+        let stem = name.split('.').next().unwrap_or_default().to_owned();
+        let text = host.read_script(&path, job.user, job.path());
+        scripts.extend(text.map(|text| Script { stem, text }));
+    }
+    scripts
+}
+
+impl Script {
+    fn code(&self) -> impl Iterator<Item = &str> {
+        let lines = self.text.lines();
+        lines.filter(|line| !line.trim_start().starts_with('#'))
+    }
+
+    /// Returns the part of its host that it looks after.
+    pub(super) fn upkeep(&self) -> Option<&'static str> {
+        let mut commands = self.code().filter_map(shell::tokens);
+        commands.find_map(|tokens| upkeep::subject_in_script(&steps(&tokens)))
+    }
+
+    /// Returns the program with which it searches the processes for its own name.
+    pub(super) fn search_for_itself(&self) -> Option<&'static str> {
+        let has_own_name = |line: &str| OWN_NAME.iter().any(|form| line.contains(form));
+        // The name may be in a variable, so it need not be on the line of the search.
+        let uses_own_name = self.code().any(has_own_name);
+        self.code().find_map(|line| {
+            let words = Vec::from_iter(line.split(|letter: char| !letter.is_alphanumeric()));
+            let program = if words.contains(&"pgrep") {
+                "pgrep"
+            } else if words.contains(&"ps") && line.contains('|') {
+                "ps"
+            } else {
+                return None;
+            };
+            // `grep '[n]ightly'` is the usual way to keep grep from finding itself.
+            let names_it = line.replace(['[', ']'], "").contains(&self.stem);
+            (names_it || (uses_own_name && line.contains('$'))).then_some(program)
+        })
+    }
+}

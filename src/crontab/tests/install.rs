@@ -1,0 +1,204 @@
+//! What `--install` proposes, and how it records the answers.
+
+use super::*;
+
+const INSTALL: Options<'_> = Options {
+    mode: Mode::Install { reruns: false },
+    ..OPTIONS
+};
+
+fn proposals(text: &str) -> Vec<Proposal> {
+    let table = Table::read(text, None, &Machine).expect(text);
+    propose(&table, &INSTALL, &Machine).expect(text)
+}
+
+/// Returns the installed crontab. Each question gets this answer, or else the proposed one.
+fn installed(text: &str, answer: Option<Placement>) -> String {
+    let mut proposals = proposals(text);
+    for proposal in proposals.iter_mut().filter(|it| it.is_open) {
+        proposal.placement = answer.unwrap_or(proposal.placement);
+        proposal.is_answered = answer.is_some();
+    }
+    let table = Table::read(text, None, &Machine).expect(text);
+    let draft = Answers::to(&proposals).apply(&table, &INSTALL, &Machine);
+    draft.expect(text).text
+}
+
+#[test]
+fn each_kind_of_line_has_its_proposal_and_its_reason() {
+    let table = r#"
+        @daily /opt/report.sh --config a --log b               => OneHost nothing in the line
+        @daily /opt/report.sh && curl https://ping.test/health => OneHost nothing in the line
+        @daily pg_dump shop >/b/d && find /b -mtime +9 -delete => OneHost nothing in the line
+        @daily /opt/curious.sh                                 => OneHost nothing in the line
+        @daily [ $(date +\%u) = 7 ] && /opt/report.sh          => OneHost nothing in the line
+        @daily if [ `date +\%d` = 01 ]; then report; fi        => OneHost nothing in the line
+        @daily report | grep -v fine || true                   => OneHost nothing in the line
+        @daily report /data/report-20270105.csv                => OneHost nothing in the line
+        @daily send_updates.sh --env temp                      => OneHost nothing in the line
+        @daily /usr/sbin/sendmail boss <report                 => OneHost nothing in the line
+        @daily /opt/shop/sync                                  => OneHost nothing in the line
+        @daily journalctl --vacuum-time=7d                     => EveryHost logs
+        @daily /usr/bin/php /opt/clearTmp.php                  => EveryHost temporary files
+        @daily "/opt/.acme.sh"/acme.sh --cron                  => EveryHost certificates
+        @daily /opt/weekly.sh                                  => EveryHost packages
+        @daily ntpdate -s time.test                            => EveryHost clock
+        @daily fstrim -a                                       => EveryHost disks
+        @daily /etc/init.d/php-fpm stop                        => EveryHost services
+        @daily curl -s http://localhost:8000/health            => EveryHost health
+        @daily docker compose pull                             => EveryHost images
+        @daily puppet agent --onetime                          => EveryHost configuration
+        @daily run-parts /opt/nightly                          => EveryHost cron jobs
+        @daily rm -rf /srv/cache/*                             => EveryHost files
+        @daily /usr/local/cpanel/bin/dbindex                   => EveryHost system
+        @reboot /opt/warm-up                                   => EveryHost no due times
+        @daily tar cf /b/$(hostname -s).tar /srv               => Unchanged names its host
+        @daily send --as web-1                                 => Unchanged names its host
+        @daily if [ -f is-leader ]; then report; fi            => Unchanged test of its own
+        @daily ip addr | grep -q 192.0.2.7 && report           => Unchanged test of its own
+        @daily /opt/is-primary && report                       => Unchanged test of its own
+        @daily pgrep worker || worker                          => Unchanged test of its own
+        @daily cd /srv && [ $(date +\%u) = 7 ] && report       => Unchanged test of its own
+        * * * * * cd /srv && php artisan schedule:run          => Unchanged dispatcher
+        * * * * * php bin/magento cron:run | grep -v Ran       => Unchanged dispatcher
+        #Ansible: report\n@daily report                        => Unchanged Ansible writes
+        # Puppet Name: r\nA=1\n@daily report                   => Unchanged Puppet writes
+        # Begin Whenever generated tasks\n@daily report        => Unchanged whenever writes
+        # Begin Whenever\n# End Whenever\n@daily report        => OneHost nothing in the line
+        #Ansible: off\n#@daily old\n@daily report              => OneHost nothing in the line
+        @daily cd /srv/releases/20270105120000 && rake report  => Unchanged dated release
+        @daily report 2>&1 | grep -v fine >>log                => OneHost ends in grep
+        @daily cd /opt && ./careful.sh                         => OneHost with pgrep
+        @daily bash /opt/wary.sh                               => OneHost with ps
+        @daily dblock alert                                    => Unchanged has dblock"#;
+    for (text, expected) in cases(table) {
+        let (placement, reason) = expected.split_once(' ').expect(expected);
+        let proposal = proposals(&text).remove(0);
+        assert_eq!(
+            format!("{:?}", proposal.placement),
+            placement,
+            "{proposal:?}"
+        );
+        assert!(proposal.reasons[0].contains(reason), "{proposal:?}");
+    }
+}
+
+const MIXED: &str = "\
+    0 2 * * * /opt/report.sh\n\
+    # Logs\n\
+    0 3 * * * logrotate /etc/app.conf\n\
+    0 4 * * * import | grep -v fine\n\
+    * * * * * cd /srv; php artisan schedule:run\n\
+    #Ansible: mail\n\
+    0 5 * * * /opt/mail.sh\n\
+    # Begin Whenever generated tasks\n\
+    0 6 * * * rake a\n\
+    0 7 * * * rake b\n\
+    # End Whenever generated tasks\n";
+
+#[test]
+fn answers_become_comments_and_are_not_asked_again() {
+    let start = |hour, key| format!("dblock run --every '0 {hour} * * *' --key {key} --tries 1");
+    let [report, _, import, ..] = &keys(&MIXED.replace("logrotate", "other"))[..] else {
+        panic!("too few keys");
+    };
+    let expected = MIXED
+        .replace(
+            "/opt/report.sh",
+            &format!("{} -- /opt/report.sh", start(2, report)),
+        )
+        .replace("0 3 ", "# dblock: skip\n0 3 ")
+        .replace(
+            "0 4 * * * import | grep -v fine",
+            &format!(
+                "# dblock: --key {import} --success-exit 1\n\
+                 0 4 * * * {} --success-exit 1 -- /bin/sh -c 'import | grep -v fine'",
+                start(4, import)
+            ),
+        )
+        .replace("* * * * * cd", "# dblock: skip\n* * * * * cd")
+        .replace("#Ansible", "# dblock: skip\n#Ansible");
+    assert_eq!(installed(MIXED, None), expected);
+
+    for answer in [None, Some(Placement::OneHost), Some(Placement::EveryHost)] {
+        let once = installed(MIXED, answer);
+        assert!(proposals(&once).iter().all(|it| !it.is_open), "{once}");
+        assert_eq!(installed(&once, None), once);
+    }
+}
+
+#[test]
+fn dispatcher_on_one_host_may_overlap() {
+    let text = installed(MIXED, Some(Placement::OneHost));
+    let job = "--leftovers leave -- /bin/sh -c '( cd /srv; php artisan schedule:run ) &'\n";
+    assert!(text.contains(job), "{text}");
+    // Other hosts may have taken the line that was shown.
+    let shown = proposals(MIXED).remove(3).line_instead.expect("a line");
+    assert!(text.contains(&shown), "{shown}");
+}
+
+#[test]
+fn line_to_write_instead_is_correct_and_outlasts_a_release() {
+    let instead = |release| {
+        let text = format!("@daily cd /srv/releases/{release} && rake report | grep -v fine\n");
+        let line = proposals(&text).remove(0).line_instead.expect("a line");
+        line.replace(release, "RELEASE") + "\n"
+    };
+    let line = instead("20270105120000");
+    assert_eq!(line, instead("20270206080000"));
+    assert!(line.contains("--success-exit 1"), "{line}");
+    let table = Table::read(&line, None, &Machine).expect(&line);
+    assert_eq!(check(&table, &Machine), []);
+    assert_eq!(undo(&table).expect(&line).text, line);
+}
+
+#[test]
+fn lock_that_dblock_has_not_written_survives_an_old_comment() {
+    for line in [
+        "#Ansible: r\n@daily dblock run --every @daily --key r-5a19 -- report",
+        "@daily dblock run --every @daily --key r.5a19 -- report",
+    ] {
+        let text = format!("# dblock: skip\n{line}\n");
+        assert_eq!(installed(&text, None), text);
+    }
+}
+
+#[test]
+fn another_key_joins_the_comment_that_a_job_has() {
+    let text = "@daily other\n# dblock: --ttl 1m\n@daily report\n";
+    let table = Table::read(text, None, &Machine).expect(text);
+    let mut answers = Answers::default();
+    answers.set_key(1, "first");
+    answers.set_key(3, "second");
+    let draft = answers.apply(&table, &INSTALL, &Machine).expect(text);
+    for part in [
+        "# dblock: --key second --ttl 1m\n",
+        " --key first --tries 1 -- other\n",
+    ] {
+        assert!(draft.text.contains(part), "{}", draft.text);
+    }
+    assert_eq!([2, 4].map(|line| draft.original_line(line)), [1, 3]);
+}
+
+#[test]
+fn chore_that_0_2_1_has_converted_changes_only_with_an_answer() {
+    let text = "@daily dblock run --every '@daily' --key logrotate-5a19 -- logrotate x\n";
+    assert!(proposals(text)[0].reasons[1].contains("logs"));
+    assert_eq!(installed(text, None), text);
+    let confirmed = installed(text, Some(Placement::OneHost));
+    assert_eq!(confirmed, format!("# dblock: --key logrotate-5a19\n{text}"));
+    let unwrapped = installed(text, Some(Placement::EveryHost));
+    assert_eq!(unwrapped, "# dblock: skip\n@daily logrotate x\n");
+}
+
+#[test]
+fn password_that_is_piped_in_is_not_shown() {
+    let proposal = proposals("#Ansible: a\n@daily echo 'S3same!' | sudo -S report").remove(0);
+    assert!(proposal.line_instead.is_some());
+    assert!(!format!("{proposal:?}").contains("S3same"), "{proposal:?}");
+}
+
+#[test]
+fn last_line_gets_its_line_end() {
+    assert_eq!(installed("@reboot job", None), "@reboot job\n");
+}

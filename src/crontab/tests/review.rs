@@ -1,0 +1,44 @@
+//! What `--check` mentions without failing.
+
+use super::*;
+
+#[test]
+fn review_mentions_each_kind_of_doubt() {
+    let table = r#"
+        0 2 * * * report                                  => has no lock
+        #Ansible: r\n0 2 * * * report                     => let Ansible write it
+        # dblock skip\n0 2 * * * RUN x                    => begin it with '# dblock:'
+        0 2 * * * RUN x # dblock: skip                    => on a line above
+        0 2 * * * RUN x\n# dblock: skip                   => above its job
+        0 2 * * * RUN x\r                                 => Windows line end
+        PATH=/bare\n0 2 * * * cd /srv && /opt/RUN x       => no store
+        # dblock: skpi\n0 2 * * * report                  => its comment has skpi
+        # dblock: skip\n0 2 * * * OLD x                   => it is under the lock
+        0 2 * * * OLD logrotate /etc/logrotate.conf       => its host's logs
+        0 2 * * * OLD /bin/sh -c 'a | grep -v b'          => --success-exit 1
+        0 2 * * * OLD php artisan schedule:run            => --leftovers leave
+        0 2 * * * OLD /opt/careful.sh                     => with pgrep
+        PGPASSWORD=x\n0 2 * * * OLD pg_dump               => add --pass-credentials
+        SHELL=/bin/bash\n0 2 * * * OLD /opt/bare          => may need its shell
+        0 2 * * * dblock run --every '0 2 * * *' --key echo-pw-5a19 -- /bin/sh -c 'echo pw | sudo -S x' => shows the password
+        # dblock: --key k-5a19\n0 2 * * * OLD logrotate x =>
+        0 2 * * * RUN logrotate /etc/logrotate.conf       =>
+        0 2 * * * logrotate /etc/logrotate.conf           =>
+        # dblock: skip\n0 2 * * * report                  =>
+        @reboot report\n*/5 * * * * dblock alert          =>"#;
+    for (text, words) in cases(table) {
+        let text = text.replace("OLD", "dblock run --every '0 2 * * *' --key k-5a19 --");
+        let table = Table::read(&text, None, &Machine).expect(&text);
+        assert_one_note(&review(&table, &Machine), words, &text);
+        assert_eq!(check(&table, &Machine), [], "{text}");
+    }
+}
+
+#[test]
+fn review_mentions_a_variable_that_busybox_keeps_to_itself() {
+    for (options, words) in [("", "does not pass DBLOCK_URL"), ("--url redis://r ", "")] {
+        let text = format!("DBLOCK_URL=redis://r\n@daily dblock run {options}-k k x\n");
+        let table = Table::read(&text, Some(Format::Busybox), &Machine).expect(&text);
+        assert_one_note(&review(&table, &Machine), words, &text);
+    }
+}

@@ -1,0 +1,171 @@
+//! Writes the `dblock run … --` that goes before a job's command.
+
+use super::command::{self, random_delay};
+use super::host::{Host, StoreSetting, need_of_shell, withheld_password};
+use super::keys::{JobKey, Keys};
+use super::launch::Launch;
+use super::naming;
+use super::passwords::without_piped_password;
+use super::shell::{self, Token, quoted};
+use super::table::{Job, Note};
+use super::times::{self, Times};
+use crate::cli::CrontabFormat as Format;
+use crate::system::shell::quote;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Options<'a> {
+    /// The beginning of all generated keys.
+    pub prefix: &'a str,
+    /// The path of dblock, for a crontab in whose `PATH` it is not.
+    pub program: &'a str,
+    /// The options that select the store, each after a space.
+    pub store: &'a str,
+    /// Returns whether a URL has a password, which must not stand in a command line.
+    pub has_password: fn(&str) -> bool,
+    pub mode: Mode,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    /// Nobody has been asked about the lines.
+    Filter,
+    /// The user has decided about each line, and whether the next host reruns a job that fails.
+    Install { reruns: bool },
+}
+
+/// A job that is about to be put under the lock.
+pub(super) struct Wrapper<'a> {
+    pub job: &'a Job<'a>,
+    pub options: &'a Options<'a>,
+    pub host: &'a dyn Host,
+    /// What runs under the lock: the command without a random delay at its beginning.
+    pub tokens: &'a [Token],
+    times: &'a Times,
+}
+
+impl<'a> Wrapper<'a> {
+    pub(super) fn new(
+        job: &'a Job<'a>,
+        times: &'a Times,
+        options: &'a Options<'a>,
+        host: &'a dyn Host,
+    ) -> Self {
+        let delay = random_delay(&job.tokens).filter(|it| it.longest <= times.period / 2);
+        Self {
+            job,
+            options,
+            host,
+            tokens: &job.tokens[delay.map_or(0, |delay| delay.length)..],
+            times,
+        }
+    }
+
+    pub(super) fn key(&self, keys: &mut Keys) -> Result<JobKey, Note> {
+        keys.key_for(
+            self.job,
+            self.tokens,
+            &self.locked_part(),
+            self.options.prefix,
+        )
+    }
+
+    /// Returns the job's new command.
+    pub(super) fn command(&self, key: &str) -> String {
+        let delay = &self.job.command[..self.tokens[0].span.start];
+        format!("{delay}{} -- {}", self.start(key), self.locked_part())
+    }
+
+    /// Returns the key of [`Self::line_by_hand`].
+    pub(super) fn fixed_key(&self) -> String {
+        let name = self.options.prefix.to_owned() + &naming::name_of(self.tokens);
+        naming::fixed_key(&name, self.job.command)
+    }
+
+    /// Returns the line that a person would write for the job: with a fixed key and more options,
+    /// and perhaps with the job in the background.
+    pub(super) fn line_by_hand(&self, more_options: &str, in_background: bool) -> String {
+        let job = self.job;
+        let start = self.start(&self.fixed_key());
+        // A random delay goes under the lock here, so that the line needs no --grace.
+        let command = if in_background {
+            format!(
+                "{} -c {}",
+                quote(job.shell()),
+                quoted(&command::in_background(job))
+            )
+        } else if self.tokens.len() < job.tokens.len() {
+            command::through_shell(job, &job.tokens)
+        } else {
+            self.locked_part()
+        };
+        let (head, tail) = (job.head.trim_start(), job.tail.trim_end());
+        let line = format!("{head}{start}{more_options} -- {command}{tail}");
+        without_piped_password(&line, job.command, &job.tokens)
+    }
+
+    fn locked_part(&self) -> String {
+        let (job, tokens) = (self.job, self.tokens);
+        // Hosts with different commands for one key report a mismatch, so the filter changes its
+        // output only for a job that is known to go wrong.
+        let needs_shell = || {
+            let need = need_of_shell(job, &tokens[0].text, self.host);
+            need.is_some_and(|need| need.is_certain || self.options.mode != Mode::Filter)
+        };
+        if command::is_plain(job, tokens) && !needs_shell() {
+            job.command[tokens[0].span.start..].to_owned()
+        } else {
+            command::through_shell(job, tokens)
+        }
+    }
+
+    /// Returns dblock and its options.
+    fn start(&self, key: &str) -> String {
+        let job = self.job;
+        let is_found = self.host.finds("dblock", job.path());
+        let program = quote(if is_found {
+            "dblock"
+        } else {
+            self.options.program
+        });
+        let (every, store) = (
+            quoted(&times::every(job, [self.times])),
+            self.store_options(),
+        );
+        let mut start = format!("{program} run --every {every} --key {}{store}", quote(key));
+        if self.options.mode == (Mode::Install { reruns: false }) {
+            start += " --tries 1";
+        }
+        if self
+            .launch(&store)
+            .is_some_and(|it| withheld_password(&it, self.host).is_some())
+        {
+            start += " --pass-credentials";
+        }
+        job.escaped(&start)
+    }
+
+    /// Returns the options that select the store. BusyBox's crond passes no variable of dblock's
+    /// on, so if the line would find no store without them, options stand in for them.
+    fn store_options(&self) -> String {
+        let given = self.options.store.to_owned();
+        let setting = |options: &str| self.launch(options).map(|it| self.host.store(&it));
+        if self.job.format != Format::Busybox || setting(&given) != Some(StoreSetting::Missing) {
+            return given;
+        }
+        // BusyBox ends a line at any `#`.
+        let is_safe = |value: &&str| !value.contains('#') && !(self.options.has_password)(value);
+        let mut options = given.clone();
+        for (name, option) in [("DBLOCK_URL", "url"), ("DBLOCK_CONFIG", "config")] {
+            let value = self.job.variable(name).filter(is_safe);
+            options.extend(value.map(|value| format!(" --{option}={}", quote(value))));
+        }
+        match setting(&options) {
+            None | Some(StoreSetting::Refused(_)) => given,
+            Some(_) => options,
+        }
+    }
+
+    fn launch(&self, store_options: &str) -> Option<Launch<'a>> {
+        Launch::planned(self.job, &shell::tokens(store_options)?)
+    }
+}
