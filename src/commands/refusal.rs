@@ -12,7 +12,6 @@ use crate::lock::{Due, Holder, Key, Mark, Mismatch, SkipReason, State, Who, fore
 use crate::output::diagnosis::{on_key, run_line};
 use crate::output::{self, Console, Diagnosis};
 use crate::store::StoreError;
-use crate::system::shell::quote;
 
 /// A refusal as the user sees it.
 pub(super) struct Refused {
@@ -205,10 +204,11 @@ impl Refused {
 
 /// Returns the command that repeats this run, unless it would be truncated or masked.
 fn rerun_line(key: &Key, command: &[OsString]) -> Option<String> {
-    let words = command.iter().map(|word| word.to_str().map(quote));
-    let job = words.collect::<Option<Vec<_>>>()?.join(" ");
+    if !config::is_recorded_exactly(command) {
+        return None;
+    }
+    let job = config::claimant(command, None).command;
     run_line(key, &job, &config::directory()?)
-        .filter(|_| config::claimant(command, None).command == job)
 }
 
 /// Returns the key's diagnosis from `dblock status`. That takes a connection, which only a

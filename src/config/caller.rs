@@ -7,7 +7,7 @@ use super::environment::variable;
 use super::masking::Masker;
 use super::sourced::{ConfigError, not_utf8};
 use crate::job::nesting::{self, Outer};
-use crate::lock::{Claimant, Key, Owner};
+use crate::lock::{Claimant, Key, Owner, fit};
 use crate::system::shell;
 
 /// Describes this process for people who read the lock table. `command` is the job's,
@@ -65,6 +65,13 @@ pub(crate) fn directory() -> Option<String> {
         .into_os_string()
         .into_string()
         .ok()
+}
+
+/// Returns whether [`claimant`] has a command as it is: not cut, not masked, and with its line ends.
+pub(crate) fn is_recorded_exactly(command: &[OsString]) -> bool {
+    let words = command.iter().map(|word| word.to_str().map(shell::quote));
+    let words = words.collect::<Option<Vec<_>>>();
+    words.is_some_and(|words| words.join(" ") == fit(&quote(command)))
 }
 
 /// Returns a command line that a shell splits into these words, without their passwords.

@@ -35,7 +35,9 @@ mod settings;
 mod sourced;
 mod sources;
 
-pub(crate) use caller::{claimant, directory, outer_leases, surrounding_lease};
+pub(crate) use caller::{
+    claimant, directory, is_recorded_exactly, outer_leases, surrounding_lease,
+};
 pub(crate) use defaults::with_defaults;
 pub(crate) use environment::{
     cron_tz, cron_zones, has_screen, has_url_variable, mail_to, search_path, state_directories,

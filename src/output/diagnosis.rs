@@ -259,9 +259,12 @@ impl Facts<'_> {
     /// record `--slots`, and a run with another number would turn all others away.
     fn rerun(&self, who: &Claimant) -> Option<String> {
         let has_slots = self.past.has_slots || self.rows.iter().any(|row| row.slots > 1);
-        self.last_runner()
-            .filter(|last| last.command == who.command && !has_slots)?;
-        typed::run_again(self.key, &who.command, self.past.directory.as_deref()?)
+        let last = self.past.last.as_ref()?;
+        if last.claimant.command != who.command || has_slots {
+            return None;
+        }
+        let directory = self.past.directory.as_deref()?;
+        typed::run_again(self.key, &who.command, &last.grant.owner, directory)
     }
 
     /// Returns a diagnosis whose remedy is another run like that of `who`.

@@ -13,6 +13,7 @@ use std::os::unix::fs::OpenOptionsExt;
 
 use nix::errno::Errno;
 use nix::libc;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::killpg;
 use nix::sys::stat::{SFlag, fstat};
 use nix::unistd::{Pid, getpgid, getpgrp, getppid, getsid, tcgetpgrp, tcsetpgrp};
@@ -77,6 +78,25 @@ pub fn in_pipeline() -> bool {
         })
     };
     is_pipe(io::stdin().as_fd()) || is_pipe(io::stdout().as_fd())
+}
+
+/// Returns whether standard input is a file or a pipe with text in it, as after a `%` in a crontab.
+pub(crate) fn has_input() -> bool {
+    let input = io::stdin();
+    let Ok(facts) = fstat(&input) else {
+        return false;
+    };
+    match SFlag::from_bits_truncate(facts.st_mode) & SFlag::S_IFMT {
+        SFlag::S_IFREG => facts.st_size > 0,
+        SFlag::S_IFIFO => {
+            // An empty pipe that was closed reports only POLLHUP (poll(2)).
+            let mut polled = [PollFd::new(input.as_fd(), PollFlags::POLLIN)];
+            poll(&mut polled, PollTimeout::ZERO).ok();
+            let events = polled[0].revents();
+            events.is_some_and(|events| events.contains(PollFlags::POLLIN))
+        }
+        _ => false,
+    }
 }
 
 /// Returns whether this process's group is orphaned (setpgid(2)): nobody in the session could

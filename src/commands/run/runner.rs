@@ -90,6 +90,8 @@ impl<'a> Runner<'a> {
     pub(super) fn run_job(mut self) -> Result<Exit, Error> {
         let (console, epilogue) = (self.setup.console, &self.spec.epilogue);
         let acquired_at = epilogue.report.as_ref().map(|_| output::time_of_day());
+        // Before the job reads its input.
+        let is_repeatable = self.spec.is_repeatable();
         let (outcome, ended) = self.supervise()?;
         let (grant, held_ms) = (&self.record.grant, to_millis(self.held()));
         let due = DueTimes::of(self.setup.due.as_ref());
@@ -100,7 +102,8 @@ impl<'a> Runner<'a> {
         if self.setup.due.is_some() || !verdict.succeeded {
             let context = RunContext {
                 due: due.due.clone(),
-                directory: config::directory(),
+                // Without a directory, no version suggests a command that repeats the run.
+                directory: config::directory().filter(|_| is_repeatable),
             };
             events.ask(Task::KeepContext(grant.clone(), context));
         }

@@ -28,6 +28,7 @@ pub(super) struct RunSpec {
     pub output_on_failure: bool,
     /// The given options that have no effect under the lease of an enclosing job.
     pub need_own_lease: Vec<&'static str>,
+    accepts_other_statuses: bool,
     every: Option<Every>,
     tries: Option<u16>,
     grace: Option<Duration>,
@@ -86,11 +87,22 @@ impl RunSpec {
             keep_output: args.keep_output,
             output_on_failure: args.output_on_failure,
             need_own_lease: need_own_lease.into_iter().flatten().collect(),
+            accepts_other_statuses: !args.success_exit.is_empty(),
             every: args.every.clone(),
             tries: args.tries,
             grace: extras.grace,
             trigger: extras.trigger,
         }
+    }
+
+    /// Returns whether `dblock run --key KEY -- COMMAND`, from what the history has, would do the
+    /// same as this run. The history has neither the options nor the job's input.
+    pub(super) fn is_repeatable(&self) -> bool {
+        let has_plain_lock = self.claim.condition.is_none() && !self.claim.terms.is_shared();
+        has_plain_lock
+            && !self.accepts_other_statuses
+            && config::is_recorded_exactly(&self.command)
+            && !terminal::has_input()
     }
 
     /// Returns the due time that this start belongs to, if the job is a scheduled one.

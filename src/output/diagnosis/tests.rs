@@ -267,19 +267,26 @@ fn an_overdue_job_has_a_diagnosis_whatever_else_is_true() {
 #[test]
 fn only_exact_commands_are_offered() {
     let key = |text: &str| Key::from_store(text.into());
+    let again = |name, job, owner| typed::run_again(&key(name), job, owner, "/a b");
+    let own = Owner::generate();
+    let of_0_2_1 = Owner::from_store("7ea5e000-0000-8000-8000-000000000201".into());
     for job in [
         "",
         "rm -r /srv/cache…",
         "load 'mysql://u:***@db/x'",
         "cat 'a\u{fffd}'",
         "cat 'a\u{202e}'",
-        "sh -c 'rm -r cache ls data'",
         "true; reboot",
         "echo $(id)",
+        "sh -c 'rm -r ${CACHE}/old'",
     ] {
-        assert_eq!(typed::run_again(&key("k"), job, "/"), None, "{job}");
+        assert_eq!(again("k", job, &own), None, "{job}");
     }
-    let line = typed::run_again(&key("-a b"), "find -name '*.log' ''", "/a b");
+    // An earlier version may have recorded a newline as a space.
+    let script = r"sh -c 'cd /srv && echo it'\''s'";
+    assert_eq!(again("k", script, &of_0_2_1), None);
+    assert!(again("k", script, &own).is_some_and(|line| line.ends_with(script)));
+    let line = again("-a b", "find -name '*.log' ''", &of_0_2_1);
     assert_eq!(
         line.as_deref(),
         Some("cd '/a b' && dblock run --key='-a b' -- find -name '*.log' ''")

@@ -8,13 +8,16 @@ use clap::ValueEnum as _;
 
 use crate::cli::StoreArgs;
 use crate::config::without_passwords;
-use crate::lock::Key;
+use crate::lock::{Key, Owner};
 use crate::output::plain;
-use crate::system::shell::quote;
+use crate::system::shell::{self, quote};
 
 /// The options that select the store, each after a space. Without them a suggestion would act on
 /// another one.
 static STORE_OPTIONS: OnceLock<String> = OnceLock::new();
+
+/// From this version on, a run records its directory only if its recorded command repeats it.
+const VOUCHES_FOR_COMMANDS: [u8; 3] = [0, 2, 2];
 
 /// Makes all suggestions repeat the connection options of this command.
 pub(crate) fn suggest_with(args: &StoreArgs) {
@@ -97,9 +100,25 @@ pub(crate) fn run_line(key: &Key, job: &str, directory: &str) -> Option<String> 
     (plain(job) == job).then_some(line)
 }
 
-/// The same for a recorded job, if the store has its exact words.
-pub(super) fn run_again(key: &Key, job: &str, directory: &str) -> Option<String> {
-    run_line(key, job, directory).filter(|_| is_exact(job))
+/// The same for a recorded job, if the store has its exact words. `owner` is that of its run.
+pub(super) fn run_again(key: &Key, job: &str, owner: &Owner, directory: &str) -> Option<String> {
+    let vouches = owner
+        .dblock_version()
+        .is_some_and(|it| it >= VOUCHES_FOR_COMMANDS);
+    let is_trusted = is_exact(job) || (vouches && is_quoted_by_dblock(job) && !reads_variable(job));
+    run_line(key, job, directory).filter(|_| is_trusted)
+}
+
+/// Returns whether a script has a variable that its crontab may have set. In another environment,
+/// `rm -r $DIRECTORY/*` would be another command.
+fn reads_variable(job: &str) -> bool {
+    job.split('$').skip(1).any(|rest| {
+        let rest = rest.trim_start_matches('{');
+        let name = rest
+            .split(|it: char| !it.is_ascii_alphanumeric() && it != '_')
+            .next();
+        !["", "HOME", "RANDOM"].contains(&name.unwrap_or_default())
+    })
 }
 
 /// Returns a short name for a job, for use in a sentence.
@@ -112,10 +131,17 @@ fn is_like_an_option(key: &Key) -> bool {
     key.as_str().starts_with('-')
 }
 
-/// Returns whether a recorded command is certainly the one that ran. Recording truncates it,
-/// drops passwords and invalid UTF-8, and turns newlines into spaces, so no word with a space can
-/// be trusted. A word that dblock would have quoted differently comes from another program.
+/// Returns whether a recorded command is certainly the one that ran, to judge by its text. Recording
+/// turns newlines into spaces, so no word with a space can be trusted.
 fn is_exact(job: &str) -> bool {
-    let is_word = |word: &str| quote(word.trim_matches('\'')) == word;
-    !job.contains(['…', '\u{fffd}']) && !job.contains("***") && job.split(' ').all(is_word)
+    is_quoted_by_dblock(job) && shell::words(job).iter().all(|word| !word.contains(' '))
+}
+
+/// Returns whether a recorded command is whole. Recording truncates it, and drops passwords and
+/// invalid UTF-8. A command that dblock would have quoted differently comes from another program.
+fn is_quoted_by_dblock(job: &str) -> bool {
+    let words = shell::words(job).into_iter().map(|word| quote(&word));
+    !job.contains(['…', '\u{fffd}'])
+        && !job.contains("***")
+        && Vec::from_iter(words).join(" ") == job
 }

@@ -85,3 +85,80 @@ fn block_says_when_no_job_has_the_key() {
     block("etl-*").one_line(&["unknown", "no pattern"]);
     assert!(!block("etl-orders").told().contains("unknown"));
 }
+
+#[test]
+fn suggestion_runs_a_script_again_unless_its_newline_was_lost() {
+    let store = TestStore::embedded();
+    let step = |key: &str, script: &str| {
+        let call = store.run(key).arg("--every=1h").job(script);
+        call.cwd(&store.file("")).run().code(1);
+        let status = store.dblock().args(["status", key]).run();
+        let mut lines = status.text().lines();
+        let step = lines.find_map(|line| line.trim_start().strip_prefix("do now"));
+        step.expect("a next step").trim().to_owned()
+    };
+    let rerun = step("one-line", "test -e fixed && echo \"it's  done\"");
+    fs::write(store.file("fixed"), "").expect("a file");
+    store.shell(&rerun).run().code(0).stdout("it's  done\n");
+    assert_eq!(
+        step("two-lines", "true\nfalse"),
+        "run its crontab line by hand"
+    );
+}
+
+#[test]
+fn commands_name_the_near_key_for_an_unknown_one() {
+    let store = TestStore::embedded();
+    for key in ["shop-report-5a19", "shop-report-5a20", "db-0c1d"] {
+        store.run(key).job("true").run().code(0);
+    }
+    for command in [&["force-release", "--yes"][..], &["retire"], &["unblock"]] {
+        let call = |key| store.dblock().args(command).arg(key).run().code(77);
+        call("report").one_line(&["did you mean shop-report-5a"]);
+        call("db").one_line(&["did you mean db-0c1d?"]);
+        for key in ["shop-report-5a19", "unrelated"] {
+            assert!(!call(key).told().contains("did you mean"), "{key}");
+        }
+    }
+    let history = |words: &[&str]| {
+        store
+            .dblock()
+            .arg("history")
+            .args(words)
+            .run()
+            .code(0)
+            .quiet()
+    };
+    history(&["db"]).stdout("nothing is recorded\n\ndb: never seen; did you mean db-0c1d?\n");
+    assert_eq!(history(&["db", "--json"]).json(), serde_json::json!([]));
+}
+
+#[test]
+fn no_command_is_suggested_that_would_do_something_else() {
+    let store = TestStore::embedded();
+    for (key, line) in [
+        (
+            "variable",
+            "dblock run -k $K --every 1h -- sh -c 'ls $CACHE/old; false'",
+        ),
+        (
+            "input",
+            "dblock run -k $K --every 1h -- grep other <<END\ntext\nEND",
+        ),
+        (
+            "status",
+            "dblock run -k $K --every 1h --success-exit 24 -- false",
+        ),
+        ("once", "dblock run -k $K --once -- false"),
+        ("order", "dblock run -k $K --order 7 -- false"),
+        ("shared", "dblock run -k $K --shared -- false"),
+    ] {
+        // Without a schedule, only a second failure is a trouble.
+        for _ in 0..2 {
+            store.shell(line).env("K", key).run().code(1);
+        }
+        let status = store.dblock().args(["status", key]).run();
+        assert!(status.text().contains("FAILING"), "{status:?}");
+        assert!(!status.text().contains("dblock run"), "{status:?}");
+    }
+}
