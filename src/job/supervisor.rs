@@ -174,6 +174,13 @@ impl Supervisor {
         if let RunPhase::Done = self.phase {
             return actions;
         }
+        // A service manager signals dblock first, and the job right after it. If dblock finds both
+        // the signal and the job's end, the job may have ended because it was told to.
+        let has_ended = |event: &Event| matches!(event, Event::JobEnded(_));
+        let is_stop = |event: &Event| matches!(event, Event::Signal(sig) if sig.asks_to_stop());
+        if self.plan.runs_once && events.iter().any(has_ended) && events.iter().any(is_stop) {
+            self.was_cut_short = true;
+        }
         for event in events {
             self.handle(event, now, &mut actions);
         }
@@ -363,7 +370,7 @@ impl Supervisor {
             RunPhase::Stopping(stopping) => Some(stopping.why.clone()),
             _ => return,
         };
-        self.was_cut_short = self.plan.runs_once && why == Some(StopReason::Signal);
+        self.was_cut_short |= self.plan.runs_once && why == Some(StopReason::Signal);
         let outcome = match (why, self.ended) {
             (Some(StopReason::Lost(loss)), ended) => Outcome::Lost(loss, ended),
             (_, None) => Outcome::Unseen,

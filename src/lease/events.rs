@@ -136,6 +136,16 @@ impl Events {
         happened
     }
 
+    /// Returns the signals that have arrived, without waiting.
+    pub(crate) fn pending_signals(&mut self) -> Vec<Incoming> {
+        let signals = self.relay.as_mut().map(Relay::pending);
+        signals
+            .into_iter()
+            .flatten()
+            .map(Incoming::Signal)
+            .collect()
+    }
+
     /// Waits for an event, at the latest until `moment`. Returns all events, in this order:
     /// signals, input on `watched`, answers, the timer.
     pub(crate) fn wait(
@@ -167,8 +177,7 @@ impl Events {
             let expired = fds[1].any() == Some(true);
             let called = wake_socket.is_some() && fds[2].any() == Some(true);
             let readable = watched.is_some() && fds.last().and_then(PollFd::any) == Some(true);
-            let signals = self.relay.as_mut().map(Relay::pending);
-            let mut happened = Vec::from_iter(signals.into_iter().flatten().map(Incoming::Signal));
+            let mut happened = self.pending_signals();
             if readable {
                 happened.push(Incoming::Guard);
             }

@@ -199,6 +199,13 @@ impl<'a> Runner<'a> {
             for report in self.setup.guard.reports() {
                 events.extend(self.on_report(report));
             }
+            if events
+                .iter()
+                .any(|event| matches!(event, Event::JobEnded(_)))
+            {
+                // A signal may have come since the wait, and still before the job's end.
+                incoming.extend(self.setup.events.pending_signals());
+            }
             events.extend(incoming.into_iter().filter_map(|one| self.on_incoming(one)));
             actions.extend(machine.handle_all(events, now));
         }

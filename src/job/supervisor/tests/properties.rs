@@ -9,6 +9,32 @@ fn events() -> impl Strategy<Value = Vec<(u8, u64)>> {
 }
 
 proptest! {
+    /// The events of one wake-up come in any order, because they come from different sources.
+    #[test]
+    fn a_run_is_cut_short_by_a_signal_that_is_read_no_later_than_its_end(
+        runs_once: bool,
+        // The job's end is read at the wake-up 1.
+        signal_at in 0..3_usize,
+        gone_at in 1..3_usize,
+        signal_comes_first: bool,
+    ) {
+        let plan = RunPlan { runs_once, ..plan(None, Leftovers::Wait) };
+        let (mut machine, _) = Supervisor::begin(plan, at(0), at(0));
+        let mut wake_ups = [vec![Event::Started], vec![Event::JobEnded(Ended::Exited(0))], vec![]];
+        wake_ups[gone_at].push(Event::JobGone);
+        let place = if signal_comes_first { 0 } else { wake_ups[signal_at].len() };
+        // While processes of the job are left, a signal still stops them.
+        let stops_leftovers = signal_at == 2 && gone_at == 2 && signal_comes_first;
+        wake_ups[signal_at].insert(place, Event::Signal(Sig::Term));
+        let actions = Vec::from_iter(wake_ups.into_iter().flat_map(|it| machine.handle_all(it, at(10))));
+
+        let is_cut_short = runs_once && (signal_at <= 1 || stops_leftovers);
+        prop_assert_eq!(machine.was_cut_short(), is_cut_short);
+        let release = if is_cut_short { FAILED } else { SUCCEEDED };
+        prop_assert!(actions.contains(&release), "{:?}", actions);
+        prop_assert_eq!(machine.outcome(), Some(&Outcome::Ended(Ended::Exited(0))));
+    }
+
     #[test]
     fn the_invariants_hold_in_any_order(script in events(), timeout in proptest::option::of(0u64..20_000)) {
         let timeout = timeout.map(Duration::from_millis);

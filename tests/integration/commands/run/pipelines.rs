@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
+use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP, SIGTERM};
 
 use crate::compat::hosts::Host;
 use crate::lock::readers;
@@ -323,4 +323,30 @@ fn long_kill_after_does_not_outlast_a_lost_lease() {
     store.steal("k");
     running.wait().code(76);
     assert_promise!(!job.is_alive(), "the job has outlived its lease");
+}
+
+/// systemd signals dblock first and then the job, which may end before dblock gets the processor.
+#[test]
+fn job_that_is_stopped_with_its_service_is_not_done() {
+    for (option, status) in [("--once", 75), ("--every=1h", 0), ("--no-wait", 0)] {
+        let store = TestStore::embedded();
+        let job = "trap 'exit 0' TERM; echo $$; while :; do sleep 0.05; done";
+        let mut running = store.run("k").arg(option).job(job).start();
+        let job = running.job();
+        running.signal(SIGSTOP);
+        running.signal(SIGTERM);
+        job.signal(SIGTERM);
+        wait::until("the job to end", || {
+            wait::check(!job.is_alive(), running.facts())
+        });
+        running.signal(SIGCONT);
+        running.wait().code(status);
+        store
+            .run("k")
+            .arg(option)
+            .job("echo ran")
+            .run()
+            .code(0)
+            .stdout("ran\n");
+    }
 }
