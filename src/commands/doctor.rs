@@ -16,12 +16,13 @@ use super::probe::in_background;
 use super::session::Session;
 use super::trial::{self, trial, unavailable};
 use crate::cli::{DoctorArgs, FOREVER};
+use crate::config::HistoryKeep;
 use crate::exit::{Exit, Status};
 use crate::lease::Timeline;
 use crate::lock::Ttl;
 use crate::output;
 use crate::store::{
-    CLUSTER, Endpoint, Finding, GROWTH, Limits, Severity, Store, StoreError, WRITABLE,
+    CLUSTER, Endpoint, Finding, GROWTH, Limits, Severity, Store, StoreError, TRIMMING, WRITABLE,
 };
 
 /// How many times to read a clock. The fastest reading is the most exact.
@@ -67,7 +68,9 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
         )
     }));
     if settings.history_keep.for_runs() == FOREVER {
-        findings.retain(|finding| finding.check != GROWTH);
+        findings.retain(|finding| ![GROWTH, TRIMMING].contains(&finding.check));
+    } else if settings.history_keep == HistoryKeep::Unset {
+        findings.retain(|finding| finding.check != TRIMMING);
     }
     findings.extend(checks::clocks(&offsets));
     findings.extend(checks::writers(&writers));

@@ -6,6 +6,7 @@ use anyhow::Error;
 
 use super::session::Session;
 use crate::cli::GcArgs;
+use crate::config::HistoryKeep;
 use crate::exit::Exit;
 use crate::output;
 use crate::store::Feature;
@@ -18,7 +19,13 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
     let settings = session.settings()?;
     let keep = args.keep.unwrap_or(settings.history_keep.for_gc());
     let by_runs = settings.history_keep.for_runs();
-    if keep > by_runs && !settings.endpoint.offers().lacks.contains(&Feature::History) {
+    let has_history = !settings.endpoint.offers().lacks.contains(&Feature::History);
+    if has_history && args.keep.is_none() && settings.history_keep == HistoryKeep::Ambiguous {
+        session.console.warn(
+            &"warning: the history is kept, because history-keep has no unit; write 90d for days, \
+              or 90s for seconds",
+        );
+    } else if has_history && keep > by_runs {
         session.console.advise(&format_args!(
             "if this store trims its history, runs delete entries after {}; to keep more, set \
              history-keep in the configuration file of every host",

@@ -9,6 +9,7 @@ use clap::ArgMatches;
 use super::defaults::RUN;
 use super::environment::{Environment, cron_tz};
 use super::file::{ConfigFile, FileEntry};
+use super::settings::is_ambiguous;
 use crate::cli::{self, Command};
 use crate::lock::{Key, named_zone};
 use crate::store::{Address, Field, Login, Secret};
@@ -66,7 +67,13 @@ fn duration(name: &str, text: &str) -> Option<String> {
         "every" | "once-per" | "timeout" | "wait" if cli::has_months(text) => Some(format!(
             "{text} counts in months: write m for minutes, or mo for months"
         )),
-        "keep" | "history-keep" if cli::lacks_unit(text) => Some(format!(
+        "history-keep" if is_ambiguous(text) => Some(format!(
+            "{text} has no unit, so neither runs nor gc delete any history: write {text}d for days, or {text}s for seconds"
+        )),
+        "history-keep" if cli::lacks_unit(text) => Some(format!(
+            "{text} counts in seconds for gc, and runs delete no history: write {text}d for days, or {text}s for seconds"
+        )),
+        "keep" if cli::lacks_unit(text) => Some(format!(
             "{text} counts in seconds: write {text}d for days, or {text}s for seconds"
         )),
         _ => None,

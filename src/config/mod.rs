@@ -47,6 +47,6 @@ pub(crate) use in_force::{InForce, in_force};
 pub(crate) use lints::{file_lints, invisible_character, lints};
 pub(crate) use masking::without_passwords;
 pub(crate) use secret::protect;
-pub(crate) use settings::{Settings, credential_variables};
+pub(crate) use settings::{HistoryKeep, Settings, credential_variables};
 pub use sourced::ConfigError;
 pub(crate) use sources::{Sources, nothing_configured, settings};

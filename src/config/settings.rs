@@ -68,8 +68,10 @@ pub(crate) fn credential_variables(settings: Option<&Settings>) -> &'static [&'s
 pub(crate) enum HistoryKeep {
     Unset,
     For(Duration),
-    /// A bare number: seconds to `dblock gc`, as ever, but too doubtful for runs to act on.
+    /// A large bare number: seconds to `dblock gc`, as ever, but too doubtful for runs to act on.
     Doubtful(Duration),
+    /// A bare number that is far likelier to mean days than seconds. Nothing acts on it.
+    Ambiguous,
 }
 
 impl HistoryKeep {
@@ -78,7 +80,9 @@ impl HistoryKeep {
             return Ok(Self::Unset);
         };
         let keep = cli::retention(&entry.text).map_err(|why| entry.invalid(why))?;
-        Ok(if cli::lacks_unit(&entry.text) {
+        Ok(if is_ambiguous(&entry.text) {
+            Self::Ambiguous
+        } else if cli::lacks_unit(&entry.text) {
             Self::Doubtful(keep)
         } else {
             Self::For(keep)
@@ -91,7 +95,7 @@ impl HistoryKeep {
         match self {
             Self::Unset => Duration::from_secs(731 * 86_400),
             Self::For(keep) => *keep,
-            Self::Doubtful(_) => cli::FOREVER,
+            Self::Doubtful(_) | Self::Ambiguous => cli::FOREVER,
         }
     }
 
@@ -100,6 +104,14 @@ impl HistoryKeep {
         match self {
             Self::Unset => Duration::from_secs(90 * 86_400),
             Self::For(keep) | Self::Doubtful(keep) => *keep,
+            Self::Ambiguous => cli::FOREVER,
         }
     }
+}
+
+/// Returns whether a value of `history-keep` is [`HistoryKeep::Ambiguous`].
+pub(super) fn is_ambiguous(text: &str) -> bool {
+    text.trim()
+        .parse::<f64>()
+        .is_ok_and(|number| (1.0..1000.0).contains(&number))
 }

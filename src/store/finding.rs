@@ -40,6 +40,9 @@ pub(crate) const ORIGIN: &str = "origin";
 /// The name of the check of the history's size.
 pub(crate) const GROWTH: &str = "growth";
 
+/// The name of the check that runs trim the history. It matters only if `history-keep` is set.
+pub(crate) const TRIMMING: &str = "trimming";
+
 /// The check of the jobs, which is about their keys and not about the store.
 pub(crate) const JOBS: &str = "jobs";
 

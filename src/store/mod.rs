@@ -87,7 +87,7 @@ pub use history::{HistoryPage, Recent, Span};
 use {answers::SWEEP, error::Result, fields::UrlFields, history::Retention};
 pub(crate) use {
     call::Task, fields::Extra, fields::LoginSource, finding::GROWTH, finding::JOBS,
-    finding::ORIGIN, history::RunContext, passwords::Passwords,
+    finding::ORIGIN, finding::TRIMMING, history::RunContext, passwords::Passwords,
 };
 
 /// The statements that create the tables in MySQL.

@@ -9,6 +9,7 @@ use super::dialect::{Dialect, join};
 use crate::lock::{Ending, Ends, Entry, Grant, HOUR, Key, Now, Query, Row, Skips, State, Waiter};
 use crate::store::{
     Finding, GROWTH, HistoryPage, Page, Recent, Result, Retention, RunContext, SWEEP, Span, Swept,
+    TRIMMING,
 };
 
 /// How many entries a store examines for one page.
@@ -178,18 +179,30 @@ pub(crate) trait Tables {
         Ok(())
     }
 
-    /// Reports a large history that nothing trims. One that cannot be read is not reported.
+    /// Reports a history that runs do not trim. One that cannot be read is not reported.
     fn growth(&mut self) -> Option<Finding> {
         let table = Self::SQL.table("history");
         let query = format!("SELECT ended_at FROM {table} LIMIT 1 OFFSET {LARGE}");
         let is_large = !self.select(&[query], |_| Ok(())).ok()?.is_empty();
-        (is_large && !self.is_trimming_enabled()).then(|| {
+        if self.is_trimming_enabled() {
+            return None;
+        }
+        let why = "it grows until 'dblock gc' deletes old entries";
+        let remedy = "to let runs delete what is older than history-keep (default:\n\
+                      two years), run as an administrator: dblock init --trim-history";
+        Some(if is_large {
             Finding::warning(
                 GROWTH,
                 format!("the history has more than {LARGE} entries"),
-                "it grows until 'dblock gc' deletes old entries",
-                "to let runs delete what is older than history-keep (default:\n\
-                 two years), run as an administrator: dblock init --trim-history",
+                why,
+                remedy,
+            )
+        } else {
+            Finding::warning(
+                TRIMMING,
+                "runs do not apply history-keep to the history",
+                why,
+                remedy,
             )
         })
     }

@@ -202,11 +202,49 @@ fn gc_reads_a_bare_number_as_seconds_and_advises_only_on_request() {
     gc("9000").run().code(0).quiet();
     gc("9000").arg("-v").run().code(0).says(&["9000d"]);
     assert_eq!(left(&store), ["2", "3"]);
-    let configured = || configured(&store, "history-keep = 900");
-    configured().arg("gc").run().code(0).quiet();
+    configured(&store, "history-keep = 1000")
+        .arg("gc")
+        .run()
+        .code(0)
+        .quiet();
     assert_eq!(left(&store), ["3"]);
-    let shown = configured().args(["config", "show"]).run().code(0);
-    shown.one_line(&["config.toml", "900d"]);
+}
+
+#[test]
+fn gc_keeps_the_history_if_a_small_number_in_a_file_has_no_unit() {
+    let store = TestStore::embedded();
+    fill(&store, [("k", 0, 200 * DAY), ("k", 0, DAY), ("k", 0, 0)]);
+    let configured = || configured(&store, "history-keep = 90");
+    configured()
+        .arg("gc")
+        .run()
+        .code(0)
+        .one_line(&["kept", "no unit"]);
+    assert_eq!(left(&store), ["1", "2", "3"]);
+    for command in [&["config", "show"][..], &["doctor"]] {
+        let shown = configured().args(command).run().code(0);
+        shown.one_line(&["config.toml", "neither runs nor gc", "90d"]);
+    }
+    configured()
+        .args(["gc", "--keep", "90"])
+        .run()
+        .code(0)
+        .quiet();
+    assert_eq!(left(&store), ["3"]);
+}
+
+#[test]
+fn doctor_says_if_runs_ignore_history_keep() {
+    let store = TestStore::embedded();
+    fill(&store, [("k", 0, 0)]);
+    let says_so = |setting| {
+        let doctor = configured(&store, setting).arg("doctor").run().code(0);
+        doctor.text().contains("--trim-history")
+    };
+    assert!(!says_so("history-keep = '90d'"));
+    store.remove_trimming_mark();
+    assert!(says_so("history-keep = '90d'"));
+    assert!(!says_so("") && !says_so("history-keep = 'forever'"));
 }
 
 fn a_long_history_is_listed_whole_and_in_order(store: &TestStore) {
