@@ -12,6 +12,9 @@ inputs:
     description: The release to install, or "installed" for the dblock in PATH. By default, that of this action.
   releases:
     description: The URL under which each release has a folder, such as v1.2.3. By default, that of this repository.
+  job-status:
+    description: Not to be set. It is how the post step learns whether the job has succeeded.
+    default: ${{ job.status }}
 outputs:
   owner:
     description: The owner id, for dblock check.

@@ -1,7 +1,9 @@
 //! Reads the data for `dblock status`: rows, schedules, waiters, and as much of each key's
 //! history as its diagnosis needs.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
+use std::sync::mpsc;
 
 use anyhow::Error;
 use wildmatch::WildMatch;
@@ -11,7 +13,7 @@ use super::session::{Session, last_grant};
 use crate::cli::StatusArgs;
 use crate::crontab;
 use crate::lock::{
-    self, Cause, Ends, Holder, Key, Kind, Query, ScheduleState, Skips, State, Waiter,
+    self, Cause, Ends, Holder, Key, Kind, Mark, Query, ScheduleState, Skips, State, Waiter,
 };
 use crate::output::diagnosis::{Deadlock, Past, RUNS};
 use crate::output::{self, Overview, status};
@@ -346,8 +348,11 @@ pub(super) fn survey_with_output(
 
 /// Returns the text of `status`, and whether every named key is held.
 pub(super) fn text(session: &mut Session, filter: &RowFilter) -> Result<(String, bool), Error> {
-    let seen = survey_with_output(session, filter)?;
-    let is_new = seen.keys().is_empty() && seen.gap.is_none();
+    let mut seen = survey_with_output(session, filter)?;
+    if let Some(key) = filter.card_key() {
+        seen.marks = marks(session, key)?;
+    }
+    let is_new = seen.keys().is_empty() && seen.marks.is_empty() && seen.gap.is_none();
     let text = match filter.card_key() {
         Some(key) if is_new => {
             status::card(key, &seen, similar(session, key)?.as_deref(), screen())
@@ -359,6 +364,19 @@ pub(super) fn text(session: &mut Session, filter: &RowFilter) -> Result<(String,
         seen.held_elsewhere.contains(key) || seen.rows_of(key).iter().any(|row| row.state.is_live())
     };
     Ok((text, filter.keys.iter().all(is_held)))
+}
+
+/// Returns what a key remembers of `--once` and `--order`.
+fn marks(session: &mut Session, key: &Key) -> Result<Vec<Holder>, Error> {
+    let (sender, found) = mpsc::channel();
+    session.optional(|store| {
+        store.amend(key, &|rows, now| drop(sender.send(lock::marks(rows, now))))
+    })?;
+    // Each server of a quorum answers, and one may have missed the highest number.
+    let mut marks = Vec::from_iter(found.try_iter().flatten());
+    marks.sort_by_key(|row| Reverse(Mark::of(row)));
+    marks.dedup_by_key(|row| row.grant.slot);
+    Ok(marks)
 }
 
 /// Returns a scheduled or recently used key with a similar name.

@@ -38,6 +38,16 @@ impl Mark {
     }
 }
 
+/// Returns the rows of a key's marks.
+pub(crate) fn marks(rows: &Rows, now: Now) -> Vec<Holder> {
+    let marks = [ONCE_SLOT, ORDER_SLOT]
+        .into_iter()
+        .filter_map(|slot| rows.get(&slot));
+    marks
+        .map(|row| row.clone().view(State::Done, Duration::ZERO, now))
+        .collect()
+}
+
 /// A run's question to its key.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct MarkCheck {

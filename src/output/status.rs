@@ -36,6 +36,8 @@ pub(crate) struct Overview {
     pub pasts: BTreeMap<Key, Past>,
     /// The last lines of a key's last run, if it failed.
     pub outputs: HashMap<Key, String>,
+    /// The rows of `--once` and `--order`, if one key is shown.
+    pub marks: Vec<Holder>,
     /// Why waiters or the history could not be read.
     pub gap: Option<String>,
     pub diagnoses: BTreeMap<Key, Diagnosis>,

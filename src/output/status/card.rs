@@ -1,7 +1,7 @@
 //! The card, or detail view, of a key: its holders, waiters, runs and diagnosis.
 
 use super::Overview;
-use crate::lock::{Holder, Key, Kind, SHARED, State};
+use crate::lock::{Holder, Key, Kind, Mark, SHARED, State};
 use crate::output::diagnosis::{Diagnosis, Facts, Step, Trouble, on_key};
 use crate::output::screen::{Screen, Tone, max_width, shortened, wrapped};
 use crate::output::sentences::{at_host, end_of, frequency, missed_times, successor};
@@ -23,7 +23,7 @@ pub(crate) fn card(
 ) -> String {
     let (facts, diagnosis) = (seen.facts(key), seen.diagnoses.get(key));
     let mut card = Card::new(key, diagnosis, screen);
-    let is_known = seen.keys().contains(key) || seen.gap.is_some();
+    let is_known = seen.keys().contains(key) || !seen.marks.is_empty() || seen.gap.is_some();
     match similar {
         _ if !facts.rows.is_empty() => {}
         _ if diagnosis.is_some() => card.add("lock", "free"),
@@ -36,6 +36,9 @@ pub(crate) fn card(
     }
     card.queue(facts, seen.skips.get(key));
     card.runs(facts, seen.outputs.get(key));
+    for row in &seen.marks {
+        card.mark(row, seen.now);
+    }
     if let Some(gap) = &seen.gap {
         card.add("not shown", gap);
     }
@@ -159,6 +162,22 @@ impl Card {
         }
         if let Some(revocation) = &row.revocation {
             self.add("revoked", &revocation.to_string());
+        }
+    }
+
+    /// Adds what the key remembers of `--once` or `--order`.
+    fn mark(&mut self, row: &Holder, now: i64) {
+        let when = row.acquired_at.map(|at| moment_in_zone(at, now) + " ");
+        let run = format!("{}on {}", when.unwrap_or_default(), row.claimant.host);
+        match Mark::of(row) {
+            Some(Mark::Done) => self.add("--once", &format!("done {run}; it does not run again")),
+            Some(Mark::Started(number)) => {
+                self.add(
+                    "--order",
+                    &format!("{number} started {run}; lower numbers do not run"),
+                );
+            }
+            None => {}
         }
     }
 

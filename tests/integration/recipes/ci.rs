@@ -94,10 +94,14 @@ impl Job {
         Some(Self(host))
     }
 
-    fn node(&self, file: &str) -> Dblock {
+    fn node(&self, file: &str, input: &str) -> Dblock {
         let script = format!("{}/action/{file}", env!("CARGO_MANIFEST_DIR"));
         let folder = &self.0.programs;
-        let call = self.0.call("exec node \"$0\"").arg(script);
+        // A shell drops variables with a dash in their names.
+        let call = self
+            .0
+            .call(&format!("exec env {input} node \"$0\""))
+            .arg(script);
         let files = ["GITHUB_PATH", "GITHUB_STATE", "GITHUB_OUTPUT"].into_iter();
         files
             .fold(call, |call, name| call.env(name, folder.join(name)))
@@ -107,13 +111,17 @@ impl Job {
     }
 
     fn main(&self, key: &str) -> Dblock {
-        self.node("main.js").env("INPUT_KEY", key)
+        self.node("main.js", "").env("INPUT_KEY", key)
     }
 
     fn post(&self) -> Dblock {
+        self.post_with("")
+    }
+
+    fn post_with(&self, input: &str) -> Dblock {
         let state = self.written("GITHUB_STATE");
         let lease = state.trim_start_matches("lease=");
-        self.node("post.js").env("STATE_lease", lease)
+        self.node("post.js", input).env("STATE_lease", lease)
     }
 
     fn written(&self, name: &str) -> String {
@@ -154,6 +162,36 @@ fn the_action_holds_a_lock_until_its_post_step() {
     second.run().code(1).says(&["has been held"]);
     job.post().run().code(0).stdout("");
     store.assert_free("staging");
+}
+
+#[test]
+fn the_action_keeps_its_lock_while_a_cancelled_step_still_runs() {
+    for (status, launcher, is_kept) in [
+        ("cancelled", "env", true),
+        // An agent, which has a session of its own.
+        ("cancelled", "setsid --wait env", false),
+        ("success", "env", false),
+    ] {
+        let Some(job) = Job::new() else { return };
+        let (store, id) = (&job.0.store, format!("github_{}", fastrand::u64(..)));
+        let of_job = |call: Dblock| call.env("RUNNER_TRACKING_ID", &id);
+        of_job(job.main("staging")).run().code(0);
+        let step =
+            format!("exec {launcher} RUNNER_TRACKING_ID={id} sh -c 'echo $$; exec sleep 60'");
+        let mut step = job.0.call(&step).start();
+        let process = step.job();
+        let post = job.post_with(&format!("INPUT_JOB-STATUS={status}"));
+        of_job(post).run().code(0);
+        assert_eq!(
+            !store.rows("staging").is_empty(),
+            is_kept,
+            "{status} {launcher}"
+        );
+        process.signal(Signal::SIGKILL);
+        step.wait();
+        of_job(job.post()).run();
+        store.assert_free("staging");
+    }
 }
 
 #[test]

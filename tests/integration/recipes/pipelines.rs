@@ -26,6 +26,32 @@ fn each_version_is_migrated_once() {
 }
 
 #[test]
+fn two_versions_do_not_migrate_at_once() {
+    let host = Host::new(&["server"]);
+    let gate = host.store.gate();
+    host.program("migrate", &gate.wait());
+    let start = |version| {
+        host.call(line("Migrate once"))
+            .env("VERSION", version)
+            .start()
+    };
+    let first = start("1");
+    wait::until("the first migration", || {
+        wait::check(!host.calls().is_empty(), first.facts())
+    });
+    let second = start("2");
+    wait::until("the second one to wait", || {
+        let rows = host.call("dblock status --json migrate").run().json();
+        wait::check(rows[0]["waiters"][0].is_object(), rows.to_string())
+    });
+    assert_eq!(host.calls(), "migrate \n");
+    gate.open();
+    first.wait().code(0);
+    second.wait().code(0);
+    assert_eq!(host.calls().matches("migrate").count(), 2);
+}
+
+#[test]
 fn next_migration_waits_for_the_statement_of_a_killed_one() {
     let (host, database) = (Host::new(&[]), Database::new(Postgres::shared()));
     let psql = Postgres::program("psql");

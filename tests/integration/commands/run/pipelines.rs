@@ -30,6 +30,7 @@ macro_rules! on_all_stores {
 on_all_stores!([
     twenty_callers_migrate_once_although_two_runners_die,
     success_is_remembered_until_retire,
+    status_shows_what_a_key_remembers,
     builds_in_random_order_never_go_back,
     waiting_writer_goes_before_later_readers,
     dead_holders_of_either_kind_are_taken_over,
@@ -45,6 +46,25 @@ fn hold(host: &Host, options: &str, files: &Path) -> Running {
     let mut running = run.job(&format!("echo held; {UNTIL_GATE}")).start();
     running.lines(1);
     running
+}
+
+fn status_shows_what_a_key_remembers(host: &Host) {
+    let card = || host.call("status k").run().code(77).text().to_owned();
+    assert!(!card().contains("--o"), "{}", card());
+    for options in ["--order 50", "--once"] {
+        host.call(&format!("run --key k {options} true"))
+            .run()
+            .code(0);
+    }
+    let shown = card();
+    for line in ["  --once    done ", "  --order   50 started "] {
+        assert!(
+            shown.contains(line) && !shown.contains("never seen"),
+            "{shown}"
+        );
+    }
+    host.call("retire k").run().code(0);
+    assert!(!card().contains("--o"), "{}", card());
 }
 
 fn open_gate(files: &Path) {
