@@ -174,9 +174,12 @@ impl Snapshot {
         millis(self.now.saturating_sub(time))
     }
 
-    pub(super) fn first_waiter(&self) -> Option<&Cell> {
-        let cells = self.waiter_cells(true).map(|(_, cell)| cell);
-        cells.min_by_key(|cell| cell.mark)
+    /// Returns the cells of the active waiters that have arrived before this one, in that order.
+    pub(super) fn waiters_ahead_of(&self, waiter: &Owner) -> Vec<Cell> {
+        let mut cells = Vec::from_iter(self.waiter_cells(true));
+        cells.sort_by_key(|(_, cell)| cell.mark);
+        let ahead = cells.into_iter().take_while(|(id, _)| *id != waiter);
+        ahead.map(|(_, cell)| cell.clone()).collect()
     }
 
     /// Returns the active waiters in the order of their arrival.
@@ -256,16 +259,16 @@ impl Snapshot {
             .collect()
     }
 
-    /// Returns the change that removes an `overtaken` first waiter if its cell is still the same.
-    /// A live one was woken when the key became free, and has renewed its cell since. A dead one
-    /// would swallow each wake-up until it is forgotten.
-    pub(super) fn without_dead(&self, overtaken: Option<&Cell>) -> Vec<Change> {
+    /// Returns the changes that remove the `overtaken` waiters whose cells are still the same. A
+    /// live one has woken and renewed its cell since. A dead one would swallow each wake-up until
+    /// it is forgotten.
+    pub(super) fn without_dead(&self, overtaken: &[Cell]) -> Vec<Change> {
         let is_unchanged = |old: &&Cell| {
             let now = self.cell(&old.name);
             now.is_some_and(|now| now.version == old.version)
         };
         let removal = |cell: &Cell| self.to(cell.name.clone(), Mutation::Removed, None);
-        Vec::from_iter(overtaken.filter(is_unchanged).map(removal))
+        overtaken.iter().filter(is_unchanged).map(removal).collect()
     }
 
     fn to(&self, name: Name, to: Mutation, keep: Option<Duration>) -> Change {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::contract::{Basis, Cell, Change, KvBackend, Name, Snapshot};
+use super::contract::{Basis, Cell, Change, KvBackend, Snapshot};
 use super::record::UNKNOWN;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
@@ -20,9 +20,12 @@ use crate::system::clock::{self, Tick};
 const KEYS: u32 = 500;
 /// How often a change is retried because other clients have changed the key.
 const ATTEMPTS: u32 = 20;
-/// How long a waiter sleeps for each one ahead of it. Those may have died, and their wake-up
+/// How long a waiter sleeps if others are ahead of it. Those may have died, and their wake-up
 /// would be lost.
-const PER_PLACE: Duration = Duration::from_secs(2);
+const BEHIND_OTHERS: Duration = Duration::from_secs(2);
+/// How much longer it sleeps for each of them. That keeps the order, and limits the polls of a
+/// long queue.
+const PER_PLACE: Duration = Duration::from_millis(100);
 
 /// A store on a key-value server.
 #[derive(Debug)]
@@ -32,8 +35,9 @@ pub(crate) struct KvStore<C> {
     last: Option<(Snapshot, Tick)>,
     /// The lease that this store has last granted or extended.
     pub(super) own: Option<Row>,
-    /// The first waiter's cell when this client last went to sleep behind it.
-    first_waiter: Option<Cell>,
+    /// The cells of the waiters ahead when this client last went to sleep, as far as they should
+    /// have stirred before it does.
+    ahead: Vec<Cell>,
 }
 
 impl<C: KvBackend> KvStore<C> {
@@ -42,7 +46,7 @@ impl<C: KvBackend> KvStore<C> {
             cells,
             last: None,
             own: None,
-            first_waiter: None,
+            ahead: Vec::new(),
         }
     }
 
@@ -274,12 +278,15 @@ impl<C: KvBackend> Locks for KvStore<C> {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        // A lease that is given back at once has left the first waiter no time to react.
-        let overtaken = self.first_waiter.take_if(|_| end != End::Dropped);
+        let overtaken = match end {
+            // A lease that is given back at once has left the others no time to react.
+            End::Dropped => Vec::new(),
+            End::Finished { .. } => std::mem::take(&mut self.ahead),
+        };
         let (released, _) = self.begin().decide(&grant.key, |seen| {
             let mut rows = seen.rows();
             let released = schedule_state::release(&mut rows, grant, end, entry, seen.moment());
-            let dead = seen.without_dead(overtaken.as_ref());
+            let dead = seen.without_dead(&overtaken);
             (released, [seen.changes(&rows), dead].concat())
         })?;
         self.own.take_if(|own| own.grant == *grant);
@@ -338,12 +345,12 @@ impl<C: KvBackend> Locks for KvStore<C> {
 
 impl<C: KvBackend> Waiters for KvStore<C> {
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
-        self.first_waiter = None;
+        self.ahead.clear();
         let before = self.begin().remembered(&waiter.key);
         let ((), mut seen) = self.decide(&waiter.key, |seen| ((), vec![seen.enqueue(waiter)]))?;
         let place = Place::of(waiter, &seen.waiters());
         let longest = match u32::try_from(place.ahead) {
-            Ok(ahead @ 1..) => (PER_PLACE * ahead).min(WAITER_FORGOTTEN / 3),
+            Ok(ahead @ 1..) => (BEHIND_OTHERS + PER_PLACE * (ahead - 1)).min(WAITER_FORGOTTEN / 3),
             _ => WAITER_FORGOTTEN / 3,
         };
         // A release before this waiter joined the queue has woken nobody.
@@ -355,9 +362,13 @@ impl<C: KvBackend> Waiters for KvStore<C> {
             // A server that can replay changes starts at the caller's last read.
             seen.revision = before.revision.or(seen.revision);
             self.demote(Basis::Guess);
-            let is_other = |cell: &&Cell| cell.name != Name::Waiter(waiter.id.clone());
-            self.first_waiter = seen.first_waiter().filter(is_other).cloned();
+            let began = clock::now();
             self.cells.sleep(&seen, &waiter.id, limit.min(longest))?;
+            // The first is woken when the key becomes free. The others sleep less than this one.
+            self.ahead = seen.waiters_ahead_of(&waiter.id);
+            if clock::now() - began < longest {
+                self.ahead.truncate(1);
+            }
         }
         Ok(Waited {
             turn: Turn::Look,

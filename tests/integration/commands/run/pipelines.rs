@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP, SIGTERM};
 
@@ -35,6 +35,7 @@ on_all_stores!([
     waiting_writer_goes_before_later_readers,
     dead_holders_of_either_kind_are_taken_over,
     runs_that_wait_for_each_other_are_diagnosed,
+    dead_waiters_cost_one_delay_together,
     readers_and_writers_contend
 ]);
 
@@ -65,6 +66,36 @@ fn status_shows_what_a_key_remembers(host: &Host) {
     }
     host.call("retire k").run().code(0);
     assert!(!card().contains("--o"), "{}", card());
+}
+
+fn dead_waiters_cost_one_delay_together(host: &Host) {
+    let files = cleanup::directory();
+    let holder = hold(host, "--key k", files.path());
+    let mut queue = Vec::new();
+    for count in 1..=11 {
+        queue.push(host.call("run --key k --wait 100s true").start());
+        wait::until("a waiter to queue", || {
+            let rows = host.call("status --json k").run().json();
+            let waiters = rows[0]["waiters"].as_array().map(Vec::len);
+            wait::check(waiters == Some(count), rows.to_string())
+        });
+    }
+    for dead in queue.drain(..8) {
+        dead.signal(SIGKILL);
+        dead.wait();
+    }
+    open_gate(files.path());
+    holder.wait().code(0);
+    let began = Instant::now();
+    for alive in queue {
+        alive.wait().code(0);
+    }
+    // A delay of 2 s for each would make 20 s. The rest is room for a busy machine.
+    assert!(
+        began.elapsed() < Duration::from_secs(12),
+        "{:?}",
+        began.elapsed()
+    );
 }
 
 fn open_gate(files: &Path) {
