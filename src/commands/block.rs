@@ -42,7 +42,11 @@ pub(super) fn unblock(mut session: Session, args: &KeyOnlyArgs) -> Result<Exit, 
 pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Error> {
     let (key, console) = (key(&args.key)?, session.console);
     // An earlier attempt whose outcome is unknown may have removed the schedule.
-    if !session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))? {
+    let was_known = session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
+    if let Some(advice) = session.store()?.take_connected().and_then(|it| it.advice) {
+        console.warn(&format_args!("warning: {advice}"));
+    }
+    if !was_known {
         let hint = did_you_mean(&mut session, key);
         console.warn(&format_args!(
             "\"{key}\" has no schedule, and no run with --once or --order{hint}"

@@ -108,6 +108,12 @@ impl ScheduleState {
         (newest, self.schedule.ago.as_secs() / 60)
     }
 
+    /// Returns the token of the last run that has ended, or 0.
+    #[cfg(feature = "net")]
+    pub(crate) fn last_token(&self) -> u64 {
+        self.notes.token
+    }
+
     pub(crate) fn key(&self) -> &Key {
         &self.schedule.key
     }

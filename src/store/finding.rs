@@ -43,6 +43,10 @@ pub(crate) const GROWTH: &str = "growth";
 /// The name of the check that runs trim the history. It matters only if `history-keep` is set.
 pub(crate) const TRIMMING: &str = "trimming";
 
+/// The name of the check that a key-value server keeps its data across a crash.
+#[cfg(feature = "net")]
+pub(super) const PERSISTENCE: &str = "persistence";
+
 /// The check of the jobs, which is about their keys and not about the store.
 pub(crate) const JOBS: &str = "jobs";
 

@@ -224,7 +224,7 @@ pub(crate) enum Mutation {
     /// The same cell with this text.
     Rewritten(String),
     /// A cell with this mark and creation time. Either it raises the mark of the expected cell,
-    /// or it restores a lost one, which the server accepts only while it is closed.
+    /// or it restores a lost one. A server accepts a lost lease only while it is closed.
     Restored(String, u64, i64),
     /// No cell. This wakes the first waiter, and so does [`Mutation::Rewritten`].
     Removed,

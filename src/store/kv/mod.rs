@@ -15,6 +15,7 @@
 //! | `contract.rs` | the interface to a server |
 //! | `record.rs` | the texts in the cells |
 //! | `store.rs` | the operations |
+//! | `state.rs` | what a key remembers between its runs |
 //! | `quorum.rs` | several servers, of which a majority must agree |
 
 mod contract;
@@ -22,6 +23,7 @@ mod contract;
 mod fuzz;
 mod quorum;
 mod record;
+mod state;
 mod store;
 #[cfg(test)]
 mod tests;

@@ -14,7 +14,8 @@ use std::slice;
 use std::thread;
 use std::time::Duration;
 
-use super::contract::KvBackend;
+use super::contract::{KvBackend, Snapshot};
+use super::state::Memory;
 use super::store::KvStore;
 use crate::lock::rules::Rows;
 use crate::lock::{
@@ -22,6 +23,7 @@ use crate::lock::{
     ScheduleState, Terms, Ttl, Waiter,
 };
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
+use crate::store::finding::PERSISTENCE;
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Page, Released, Renewed, Result,
@@ -39,11 +41,17 @@ pub(crate) struct Quorum<C> {
     servers: Vec<KvStore<C>>,
     /// Longest time for an attempt.
     limit: Duration,
+    /// What to say about the last call, with the next report of a connection.
+    advice: Option<String>,
 }
 
 impl<C: KvBackend> Quorum<C> {
     pub(crate) fn new(servers: Vec<KvStore<C>>, limit: Duration) -> Self {
-        Self { servers, limit }
+        Self {
+            servers,
+            limit,
+            advice: None,
+        }
     }
 
     /// Returns the size of a majority.
@@ -115,6 +123,48 @@ impl<C: KvBackend> Quorum<C> {
     ) -> Result<Vec<T>> {
         let answers = self.each(|_, server| call(server));
         self.agreed(answers)
+    }
+
+    /// Like [`Self::ask`], for a call that reads a key. Afterwards each server that has answered
+    /// remembers as much of the key as any other, so restarts in turn lose nothing.
+    fn ask_about<T: Send>(
+        &mut self,
+        key: &Key,
+        call: impl Fn(&mut KvStore<C>) -> Result<T> + Sync,
+    ) -> Result<Vec<T>> {
+        let answers = self.each(|_, server| call(server));
+        self.share_memories(key, &answering(&answers));
+        self.agreed(answers)
+    }
+
+    /// Works from what these servers have just answered, so it costs nothing while they agree.
+    fn share_memories(&mut self, key: &Key, servers: &[usize]) {
+        let seen = Vec::from_iter(
+            servers
+                .iter()
+                .map(|at| (*at, self.servers[*at].remembered(key))),
+        );
+        let latest = |memory: Memory| {
+            let (_, source) = seen.iter().max_by_key(|(_, seen)| memory.rank(seen))?;
+            Some((memory, source.clone()))
+        };
+        let sources = Vec::from_iter(Memory::ALL.into_iter().filter_map(latest));
+        let lags = |own: &Snapshot| {
+            sources
+                .iter()
+                .any(|(memory, source)| memory.rank(own) < memory.rank(source))
+        };
+        let lagging = Vec::from_iter(seen.iter().filter(|(_, own)| lags(own)).map(|(at, _)| *at));
+        if !lagging.is_empty() {
+            // After a failure, the next use of the key tries again.
+            self.each(|number, server| {
+                if lagging.contains(&number) {
+                    server.catch_up(key, &sources)
+                } else {
+                    Ok(())
+                }
+            });
+        }
     }
 
     /// Returns the answer of the first server that has one.
@@ -196,6 +246,13 @@ impl<C: KvBackend> Quorum<C> {
     }
 }
 
+/// Returns the numbers of the servers that have answered.
+fn answering<T>(answers: &[Result<T>]) -> Vec<usize> {
+    (0..answers.len())
+        .filter(|at| answers[*at].is_ok())
+        .collect()
+}
+
 /// Returns the rows that at least `needed` servers have. Those of a lease that only a few
 /// have are left over from an attempt, or from a release that did not reach them.
 fn common(mut rows: Vec<Holder>, needed: usize) -> Vec<Holder> {
@@ -236,8 +293,9 @@ impl<C: KvBackend> Locks for Quorum<C> {
         let (mut round, mut busy) = (0, None);
         loop {
             let seen = self.each(|_, server| server.holders(Some(&request.key)));
-            let there: Vec<usize> = (0..seen.len()).filter(|at| seen[*at].is_ok()).collect();
+            let there = answering(&seen);
             self.check_distinct()?;
+            self.share_memories(&request.key, &there);
             let seen = self.agreed(seen)?;
             let rows = common(seen.concat(), self.majority_of(&seen));
             let excludes = |row: &Holder| {
@@ -360,13 +418,16 @@ impl<C: KvBackend> Schedules for Quorum<C> {
     }
 
     fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
-        let states = self.ask(|server| server.check_in(start))?.into_iter();
+        let states = self
+            .ask_about(&start.key, |server| server.check_in(start))?
+            .into_iter();
         let newest = states.min_by_key(ScheduleState::staleness);
         newest.ok_or_else(|| Unreachable("there is no server".to_owned()))
     }
 
     fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
-        self.ask(|server| server.amend(key, rule)).map(drop)
+        self.ask_about(key, |server| server.amend(key, rule))
+            .map(drop)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
@@ -374,7 +435,15 @@ impl<C: KvBackend> Schedules for Quorum<C> {
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        Ok(self.ask(|server| server.retire(key))?.contains(&true))
+        let retired = self.ask(|server| server.retire(key))?;
+        let (all, missed) = (self.servers.len(), self.servers.len() - retired.len());
+        self.advice = (missed > 0).then(|| {
+            format!(
+                "{missed} of {all} servers did not answer, and may bring \"{key}\" back; retire it \
+                 again when all are up"
+            )
+        });
+        Ok(retired.contains(&true))
     }
 }
 
@@ -401,6 +470,8 @@ impl<C: KvBackend> Admin for Quorum<C> {
         findings.sort_by_key(|finding| finding.severity);
         findings.reverse();
         findings.retain(|finding| checks.insert(finding.check));
+        // The servers make up for each other's losses.
+        findings.retain(|finding| finding.check != PERSISTENCE);
         findings.insert(0, servers);
         Ok(findings)
     }
@@ -424,7 +495,12 @@ impl<C: KvBackend> Connection for Quorum<C> {
     fn rest(&mut self) {}
 
     fn take_connected(&mut self) -> Option<Connected> {
-        self.servers.iter_mut().find_map(Connection::take_connected)
+        let mut connected = self
+            .servers
+            .iter_mut()
+            .find_map(Connection::take_connected)?;
+        connected.advice = self.advice.take().or(connected.advice);
+        Some(connected)
     }
 
     fn needs_disconnect(&self) -> bool {

@@ -271,7 +271,7 @@ impl Snapshot {
         overtaken.iter().filter(is_unchanged).map(removal).collect()
     }
 
-    fn to(&self, name: Name, to: Mutation, keep: Option<Duration>) -> Change {
+    pub(super) fn to(&self, name: Name, to: Mutation, keep: Option<Duration>) -> Change {
         Change {
             expected: self.cell(&name).map(|cell| cell.version),
             name,

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::contract::{Basis, Cell, Change, KvBackend, Snapshot};
 use super::record::UNKNOWN;
+use super::state::Memory;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
     CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row,
@@ -67,7 +68,7 @@ impl<C: KvBackend> KvStore<C> {
 
     /// Returns the key as it was last seen, or unused. Its clock has advanced, and is never
     /// ahead of the server's.
-    fn remembered(&self, key: &Key) -> Snapshot {
+    pub(super) fn remembered(&self, key: &Key) -> Snapshot {
         let Some((mut seen, at)) = self.last.clone().filter(|(seen, _)| seen.key == *key) else {
             return Snapshot::unused(key);
         };
@@ -161,6 +162,19 @@ impl<C: KvBackend> KvStore<C> {
             self.set_token(&adopted.grant, row.grant.token)?;
         }
         Ok(())
+    }
+
+    /// Takes over what other servers remember of a key, as far as it is later than its own.
+    pub(super) fn catch_up(&mut self, key: &Key, sources: &[(Memory, Snapshot)]) -> Result<()> {
+        let changes = |seen: &Snapshot| {
+            let copies = sources
+                .iter()
+                .map(|(memory, source)| memory.copy(source, seen));
+            copies.flatten().collect()
+        };
+        self.begin()
+            .decide(key, |seen| ((), changes(seen)))
+            .map(drop)
     }
 
     /// Reads one key, or all.

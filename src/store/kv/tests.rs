@@ -89,7 +89,7 @@ impl FakeServer {
             cell.map(|cell| cell.version) == change.expected
                 && match change.to {
                     Mutation::Granted(_) => !is_closed,
-                    Mutation::Restored(..) => is_closed || cell.is_some(),
+                    Mutation::Restored(..) => is_closed || cell.is_some() || change.keep.is_none(),
                     _ => true,
                 }
         })

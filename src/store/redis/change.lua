@@ -65,7 +65,8 @@ for i = 5, #ARGV, 7 do
   local becomes = ARGV[i + 2]
   if (string.match(cell, '^%d+ (%d+)') or '') ~= ARGV[i + 1]
     or becomes == 'granted' and closed > 0
-    or becomes == 'restored' and closed == 0 and cell == ''
+    -- A lost lease may have been granted anew. What is kept for ever is no lease.
+    or becomes == 'restored' and closed == 0 and cell == '' and ARGV[i + 4] ~= ''
   then
     return answer(0)
   end

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::store::finding::PERSISTENCE;
 use crate::store::net::Dial;
 use crate::store::{Finding, StoreError, WRITABLE};
 
@@ -67,6 +68,17 @@ pub(super) fn findings(options: RedisOptions, info: &str, stops: bool) -> Vec<Fi
         Finding::warning("restarts", "settle=0s", why, "remove 'settle' from the URL")
     };
     let mut findings = vec![eviction, restarts, replication(options.replicas, info)];
+    if entry(info, "aof_enabled") == Some("0") {
+        let why = "after a crash, the server may have forgotten what --once and --order remember, \
+                   and runs such a job again";
+        let remedy = "if you use these options, set appendonly to yes";
+        findings.push(Finding::warning(
+            PERSISTENCE,
+            "appendonly is off",
+            why,
+            remedy,
+        ));
+    }
     if stops {
         let seen = "a snapshot that fails stops all writes";
         let why = "if the disk is full, no lease is renewed and all jobs are stopped";

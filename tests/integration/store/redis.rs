@@ -399,6 +399,76 @@ fn emptied_servers_do_not_outvote_intact_ones() {
     run(&url, &["--wait", "10s"]).job("true").run().code(0);
 }
 
+/// Each use is a plain run, which neither obeys nor changes what the key remembers.
+#[test]
+fn restarts_in_turn_lose_nothing_that_a_key_remembers() {
+    let servers = [(); 3].map(|()| Redis::start(&[]));
+    let url = quorum(&servers, 0, "0s");
+    let job = |options: &[&str]| run(&url, options).job("echo ran").run();
+    for options in [&["--once"][..], &["--order", "50"]] {
+        job(options).code(0).stdout("ran\n");
+    }
+    for server in &servers {
+        server.kill();
+        server.start_again();
+        job(&[]).code(0);
+    }
+    job(&["--once"]).code(0).stdout("");
+    for server in &servers {
+        server.kill();
+        server.start_again();
+        // The emptied server alone would take this for the highest number.
+        job(&["--order", "49"]).code(79).stdout("");
+    }
+}
+
+#[test]
+fn restarts_in_turn_lose_no_schedule() {
+    let servers = [(); 3].map(|()| Redis::start(&[]));
+    let url = quorum(&servers, 0, "0s");
+    let job = || {
+        run(&url, &["--every", "1h", "--grace", "1h"])
+            .job("echo ran")
+            .run()
+            .code(0)
+    };
+    job().stdout("ran\n");
+    for server in &servers {
+        server.kill();
+        server.start_again();
+        job().stdout("");
+    }
+}
+
+#[test]
+fn retire_says_if_a_server_of_a_quorum_is_missing() {
+    let servers = [(); 3].map(|()| Redis::start(&[]));
+    let url = quorum(&servers, 0, "0s");
+    let retire = || {
+        run(&url, &["--once"]).job("true").run().code(0);
+        dblock(&url).args(["retire", "k"]).run().code(0)
+    };
+    retire().quiet();
+    servers[0].kill();
+    retire().one_line(&["1 of 3 servers", "retire it again"]);
+}
+
+#[test]
+fn doctor_warns_that_one_server_without_appendonly_forgets_marks() {
+    let warns = |url: &str| {
+        dblock(url)
+            .arg("doctor")
+            .run()
+            .code(0)
+            .text()
+            .contains("--once")
+    };
+    let servers = [(); 3].map(|()| Redis::start(&[]));
+    assert!(warns(&servers[0].url(0)));
+    assert!(!warns(&quorum(&servers, 0, "0s")));
+    assert!(!warns(&Redis::start(&["--appendonly", "yes"]).url(0)));
+}
+
 #[test]
 fn job_runs_with_a_majority_and_stops_without() {
     let (servers, url) = independent(3);
