@@ -8,6 +8,7 @@ use super::cancel::{Activity, ClientCanceller};
 use super::connect;
 use super::database::Database;
 use super::error::{self, Recovery};
+use super::group::{Group, HAS_GROUP, Need};
 use super::protocol::Connection;
 use super::session::{self, HAS_GALERA, Lacks, Node, PRESET_CLOCK, SESSION, Wsrep};
 use crate::store::Limits;
@@ -30,6 +31,8 @@ pub(super) struct ReconnectingClient {
     has_queue_lock: bool,
     /// The settings that the server has refused so far.
     pub(super) lacks: Lacks,
+    /// What the packets need of a member of a group, for the time being.
+    need: Need,
     activity: Arc<Activity>,
 }
 
@@ -48,6 +51,7 @@ impl ReconnectingClient {
             early_error: None,
             has_queue_lock: false,
             lacks: Lacks::default(),
+            need: Need::Nothing,
             activity: Arc::default(),
         }
     }
@@ -70,6 +74,14 @@ impl ReconnectingClient {
     /// Returns whether the login would fail after a restart of the server.
     pub(super) fn relies_on_cache(&self) -> bool {
         self.open.as_ref().is_some_and(|open| open.relies_on_cache)
+    }
+
+    /// Makes calls whose packets need something of a member of a group.
+    pub(super) fn needing<T>(&mut self, need: Need, calls: impl FnOnce(&mut Self) -> T) -> T {
+        self.need = need;
+        let answer = calls(self);
+        self.need = Need::Nothing;
+        answer
     }
 
     pub(super) fn has_queue_lock(&self) -> bool {
@@ -206,7 +218,11 @@ impl ReconnectingClient {
         let (mut node, mut has_own_clock) = (Node::Ready, false);
         loop {
             let tried = (self.lacks, node, has_own_clock);
-            let packet = [&session::session(wait, idle, self.lacks, node), statements].concat();
+            let packet = [
+                &session::session(wait, idle, self.lacks, node, self.need),
+                statements,
+            ]
+            .concat();
             answers.clear();
             let sent = self.send(open, &packet.join(";\n"), deadline, answers);
             let refusal = sent.as_ref().err().and_then(error::sent);
@@ -218,6 +234,16 @@ impl ReconnectingClient {
                 1290 if says("secure-timestamp") => self.lacks.clock = true,
                 1193 if says("wsrep") => self.lacks.wsrep = Wsrep::Absent,
                 1231 if says(HAS_GALERA) => self.lacks.wsrep = Wsrep::Present,
+                1231 if says(HAS_GROUP) => self.lacks.group = Group::Member,
+                // The next host of the URL need not be a member.
+                1305 if self.lacks.group == Group::Member => self.lacks.group = Group::Unsupported,
+                1049 | 1142 | 1146 | 1193
+                    if says("global_variables")
+                        || says("performance_schema")
+                        || says("gtid_mode") =>
+                {
+                    self.lacks.group = Group::Unsupported;
+                }
                 // A Galera node that is not ready executes nothing but SET and SHOW.
                 1047 if answers.is_empty() => node = Node::Unready,
                 _ if says(PRESET_CLOCK) && !has_own_clock => {
@@ -263,6 +289,10 @@ impl ReconnectingClient {
 impl SqlClient for ReconnectingClient {
     fn disconnect(&mut self) {
         (self.open, self.has_queue_lock) = (None, false);
+        // The next connection may be to another server.
+        if self.lacks.group == Group::Unsupported {
+            self.lacks.group = Group::Unlikely;
+        }
         self.activity.clear();
     }
 

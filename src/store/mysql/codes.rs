@@ -47,6 +47,10 @@ pub(super) fn look_up(code: u16, message: &str) -> (Meaning, &'static str) {
             "something locks dblock's tables, such as a backup, perhaps the job itself: run \
              'dblock doctor'",
         ),
+        1123 if message.contains("group_replication") => Held.with(
+            "this member of a replication group is not online: list all members in the URL; to go \
+             on without a group that was stopped on purpose, run UNINSTALL PLUGIN group_replication",
+        ),
 
         1792 | 1836 => read_only,
         // ER_OPTION_PREVENTS_STATEMENT names the option in every language.

@@ -14,6 +14,7 @@
 //! | `row_lock.rs` | a user-level lock beside the lease, for `lock=row` |
 //! | `examine.rs`, `doctor.rs` | the queries and checks of `dblock doctor` |
 //! | `sql.rs`, `session.rs` | the dialect, and the settings of each packet |
+//! | `group.rs` | what a packet needs of a member of a replication group |
 //! | `database.rs` | the server's address and login |
 //! | `public_key.rs` | the server's key for passwords without TLS |
 //! | `client.rs`, `connect.rs`, `error.rs` | connections, and the meaning of errors |
@@ -37,6 +38,7 @@ mod error;
 mod examine;
 #[cfg(test)]
 mod fuzz;
+mod group;
 mod history;
 mod locks;
 mod protocol;

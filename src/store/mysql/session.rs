@@ -1,5 +1,7 @@
 //! The settings at the start of each packet, and the end of a session.
 
+use super::group::{Group, Need};
+
 /// Number of statements of [`session`].
 pub(super) const SESSION: usize = 2;
 
@@ -20,6 +22,7 @@ pub(super) fn session(
     idle_seconds: u64,
     lacks: Lacks,
     node: Node,
+    need: Need,
 ) -> [String; SESSION] {
     let clock = if lacks.clock {
         ""
@@ -44,12 +47,13 @@ pub(super) fn session(
     if lacks.wsrep == Wsrep::IfMariadb {
         mode = format!("IF({MYSQL_WITH_GALERA},'{HAS_GALERA}',{mode})");
     }
+    let (mode, consistency) = lacks.group.settings(need, mode);
     let settings = format!(
         "SET SESSION autocommit=1, completion_type='NO_CHAIN', {clock}character_set_results=utf8mb4, \
          sql_mode={mode}, sql_select_limit=18446744073709551615, \
          sql_safe_updates=0, sql_big_selects=1, \
          innodb_lock_wait_timeout={lock_wait_seconds}, lock_wait_timeout={lock_wait_seconds}, \
-         wait_timeout={idle_seconds}{sync}"
+         wait_timeout={idle_seconds}{sync}{consistency}"
     );
     let undo = match node {
         Node::Ready => ROLLBACK,
@@ -84,6 +88,7 @@ pub(super) struct Lacks {
     /// time.
     pub(super) clock: bool,
     pub(super) wsrep: Wsrep,
+    pub(super) group: Group,
 }
 
 /// Whether a server has the variables of Galera. Naming one that it lacks is an error.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::client::ReconnectingClient;
 use super::database::Database;
+use super::group::Need;
 use super::queue::{self, Queue};
 use super::row_lock::{self, RowLock};
 use super::schema::{self, Missing};
@@ -125,7 +126,9 @@ impl MysqlStore {
         if self.queue.keeps_queue_lock() && !self.client.has_queue_lock() {
             packet.push(queue::take_queue_lock(key, self.client.lacks));
         }
-        let exchange = self.client.exchange(&packet);
+        let exchange = self
+            .client
+            .needing(Need::Latest, |client| client.exchange(&packet));
 
         // A failure must not be mistaken for a busy key. The table comes first, because a wrong one
         // may also make the attempt fail, and this cause is more useful than the error.
@@ -189,13 +192,22 @@ impl MysqlStore {
         rows: Handle,
         expired: Option<Handle>,
     ) -> Result<Acquired> {
+        // The slot may be ours, so any error leaves the outcome unknown.
+        let unknown = |error: StoreError| StoreError::Unavailable(error.to_string());
         // A Galera node may refuse the first query after a commit that others have delayed.
         let found = match exchange.answer(rows).and_then(holders) {
-            Err(StoreError::Transient(_)) => self.holders(Some(&request.key)),
+            Err(StoreError::Transient(_)) => {
+                let query = ReconnectingClient::select_locks(&SQL.of_keys([&request.key]));
+                holders(
+                    &self
+                        .client
+                        .needing(Need::Latest, |client| client.ask(query))
+                        .map_err(unknown)?,
+                )
+            }
             found => found,
         };
-        // The slot may be ours, so any error leaves the outcome unknown.
-        let found = found.map_err(|error| StoreError::Unavailable(error.to_string()))?;
+        let found = found.map_err(unknown)?;
         let own = found.iter().find(|row| row.grant.owner == request.owner);
         let Some(grant) = own.map(|row| row.grant.clone()) else {
             return Ok(Acquired::Busy(found));
@@ -218,7 +230,9 @@ impl MysqlStore {
                 .as_ref()
                 .map(|entry| self.insert_entry(entry)),
         );
-        let exchange = self.client.exchange(&packet);
+        let exchange = self
+            .client
+            .needing(Need::Online, |client| client.exchange(&packet));
         if exchange.get(forgotten).is_some() {
             self.queue.set_forgotten();
             self.state.predecessor = None;
@@ -290,7 +304,9 @@ impl Locks for MysqlStore {
         packet.extend(self.queue.forget_shown().filter(|_| end != End::Dropped));
         let keep = sql::turn_to_trim(self.state.retention).filter(|_| records);
         let old = keep.map(|keep| packet.push(SQL.oldest(&grant.key, keep)));
-        let exchange = self.client.exchange(&packet);
+        let exchange = self
+            .client
+            .needing(Need::Online, |client| client.exchange(&packet));
 
         if let Err(error) = exchange.answer(commit.unwrap_or(deletion)) {
             if records {
@@ -469,6 +485,21 @@ impl SqlStore for MysqlStore {
 
     fn state(&mut self) -> &mut SqlState {
         &mut self.state
+    }
+
+    fn for_state<T>(
+        &mut self,
+        is_deciding: bool,
+        calls: impl FnOnce(&mut ReconnectingClient) -> T,
+    ) -> T {
+        let need = if is_deciding {
+            Need::Latest
+        } else if self.client.dialer.is_holding {
+            Need::Online
+        } else {
+            Need::Nothing
+        };
+        self.client.needing(need, calls)
     }
 
     fn writes_history(&self) -> bool {

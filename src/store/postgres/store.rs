@@ -357,6 +357,10 @@ impl SqlStore for PostgresStore {
         &mut self.state
     }
 
+    fn for_state<T>(&mut self, _: bool, calls: impl FnOnce(&mut ReconnectingClient) -> T) -> T {
+        calls(&mut self.client)
+    }
+
     fn writes_history(&self) -> bool {
         self.has_history
     }

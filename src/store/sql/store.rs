@@ -23,6 +23,9 @@ pub(crate) struct SqlState {
     pub(crate) predecessor: Option<Entry>,
     /// Whether the key of the last grant has a schedule in which this run is not yet recorded.
     is_scheduled: bool,
+    /// Whether the key's state has yet to be read after the last grant. That read decides whether
+    /// the job runs.
+    is_undecided: bool,
 }
 
 impl SqlState {
@@ -34,6 +37,7 @@ impl SqlState {
         rows: Handle,
         expired: Option<Handle>,
     ) {
+        self.is_undecided = true;
         let schedules = exchange.get(rows).map(|it| read_as(it, Row::as_schedule));
         self.is_scheduled = !matches!(schedules, Some(Ok(none)) if none.is_empty());
         if let Some(row) = expired.and_then(|it| holders(exchange.get(it)?).ok()?.pop()) {
@@ -51,6 +55,18 @@ pub(in crate::store) trait SqlStore:
     fn client(&mut self) -> &mut Self::Client;
 
     fn state(&mut self) -> &mut SqlState;
+
+    /// Makes calls that read or change a key's state. If they decide whether a job runs, they have
+    /// to see all earlier commits, even on a server that is behind.
+    fn for_state<T>(&mut self, is_deciding: bool, calls: impl FnOnce(&mut Self::Client) -> T) -> T;
+
+    /// Applies a rule to the state rows of a key.
+    fn change_state<T>(&mut self, key: &Key, rule: impl Fn(&mut Rows, Now) -> T) -> Result<T> {
+        let is_deciding = self.state().is_undecided;
+        let answer = self.for_state(is_deciding, |client| client.change_state(key, rule))?;
+        self.state().is_undecided = false;
+        Ok(answer)
+    }
 
     /// Returns whether this client adds to the history. It may read it either way.
     fn writes_history(&self) -> bool;
@@ -101,21 +117,20 @@ impl<S: SqlStore> Schedules for S {
     }
 
     fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
-        let client = self.client();
-        let state = client.change_state(&start.key, |rows, now| start.apply(rows, now))?;
+        let state = self.change_state(&start.key, |rows, now| start.apply(rows, now))?;
         if state.polls() {
-            client.disconnect();
+            self.client().disconnect();
         }
         Ok(state)
     }
 
     fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
-        self.client().change_state(key, rule)
+        self.change_state(key, rule)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
         let rule = |rows: &mut _, now| schedule_state::note_run(rows, entry, due, now);
-        self.client().change_state(&entry.grant.key, rule)?;
+        self.for_state(false, |client| client.change_state(&entry.grant.key, rule))?;
         self.state().is_scheduled = false;
         Ok(())
     }

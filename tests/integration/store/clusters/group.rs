@@ -1,9 +1,12 @@
 //! MySQL Group Replication: three members, with one primary or with three.
 
+use mysql::prelude::Queryable as _;
+
 use super::{JobLog, any, assert_no_row_is_left, at, dblock, diagnose, end, gate, stress, until};
 use crate::support::cluster::{Cluster, Kind, MEMBERS};
 use crate::support::database::Database;
 use crate::support::outcome::status;
+use crate::support::wait;
 
 #[test]
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
@@ -146,4 +149,83 @@ fn mysql_group_of_primaries_undoes_a_fenced_transaction_after_a_takeover() {
     let cluster = Cluster::start(Kind::MultiPrimary);
     let said = super::commit_after_a_takeover_elsewhere(&cluster);
     assert!(said.is_err());
+}
+
+/// A lock on another table holds up the applier of one member.
+#[test]
+#[ignore = "needs a MySQL, which tests/matrix fetches"]
+fn mysql_group_member_that_is_behind_grants_nothing_and_still_renews() {
+    let cluster = Cluster::start(Kind::MultiPrimary);
+    let database = Database::on_cluster(&cluster);
+    let [ahead, behind] = [0, 1].map(|number| &cluster.members()[number]);
+    let table = format!("{}.other", database.name());
+    ahead.execute(&format!("CREATE TABLE {table} (id INT PRIMARY KEY)"));
+    wait::until("the table", || {
+        let found = behind.try_query(&format!("SELECT 1 FROM {table}"));
+        found.map_err(|error| error.to_string())
+    });
+    let hold = |job_log: &JobLog, host: &str, key: &str| {
+        let run = at(&database, host).args(["run", "--key", key, "--ttl", "9s"]);
+        let running = run.job(&job_log.job(&until(&gate(job_log)))).start();
+        super::wait_for_job(job_log, &running);
+        running
+    };
+    let (earlier, writing) = (JobLog::new(), JobLog::new());
+    let survivor = hold(&earlier, &behind.host(), "earlier");
+
+    let mut obstacle = behind.connect().expect("a connection");
+    obstacle
+        .query_drop(format!("LOCK TABLES {table} READ"))
+        .expect("a lock");
+    ahead.execute(&format!("INSERT INTO {table} VALUES (1)"));
+    let writer = hold(&writing, &ahead.host(), "k");
+    let reader = at(&database, &behind.host()).args(["run", "--key", "k", "--shared"]);
+    let refused = reader.job(&writing.job("true")).run();
+    writing.assert_one_at_a_time();
+    assert_eq!(status(&refused), 69, "{}", refused.told());
+
+    super::wait_for_renewal(&cluster, &database, "earlier", &survivor);
+    for (job_log, holder) in [(&earlier, survivor), (&writing, writer)] {
+        std::fs::write(gate(job_log), "").expect("a gate");
+        let ended = end(holder);
+        assert_eq!((status(&ended), ended.told()), (0, ""));
+    }
+}
+
+/// Without `super_read_only` in its option file, a restarted member is in this state.
+#[test]
+#[ignore = "needs a MySQL, which tests/matrix fetches"]
+fn mysql_group_member_that_is_not_online_grants_nothing() {
+    let cluster = Cluster::start(Kind::SinglePrimary);
+    let database = Database::on_cluster(&cluster);
+    let (primary, job_log) = (cluster.writer_number(), JobLog::new());
+    let outside = (primary + 1) % MEMBERS;
+    let member = &cluster.members()[outside];
+    wait::until("the member to have the tables", || {
+        let listed = at(&database, &member.host()).arg("status").run();
+        wait::check(status(&listed) == 0, listed.told().to_owned())
+    });
+    member.execute("STOP GROUP_REPLICATION");
+    member.execute("SET GLOBAL read_only=OFF");
+    let run = |hosts: &str, work: &str| {
+        at(&database, hosts)
+            .args(["run", "--key", "k"])
+            .job(&job_log.job(work))
+    };
+    let holder = run(&cluster.hosts_from(primary), &until(&gate(&job_log))).start();
+    super::wait_for_job(&job_log, &holder);
+
+    let both = format!("{},{}", member.host(), cluster.members()[primary].host());
+    run(&both, "true").run().code(75);
+    run(&member.host(), "true")
+        .run()
+        .code(69)
+        .says(&["not online", "UNINSTALL PLUGIN"]);
+    job_log.assert_one_at_a_time();
+    std::fs::write(gate(&job_log), "").expect("a gate");
+    assert_eq!(status(&end(holder)), 0);
+
+    member.execute("UNINSTALL PLUGIN group_replication");
+    member.execute("SET GLOBAL read_only=OFF");
+    run(&member.host(), "true").run().code(0);
 }
