@@ -48,6 +48,7 @@ mod system {
 mod lock {
     pub(crate) mod contention;
     mod fencing;
+    pub(crate) mod pairs_of_users;
     pub(crate) mod readers;
     mod rules;
 }

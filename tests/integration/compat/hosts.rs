@@ -155,7 +155,7 @@ fn grant_by_table(database: &Database<'_>) {
 pub(crate) struct Host {
     pub(super) program: PathBuf,
     pub(super) store: Store,
-    url: String,
+    pub(crate) url: String,
     admin_url: String,
 }
 

@@ -11,6 +11,7 @@ use dblock::store::{Acquired, Limits, Renewed, Revive, Store};
 
 use self::members::{Ensemble, Kind};
 use super::contract;
+use crate::lock::pairs_of_users::Table;
 use crate::support::turns::{dblock, let_go, run};
 use crate::support::{assert_promise, cleanup, wait};
 
@@ -163,6 +164,18 @@ fn the_doctor_counts_voters(ensemble: &Ensemble) {
     assert!(is_fine, "{found}");
 }
 
+fn pairs_of_users_keep_their_promises(ensemble: &Ensemble) {
+    let table = Table::new(&[0, 1, 2].map(|first| ensemble.url_from(first)));
+    let behind = &ensemble.members[ensemble.follower()];
+    table.play_while_lagging(|| behind.freeze(), |()| behind.thaw());
+    table.play_during("restarted", || {
+        let leader = &ensemble.members[ensemble.leader()];
+        leader.kill();
+        leader.start_again();
+        ensemble.wait_until_ready();
+    });
+}
+
 macro_rules! on_both {
     ($($test:ident),+ $(,)?) => {
         on_both!(etcd: Etcd, $($test),+);
@@ -191,4 +204,5 @@ on_both!(
     a_holder_learns_that_all_were_restored,
     a_holder_learns_that_all_started_empty,
     the_doctor_counts_voters,
+    pairs_of_users_keep_their_promises,
 );

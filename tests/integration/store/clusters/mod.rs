@@ -6,6 +6,7 @@ mod asynchronous;
 mod galera;
 mod group;
 mod nodes;
+mod pairs_of_users;
 mod percona;
 mod router;
 

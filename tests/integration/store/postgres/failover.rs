@@ -2,6 +2,7 @@
 
 use nix::sys::signal::Signal;
 
+use crate::lock::pairs_of_users::Table;
 use crate::support::dblock::Dblock;
 use crate::support::postgres::{Database, Postgres};
 use crate::support::process::Process;
@@ -49,6 +50,23 @@ fn synchronous_standby(database: &Database<'_>) -> Postgres {
         "pg_stat_replication WHERE sync_state='sync'",
     );
     standby
+}
+
+#[test]
+#[ignore = "takes a minute; use tests/matrix"]
+fn pairs_of_users_keep_their_promises() {
+    let primary = Postgres::start();
+    let store = TestStore::on_postgres(&primary);
+    let standby = synchronous_standby(store.pg());
+    let table = Table::new(&[store.pg().url_over(&[standby.port(), primary.port()])]);
+    table.play_while_lagging(
+        || standby.query("SELECT pg_wal_replay_pause()"),
+        |_| drop(standby.query("SELECT pg_wal_replay_resume()")),
+    );
+    table.play_during("restarted", || {
+        primary.kill();
+        primary.start_again();
+    });
 }
 
 #[test]
