@@ -97,7 +97,7 @@ pub struct Acquisition {
     cleared: Option<Owner>,
     /// Whether this writer keeps new shared holders out, or is about to.
     has_intent: bool,
-    /// Whether a shared and an exclusive lease have collided.
+    /// Whether a grant had to be given back.
     has_withdrawn: bool,
     pending: Option<Pending>,
     /// The next check-in, until it has shown that the run has to ask for the key.

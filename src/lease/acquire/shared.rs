@@ -14,16 +14,17 @@ use crate::system::clock::Tick;
 /// The longest time for which a writer that has died keeps shared holders out.
 const INTENT_TTL: Duration = Duration::from_secs(10);
 
-/// How often to retry without a pause after a collision with a shared holder, or as one.
+/// How often to retry without a pause after a collision, or as a shared holder.
 const SHARED_RETRIES: u32 = 8;
 
 impl Acquisition {
     /// Goes on after a grant was withdrawn because of `rows`.
     pub(super) fn withdrawn(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
+        self.has_withdrawn = true;
         // The other side may be withdrawing too, and then neither would run.
         let terms = self.wanted.terms;
         if self.aborted.is_none() && rows.iter().any(|row| row.conflicts_with(&terms)) {
-            (self.answered, self.has_withdrawn) = (true, true);
+            self.answered = true;
             return self.look(now);
         }
         self.handle_rows(rows, false, now)
@@ -31,10 +32,11 @@ impl Acquisition {
 
     /// Returns how many attempts at a key that seems free are made without a pause.
     pub(super) fn retries_at_once(&self) -> u32 {
-        if self.wanted.terms.is_shared() || self.has_withdrawn {
+        let terms = self.wanted.terms;
+        if terms.is_shared() || self.has_withdrawn {
             SHARED_RETRIES
         } else {
-            self.wanted.terms.slots.into()
+            terms.slots.into()
         }
     }
 

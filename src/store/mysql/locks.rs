@@ -6,33 +6,49 @@ use super::client::ReconnectingClient;
 use super::schema::{LOCKS, Missing};
 use super::sql::{NOW, SQL, assertion};
 use crate::lock::{Claimant, Grant, Key, Request, Revive};
-use crate::store::sql::{Assignment, LockTable};
+use crate::store::sql::{Assignment, LockTable, rival_slots};
 
 /// The error number of a counter that has run out: ER_AUTOINC_READ_FAILED. Two
 /// clients that use the counter at the same time may get it as well.
 pub(super) const NO_TOKEN: &str = "1467";
 
-/// Returns the statements of a transaction that takes a slot if it is free. They hold one row
-/// lock, and wait for nothing else. The slot belongs to the owner of the row that remains.
-pub(super) fn take(request: &Request, missing: &Missing) -> [String; 3] {
-    let (key, slot) = (SQL.text(request.key.as_str()), request.slot);
-    // Locks the slot's row, and inserts an obsolete one if there is none. An INSERT takes
-    // the exclusive lock at once, where others would deadlock. Its token is the current
-    // time in microseconds, even if the row exists: this raises the server's counter, so
-    // that tokens rise even after a failover that lost commits, TRUNCATE or an old dump.
-    let lock = format!(
+/// Locks a slot's row, and inserts an obsolete one without an owner if there is none. An INSERT
+/// takes the exclusive lock at once, where others would deadlock. Its token is the current time in
+/// microseconds, even if the row exists: this raises the server's counter, so that tokens rise even
+/// after a failover that lost commits, TRUNCATE or an old dump.
+fn lock_row(key: &Key, slot: u16) -> String {
+    let key = SQL.text(key.as_str());
+    format!(
         "INSERT INTO dblock_lock (lock_key,slot,token,\
          state,owner_id,expire_at,acquired_at,ttl_ms,kind,host,pid,user_name,command) \
          SELECT {key},{slot},TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(6)),\
          'released','',0,UTC_TIMESTAMP(3),0,'','',0,'','' ON DUPLICATE KEY UPDATE slot=slot"
-    );
+    )
+}
+
+/// Returns the statements with which a shared grant locks the row of an exclusive one, before it
+/// takes its own slot. A token is drawn before the commit: without a common row, one of the two
+/// could draw its token, stall, and be granted after the other has come and gone.
+pub(super) fn take_turn_with_writers(request: &Request) -> Vec<String> {
+    let Some(slots) = rival_slots(request).filter(|_| request.terms.is_shared()) else {
+        return Vec::new();
+    };
+    let (key, slot) = (&request.key, slots.start);
+    let inserted = format!("{} AND owner_id=''", SQL.of_slot(key, slot));
+    vec![lock_row(key, slot), SQL.delete_locks(&inserted)]
+}
+
+/// Returns the statements of a transaction that takes a slot if it is free. They hold one row
+/// lock, and wait for nothing else. The slot belongs to the owner of the row that remains.
+pub(super) fn take(request: &Request, missing: &Missing) -> [String; 3] {
+    let (key, slot) = (&request.key, request.slot);
     let is_free = SQL.is_free(request.terms.once_per.is_some());
-    let clear = format!("lock_key={key} AND slot={slot} AND {is_free} LIMIT 1");
+    let clear = format!("{} AND {is_free} LIMIT 1", SQL.of_slot(key, slot));
     // The lease's token is the next number of the counter, drawn under the lock of the row.
     let mut lease = missing.without(LOCKS, SQL.lease_columns(request));
     lease.push(acquired_now());
     [
-        lock,
+        lock_row(key, slot),
         SQL.delete_locks(&clear),
         ReconnectingClient::insert_once(lease),
     ]

@@ -7,6 +7,7 @@
 //! A locked row would need an open transaction. A dump would wait for its metadata lock,
 //! with the table of leases locked meanwhile.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use super::connect;
@@ -16,10 +17,13 @@ use super::error;
 use super::examine::{read_global, show_global};
 use super::protocol::Connection;
 use super::session::ROLLBACK;
-use super::sql::{SQL, lock_name};
+use super::sql::{SQL, lock_name, lock_name_suffix};
 use crate::lock::{Grant, Key, Ttl};
-use crate::store::sql::Result;
+use crate::store::sql::{Result, join};
 use crate::store::{Finding, Limits, StoreError};
+
+/// The start of a lock's name. Hosts of all versions have to agree on the names.
+const PREFIX: &str = "dblock-slot-";
 
 /// The variables that determine whether a user-level lock excludes all clients of the server.
 const SETTINGS: [&str; 5] = [
@@ -111,6 +115,25 @@ impl RowLock {
         self.take_within(name, ttl, limit).ok();
     }
 
+    /// Returns whether anybody has locked one of up to 1000 slots.
+    pub(super) fn is_any_locked(&mut self, key: &Key, slots: Range<u16>) -> Result<bool> {
+        let Some((connection, _)) = &mut self.held else {
+            return Ok(false);
+        };
+        // A recursive query would depend on the server's limit of iterations.
+        let digits = join((0..10).map(|n| format!("SELECT {n} AS n")), " UNION ALL ");
+        let slot = format!("{}+100*a.n+10*b.n+c.n", slots.start);
+        let packet = format!(
+            "{ROLLBACK};\nSELECT COUNT(IS_USED_LOCK(CONCAT('{PREFIX}',{slot},':',{}))) \
+             FROM ({digits}) AS a, ({digits}) AS b, ({digits}) AS c WHERE {slot}<{}",
+            lock_name_suffix(key),
+            slots.end
+        );
+        let answers = connection.query(&packet);
+        let mut answers = answers.map_err(|it| error::classify(&it, &self.database.server))?;
+        Ok(answers.pop().and_then(|it| it.cell::<u16>(0)) != Some(0))
+    }
+
     /// Returns whether a host of version 0.1 holds the slot, which it does by locking a row.
     pub(super) fn is_held_by_old_host(&mut self, key: &Key, slot: u16) -> bool {
         let Some((connection, _)) = &mut self.held else {
@@ -146,7 +169,7 @@ fn prepare(connection: &mut Connection, ttl: Ttl) -> mysql::Result<Fitness> {
 }
 
 fn name(key: &Key, slot: u16) -> String {
-    lock_name(&format!("dblock-slot-{slot}"), key)
+    lock_name(&format!("{PREFIX}{slot}"), key)
 }
 
 /// Reports a server on which `lock=row` adds nothing to the lease.

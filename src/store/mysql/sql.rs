@@ -20,13 +20,18 @@ pub(super) const SQL: Dialect = Dialect {
     on_conflict: |_| "ON DUPLICATE KEY UPDATE".to_owned(),
 };
 
-/// Returns the name of a user-level lock for a key. It contains a hash, because names are
+/// Returns the name of a user-level lock for a key.
+pub(super) fn lock_name(prefix: &str, key: &Key) -> String {
+    format!("CONCAT('{prefix}:',{})", lock_name_suffix(key))
+}
+
+/// Returns the part of a lock's name that stands for the key. It is a hash, because names are
 /// short, MySQL ignores their case, and all databases of a server share them. Without the
 /// cast, MySQL would convert the key to the character set of `DATABASE()`, and fail at
 /// characters that this set lacks.
-pub(super) fn lock_name(prefix: &str, key: &Key) -> String {
+pub(super) fn lock_name_suffix(key: &Key) -> String {
     format!(
-        "CONCAT('{prefix}:',LEFT(SHA2(CONCAT(CAST(DATABASE() AS BINARY),0x00,{}),256),32))",
+        "LEFT(SHA2(CONCAT(CAST(DATABASE() AS BINARY),0x00,{}),256),32)",
         SQL.text(key.as_str())
     )
 }

@@ -116,6 +116,7 @@ impl MysqlStore {
         let nobody_waits = self.queue.yielding(request).map(|sql| packet.push(sql));
         let [lock, clear, insert] = locks::take(request, &self.missing);
         let begin = packet.push(BEGIN);
+        packet.extend(locks::take_turn_with_writers(request));
         packet.push(lock);
         let expired = ReconnectingClient::select_locks(&SQL.is_expired(key, request.slot));
         let expired = (self.history != History::Off).then(|| packet.push(expired));
@@ -181,7 +182,11 @@ impl MysqlStore {
             let rows = self.holders(Some(key))?;
             return Ok(Acquired::Busy(sql::still_held(rows, slot)));
         }
-        self.acquire_lease(request)
+        let answer = self.acquire_lease(request)?;
+        let Some(row_lock) = &mut self.row_lock else {
+            return Ok(answer);
+        };
+        sql::unless_rival_is_locked(answer, request, |slots| row_lock.is_any_locked(key, slots))
     }
 
     /// Finds out from the rows whether a committed attempt got the slot.
@@ -192,22 +197,18 @@ impl MysqlStore {
         rows: Handle,
         expired: Option<Handle>,
     ) -> Result<Acquired> {
-        // The slot may be ours, so any error leaves the outcome unknown.
-        let unknown = |error: StoreError| StoreError::Unavailable(error.to_string());
         // A Galera node may refuse the first query after a commit that others have delayed.
         let found = match exchange.answer(rows).and_then(holders) {
             Err(StoreError::Transient(_)) => {
                 let query = ReconnectingClient::select_locks(&SQL.of_keys([&request.key]));
-                holders(
-                    &self
-                        .client
-                        .needing(Need::Latest, |client| client.ask(query))
-                        .map_err(unknown)?,
-                )
+                let found = self
+                    .client
+                    .needing(Need::Latest, |client| client.ask(query));
+                found.and_then(|found| holders(&found))
             }
             found => found,
         };
-        let found = found.map_err(unknown)?;
+        let found = found.map_err(sql::after_grant)?;
         let own = found.iter().find(|row| row.grant.owner == request.owner);
         let Some(grant) = own.map(|row| row.grant.clone()) else {
             return Ok(Acquired::Busy(found));

@@ -3,6 +3,7 @@
 //! A slot keeps its row after a release, so that its tokens rise whatever the clock does, and
 //! the table needs little vacuuming. Such a row is *vacant*, and is never listed.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use super::client::ReconnectingClient;
@@ -36,15 +37,43 @@ pub(super) fn take(request: &Request, unless: &str) -> String {
     let changed = names[2..].iter().chain(&defaults);
     let changes = join(changed.map(|name| format!("{name}=excluded.{name}")), ",");
     let (names, values) = (names.join(","), values.join(","));
+    let token = next_token(&request.key);
     let is_free = SQL.is_free_as("l.", request.terms.once_per.is_some());
     format!(
         "INSERT INTO {LOCKS} AS l ({names},state,token) \
-         SELECT {values},'held',GREATEST({MICROS},(SELECT max(token)+1 FROM {LOCKS} WHERE {key})) \
-         FROM (SELECT {NOW} AS began) AS clock \
+         SELECT {values},'held',{token} FROM (SELECT {NOW} AS began) AS clock \
          WHERE NOT EXISTS (SELECT FROM {LOCKS} AS l WHERE {key} AND slot={slot} AND NOT ({is_free})) \
          AND NOT {unless} ON CONFLICT (lock_key,slot) \
          DO UPDATE SET {changes},token=GREATEST(excluded.token,l.token+1) WHERE {is_free}"
     )
+}
+
+fn next_token(key: &Key) -> String {
+    let key = SQL.of_keys([key]);
+    format!("GREATEST({MICROS},(SELECT max(token)+1 FROM {LOCKS} WHERE {key}))")
+}
+
+/// Gives a lease a token above all others of its key, and selects it.
+pub(super) fn raise_token(grant: &Grant) -> String {
+    let (token, own) = (next_token(&grant.key), SQL.of_grant(grant));
+    format!("UPDATE {LOCKS} SET token={token} WHERE {own} RETURNING token")
+}
+
+/// Selects the highest token of these slots, vacant or not, or NULL if they have no rows.
+pub(super) fn highest_token(key: &Key, slots: &Range<u16>) -> String {
+    let which = of_slots(key, slots);
+    format!("SELECT max(token) FROM {LOCKS} WHERE {which}")
+}
+
+/// Waits until no transaction has a [`fence`] on one of these slots. The order keeps two such
+/// statements from deadlocking.
+pub(super) fn await_fences(key: &Key, slots: &Range<u16>) -> String {
+    let which = of_slots(key, slots);
+    format!("SELECT slot FROM {LOCKS} WHERE {which} ORDER BY slot FOR UPDATE")
+}
+
+fn of_slots(key: &Key, Range { start, end }: &Range<u16>) -> String {
+    format!("{} AND slot>={start} AND slot<{end}", SQL.of_keys([key]))
 }
 
 pub(super) fn block(key: &Key, length: Option<Duration>, by: &Claimant) -> String {

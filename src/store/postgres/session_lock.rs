@@ -4,12 +4,17 @@
 //! not hand the lease to somebody else. It can only forbid a grant: it is free as soon as the
 //! connection breaks, and the job still runs then.
 
+use std::ops::Range;
+
 use ring::digest::{SHA256, digest};
 
 use super::client::ReconnectingClient;
 use crate::lock::{Key, Ttl};
-use crate::store::sql::SqlClient;
+use crate::store::sql::{SqlClient, join};
 use crate::store::{Result, StoreError};
+
+/// The start of the name from which a lock's number is computed.
+const PREFIX: &str = "dblock-slot-";
 
 /// Tries to lock a slot, and returns whether this session has the lock. The server then ends the
 /// session after `ttl` of silence, so that a host that loses power frees its slot with its lease.
@@ -33,12 +38,34 @@ pub(super) fn take(
     Ok(!client.ask(lock)?.rows.is_empty())
 }
 
+/// Returns whether anybody has locked one of these slots. The server computes each [`number`],
+/// because a list of them would take 20 kB.
+pub(super) fn is_any_locked(
+    client: &mut ReconnectingClient,
+    key: &Key,
+    Range { start, end }: Range<u16>,
+) -> Result<bool> {
+    let key = join(key.as_str().bytes().map(|byte| format!("{byte:02x}")), "");
+    let name = format!("convert_to('{PREFIX}'||slot||':','UTF8')||decode('{key}','hex')");
+    let query = format!(
+        "SELECT 1 FROM pg_locks JOIN pg_database AS d ON d.oid=database \
+         WHERE datname=current_database() AND locktype='advisory' AND objsubid=1 \
+         AND int8send(classid::bigint<<32|objid::bigint) IN \
+         (SELECT substr(sha256({name}),1,8) FROM generate_series({start},{end}-1) AS slot)"
+    );
+    match client.ask(query) {
+        // Where pg_locks is hidden from the account, the lock of its own slot has to do.
+        Err(StoreError::Denied(_)) => Ok(false),
+        found => Ok(!found?.rows.is_empty()),
+    }
+}
+
 /// Unlocks, however often the session has locked.
 pub(super) const UNLOCK: &str =
     "SELECT pg_advisory_unlock_all(), set_config('idle_session_timeout',NULL,false)";
 
 /// Hosts of all versions have to agree on this number.
 fn number(key: &Key, slot: u16) -> i64 {
-    let hash = digest(&SHA256, format!("dblock-slot-{slot}:{key}").as_bytes());
+    let hash = digest(&SHA256, format!("{PREFIX}{slot}:{key}").as_bytes());
     i64::from_be_bytes(std::array::from_fn(|at| hash.as_ref()[at]))
 }

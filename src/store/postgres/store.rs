@@ -1,5 +1,6 @@
 //! The operations: which statements go to the server, and what its answers mean.
 
+use std::ops::Range;
 use std::slice;
 use std::time::Duration;
 
@@ -9,8 +10,8 @@ use super::queue::{self, Queue};
 use super::sql::{IMPATIENT, NOW, SQL, UNFLUSHED, begin_chores};
 use super::{examine, history, locks, schema, session_lock};
 use crate::lock::{
-    BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, Key, Owner, Request, Revocation, Ttl,
-    Waiter,
+    BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, Key, Owner, Request, Revocation, Token,
+    Ttl, Waiter,
 };
 use crate::store::parts::{Admin, Connection, Locks, Waiters};
 use crate::store::sql::{
@@ -67,6 +68,8 @@ impl PostgresStore {
         // After the commit, so that of two grants that forbid each other, one sees the other.
         packet.commit();
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
+        let rivals = sql::rival_slots(request);
+        let rivals = rivals.map(|slots| (packet.push(locks::highest_token(key, &slots)), slots));
         let exchange = self.client.exchange(&packet);
 
         // A wrong table may also make the attempt fail, and is the more useful cause.
@@ -89,9 +92,8 @@ impl PostgresStore {
             }
         }
         exchange.answer(take)?;
-        // The slot may be ours, so any error leaves the outcome unknown.
         let found = exchange.answer(rows).and_then(holders);
-        let found = found.map_err(|error| StoreError::Unavailable(error.to_string()))?;
+        let found = found.map_err(sql::after_grant)?;
         let own = found.iter().find(|row| row.grant.owner == request.owner);
         let Some(grant) = own.map(|row| row.grant.clone()) else {
             return Ok(match queued.and_then(|it| exchange.get(it)?.rows.first()) {
@@ -101,7 +103,44 @@ impl PostgresStore {
         };
         self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
-        Ok(Acquired::granted(grant, request, found))
+        match (Acquired::granted(grant, request, found), rivals) {
+            (Acquired::Granted(grant), Some((highest, slots))) => {
+                let highest = exchange.answer(highest).map_err(sql::after_grant)?.cell(0);
+                match highest {
+                    Some(token) => self.follow_rivals(grant, &slots, Token(token)),
+                    None => Ok(Acquired::Granted(grant)),
+                }
+            }
+            (answer, _) => Ok(answer),
+        }
+    }
+
+    /// Completes a grant of a key that has had holders of the other kind. Their rows are not the
+    /// one that it has replaced, so it has not waited for their fences. And one of them may have
+    /// come and gone between the choice of its token and its commit.
+    fn follow_rivals(
+        &mut self,
+        mut grant: Grant,
+        slots: &Range<u16>,
+        highest: Token,
+    ) -> Result<Acquired> {
+        let mut statements = vec![locks::await_fences(&grant.key, slots)];
+        let is_overtaken = highest >= grant.token;
+        statements.push(if is_overtaken {
+            locks::raise_token(&grant)
+        } else {
+            UNFLUSHED.to_owned()
+        });
+        let answers = self.client.exchange_all(&statements);
+        let last = answers.map_err(sql::after_grant)?.pop();
+        if is_overtaken {
+            let Some(token) = last.and_then(|it| it.cell(0)) else {
+                // The lease has expired meanwhile, and was taken over.
+                return Ok(Acquired::Contested(grant, Vec::new()));
+            };
+            grant.token = Token(token);
+        }
+        Ok(Acquired::Granted(grant))
     }
 
     /// Ends a lease and records `entries`, with one commit if the history allows it. Returns
@@ -170,7 +209,11 @@ impl Locks for PostgresStore {
             let rows = self.holders(Some(&request.key))?;
             return Ok(Acquired::Busy(sql::still_held(rows, request.slot)));
         }
-        let answer = self.acquire_lease(request);
+        let answer = self.acquire_lease(request).and_then(|answer| {
+            sql::unless_rival_is_locked(answer, request, |slots| {
+                session_lock::is_any_locked(&mut self.client, &request.key, slots)
+            })
+        });
         if !matches!(answer, Ok(Acquired::Granted(_) | Acquired::Contested(..)))
             && (answer.is_err() || self.client.ask(session_lock::UNLOCK).is_err())
         {

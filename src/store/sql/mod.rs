@@ -27,7 +27,8 @@ pub(super) use columns::{Columns, Datum};
 pub(super) use dialect::{Assignment, Dialect, into, join};
 pub(super) use packet::{Exchange, Handle, Packet, SqlClient, StatementResult, TextRow};
 pub(super) use server::{
-    LockTable, holders, read_row, renewed, schema_finding, statements, still_held, turn_to_trim,
+    LockTable, after_grant, holders, read_row, renewed, rival_slots, schema_finding, statements,
+    still_held, turn_to_trim, unless_rival_is_locked,
 };
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub(super) use store::{SqlState, SqlStore};

@@ -1,6 +1,7 @@
 //! Code shared by MySQL and PostgreSQL, where the server decides about leases.
 
 use std::fmt::Display;
+use std::ops::Range;
 use std::time::Duration;
 
 use super::columns::Columns;
@@ -9,7 +10,8 @@ use super::packet::{SqlClient, StatementResult};
 use super::tables::{Tables, page};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Grant, Holder, Key, Now, Renewed, Revive, Revocation, Row, State, is_state_slot,
+    Acquired, Grant, Holder, Key, Now, Renewed, Request, Revive, Revocation, Row, SHARED_SLOTS,
+    SLOTS_MAX, State, is_state_slot,
 };
 use crate::store::{Finding, Page, Result, Retention, StoreError};
 
@@ -187,6 +189,43 @@ pub(crate) fn still_held(mut rows: Vec<Holder>, slot: u16) -> Vec<Holder> {
         (row.state, row.remaining) = (State::Held, OVERDUE);
     }
     rows
+}
+
+/// Returns the slots of the other kind of holder: the exclusive ones for a shared request, and the
+/// reverse. Returns `None` if no job will run in the requested slot, because the request only
+/// clears an expired lease or declares an intent.
+pub(crate) fn rival_slots(request: &Request) -> Option<Range<u16>> {
+    let rivals = if request.terms.is_shared() {
+        0..SLOTS_MAX
+    } else {
+        SHARED_SLOTS
+    };
+    let is_for_a_job = request.terms.range().contains(&request.slot);
+    is_for_a_job.then_some(rivals)
+}
+
+/// Contests a grant if `is_locked` finds a lock of `lock=row` or `lock=session` on a slot of the
+/// other kind. Its holder's row is gone if `gc` has run after a clock jump.
+pub(crate) fn unless_rival_is_locked(
+    answer: Acquired,
+    request: &Request,
+    is_locked: impl FnOnce(Range<u16>) -> Result<bool>,
+) -> Result<Acquired> {
+    match (answer, rival_slots(request)) {
+        (Acquired::Granted(grant), Some(slots)) => Ok(if is_locked(slots).map_err(after_grant)? {
+            Acquired::Contested(grant, Vec::new())
+        } else {
+            Acquired::Granted(grant)
+        }),
+        (answer, _) => Ok(answer),
+    }
+}
+
+/// Converts an error that follows the commit of an attempt. The slot may be ours, so the caller
+/// has to treat the outcome as unknown.
+#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+pub(crate) fn after_grant(error: StoreError) -> StoreError {
+    StoreError::Unavailable(error.to_string())
 }
 
 /// Returns the age of the rows to delete, if it is this call's turn. One call in 16 deletes a

@@ -8,7 +8,7 @@ use nix::sys::signal::Signal::{SIGCONT, SIGSTOP};
 use crate::support::running::Running;
 use crate::support::server::{SLOW, knows};
 use crate::support::store::TestStore;
-use crate::support::wait;
+use crate::support::{assert_promise, wait};
 
 /// Error 1242: the subquery of the statement returns two rows.
 const NOT_HELD: u16 = 1242;
@@ -228,6 +228,54 @@ fn renewals_wait_for_the_row_only_behind_the_statement() {
     store.wait_for_renewal("k");
     gate.open();
     running.wait().code(0);
+}
+
+#[test]
+fn a_fence_delays_a_successor_of_the_other_kind() {
+    for (first, second) in [("--shared", "--slots=1"), ("--slots=1", "--shared")] {
+        let store = TestStore::on_one_server();
+        let run = store.run("k").args([first, "--ttl", "2s"]);
+        let mut holder = run.job("dblock check --print-sql; exec sleep 60").start();
+        let mut connection = store.database().connect();
+        let fenced = format!("START TRANSACTION; {}", holder.lines(1)[0]);
+        connection.query_drop(fenced).expect("it is held");
+        drop(holder);
+        wait::until("the lease to expire", || {
+            wait::check(store.left_ms("k") < 0, "it is held".into())
+        });
+
+        let ran = store.file("ran");
+        let next = store.run("k").args([second, "--wait", "--", "touch"]);
+        let next = next.arg(&ran).start();
+        await_blocked_grant(&store);
+        assert_promise!(!ran.exists(), "{second} passed the fence of {first}");
+        connection.query_drop("COMMIT").expect("a commit");
+        next.wait().code(0);
+    }
+}
+
+/// Otherwise the reader could come and go, and the writer follow with a smaller token.
+#[test]
+fn a_reader_waits_for_a_grant_that_has_its_token_and_is_not_yet_committed() {
+    let store = TestStore::on_one_server();
+    let mut writer = store.database().connect();
+    let grant = "START TRANSACTION; INSERT INTO dblock_lock (lock_key,owner_id,expire_at,\
+                 acquired_at,ttl_ms,kind,host,pid,user_name,command) \
+                 VALUES ('k','writer',9000000000000,UTC_TIMESTAMP(3),1000,'run','',0,'','')";
+    writer.query_drop(grant).expect("a grant");
+    let reader = store.run("k").arg("--shared").job("echo ran").start();
+    await_blocked_grant(&store);
+    writer.query_drop("COMMIT").expect("a commit");
+    reader.wait().code(75).stdout("");
+}
+
+#[track_caller]
+fn await_blocked_grant(store: &TestStore) {
+    let grants = format!("{} AND db=DATABASE()", waiting_for_the_row("INSERT"));
+    wait::until("a grant to wait for the row", || {
+        let waiting = store.query(&grants);
+        wait::check(waiting != [["0"]], format!("{waiting:?}"))
+    });
 }
 
 #[test]

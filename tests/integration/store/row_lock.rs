@@ -14,7 +14,7 @@ use crate::support::database::Database;
 use crate::support::dblock::Dblock;
 use crate::support::running::Running;
 use crate::support::server::Server;
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, turns, wait};
 
 fn url(database: &Database<'_>) -> String {
     format!("{}&lock=row", database.url())
@@ -62,6 +62,24 @@ fn a_clock_that_is_set_forward_gives_no_lock_away() {
     holder.wait().signal(SIGTERM);
     run(&database, "60s").job("true").run().code(0);
     assert_eq!(locker(&database), None);
+}
+
+#[test]
+fn a_clock_jump_and_gc_let_no_holder_of_the_other_kind_in() {
+    let kinds = [["--shared", "--slots=50"], ["--slots=1", "--shared"]];
+    for [first, second] in kinds.into_iter().flat_map(|[a, b]| [[a, b], [b, a]]) {
+        let database = Database::new(Server::alone());
+        let run = |kind| run(&database, "10m").arg(kind);
+        let mut holder = run(first).job("echo $$; exec sleep 60").start();
+        holder.job();
+        pass_an_hour(&database);
+        run(second).job("echo two").run().code(75).stdout("");
+        turns::dblock(&url(&database)).arg("gc").run().code(0);
+        assert_eq!(database.query("SELECT COUNT(*) FROM dblock_lock"), [["0"]]);
+        run(second).job("echo two").run().code(75).stdout("");
+        drop(holder);
+        run(second).arg("--wait").job("true").run().code(0);
+    }
 }
 
 #[test]

@@ -3,13 +3,15 @@
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
 use super::queue::await_blocked;
+use crate::support::assert_promise;
 use crate::support::running::Running;
 use crate::support::store::TestStore;
 
 /// Starts a job, and returns the fence that it gets from its lease file.
-fn hold(store: &TestStore<'_>, key: &str) -> (Running, String) {
+fn hold(store: &TestStore<'_>, options: &[&str]) -> (Running, String) {
     let job = "env -u DBLOCK_URL dblock check --print-sql; exec sleep 60";
-    let mut holder = store.run(key).args(["--ttl", "6s"]).job(job).start();
+    let run = store.run("k").args(["--ttl", "6s"]).args(options);
+    let mut holder = run.job(job).start();
     let fence = holder.lines(1).remove(0);
     (holder, fence)
 }
@@ -17,7 +19,7 @@ fn hold(store: &TestStore<'_>, key: &str) -> (Running, String) {
 #[test]
 fn renewals_and_the_release_pass_a_fence_but_no_successor() {
     let store = TestStore::postgres();
-    let (holder, fence) = hold(&store, "k");
+    let (holder, fence) = hold(&store, &[]);
     let mut job = store.pg().connect_as_user();
     job.query("BEGIN ISOLATION LEVEL REPEATABLE READ");
     assert_eq!(job.query(&fence), [["1"]]);
@@ -37,7 +39,7 @@ fn renewals_and_the_release_pass_a_fence_but_no_successor() {
 #[test]
 fn the_open_transaction_of_a_killed_job_delays_its_successor() {
     let store = TestStore::postgres();
-    let (holder, fence) = hold(&store, "k");
+    let (holder, fence) = hold(&store, &[]);
     let (mut job, before) = (store.pg().connect_as_user(), store.row("k"));
     job.query(&format!("BEGIN; {fence}"));
     holder.signal(SIGKILL);
@@ -51,6 +53,61 @@ fn the_open_transaction_of_a_killed_job_delays_its_successor() {
     assert_eq!(store.row("k").token, before.token);
     drop(job);
     next.wait().code(0);
+}
+
+/// The options of a holder, and those of a successor that uses another slot.
+const OF_DIFFERENT_KINDS: [(&[&str], &[&str]); 4] = [
+    (&[], &["--shared"]),
+    (&["--shared"], &[]),
+    (&["--slots", "50"], &["--shared"]),
+    (&["--shared"], &["--slots", "50"]),
+];
+
+#[test]
+fn a_fence_delays_a_successor_of_the_other_kind_even_after_gc() {
+    for (first, second) in OF_DIFFERENT_KINDS {
+        let store = TestStore::postgres();
+        let (holder, fence) = hold(&store, first);
+        let mut job = store.pg().connect_as_user();
+        job.query(&format!("BEGIN; {fence}"));
+        holder.signal(SIGTERM);
+        holder.wait().signal(SIGTERM);
+        store.query("UPDATE dblock.lock SET acquired_at=0");
+        store.dblock().arg("gc").run().code(0);
+
+        let ran = store.file("ran");
+        let next = store.run("k").args(second).args(["--wait", "--", "touch"]);
+        let next = next.arg(&ran).start();
+        await_blocked(&store);
+        assert_promise!(!ran.exists(), "{second:?} passed the fence of {first:?}");
+        job.query("COMMIT");
+        next.wait().code(0);
+    }
+}
+
+/// The writer chooses its token, and then waits for a row that is not yet committed.
+#[test]
+fn a_token_exceeds_that_of_a_reader_who_came_and_went_during_the_grant() {
+    let store = TestStore::postgres();
+    let run = |options: &[&str]| store.run("k").args(options).job("echo $DBLOCK_TOKEN");
+    let mut obstacle = store.pg().connect_as_user();
+    obstacle.query(
+        "BEGIN; INSERT INTO dblock.lock (lock_key,owner_id,token,expire_at,acquired_at,ttl_ms,\
+         kind,host,pid,user_name,command) VALUES ('k','',0,0,0,0,'run','',0,'','')",
+    );
+    let writer = run(&["--wait"]).start();
+    await_blocked(&store);
+    let reader = run(&["--shared"]).run();
+    obstacle.query("ROLLBACK");
+    let [earlier, later] = [reader, writer.wait()].map(|output| {
+        output
+            .code(0)
+            .text()
+            .trim()
+            .parse::<u64>()
+            .expect("a token")
+    });
+    assert_promise!(later > earlier, "token {later} after {earlier}");
 }
 
 #[test]

@@ -45,6 +45,30 @@ fn a_clock_that_is_set_forward_gives_no_slot_away() {
 }
 
 #[test]
+fn a_clock_jump_and_gc_let_no_holder_of_the_other_kind_in() {
+    let kinds = [["--shared", "--slots=50"], ["--slots=1", "--shared"]];
+    for [first, second] in kinds.into_iter().flat_map(|[a, b]| [[a, b], [b, a]]) {
+        let store = TestStore::postgres();
+        let run = |kind| run(&store, "session").args([kind, "--ttl", "10m"]);
+        let holder = hold(run(first));
+        store.query("UPDATE dblock.lock SET expire_at=expire_at-3600000");
+        run(second).job("echo two").run().code(75).stdout("");
+        store.dblock().arg("gc").run().code(0);
+        store.assert_free("k");
+        run(second).job("echo two").run().code(75).stdout("");
+        drop(holder);
+        run(second).arg("--wait").job("true").run().code(0);
+    }
+}
+
+#[test]
+fn it_works_where_the_list_of_locks_is_hidden() {
+    let store = TestStore::postgres();
+    store.query("REVOKE SELECT ON pg_catalog.pg_locks FROM PUBLIC");
+    run(&store, "session").job("true").run().code(0).quiet();
+}
+
+#[test]
 fn a_broken_lock_leaves_the_lease_and_is_taken_again() {
     let store = TestStore::postgres();
     let holder = hold(run(&store, "session").args(["--ttl", "6s"]));
