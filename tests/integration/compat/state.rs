@@ -51,8 +51,8 @@ pub(super) fn a_declared_job_is_known_to_be_gone(pairing: Pairing) {
         declare(first, &[SYNC, REPORT].concat());
         let shorter = declare(second, SYNC);
         let told = shorter.told();
-        assert!(told.contains("retire report-"), "{shorter:?}");
-        assert!(!told.contains("retire sync-"), "{shorter:?}");
+        assert!(told.contains("\"report-"), "{shorter:?}");
+        assert!(!told.contains("\"sync-"), "{shorter:?}");
     });
 }
 
