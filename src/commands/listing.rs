@@ -3,7 +3,6 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
-use std::sync::mpsc;
 
 use anyhow::Error;
 use wildmatch::WildMatch;
@@ -368,12 +367,8 @@ pub(super) fn text(session: &mut Session, filter: &RowFilter) -> Result<(String,
 
 /// Returns what a key remembers of `--once` and `--order`.
 fn marks(session: &mut Session, key: &Key) -> Result<Vec<Holder>, Error> {
-    let (sender, found) = mpsc::channel();
-    session.optional(|store| {
-        store.amend(key, &|rows, now| drop(sender.send(lock::marks(rows, now))))
-    })?;
     // Each server of a quorum answers, and one may have missed the highest number.
-    let mut marks = Vec::from_iter(found.try_iter().flatten());
+    let mut marks = session.optional(|store| store.marks(key))?;
     marks.sort_by_key(|row| Reverse(Mark::of(row)));
     marks.dedup_by_key(|row| row.grant.slot);
     Ok(marks)

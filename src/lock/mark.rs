@@ -38,14 +38,12 @@ impl Mark {
     }
 }
 
-/// Returns the rows of a key's marks.
-pub(crate) fn marks(rows: &Rows, now: Now) -> Vec<Holder> {
-    let marks = [ONCE_SLOT, ORDER_SLOT]
-        .into_iter()
-        .filter_map(|slot| rows.get(&slot));
-    marks
-        .map(|row| row.clone().view(State::Done, Duration::ZERO, now))
-        .collect()
+impl Row {
+    /// Returns the public view of a mark, or `None` for any other row.
+    pub(crate) fn as_mark(self, now: Now) -> Option<Holder> {
+        let is_mark = [ONCE_SLOT, ORDER_SLOT].contains(&self.grant.slot);
+        is_mark.then(|| self.view(State::Done, Duration::ZERO, now))
+    }
 }
 
 /// A run's question to its key.
@@ -64,8 +62,7 @@ impl MarkCheck {
             Condition::Once => (ONCE_SLOT, None),
             Condition::Order(number) => (ORDER_SLOT, Some(Mark::Started(number))),
         };
-        let found = rows.get(&slot).cloned();
-        let found = found.map(|row| row.view(State::Done, Duration::ZERO, now));
+        let found = rows.get(&slot).and_then(|row| row.clone().as_mark(now));
         if found.as_ref().and_then(Mark::of) > own {
             return found;
         }

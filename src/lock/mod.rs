@@ -54,7 +54,7 @@ pub(crate) use decision::Decision;
 pub(crate) use job::Job;
 pub(crate) use journal::Missed;
 pub(crate) use ledger::{Ledger, Told};
-pub(crate) use mark::{Condition, Mark, MarkCheck, marks};
+pub(crate) use mark::{Condition, Mark, MarkCheck};
 pub(crate) use mismatch::Mismatch;
 pub(crate) use request::fit;
 pub(crate) use schedule_state::{CheckIn, Stage};

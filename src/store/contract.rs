@@ -119,6 +119,12 @@ pub trait Store: Debug + Send {
         Err(StoreError::not_offered("alerts"))
     }
 
+    /// Returns what a key remembers of `--once` and `--order`, as each server of a quorum has it.
+    #[doc(hidden)]
+    fn marks(&mut self, _key: &Key) -> Result<Vec<Holder>> {
+        Ok(Vec::new())
+    }
+
     /// Notes the end of a scheduled run in the schedule state of its key, before the release.
     fn note_run(&mut self, _entry: &Entry, _due: &Due) -> Result<()> {
         Ok(())

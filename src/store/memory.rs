@@ -166,6 +166,10 @@ impl<A: Access> Schedules for MemoryStore<A> {
         self.0.lock().apply(key, rule)
     }
 
+    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
+        Ok(self.0.lock().read(Some(key), Row::as_mark))
+    }
+
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
         let note = |rows: &mut Rows, now| schedule_state::note_run(rows, entry, due, now);
         self.0.lock().apply(&entry.grant.key, note)

@@ -52,6 +52,7 @@ pub(super) trait Schedules {
     fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>>;
     fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState>;
     fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()>;
+    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>>;
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()>;
     fn retire(&mut self, key: &Key) -> Result<bool>;
 }
@@ -163,6 +164,10 @@ impl<B: Backend> Store for B {
 
     fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
         Schedules::amend(self, key, rule)
+    }
+
+    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
+        Schedules::marks(self, key)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {

@@ -430,6 +430,10 @@ impl<C: KvBackend> Schedules for Quorum<C> {
             .map(drop)
     }
 
+    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
+        Ok(self.ask(|server| server.marks(key))?.concat())
+    }
+
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
         self.ask(|server| server.note_run(entry, due)).map(drop)
     }

@@ -1,7 +1,7 @@
 //! The cells in which a key remembers something, and how to copy them from server to server.
 
 use super::contract::{Cell, Change, Mutation, Name, Snapshot};
-use crate::lock::{JOURNAL_SLOT, Mark, ONCE_SLOT, ORDER_SLOT, SCHEDULE_SLOT, ScheduleState, marks};
+use crate::lock::{JOURNAL_SLOT, Mark, ONCE_SLOT, ORDER_SLOT, SCHEDULE_SLOT, ScheduleState};
 
 /// Something that a key remembers.
 #[derive(Clone, Copy)]
@@ -29,11 +29,8 @@ impl Memory {
         if let Self::Schedule = self {
             return Some(ScheduleState::of(&rows, now)?.last_token());
         }
-        let marks = marks(&rows, now);
-        let row = marks
-            .iter()
-            .find(|row| self.slots().contains(&row.grant.slot))?;
-        Some(match Mark::of(row)? {
+        let mark = rows.get(self.slots().first()?)?.clone().as_mark(now)?;
+        Some(match Mark::of(&mark)? {
             Mark::Done => 0,
             Mark::Started(number) => number,
         })

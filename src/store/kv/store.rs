@@ -411,6 +411,12 @@ impl<C: KvBackend> Schedules for KvStore<C> {
         self.apply(key, rule)
     }
 
+    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
+        let seen = self.begin().read(key)?;
+        let rows = seen.rows().into_values();
+        Ok(rows.filter_map(|row| row.as_mark(seen.moment())).collect())
+    }
+
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
         let key = &entry.grant.key;
         self.begin().read(key)?;

@@ -9,8 +9,8 @@ use super::server::{LockTable, holders, read_as, read_row, turn_to_trim};
 use super::tables::Tables;
 use crate::lock::rules::Rows;
 use crate::lock::{
-    CheckIn, Due, Ending, Entry, Grant, Key, Now, Query, RETIRED_SLOTS, Row, ScheduleState, Skip,
-    Skips, schedule_state,
+    CheckIn, Due, Ending, Entry, Grant, Holder, Key, Now, Query, RETIRED_SLOTS, Row, ScheduleState,
+    Skip, Skips, schedule_state,
 };
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
 use crate::store::{HistoryPage, Recent, Result, Retention, RunContext, Span};
@@ -126,6 +126,11 @@ impl<S: SqlStore> Schedules for S {
 
     fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
         self.change_state(key, rule)
+    }
+
+    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
+        let query = S::Client::select_locks(&S::Client::SQL.of_keys([key]));
+        read_as(&self.client().ask(query)?, Row::as_mark)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {

@@ -273,6 +273,10 @@ impl Schedules for SqliteStore {
         self.transact(Immediate, |tx| tx.apply(key, rule))
     }
 
+    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
+        self.read(|tx| tx.rows(Some(key), Row::as_mark))
+    }
+
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
         let rule = |rows: &mut _, now| schedule_state::note_run(rows, entry, due, now);
         self.locked((), |tx| tx.apply(&entry.grant.key, rule))

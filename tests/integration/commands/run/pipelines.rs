@@ -262,6 +262,13 @@ fn readers_and_writers_contend(host: &Host) {
 }
 
 #[test]
+fn status_creates_no_lock_file_to_look_for_marks() {
+    let store = TestStore::embedded();
+    store.dblock().args(["status", "k"]).run().code(77);
+    assert!(!store.file("locks.db").exists());
+}
+
+#[test]
 fn once_exits_with_0_exactly_if_the_job_is_done() {
     let store = TestStore::embedded();
     let once = || store.run("k").arg("--once");
