@@ -1,13 +1,16 @@
 //! `dblock config show`: the settings in force and their sources.
 
+use std::io::{self, IsTerminal as _};
+
 use anyhow::Error;
 
 use super::destination::screen;
 use super::session::Session;
-use crate::cli::{ConfigArgs, ConfigCommand};
-use crate::config;
+use crate::cli::{ConfigArgs, ConfigCommand, FOREVER};
+use crate::config::{self, HistoryKeep, Settings};
 use crate::exit::Exit;
 use crate::output;
+use crate::store::Feature;
 
 pub(super) fn config(session: Session, args: &ConfigArgs) -> Result<Exit, Error> {
     let ConfigCommand::Show(args) = &args.command;
@@ -23,5 +26,17 @@ pub(super) fn config(session: Session, args: &ConfigArgs) -> Result<Exit, Error>
         output::config_table(&rows, screen())
     };
     output::print(&text)?;
+    // Only the store knows whether its runs trim, and this command does not connect.
+    if settings.as_ref().is_some_and(limits_the_history) && io::stderr().is_terminal() {
+        session.console.notice(
+            &"in a store that a version before 0.2.1 created, runs ignore history-keep until \
+              'dblock init --trim-history'; 'dblock doctor' says if that applies here",
+        );
+    }
     Ok(Exit::SUCCESS)
+}
+
+fn limits_the_history(settings: &Settings) -> bool {
+    let has_history = !settings.endpoint.offers().lacks.contains(&Feature::History);
+    has_history && matches!(settings.history_keep, HistoryKeep::For(keep) if keep != FOREVER)
 }

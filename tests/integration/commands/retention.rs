@@ -8,6 +8,7 @@ use dblock::store::{self, End, Limits, Secret, Store};
 
 use crate::support::PASSWORD;
 use crate::support::dblock::Dblock;
+use crate::support::pty::{DASH, Terminal};
 use crate::support::store::TestStore;
 use crate::support::{on_every_store, wait};
 
@@ -245,6 +246,20 @@ fn doctor_says_if_runs_ignore_history_keep() {
     store.remove_trimming_mark();
     assert!(says_so("history-keep = '90d'"));
     assert!(!says_so("") && !says_so("history-keep = 'forever'"));
+}
+
+#[test]
+fn config_show_tells_a_person_when_runs_ignore_history_keep() {
+    let store = TestStore::embedded();
+    for (keep, is_told) in [("90d", true), ("forever", false)] {
+        let call = configured(&store, &format!("history-keep = '{keep}'"));
+        call.args(["config", "show"]).run().code(0).quiet();
+        let mut terminal = Terminal::with(&store, DASH);
+        let file = store.file("config.toml");
+        let shown = terminal.command(&format!("dblock config show --config {}", file.display()));
+        assert_eq!(shown.contains("--trim-history"), is_told, "{shown}");
+        terminal.exit();
+    }
 }
 
 fn a_long_history_is_listed_whole_and_in_order(store: &TestStore) {
