@@ -152,7 +152,7 @@ impl<C: KvBackend> Quorum<C> {
         let lags = |own: &Snapshot| {
             sources
                 .iter()
-                .any(|(memory, source)| memory.rank(own) < memory.rank(source))
+                .any(|(memory, source)| !memory.copy(source, own).is_empty())
         };
         let lagging = Vec::from_iter(seen.iter().filter(|(_, own)| lags(own)).map(|(at, _)| *at));
         if !lagging.is_empty() {

@@ -1,7 +1,9 @@
 //! The cells in which a key remembers something, and how to copy them from server to server.
 
-use super::contract::{Cell, Change, Mutation, Name, Snapshot};
-use crate::lock::{JOURNAL_SLOT, Mark, ONCE_SLOT, ORDER_SLOT, SCHEDULE_SLOT, ScheduleState};
+use std::cmp::Ordering;
+
+use super::contract::{Change, Mutation, Name, Snapshot};
+use crate::lock::{JOURNAL_SLOT, Mark, ONCE_SLOT, ORDER_SLOT, Phase, SCHEDULE_SLOT, ScheduleState};
 
 /// Something that a key remembers.
 #[derive(Clone, Copy)]
@@ -24,7 +26,7 @@ impl Memory {
 
     /// Returns a number that is higher for a later state, or `None` if a server has none. A server
     /// that has lost its data may have begun anew, with a lower build or a schedule without runs.
-    pub(super) fn rank(self, seen: &Snapshot) -> Option<u64> {
+    fn progress(self, seen: &Snapshot) -> Option<u64> {
         let (rows, now) = (seen.rows(), seen.moment());
         if let Self::Schedule = self {
             return Some(ScheduleState::of(&rows, now)?.last_token());
@@ -36,20 +38,38 @@ impl Memory {
         })
     }
 
-    /// Returns the changes that give a server the state of `source`, if that is later than its own.
-    /// The cells keep their times, from which the last success is read.
-    pub(super) fn copy(self, source: &Snapshot, target: &Snapshot) -> Vec<Change> {
-        if self.rank(source) <= self.rank(target) {
-            return Vec::new();
-        }
-        let copy = |cell: &Cell| {
-            let restored = Mutation::Restored(cell.text.clone(), cell.mark, cell.made_at);
-            target.to(cell.name.clone(), restored, None)
+    /// Returns the slot in which a schedule's last run has left its success, while that counts.
+    /// A job with an interval is skipped because of that row, and not because of its schedule.
+    fn success_slot(self, seen: &Snapshot) -> Option<u16> {
+        let Self::Schedule = self else {
+            return None;
         };
-        let cells = self
-            .slots()
-            .iter()
-            .filter_map(|slot| source.cell(&Name::Slot(*slot)));
-        cells.map(copy).collect()
+        let token = self.progress(seen)?;
+        let mut rows = seen.rows().into_values();
+        let row = rows.find(|row| row.phase == Phase::Done && row.grant.token.0 == token)?;
+        Some(row.holder(seen.moment())?.grant.slot)
+    }
+
+    /// Returns a value that is highest for the server to copy from.
+    pub(super) fn rank(self, seen: &Snapshot) -> impl Ord + use<> {
+        (self.progress(seen), self.success_slot(seen).is_some())
+    }
+
+    /// Returns the changes that give a server what it lacks of the state of `source`. The cells keep
+    /// their times, from which the last success is read.
+    pub(super) fn copy(self, source: &Snapshot, target: &Snapshot) -> Vec<Change> {
+        let mut slots = match self.progress(source).cmp(&self.progress(target)) {
+            Ordering::Less => return Vec::new(),
+            Ordering::Equal => Vec::new(),
+            Ordering::Greater => self.slots().to_vec(),
+        };
+        let is_empty = |slot: &u16| target.cell(&Name::Slot(*slot)).is_none();
+        slots.extend(self.success_slot(source).filter(is_empty));
+        let copy = |slot| {
+            let cell = source.cell(&Name::Slot(slot))?;
+            let restored = Mutation::Restored(cell.text.clone(), cell.mark, cell.made_at);
+            Some(target.to(cell.name.clone(), restored, None))
+        };
+        slots.into_iter().filter_map(copy).collect()
     }
 }

@@ -427,13 +427,11 @@ fn restarts_in_turn_lose_no_schedule() {
     let servers = [(); 3].map(|()| Redis::start(&[]));
     let url = quorum(&servers, 0, "0s");
     let job = || {
-        run(&url, &["--every", "1h", "--grace", "1h"])
-            .job("echo ran")
-            .run()
-            .code(0)
+        let run = run(&url, &["--every", "1h", "--grace", "1h"]);
+        run.job("echo ran").run().code(0)
     };
     job().stdout("ran\n");
-    for server in &servers {
+    for server in servers.iter().chain(&servers) {
         server.kill();
         server.start_again();
         job().stdout("");
