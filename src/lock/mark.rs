@@ -40,7 +40,7 @@ impl Mark {
 
 impl Row {
     /// Returns the public view of a mark, or `None` for any other row.
-    pub(crate) fn as_mark(self, now: Now) -> Option<Holder> {
+    pub(crate) fn into_mark(self, now: Now) -> Option<Holder> {
         let is_mark = [ONCE_SLOT, ORDER_SLOT].contains(&self.grant.slot);
         is_mark.then(|| self.view(State::Done, Duration::ZERO, now))
     }
@@ -62,7 +62,7 @@ impl MarkCheck {
             Condition::Once => (ONCE_SLOT, None),
             Condition::Order(number) => (ORDER_SLOT, Some(Mark::Started(number))),
         };
-        let found = rows.get(&slot).and_then(|row| row.clone().as_mark(now));
+        let found = rows.get(&slot).and_then(|row| row.clone().into_mark(now));
         if found.as_ref().and_then(Mark::of) > own {
             return found;
         }

@@ -167,7 +167,7 @@ impl<A: Access> Schedules for MemoryStore<A> {
     }
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
-        Ok(self.0.lock().read(Some(key), Row::as_mark))
+        Ok(self.0.lock().read(Some(key), Row::into_mark))
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {

@@ -34,6 +34,10 @@ use crate::system::clock;
 /// Number of attempts at one lead server before clients move on to the next, in case this one has
 /// a lease that its holder could not release.
 const ROUNDS: usize = 5;
+/// How long a client may take between reading a key's state and copying it to another server.
+const COPY_TIME: Duration = Duration::from_millis(250);
+/// How often `retire` removes what other clients have copied back.
+const RETIRE_ROUNDS: usize = 8;
 
 /// A store of several servers.
 #[derive(Debug)]
@@ -77,6 +81,21 @@ impl<C: KvBackend> Quorum<C> {
                 Err(error) => Err(Transient(format!("cannot start a thread: {error}"))),
             });
             answers.collect()
+        })
+    }
+
+    /// Asks some servers at once. The others count as unreachable.
+    fn each_of<T: Send>(
+        &mut self,
+        servers: &[usize],
+        call: impl Fn(&mut KvStore<C>) -> Result<T> + Sync,
+    ) -> Vec<Result<T>> {
+        self.each(|number, server| {
+            if servers.contains(&number) {
+                call(server)
+            } else {
+                Err(Unreachable("the server was not asked".to_owned()))
+            }
         })
     }
 
@@ -139,32 +158,31 @@ impl<C: KvBackend> Quorum<C> {
 
     /// Works from what these servers have just answered, so it costs nothing while they agree.
     fn share_memories(&mut self, key: &Key, servers: &[usize]) {
-        let seen = Vec::from_iter(
-            servers
-                .iter()
-                .map(|at| (*at, self.servers[*at].remembered(key))),
-        );
+        if self.lagging(key, servers).0.is_empty() {
+            return;
+        }
+        // Their answers may be old, or from the middle of a `retire`.
+        let read = self.each_of(servers, |server| server.holders(Some(key)));
+        let (lagging, sources) = self.lagging(key, &answering(&read));
+        // After a failure, the next use of the key tries again.
+        self.each_of(&lagging, |server| server.catch_up(key, &sources));
+    }
+
+    /// Returns those of these servers that remember less than another, and what they have to copy.
+    fn lagging(&self, key: &Key, servers: &[usize]) -> (Vec<usize>, Vec<(Memory, Snapshot)>) {
+        let remembered = |at: &usize| (*at, self.servers[*at].remembered(key));
+        let seen = Vec::from_iter(servers.iter().map(remembered));
         let latest = |memory: Memory| {
             let (_, source) = seen.iter().max_by_key(|(_, seen)| memory.rank(seen))?;
             Some((memory, source.clone()))
         };
         let sources = Vec::from_iter(Memory::ALL.into_iter().filter_map(latest));
         let lags = |own: &Snapshot| {
-            sources
-                .iter()
-                .any(|(memory, source)| !memory.copy(source, own).is_empty())
+            let mut sources = sources.iter();
+            sources.any(|(memory, source)| !memory.copy(source, own).is_empty())
         };
-        let lagging = Vec::from_iter(seen.iter().filter(|(_, own)| lags(own)).map(|(at, _)| *at));
-        if !lagging.is_empty() {
-            // After a failure, the next use of the key tries again.
-            self.each(|number, server| {
-                if lagging.contains(&number) {
-                    server.catch_up(key, &sources)
-                } else {
-                    Ok(())
-                }
-            });
-        }
+        let lagging = seen.iter().filter(|(_, own)| lags(own)).map(|(at, _)| *at);
+        (lagging.collect(), sources)
     }
 
     /// Returns the answer of the first server that has one.
@@ -235,13 +253,7 @@ impl<C: KvBackend> Quorum<C> {
         let mut known = self.servers.iter().filter_map(|server| server.own.clone());
         if let Some(row) = known.find(|row| row.grant == *grant && !lacking.is_empty()) {
             // After a failure, the next renewal tries again.
-            self.each(|number, server| {
-                if lacking.contains(&number) {
-                    server.adopt(&row)
-                } else {
-                    Ok(())
-                }
-            });
+            self.each_of(lacking, |server| server.adopt(&row));
         }
     }
 }
@@ -343,6 +355,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
         }
         if extended >= self.needed() {
             self.spread(grant, &lacking);
+            self.share_memories(&grant.key, &answering(&renewed));
             return Ok(Renewed::Extended);
         }
         // The silent servers may still have it.
@@ -354,7 +367,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let released = self.ask(|server| server.release(grant, end, entry))?;
+        let released = self.ask_about(&grant.key, |server| server.release(grant, end, entry))?;
         Ok(if released.contains(&Released::Released) {
             Released::Released
         } else {
@@ -439,15 +452,27 @@ impl<C: KvBackend> Schedules for Quorum<C> {
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        let retired = self.ask(|server| server.retire(key))?;
-        let (all, missed) = (self.servers.len(), self.servers.len() - retired.len());
+        let answers = self.each(|_, server| server.retire(key));
+        let mut reached = answering(&answers);
+        let was_known = self.agreed(answers)?.contains(&true);
+        // A run that reads the key meanwhile takes the cleared servers for ones that have lost their
+        // data, and copies the state back to them.
+        for _ in (0..RETIRE_ROUNDS).take_while(|_| was_known) {
+            clock::pause(COPY_TIME);
+            let answers = self.each_of(&reached, |server| server.retire(key));
+            reached = answering(&answers);
+            if !answers.iter().any(|answer| matches!(answer, Ok(true))) {
+                break;
+            }
+        }
+        let (all, missed) = (self.servers.len(), self.servers.len() - reached.len());
         self.advice = (missed > 0).then(|| {
             format!(
                 "{missed} of {all} servers did not answer, and may bring \"{key}\" back; retire it \
                  again when all are up"
             )
         });
-        Ok(retired.contains(&true))
+        Ok(was_known)
     }
 }
 

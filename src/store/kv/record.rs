@@ -71,6 +71,15 @@ struct WaiterRecord {
     user: String,
     /// How long it had waited when it made the cell, in milliseconds.
     waited: u64,
+    /// How long it sleeps at most after renewing the cell. Versions before 0.2.2 do not say.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sleeps: Option<u64>,
+}
+
+impl WaiterRecord {
+    fn of(cell: &Cell) -> Self {
+        serde_json::from_str(&cell.text).unwrap_or_default()
+    }
 }
 
 impl SlotRecord {
@@ -175,11 +184,23 @@ impl Snapshot {
     }
 
     /// Returns the cells of the active waiters that have arrived before this one, in that order.
-    pub(super) fn waiters_ahead_of(&self, waiter: &Owner) -> Vec<Cell> {
+    pub(super) fn waiters_ahead_of(&self, waiter: &Owner) -> Vec<&Cell> {
         let mut cells = Vec::from_iter(self.waiter_cells(true));
         cells.sort_by_key(|(_, cell)| cell.mark);
         let ahead = cells.into_iter().take_while(|(id, _)| *id != waiter);
-        ahead.map(|(_, cell)| cell.clone()).collect()
+        ahead.map(|(_, cell)| cell).collect()
+    }
+
+    /// Returns those ahead of a waiter that have to stir if the key is free after it has `slept`:
+    /// the first, who is woken, and the others whose own sleep is over by then.
+    pub(super) fn expected_to_stir(&self, waiter: &Owner, slept: Duration) -> Vec<Cell> {
+        let is_awake = |cell: &Cell| {
+            let sleeps = WaiterRecord::of(cell).sleeps.map(Duration::from_millis);
+            sleeps.is_some_and(|sleeps| sleeps < self.since(cell.renewed_at) + slept)
+        };
+        let ahead = self.waiters_ahead_of(waiter).into_iter().enumerate();
+        let expected = ahead.filter(|(place, cell)| *place == 0 || is_awake(cell));
+        expected.map(|(_, cell)| cell.clone()).collect()
     }
 
     /// Returns the active waiters in the order of their arrival.
@@ -187,7 +208,7 @@ impl Snapshot {
         let mut cells: Vec<_> = self.waiter_cells(true).collect();
         cells.sort_by_key(|(_, cell)| cell.mark);
         let waiters = cells.into_iter().map(|(id, cell)| {
-            let record: WaiterRecord = serde_json::from_str(&cell.text).unwrap_or_default();
+            let record = WaiterRecord::of(cell);
             Waiter {
                 id: id.clone(),
                 key: self.key.clone(),
@@ -235,18 +256,20 @@ impl Snapshot {
     }
 
     /// Returns the change that adds a waiter to the queue, or keeps it there.
-    pub(super) fn enqueue(&self, waiter: &Waiter) -> Change {
+    pub(super) fn enqueue(&self, waiter: &Waiter, sleeps: Duration) -> Change {
+        let name = Name::Waiter(waiter.id.clone());
+        let known = self.cell(&name).map(WaiterRecord::of);
         let text = text(&WaiterRecord {
             host: waiter.host.clone(),
             pid: waiter.pid,
             user: waiter.user.clone(),
-            waited: to_millis(waiter.waiting),
+            waited: (known.as_ref()).map_or(to_millis(waiter.waiting), |it| it.waited),
+            sleeps: Some(to_millis(sleeps)),
         });
-        let name = Name::Waiter(waiter.id.clone());
-        let renewed = self
-            .cell(&name)
-            .map(|cell| Mutation::Renewed(cell.text.clone()));
-        let to = renewed.unwrap_or(Mutation::New(text));
+        let to = match known {
+            Some(_) => Mutation::Renewed(text),
+            None => Mutation::New(text),
+        };
         self.to(name, to, Some(WAITER_FORGOTTEN))
     }
 

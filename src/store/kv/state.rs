@@ -31,7 +31,7 @@ impl Memory {
         if let Self::Schedule = self {
             return Some(ScheduleState::of(&rows, now)?.last_token());
         }
-        let mark = rows.get(self.slots().first()?)?.clone().as_mark(now)?;
+        let mark = rows.get(self.slots().first()?)?.clone().into_mark(now)?;
         Some(match Mark::of(&mark)? {
             Mark::Done => 0,
             Mark::Started(number) => number,

@@ -7,8 +7,9 @@ use super::record::UNKNOWN;
 use super::state::Memory;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
-    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row,
-    ScheduleState, State, Token, Ttl, Waiter, is_state_slot, schedule, schedule_state, to_millis,
+    CheckIn, Claimant, Due, Entry, Grant, Holder, INTENT_SLOT, Key, Kind, Now, Owner, Request,
+    Revocation, Row, ScheduleState, State, Token, Ttl, Waiter, is_state_slot, schedule,
+    schedule_state, to_millis,
 };
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
 use crate::store::{
@@ -238,6 +239,9 @@ impl<C: KvBackend> Locks for KvStore<C> {
                 return Ok(Acquired::Queued(seen.holders()));
             }
         }
+        // Those who were overtaken get until the release to stir, unless another process does that.
+        let is_by_hand = request.kind == Kind::Acquire && request.slot != INTENT_SLOT;
+        let overtaken = self.ahead.clone();
         let (answer, seen) = self.decide(&request.key, |seen| {
             let (mut rows, now) = (seen.rows(), seen.moment());
             let (answer, _) = rules::acquire(&mut rows, request, UNKNOWN, now);
@@ -248,8 +252,11 @@ impl<C: KvBackend> Locks for KvStore<C> {
                 holders.extend(settling(seen));
                 return (Acquired::Busy(holders), seen.changes(&rows));
             }
-            let changes = [seen.changes(&rows), seen.without(&request.former)];
-            (answer, changes.concat())
+            let mut changes = [seen.changes(&rows), seen.without(&request.former)].concat();
+            if is_by_hand && matches!(answer, Acquired::Granted(_)) {
+                changes.extend(seen.without_dead(&overtaken));
+            }
+            (answer, changes)
         })?;
         if !matches!(answer, Acquired::Granted(_) | Acquired::Contested(..)) {
             return Ok(answer);
@@ -357,16 +364,24 @@ impl<C: KvBackend> Locks for KvStore<C> {
     }
 }
 
+/// Returns how long a waiter may sleep without being woken.
+fn longest_sleep(seen: &Snapshot, waiter: &Waiter) -> Duration {
+    match u32::try_from(seen.waiters_ahead_of(&waiter.id).len()) {
+        Ok(ahead @ 1..) => (BEHIND_OTHERS + PER_PLACE * (ahead - 1)).min(WAITER_FORGOTTEN / 3),
+        _ => WAITER_FORGOTTEN / 3,
+    }
+}
+
 impl<C: KvBackend> Waiters for KvStore<C> {
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
         self.ahead.clear();
         let before = self.begin().remembered(&waiter.key);
-        let ((), mut seen) = self.decide(&waiter.key, |seen| ((), vec![seen.enqueue(waiter)]))?;
+        let (announced, mut seen) = self.decide(&waiter.key, |seen| {
+            let sleeps = longest_sleep(seen, waiter);
+            (sleeps, vec![seen.enqueue(waiter, sleeps)])
+        })?;
         let place = Place::of(waiter, &seen.waiters());
-        let longest = match u32::try_from(place.ahead) {
-            Ok(ahead @ 1..) => (BEHIND_OTHERS + PER_PLACE * (ahead - 1)).min(WAITER_FORGOTTEN / 3),
-            _ => WAITER_FORGOTTEN / 3,
-        };
+        let longest = announced.min(longest_sleep(&seen, waiter));
         // A release before this waiter joined the queue has woken nobody.
         let rows = seen.rows();
         let stays =
@@ -378,11 +393,7 @@ impl<C: KvBackend> Waiters for KvStore<C> {
             self.demote(Basis::Guess);
             let began = clock::now();
             self.cells.sleep(&seen, &waiter.id, limit.min(longest))?;
-            // The first is woken when the key becomes free. The others sleep less than this one.
-            self.ahead = seen.waiters_ahead_of(&waiter.id);
-            if clock::now() - began < longest {
-                self.ahead.truncate(1);
-            }
+            self.ahead = seen.expected_to_stir(&waiter.id, clock::now() - began);
         }
         Ok(Waited {
             turn: Turn::Look,
@@ -414,7 +425,9 @@ impl<C: KvBackend> Schedules for KvStore<C> {
     fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
         let seen = self.begin().read(key)?;
         let rows = seen.rows().into_values();
-        Ok(rows.filter_map(|row| row.as_mark(seen.moment())).collect())
+        Ok(rows
+            .filter_map(|row| row.into_mark(seen.moment()))
+            .collect())
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {

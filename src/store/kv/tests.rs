@@ -397,6 +397,34 @@ fn overtaken_waiter_keeps_its_place_only_if_it_is_alive() {
     }
 }
 
+/// A holder by hand is released by another process, which has overtaken nobody.
+#[test]
+fn later_waiters_are_dropped_only_if_they_have_overslept() {
+    for (kind, seconds) in [(Kind::Run, 0), (Kind::Run, 3), (Kind::Acquire, 3)] {
+        let memory = FakeBackend::default();
+        let [mut holder, mut ahead, mut behind] = [(); 3].map(|()| memory.open());
+        let (sleeper, limit) = (waiter(2), Duration::from_secs(60));
+        let grant = acquire(&mut holder);
+        ahead.wait(&waiter(1), limit).expect("an answer");
+        ahead.wait(&sleeper, limit).expect("an answer");
+        memory.pass(seconds);
+        behind.wait(&waiter(3), limit).expect("an answer");
+        holder.release(&grant, DONE, None).expect("an answer");
+        let request = Request {
+            kind,
+            ..request(Terms::default())
+        };
+        let Ok(Acquired::Granted(grant)) = behind.acquire(&request) else {
+            panic!("the key is free");
+        };
+        if kind == Kind::Run {
+            behind.release(&grant, DONE, None).expect("an answer");
+        }
+        let left = holder.waiters(None).expect("an answer");
+        assert_eq!(left.iter().any(|it| it.id == sleeper.id), seconds == 0);
+    }
+}
+
 #[test]
 fn waiters_are_listed_until_stale() {
     let memory = FakeBackend::default();

@@ -130,7 +130,7 @@ impl<S: SqlStore> Schedules for S {
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
         let query = S::Client::select_locks(&S::Client::SQL.of_keys([key]));
-        read_as(&self.client().ask(query)?, Row::as_mark)
+        read_as(&self.client().ask(query)?, Row::into_mark)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {

@@ -274,7 +274,7 @@ impl Schedules for SqliteStore {
     }
 
     fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
-        self.read(|tx| tx.rows(Some(key), Row::as_mark))
+        self.read(|tx| tx.rows(Some(key), Row::into_mark))
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {

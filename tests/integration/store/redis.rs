@@ -3,11 +3,13 @@
 mod advice;
 mod sentinel;
 
-use std::fs;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use std::{fs, thread};
 
 use crate::support::certificates::Authority;
+use crate::support::outcome::status;
 use crate::support::ports::free_port;
 use crate::support::redis::{Redis, quorum};
 use crate::support::running::Running;
@@ -436,6 +438,48 @@ fn restarts_in_turn_lose_no_schedule() {
         server.start_again();
         job().stdout("");
     }
+}
+
+#[test]
+fn restarts_in_turn_under_a_running_build_lose_no_number() {
+    let servers = [(); 3].map(|()| Redis::start(&[]));
+    let (url, files) = (quorum(&servers, 0, "0s"), cleanup::directory());
+    run(&url, &["--order", "50"]).job("true").run().code(0);
+    let holder = hold(&url, files.path());
+    for server in &servers {
+        server.kill();
+        server.start_again();
+        wait::until("the server to have the lease and the number", || {
+            let card = dblock(&server.url(0)).args(["status", "k"]).run();
+            let has_both = status(&card) == 0 && card.text().contains("--order");
+            wait::check(has_both, card.text().to_owned())
+        });
+    }
+    let_go(holder, files.path());
+    run(&url, &["--order", "49"]).job("true").run().code(79);
+}
+
+#[test]
+fn runs_do_not_copy_back_what_is_being_retired() {
+    let servers = [(); 3].map(|()| Redis::start(&[]));
+    let url = quorum(&servers, 0, "0s");
+    let build = |number| run(&url, &["--wait", "--order", number]).job("true").run();
+    let is_over = AtomicBool::new(false);
+    thread::scope(|scope| {
+        let _over = soak::Over(&is_over);
+        for _ in 0..2 {
+            scope.spawn(|| {
+                while !is_over.load(Ordering::Relaxed) {
+                    run(&url, &[]).job("true").run();
+                }
+            });
+        }
+        for _ in 0..6 {
+            build("50").code(0);
+            dblock(&url).args(["retire", "k"]).run().code(0);
+            build("1").code(0);
+        }
+    });
 }
 
 #[test]
