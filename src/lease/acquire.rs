@@ -97,7 +97,7 @@ pub struct Acquisition {
     cleared: Option<Owner>,
     /// Whether this writer keeps new shared holders out, or is about to.
     has_intent: bool,
-    /// Whether a grant had to be given back.
+    /// Whether a shared and an exclusive lease have collided.
     has_withdrawn: bool,
     pending: Option<Pending>,
     /// The next check-in, until it has shown that the run has to ask for the key.
@@ -356,6 +356,8 @@ impl Acquisition {
                 if error.outcome_unknown() {
                     self.former.extend(asked);
                 }
+                // A takeover that has failed, perhaps behind a fence, has to be repeated.
+                self.cleared = None;
                 self.failed(error, now)
             }
             Reply::Waited(Ok(waited)) => self.waited(waited, now),

@@ -20,11 +20,12 @@ const SHARED_RETRIES: u32 = 8;
 impl Acquisition {
     /// Goes on after a grant was withdrawn because of `rows`.
     pub(super) fn withdrawn(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
-        self.has_withdrawn = true;
+        // No row explains a collision with the other side's `lock=row` or `lock=session`.
+        self.has_withdrawn |= rows.is_empty();
         // The other side may be withdrawing too, and then neither would run.
         let terms = self.wanted.terms;
         if self.aborted.is_none() && rows.iter().any(|row| row.conflicts_with(&terms)) {
-            self.answered = true;
+            (self.answered, self.has_withdrawn) = (true, true);
             return self.look(now);
         }
         self.handle_rows(rows, false, now)

@@ -9,7 +9,7 @@
 pub(super) enum Need {
     #[default]
     Nothing,
-    /// It has to be online. It may be behind, because a renewal or a release must not wait.
+    /// It has to be online. It may be behind, because a write must not wait.
     Online,
     /// It also has to apply all earlier commits of the group before each statement.
     Latest,
@@ -55,7 +55,11 @@ impl Group {
                 String::new(),
             ),
             (Self::Member, Need::Nothing) => (mode, level("DEFAULT")),
-            (Self::Member, Need::Online) => (if_online(), level("DEFAULT")),
+            // A member that is read-only refuses the write itself, and that error says more.
+            (Self::Member, Need::Online) => (
+                format!("IF(@@global.super_read_only,{mode},{})", if_online()),
+                level("DEFAULT"),
+            ),
             (Self::Member, Need::Latest) => (if_online(), level(WAITING_LEVEL)),
         }
     }

@@ -6,36 +6,55 @@ use super::client::ReconnectingClient;
 use super::schema::{LOCKS, Missing};
 use super::sql::{NOW, SQL, assertion};
 use crate::lock::{Claimant, Grant, Key, Request, Revive};
-use crate::store::sql::{Assignment, LockTable, rival_slots};
+use crate::store::sql::{Assignment, LockTable, is_for_a_job};
 
 /// The error number of a counter that has run out: ER_AUTOINC_READ_FAILED. Two
 /// clients that use the counter at the same time may get it as well.
 pub(super) const NO_TOKEN: &str = "1467";
 
-/// Locks a slot's row, and inserts an obsolete one without an owner if there is none. An INSERT
-/// takes the exclusive lock at once, where others would deadlock. Its token is the current time in
-/// microseconds, even if the row exists: this raises the server's counter, so that tokens rise even
-/// after a failover that lost commits, TRUNCATE or an old dump.
-fn lock_row(key: &Key, slot: u16) -> String {
+/// Locks a slot's row and makes a `change` to it, or inserts an obsolete one without an owner. An
+/// INSERT takes the exclusive lock at once, where others would deadlock. Its token is the current
+/// time in microseconds, even if the row exists: this raises the server's counter, so that tokens
+/// rise even after a failover that lost commits, TRUNCATE or an old dump.
+fn lock_row(key: &Key, slot: u16, change: &str) -> String {
     let key = SQL.text(key.as_str());
     format!(
         "INSERT INTO dblock_lock (lock_key,slot,token,\
          state,owner_id,expire_at,acquired_at,ttl_ms,kind,host,pid,user_name,command) \
          SELECT {key},{slot},TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(6)),\
-         'released','',0,UTC_TIMESTAMP(3),0,'','',0,'','' ON DUPLICATE KEY UPDATE slot=slot"
+         'released','',0,UTC_TIMESTAMP(3),0,'','',0,'','' ON DUPLICATE KEY UPDATE {change}"
     )
 }
 
-/// Returns the statements with which a shared grant locks the row of an exclusive one, before it
-/// takes its own slot. A token is drawn before the commit: without a common row, one of the two
-/// could draw its token, stall, and be granted after the other has come and gone.
-pub(super) fn take_turn_with_writers(request: &Request) -> Vec<String> {
-    let Some(slots) = rival_slots(request).filter(|_| request.terms.is_shared()) else {
-        return Vec::new();
-    };
-    let (key, slot) = (&request.key, slots.start);
-    let inserted = format!("{} AND owner_id=''", SQL.of_slot(key, slot));
-    vec![lock_row(key, slot), SQL.delete_locks(&inserted)]
+/// How a shared grant locks the row of an exclusive one, before it takes its own slot. A token is
+/// drawn before the commit: without a common row, one of the two could draw its token, stall, and
+/// be granted after the other has come and gone.
+pub(super) struct Turn {
+    /// Fails if a writer holds the key. Its fence would keep the reader waiting for a refusal.
+    pub(super) check: String,
+    /// The start of the grant's transaction.
+    pub(super) statements: [String; 3],
+}
+
+/// Returns `None` unless the request is for a shared holder's job.
+pub(super) fn turn_with_writers(request: &Request) -> Option<Turn> {
+    if !request.terms.is_shared() || !is_for_a_job(request) {
+        return None;
+    }
+    let (key, slot) = (&request.key, 0);
+    let row = SQL.of_slot(key, slot);
+    let is_live = format!("{row} AND state IN ('held','revoked') AND expire_at>{NOW}");
+    let inserted = format!("{row} AND owner_id=''");
+    // A cluster finds conflicts only between rows that have changed.
+    let lock = lock_row(key, slot, "renewals=renewals+1");
+    let undo = format!("UPDATE dblock_lock SET renewals=renewals-1 WHERE {row}");
+    Some(Turn {
+        check: assertion(
+            "free",
+            &format!("SELECT 1-COUNT(*) FROM dblock_lock WHERE {is_live}"),
+        ),
+        statements: [lock, SQL.delete_locks(&inserted), undo],
+    })
 }
 
 /// Returns the statements of a transaction that takes a slot if it is free. They hold one row
@@ -48,7 +67,7 @@ pub(super) fn take(request: &Request, missing: &Missing) -> [String; 3] {
     let mut lease = missing.without(LOCKS, SQL.lease_columns(request));
     lease.push(acquired_now());
     [
-        lock_row(key, slot),
+        lock_row(key, slot, "slot=slot"),
         SQL.delete_locks(&clear),
         ReconnectingClient::insert_once(lease),
     ]
@@ -96,6 +115,12 @@ pub(in crate::store) fn fence(table: &str, grant: &Grant) -> String {
     let is_held = SQL.is_held(grant, Revive::Refused);
     let count = format!("SELECT COUNT(*) FROM {table} WHERE {is_held} LOCK IN SHARE MODE");
     assertion("held", &count)
+}
+
+/// Waits until no transaction has a [`fence`] on a lease.
+pub(super) fn await_fence(grant: &Grant) -> String {
+    let which = SQL.of_slot(&grant.key, grant.slot);
+    format!("SELECT slot FROM dblock_lock WHERE {which} FOR UPDATE")
 }
 
 #[cfg(test)]

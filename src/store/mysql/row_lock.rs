@@ -161,7 +161,8 @@ impl RowLock {
 /// `ttl`, so that the slot of a host without power is free when its lease is.
 fn prepare(connection: &mut Connection, ttl: Ttl) -> mysql::Result<Fitness> {
     let answers = connection.query(&format!(
-        "SET SESSION wait_timeout={}, character_set_results=utf8mb4, sql_select_limit=100;\n{}",
+        "SET SESSION wait_timeout={}, character_set_results=utf8mb4, sql_select_limit=100, \
+         sql_big_selects=1;\n{}",
         ttl.get().as_millis().div_ceil(1000),
         show_global("VARIABLES", &SETTINGS)
     ))?;

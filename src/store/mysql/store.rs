@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use super::client::ReconnectingClient;
 use super::database::Database;
-use super::group::Need;
+use super::group::{Group, Need};
+use super::locks::Turn;
 use super::queue::{self, Queue};
 use super::row_lock::{self, RowLock};
 use super::schema::{self, Missing};
@@ -12,7 +13,7 @@ use super::sql::{ASSERTION_FAILED, NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
 use crate::lock::{
     BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, Key, Owner, Request, Revocation,
-    SCHEDULE_SLOT, Ttl, Waiter,
+    SCHEDULE_SLOT, State, Ttl, Waiter,
 };
 use crate::store::parts::{Admin, Connection, Locks, Waiters};
 use crate::store::sql::{
@@ -107,6 +108,10 @@ impl MysqlStore {
     }
 
     fn acquire_lease(&mut self, request: &Request) -> Result<Acquired> {
+        self.attempt(request, locks::turn_with_writers(request))
+    }
+
+    fn attempt(&mut self, request: &Request, turn: Option<Turn>) -> Result<Acquired> {
         self.queue.ask_for(request);
         let (key, mut packet) = (&request.key, Packet::default());
         let described = (self.checked == Checked::Nothing).then(|| schema::describe(&mut packet));
@@ -114,9 +119,10 @@ impl MysqlStore {
             packet.push(SQL.delete_locks(&SQL.of_owners(key, &request.former)));
         }
         let nobody_waits = self.queue.yielding(request).map(|sql| packet.push(sql));
+        let no_writer = turn.as_ref().map(|turn| packet.push(&turn.check));
         let [lock, clear, insert] = locks::take(request, &self.missing);
         let begin = packet.push(BEGIN);
-        packet.extend(locks::take_turn_with_writers(request));
+        packet.extend(turn.into_iter().flat_map(|turn| turn.statements));
         packet.push(lock);
         let expired = ReconnectingClient::select_locks(&SQL.is_expired(key, request.slot));
         let expired = (self.history != History::Off).then(|| packet.push(expired));
@@ -127,9 +133,11 @@ impl MysqlStore {
         if self.queue.keeps_queue_lock() && !self.client.has_queue_lock() {
             packet.push(queue::take_queue_lock(key, self.client.lacks));
         }
+        // If this packet waited for a member to catch up, the member would execute it even after
+        // the client has given up, and grant a lease to nobody.
         let exchange = self
             .client
-            .needing(Need::Latest, |client| client.exchange(&packet));
+            .needing(Need::Online, |client| client.exchange(&packet));
 
         // A failure must not be mistaken for a busy key. The table comes first, because a wrong one
         // may also make the attempt fail, and this cause is more useful than the error.
@@ -155,6 +163,13 @@ impl MysqlStore {
                 StoreError::Denied(_) | StoreError::Schema(_) => self.acquire_lease(request),
                 error => Err(error),
             };
+        }
+        if no_writer.and_then(|it| exchange.failed_at(it)) == Some(ASSERTION_FAILED) {
+            // Without its turn, the reader must not run even if the writer has left meanwhile.
+            return Ok(match self.attempt(request, None)? {
+                Acquired::Granted(grant) => Acquired::Contested(grant, Vec::new()),
+                answer => answer,
+            });
         }
         if has_begun && exchange.get(commit).is_none() && exchange.code.as_deref() != Some(DEADLOCK)
         {
@@ -197,14 +212,13 @@ impl MysqlStore {
         rows: Handle,
         expired: Option<Handle>,
     ) -> Result<Acquired> {
-        // A Galera node may refuse the first query after a commit that others have delayed.
         let found = match exchange.answer(rows).and_then(holders) {
-            Err(StoreError::Transient(_)) => {
-                let query = ReconnectingClient::select_locks(&SQL.of_keys([&request.key]));
-                let found = self
-                    .client
-                    .needing(Need::Latest, |client| client.ask(query));
-                found.and_then(|found| holders(&found))
+            // A Galera node may refuse the first query after a commit that others have delayed.
+            Err(StoreError::Transient(_)) => self.latest_holders(&request.key),
+            Ok(_) if self.client.lacks.group == Group::Member => {
+                let explain = |error| format!("{error}; this member of the group may be behind");
+                let found = self.latest_holders(&request.key);
+                found.map_err(|error| StoreError::Unavailable(explain(error)))
             }
             found => found,
         };
@@ -215,7 +229,28 @@ impl MysqlStore {
         };
         self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
-        Ok(Acquired::granted(grant, request, found))
+        // An earlier holder with another number of slots may have had another row than this one.
+        let rivals = found.iter().filter(|row| row.slots != request.terms.slots);
+        let expired = rivals.filter(|row| row.state == State::Expired);
+        let fences = Vec::from_iter(expired.map(|row| locks::await_fence(&row.grant)));
+        let answer = Acquired::granted(grant, request, found);
+        if let Acquired::Granted(grant) = &answer
+            && !fences.is_empty()
+            && let Err(error) = self.client.exchange_all(&fences)
+        {
+            // By primary key, because a search by owner would wait for the fence too.
+            let deletion = SQL.delete_locks(&SQL.of_grant(grant));
+            self.client.ask(deletion).map_err(sql::after_grant)?;
+            return Err(error);
+        }
+        Ok(answer)
+    }
+
+    /// Reads a key's rows once the server has applied all earlier commits of its cluster.
+    fn latest_holders(&mut self, key: &Key) -> Result<Vec<Holder>> {
+        let query = ReconnectingClient::select_locks(&SQL.of_keys([key]));
+        let ask = |client: &mut ReconnectingClient| client.ask(query);
+        holders(&self.client.needing(Need::Latest, ask)?)
     }
 
     fn renew_lease(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
@@ -376,9 +411,9 @@ impl Locks for MysqlStore {
     }
 
     fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
-        self.client
-            .ask(locks::block(key, length, claimant))
-            .map(drop)
+        let block =
+            |client: &mut ReconnectingClient| client.ask(locks::block(key, length, claimant));
+        self.client.needing(Need::Online, block).map(drop)
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {

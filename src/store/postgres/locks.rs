@@ -3,13 +3,12 @@
 //! A slot keeps its row after a release, so that its tokens rise whatever the clock does, and
 //! the table needs little vacuuming. Such a row is *vacant*, and is never listed.
 
-use std::ops::Range;
 use std::time::Duration;
 
 use super::client::ReconnectingClient;
 use super::schema::LOCKS;
 use super::sql::{NOW, SQL};
-use crate::lock::{Claimant, Grant, Key, Request, Revive, SCHEDULE_SLOT};
+use crate::lock::{Claimant, Grant, INTENT_SLOT, Key, Request, Revive, SCHEDULE_SLOT};
 use crate::store::SWEEP;
 use crate::store::sql::{Assignment, Dialect, LockTable, into, join};
 
@@ -59,21 +58,24 @@ pub(super) fn raise_token(grant: &Grant) -> String {
     format!("UPDATE {LOCKS} SET token={token} WHERE {own} RETURNING token")
 }
 
-/// Selects the highest token of these slots, vacant or not, or NULL if they have no rows.
-pub(super) fn highest_token(key: &Key, slots: &Range<u16>) -> String {
-    let which = of_slots(key, slots);
+/// Selects the highest token of a request's [rivals](of_rivals), or NULL if it has none.
+pub(super) fn highest_rival_token(request: &Request) -> String {
+    let which = of_rivals(request);
     format!("SELECT max(token) FROM {LOCKS} WHERE {which}")
 }
 
-/// Waits until no transaction has a [`fence`] on one of these slots. The order keeps two such
+/// Waits until no transaction has a [`fence`] on the row of a rival. The order keeps two such
 /// statements from deadlocking.
-pub(super) fn await_fences(key: &Key, slots: &Range<u16>) -> String {
-    let which = of_slots(key, slots);
+pub(super) fn await_fences(request: &Request) -> String {
+    let which = of_rivals(request);
     format!("SELECT slot FROM {LOCKS} WHERE {which} ORDER BY slot FOR UPDATE")
 }
 
-fn of_slots(key: &Key, Range { start, end }: &Range<u16>) -> String {
-    format!("{} AND slot>={start} AND slot<{end}", SQL.of_keys([key]))
+/// Matches the rows, vacant or not, whose last holder could not have run beside this request,
+/// because it had another number of slots. Shared holders have a number of their own.
+fn of_rivals(request: &Request) -> String {
+    let (key, slots) = (SQL.of_keys([&request.key]), request.terms.slots);
+    format!("{key} AND slots NOT IN (0,{slots}) AND slot<{INTENT_SLOT}")
 }
 
 pub(super) fn block(key: &Key, length: Option<Duration>, by: &Claimant) -> String {

@@ -1,6 +1,5 @@
 //! The operations: which statements go to the server, and what its answers mean.
 
-use std::ops::Range;
 use std::slice;
 use std::time::Duration;
 
@@ -68,8 +67,8 @@ impl PostgresStore {
         // After the commit, so that of two grants that forbid each other, one sees the other.
         packet.commit();
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
-        let rivals = sql::rival_slots(request);
-        let rivals = rivals.map(|slots| (packet.push(locks::highest_token(key, &slots)), slots));
+        let rivals = sql::is_for_a_job(request).then(|| locks::highest_rival_token(request));
+        let rivals = rivals.map(|query| packet.push(query));
         let exchange = self.client.exchange(&packet);
 
         // A wrong table may also make the attempt fail, and is the more useful cause.
@@ -104,10 +103,10 @@ impl PostgresStore {
         self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
         match (Acquired::granted(grant, request, found), rivals) {
-            (Acquired::Granted(grant), Some((highest, slots))) => {
+            (Acquired::Granted(grant), Some(highest)) => {
                 let highest = exchange.answer(highest).map_err(sql::after_grant)?.cell(0);
                 match highest {
-                    Some(token) => self.follow_rivals(grant, &slots, Token(token)),
+                    Some(token) => self.follow_rivals(request, grant, Token(token)),
                     None => Ok(Acquired::Granted(grant)),
                 }
             }
@@ -115,16 +114,16 @@ impl PostgresStore {
         }
     }
 
-    /// Completes a grant of a key that has had holders of the other kind. Their rows are not the
-    /// one that it has replaced, so it has not waited for their fences. And one of them may have
-    /// come and gone between the choice of its token and its commit.
+    /// Completes a grant of a key that has had holders of another kind or number of slots. Their rows
+    /// are not the one that it has replaced, so it has not waited for their fences. And one of them
+    /// may have come and gone between the choice of its token and its commit.
     fn follow_rivals(
         &mut self,
+        request: &Request,
         mut grant: Grant,
-        slots: &Range<u16>,
         highest: Token,
     ) -> Result<Acquired> {
-        let mut statements = vec![locks::await_fences(&grant.key, slots)];
+        let mut statements = vec![locks::await_fences(request)];
         let is_overtaken = highest >= grant.token;
         statements.push(if is_overtaken {
             locks::raise_token(&grant)

@@ -191,17 +191,10 @@ pub(crate) fn still_held(mut rows: Vec<Holder>, slot: u16) -> Vec<Holder> {
     rows
 }
 
-/// Returns the slots of the other kind of holder: the exclusive ones for a shared request, and the
-/// reverse. Returns `None` if no job will run in the requested slot, because the request only
-/// clears an expired lease or declares an intent.
-pub(crate) fn rival_slots(request: &Request) -> Option<Range<u16>> {
-    let rivals = if request.terms.is_shared() {
-        0..SLOTS_MAX
-    } else {
-        SHARED_SLOTS
-    };
-    let is_for_a_job = request.terms.range().contains(&request.slot);
-    is_for_a_job.then_some(rivals)
+/// Returns whether a job is to run in the requested slot. Other requests only clear an expired lease
+/// or declare an intent.
+pub(crate) fn is_for_a_job(request: &Request) -> bool {
+    request.terms.range().contains(&request.slot)
 }
 
 /// Contests a grant if `is_locked` finds a lock of `lock=row` or `lock=session` on a slot of the
@@ -211,14 +204,18 @@ pub(crate) fn unless_rival_is_locked(
     request: &Request,
     is_locked: impl FnOnce(Range<u16>) -> Result<bool>,
 ) -> Result<Acquired> {
-    match (answer, rival_slots(request)) {
-        (Acquired::Granted(grant), Some(slots)) => Ok(if is_locked(slots).map_err(after_grant)? {
-            Acquired::Contested(grant, Vec::new())
-        } else {
-            Acquired::Granted(grant)
-        }),
-        (answer, _) => Ok(answer),
+    let rivals = if request.terms.is_shared() {
+        0..SLOTS_MAX
+    } else {
+        SHARED_SLOTS
+    };
+    let Acquired::Granted(grant) = &answer else {
+        return Ok(answer);
+    };
+    if is_for_a_job(request) && is_locked(rivals).map_err(after_grant)? {
+        return Ok(Acquired::Contested(grant.clone(), Vec::new()));
     }
+    Ok(answer)
 }
 
 /// Converts an error that follows the commit of an attempt. The slot may be ours, so the caller

@@ -231,8 +231,9 @@ fn renewals_wait_for_the_row_only_behind_the_statement() {
 }
 
 #[test]
-fn a_fence_delays_a_successor_of_the_other_kind() {
-    for (first, second) in [("--shared", "--slots=1"), ("--slots=1", "--shared")] {
+fn a_fence_delays_a_successor_in_another_slot() {
+    let kinds = [["--shared", "--slots=1"], ["--slots=50", "--slots=1"]];
+    for [first, second] in kinds.into_iter().flat_map(|[a, b]| [[a, b], [b, a]]) {
         let store = TestStore::on_one_server();
         let run = store.run("k").args([first, "--ttl", "2s"]);
         let mut holder = run.job("dblock check --print-sql; exec sleep 60").start();
@@ -247,11 +248,22 @@ fn a_fence_delays_a_successor_of_the_other_kind() {
         let ran = store.file("ran");
         let next = store.run("k").args([second, "--wait", "--", "touch"]);
         let next = next.arg(&ran).start();
-        await_blocked_grant(&store);
+        await_blocked_grant(&store, &next);
         assert_promise!(!ran.exists(), "{second} passed the fence of {first}");
         connection.query_drop("COMMIT").expect("a commit");
         next.wait().code(0);
     }
+}
+
+#[test]
+fn a_reader_is_refused_at_once_during_the_fence_of_a_writer() {
+    let store = TestStore::on_one_server();
+    let (_running, _, sql) = holder(&store, "60s", "exec sleep 60");
+    let mut connection = store.database().connect();
+    let fenced = format!("START TRANSACTION; {sql}");
+    connection.query_drop(fenced).expect("it is held");
+    let reader = store.run("k").args(["--shared", "--quiet"]);
+    reader.job("echo ran").run().code(75).stdout("").quiet();
 }
 
 /// Otherwise the reader could come and go, and the writer follow with a smaller token.
@@ -264,17 +276,16 @@ fn a_reader_waits_for_a_grant_that_has_its_token_and_is_not_yet_committed() {
                  VALUES ('k','writer',9000000000000,UTC_TIMESTAMP(3),1000,'run','',0,'','')";
     writer.query_drop(grant).expect("a grant");
     let reader = store.run("k").arg("--shared").job("echo ran").start();
-    await_blocked_grant(&store);
+    await_blocked_grant(&store, &reader);
     writer.query_drop("COMMIT").expect("a commit");
     reader.wait().code(75).stdout("");
 }
 
 #[track_caller]
-fn await_blocked_grant(store: &TestStore) {
-    let grants = format!("{} AND db=DATABASE()", waiting_for_the_row("INSERT"));
+fn await_blocked_grant(store: &TestStore, run: &Running) {
+    let grants = format!("{} AND db=DATABASE()", waiting_for_the_row(""));
     wait::until("a grant to wait for the row", || {
-        let waiting = store.query(&grants);
-        wait::check(waiting != [["0"]], format!("{waiting:?}"))
+        wait::check(store.query(&grants) != [["0"]], run.facts())
     });
 }
 

@@ -83,6 +83,13 @@ fn a_clock_jump_and_gc_let_no_holder_of_the_other_kind_in() {
 }
 
 #[test]
+fn it_works_on_a_server_that_refuses_large_joins() {
+    let server = Server::start_with(&["--max-join-size=100"]);
+    let database = Database::new(&server);
+    run(&database, "60s").job("true").run().code(0).quiet();
+}
+
+#[test]
 fn a_broken_row_lock_leaves_the_lease_and_is_taken_again() {
     let database = Database::new(Server::alone());
     let holder = hold(&database, "3s");

@@ -183,6 +183,10 @@ fn mysql_group_member_that_is_behind_grants_nothing_and_still_renews() {
     let refused = reader.job(&writing.job("true")).run();
     writing.assert_one_at_a_time();
     assert_eq!(status(&refused), 69, "{}", refused.told());
+    let run = |hosts: &str| at(&database, hosts).args(["run", "--key", "free", "--", "true"]);
+    run(&behind.host()).run().code(69).says(&["may be behind"]);
+    let both = format!("{},{}", behind.host(), ahead.host());
+    run(&both).run().code(0);
 
     super::wait_for_renewal(&cluster, &database, "earlier", &survivor);
     for (job_log, holder) in [(&earlier, survivor), (&writing, writer)] {
@@ -190,6 +194,11 @@ fn mysql_group_member_that_is_behind_grants_nothing_and_still_renews() {
         let ended = end(holder);
         assert_eq!((status(&ended), ended.told()), (0, ""));
     }
+
+    // The attempts that the clients have given up must not be granted now.
+    drop(obstacle);
+    run(&behind.host()).run().code(0);
+    assert_no_row_is_left(&cluster, &database);
 }
 
 /// Without `super_read_only` in its option file, a restarted member is in this state.
@@ -206,6 +215,8 @@ fn mysql_group_member_that_is_not_online_grants_nothing() {
         wait::check(status(&listed) == 0, listed.told().to_owned())
     });
     member.execute("STOP GROUP_REPLICATION");
+    let read_only = at(&database, &member.host()).args(["run", "--key", "k", "--", "true"]);
+    read_only.run().code(78).says(&["read-only"]);
     member.execute("SET GLOBAL read_only=OFF");
     let run = |hosts: &str, work: &str| {
         at(&database, hosts)

@@ -56,15 +56,17 @@ fn the_open_transaction_of_a_killed_job_delays_its_successor() {
 }
 
 /// The options of a holder, and those of a successor that uses another slot.
-const OF_DIFFERENT_KINDS: [(&[&str], &[&str]); 4] = [
+const OF_DIFFERENT_KINDS: [(&[&str], &[&str]); 6] = [
     (&[], &["--shared"]),
     (&["--shared"], &[]),
     (&["--slots", "50"], &["--shared"]),
     (&["--shared"], &["--slots", "50"]),
+    (&["--slots", "50"], &[]),
+    (&[], &["--slots", "50"]),
 ];
 
 #[test]
-fn a_fence_delays_a_successor_of_the_other_kind_even_after_gc() {
+fn a_fence_delays_a_successor_in_another_slot_even_after_gc() {
     for (first, second) in OF_DIFFERENT_KINDS {
         let store = TestStore::postgres();
         let (holder, fence) = hold(&store, first);
