@@ -30,10 +30,10 @@ pub(super) enum Group {
 pub(super) const HAS_GROUP: &str = "THE_SETTINGS_OF_A_GROUP";
 
 /// Naming the plugin's variable would be an error on a server without it. The table takes a
-/// millisecond to read, which a server without GTIDs is spared. MariaDB skips the whole comment.
-const IS_MEMBER: &str = "0 /*!80016 OR @@global.gtid_mode='ON' AND EXISTS (SELECT 1 FROM \
+/// millisecond to read, which a server without GTIDs is spared.
+const IS_MEMBER: &str = "@@global.gtid_mode='ON' AND EXISTS (SELECT 1 FROM \
     performance_schema.global_variables WHERE VARIABLE_NAME='group_replication_group_name' AND \
-    VARIABLE_VALUE<>'') */";
+    VARIABLE_VALUE<>'')";
 
 /// Needs no privilege, and fails with error 1123 on a member that is not online.
 const ONLINE_CHECK: &str = "group_replication_get_communication_protocol()";
@@ -48,18 +48,19 @@ impl Group {
     pub(super) fn settings(self, need: Need, mode: String) -> (String, String) {
         let level = |value| format!(", group_replication_consistency={value}");
         let if_online = || format!("IF({ONLINE_CHECK} IS NULL,'{HAS_GROUP}',{mode})");
+        // MariaDB skips the comment.
+        let unless =
+            |condition: &str| format!("IF(0 /*!80016 OR {condition} */,'{HAS_GROUP}',{mode})");
         match (self, need) {
             (Self::Unsupported, _) | (Self::Unlikely, Need::Nothing) => (mode, String::new()),
-            (Self::Unlikely, _) => (
-                format!("IF({IS_MEMBER},'{HAS_GROUP}',{mode})"),
+            // A read-only server refuses the write itself, and callers know that error.
+            (Self::Unlikely, Need::Online) => (
+                unless(&format!("NOT @@global.super_read_only AND {IS_MEMBER}")),
                 String::new(),
             ),
+            (Self::Unlikely, Need::Latest) => (unless(IS_MEMBER), String::new()),
             (Self::Member, Need::Nothing) => (mode, level("DEFAULT")),
-            // A member that is read-only refuses the write itself, and that error says more.
-            (Self::Member, Need::Online) => (
-                format!("IF(@@global.super_read_only,{mode},{})", if_online()),
-                level("DEFAULT"),
-            ),
+            (Self::Member, Need::Online) => (if_online(), level("DEFAULT")),
             (Self::Member, Need::Latest) => (if_online(), level(WAITING_LEVEL)),
         }
     }
