@@ -452,16 +452,17 @@ impl<C: KvBackend> Schedules for Quorum<C> {
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        let answers = self.each(|_, server| server.retire(key));
+        let answers = self.each(|_, server| server.retire_rows(key, |_| true));
         let mut reached = answering(&answers);
-        let was_known = self.agreed(answers)?.contains(&true);
+        let retired = self.agreed(answers)?.concat();
         // A run that reads the key meanwhile takes the cleared servers for ones that have lost their
-        // data, and copies the state back to them.
-        for _ in (0..RETIRE_ROUNDS).take_while(|_| was_known) {
+        // data, and copies the rows back to them. What it writes itself has new ids, and stays.
+        for _ in (0..RETIRE_ROUNDS).take_while(|_| !retired.is_empty()) {
             clock::pause(COPY_TIME);
-            let answers = self.each_of(&reached, |server| server.retire(key));
+            let is_copy = |owner: &Owner| retired.contains(owner);
+            let answers = self.each_of(&reached, |server| server.retire_rows(key, is_copy));
             reached = answering(&answers);
-            if !answers.iter().any(|answer| matches!(answer, Ok(true))) {
+            if answers.iter().flatten().all(Vec::is_empty) {
                 break;
             }
         }
@@ -472,7 +473,7 @@ impl<C: KvBackend> Schedules for Quorum<C> {
                  again when all are up"
             )
         });
-        Ok(was_known)
+        Ok(!retired.is_empty())
     }
 }
 

@@ -1,7 +1,5 @@
 //! The cells in which a key remembers something, and how to copy them from server to server.
 
-use std::cmp::Ordering;
-
 use super::contract::{Change, Mutation, Name, Snapshot};
 use crate::lock::{JOURNAL_SLOT, Mark, ONCE_SLOT, ORDER_SLOT, Phase, SCHEDULE_SLOT, ScheduleState};
 
@@ -55,14 +53,14 @@ impl Memory {
         (self.progress(seen), self.success_slot(seen).is_some())
     }
 
-    /// Returns the changes that give a server what it lacks of the state of `source`. The cells keep
-    /// their times, from which the last success is read.
+    /// Returns the changes that give a server the state of `source`, if that is later than its own.
+    /// The cells keep their times, from which the last success is read.
     pub(super) fn copy(self, source: &Snapshot, target: &Snapshot) -> Vec<Change> {
-        let mut slots = match self.progress(source).cmp(&self.progress(target)) {
-            Ordering::Less => return Vec::new(),
-            Ordering::Equal => Vec::new(),
-            Ordering::Greater => self.slots().to_vec(),
-        };
+        // Between equals, a missing success was removed on purpose, as by `force-release`.
+        if self.progress(source) <= self.progress(target) {
+            return Vec::new();
+        }
+        let mut slots = self.slots().to_vec();
         let is_empty = |slot: &u16| target.cell(&Name::Slot(*slot)).is_none();
         slots.extend(self.success_slot(source).filter(is_empty));
         let copy = |slot| {

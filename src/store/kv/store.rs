@@ -7,9 +7,9 @@ use super::record::UNKNOWN;
 use super::state::Memory;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
-    CheckIn, Claimant, Due, Entry, Grant, Holder, INTENT_SLOT, Key, Kind, Now, Owner, Request,
-    Revocation, Row, ScheduleState, State, Token, Ttl, Waiter, is_state_slot, schedule,
-    schedule_state, to_millis,
+    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Kind, Now, Owner, RETIRED_SLOTS, Request,
+    Revocation, Row, ScheduleState, State, Token, Ttl, Waiter, is_state_slot, schedule_state,
+    to_millis,
 };
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
 use crate::store::{
@@ -178,6 +178,24 @@ impl<C: KvBackend> KvStore<C> {
             .map(drop)
     }
 
+    /// Removes the rows of `retire` whose owner ids are `wanted`, and returns these ids.
+    pub(super) fn retire_rows(
+        &mut self,
+        key: &Key,
+        wanted: impl Fn(&Owner) -> bool,
+    ) -> Result<Vec<Owner>> {
+        self.begin().read(key)?;
+        self.apply(key, |rows, _| {
+            let mut removed = Vec::new();
+            for slot in RETIRED_SLOTS {
+                if rows.get(&slot).is_some_and(|row| wanted(&row.grant.owner)) {
+                    removed.extend(rows.remove(&slot).map(|row| row.grant.owner));
+                }
+            }
+            removed
+        })
+    }
+
     /// Reads one key, or all.
     fn all(&mut self, key: Option<&Key>) -> Result<Vec<Snapshot>> {
         self.begin();
@@ -240,7 +258,9 @@ impl<C: KvBackend> Locks for KvStore<C> {
             }
         }
         // Those who were overtaken get until the release to stir, unless another process does that.
-        let is_by_hand = request.kind == Kind::Acquire && request.slot != INTENT_SLOT;
+        // With several slots, the first may rightly sleep on, because it wants another one.
+        let is_only_slot = request.terms.slots == 1 && request.slot == 0;
+        let is_by_hand = request.kind == Kind::Acquire && is_only_slot;
         let overtaken = self.ahead.clone();
         let (answer, seen) = self.decide(&request.key, |seen| {
             let (mut rows, now) = (seen.rows(), seen.moment());
@@ -439,8 +459,7 @@ impl<C: KvBackend> Schedules for KvStore<C> {
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        self.begin().read(key)?;
-        self.apply(key, |rows, _| schedule::retire(rows))
+        Ok(!self.retire_rows(key, |_| true)?.is_empty())
     }
 }
 

@@ -483,6 +483,34 @@ fn runs_do_not_copy_back_what_is_being_retired() {
 }
 
 #[test]
+fn retire_leaves_a_success_that_comes_while_it_runs() {
+    let servers = [(); 3].map(|()| Redis::start(&[]));
+    let url = quorum(&servers, 0, "0s");
+    let once = || run(&url, &["--once"]).job("echo ran").run().code(0);
+    once().stdout("ran\n");
+    let retire = dblock(&url).args(["retire", "k"]).start();
+    wait::until("the job to run again", || {
+        wait::check(once().text() == "ran\n", retire.facts())
+    });
+    retire.wait().code(0);
+    once().stdout("");
+}
+
+#[test]
+fn a_success_that_is_being_removed_is_not_copied_back() {
+    let servers = [(); 3].map(|()| Redis::start(&[]));
+    let url = quorum(&servers, 0, "0s");
+    let hourly = || run(&url, &["--every", "1h", "--grace", "1h"]).job("echo ran");
+    hourly().run().code(0).stdout("ran\n");
+    // This is how far a `force-release` has got when the next start comes.
+    for server in &servers[..2] {
+        let remove = dblock(&server.url(0)).args(["force-release", "--yes", "k"]);
+        remove.run().code(0);
+    }
+    hourly().run().code(0).stdout("ran\n");
+}
+
+#[test]
 fn retire_says_if_a_server_of_a_quorum_is_missing() {
     let servers = [(); 3].map(|()| Redis::start(&[]));
     let url = quorum(&servers, 0, "0s");
