@@ -28,28 +28,33 @@ compile_error!("dblock runs only on Linux, whose kernel lets it find and kill a 
 pub mod cli;
 pub mod client;
 mod commands;
+mod compat;
 mod config;
 mod crontab;
 #[cfg_attr(not(whole_api), doc(hidden))]
 pub mod exit;
 #[cfg(test)]
 mod fuzz;
+mod health;
 #[cfg_attr(not(whole_api), doc(hidden))]
 pub mod job;
 mod lease;
 pub mod lock;
 mod output;
+mod records;
+mod schedule;
 #[cfg(test)]
 mod simulation;
 pub mod store;
 #[cfg_attr(not(whole_api), doc(hidden))]
 pub mod system;
+mod views;
 
 #[doc(hidden)] // The tests compare it with my_print_defaults(1).
 pub use config::option_file;
 #[doc(hidden)] // The paths of the first release.
 pub use {
-    client::legacy::{acquisition, inbox, keeper},
+    compat::first_release::{acquisition, inbox, keeper},
     lock as ledger,
     system::{clock, signals},
 };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::since::WEEKDAYS;
 use super::values::{duration, up_to_a_year};
-use crate::lock::Every;
+use crate::schedule::Every;
 
 const MINUTE: Duration = Duration::from_secs(60);
 

@@ -4,7 +4,7 @@ use jiff::{Timestamp, tz::TimeZone};
 
 use super::{Since, values};
 use crate::fuzz;
-use crate::lock::{Due, Every};
+use crate::schedule::{Due, Every};
 
 const NOW: i64 = 1_800_000_000_000;
 
@@ -59,7 +59,7 @@ fn schedules() {
         |text| {
             let every = super::every(text);
             if let Ok(Every::Calendar(calendar)) = &every {
-                let again: crate::lock::Calendar =
+                let again: crate::schedule::Calendar =
                     calendar.to_string().parse().expect("its own text");
                 assert_eq!(again.to_string(), calendar.to_string());
                 assert!(calendar.last(NOW) <= NOW && NOW < calendar.next(NOW));

@@ -12,7 +12,8 @@ use super::values::{
 };
 use super::{KeyArgs, StoreArgs};
 use crate::exit::Status;
-use crate::lock::{Every, Key, Owner, Ttl};
+use crate::lock::{Key, Owner, Ttl};
+use crate::schedule::Every;
 
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Lock")]

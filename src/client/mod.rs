@@ -133,7 +133,6 @@
 
 mod attempt;
 mod lease;
-pub(crate) mod legacy;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -158,7 +157,9 @@ pub use attempt::{Attempt, Error};
 pub use lease::{Ended, Lease, Standing, Watch};
 #[doc(hidden)]
 #[expect(deprecated, reason = "programs of the first release use it")]
-pub use {crate::lease::obtain::AcquireObserver as Surroundings, legacy::obtain};
+pub use {
+    crate::compat::first_release::obtain, crate::lease::obtain::AcquireObserver as Surroundings,
+};
 
 const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const DEFAULT_TTL: Duration = Duration::from_secs(30);

@@ -20,11 +20,14 @@ use super::listing::{RowFilter, survey_with_output};
 use super::session::{Session, TOLERATED_OUTAGE};
 use crate::cli::AlertArgs;
 use crate::exit::{Exit, Status};
-use crate::lock::{Key, Ledger, schedule_state};
-use crate::output::alert::{Message, News};
-use crate::output::{self, Overview};
+use crate::lock::Key;
+use crate::output;
+use crate::records::Ledger;
+use crate::schedule::state;
 use crate::store::{Store, StoreError};
 use crate::system::clock::{self, Tick};
+use crate::views::Overview;
+use crate::views::alert::{Message, News};
 
 const RETRY: Duration = Duration::from_secs(2);
 
@@ -160,7 +163,7 @@ impl Alert {
     /// Takes misses that have been told off the list of `status`.
     fn mark_misses(&mut self, misses: &[(Key, i64)]) -> Result<(), Error> {
         misses.iter().try_for_each(|(key, last)| {
-            let mark = |rows: &mut _, now| schedule_state::note_told(rows, *last, now);
+            let mark = |rows: &mut _, now| state::note_told(rows, *last, now);
             self.session.ask(|store| store.amend(key, &mark))
         })
     }

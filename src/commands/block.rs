@@ -8,8 +8,9 @@ use super::session::Session;
 use crate::cli::{BlockArgs, KeyArgs, KeyOnlyArgs, RetireArgs};
 use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
+use crate::health::diagnosis::on_key;
 use crate::lock::{Key, Kind};
-use crate::output::{self, diagnosis::on_key};
+use crate::output;
 
 pub(super) fn block(mut session: Session, args: &BlockArgs) -> Result<Exit, Error> {
     let (key, console) = (key(&args.key)?, session.console);

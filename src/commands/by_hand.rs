@@ -17,9 +17,10 @@ use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lease::obtain::give_back_unused;
 use crate::lock::{Entry, Grant, Holder, Key, Kind, Owner, State, Ttl, to_millis};
-use crate::output::{self, AcquiredReport, Console, rough};
+use crate::output::{self, Console, rough};
 use crate::store::{End, Released, Renewed, Revive};
 use crate::system::clock;
+use crate::views::AcquiredReport;
 
 /// A manual release counts as a success.
 const FINISHED: End = End::Finished { succeeded: true };

@@ -11,13 +11,14 @@ use crate::config::{self, Settings};
 use crate::lease::acquire::{Acquisition, Refusal, WaitLimit, Wanted};
 use crate::lease::events::{Events, Incoming};
 use crate::lease::obtain::{AcquireObserver, Obtained, obtain_through_outages};
-use crate::lock::{
-    Cause, Claimant, Condition, Due, Key, Kind, Mark, Skip, SkipReason, Terms, Ttl, slot_of,
-};
+use crate::lock::{Cause, Claimant, Key, Kind, Skip, Terms, Ttl, slot_of};
 use crate::output::{self, Console};
+use crate::records::{Condition, Mark};
+use crate::schedule::{Due, SkipReason};
 use crate::store::{Call, Limits, StoreError};
-use crate::system::clock::{self, Tick};
-use crate::system::signals::{self, Relay, Sig};
+use crate::system::clock::Tick;
+use crate::system::signals::{Relay, Sig};
+use crate::system::{clock, signals};
 
 /// How often to repeat the waiting message.
 const REMINDER: Duration = Duration::from_secs(30);

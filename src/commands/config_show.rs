@@ -11,6 +11,7 @@ use crate::config::{self, HistoryKeep, Settings};
 use crate::exit::Exit;
 use crate::output;
 use crate::store::Feature;
+use crate::views;
 
 pub(super) fn config(session: Session, args: &ConfigArgs) -> Result<Exit, Error> {
     let ConfigCommand::Show(args) = &args.command;
@@ -23,7 +24,7 @@ pub(super) fn config(session: Session, args: &ConfigArgs) -> Result<Exit, Error>
     let text = if args.json {
         output::json(&rows)?
     } else {
-        output::config_table(&rows, screen())
+        views::config_table(&rows, screen())
     };
     output::print(&text)?;
     // Only the store knows whether its runs trim, and this command does not connect.

@@ -24,6 +24,7 @@ use crate::output;
 use crate::store::{
     CLUSTER, Endpoint, Finding, GROWTH, Limits, Severity, Store, StoreError, TRIMMING, WRITABLE,
 };
+use crate::views;
 
 /// How many times to read a clock. The fastest reading is the most exact.
 const READINGS: u32 = 5;
@@ -105,7 +106,7 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
     output::print(&if args.json {
         output::json(&findings)?
     } else {
-        output::findings(&findings, screen())
+        views::findings(&findings, screen())
     })?;
     Ok(if works {
         Exit::SUCCESS

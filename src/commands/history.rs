@@ -16,12 +16,13 @@ use super::listing::{self, RowFilter};
 use super::session::Session;
 use crate::cli::{HistoryArgs, LanesArg, Since};
 use crate::exit::Exit;
+use crate::health::diagnosis::on_key;
 use crate::lock::{Ends, Entry, Grant, Holder, Key, Query, Skips, State, millis};
-use crate::output::diagnosis::on_key;
-use crate::output::history::{self as view, HistoryChart, HistoryTable};
-use crate::output::{self, Details, HistoryRow, JsonArray, Overview, SkipsRow};
+use crate::output::{self, JsonArray};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::Interrupt;
+use crate::views::history::{self as view, HistoryChart, HistoryTable};
+use crate::views::{Details, HistoryRow, Overview, SkipsRow};
 
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 /// How late an entry may become visible, because a commit can be delayed.

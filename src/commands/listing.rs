@@ -11,12 +11,13 @@ use super::destination::screen;
 use super::session::{Session, last_grant};
 use crate::cli::StatusArgs;
 use crate::crontab;
-use crate::lock::{
-    self, Cause, Ends, Holder, Key, Kind, Mark, Query, ScheduleState, Skips, State, Waiter,
-};
-use crate::output::diagnosis::{Deadlock, Past, RUNS};
-use crate::output::{self, Overview, status};
+use crate::health::diagnosis::{Deadlock, Past, RUNS};
+use crate::lock::{self, Cause, Ends, Holder, Key, Kind, Query, Skips, State, Waiter};
+use crate::output;
+use crate::records::Mark;
+use crate::schedule::ScheduleState;
 use crate::store::Recent;
+use crate::views::{Overview, status};
 
 /// Number of rows in memory at a time.
 const PAGE: u32 = 1000;

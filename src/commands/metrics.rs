@@ -9,8 +9,8 @@ use crate::cli::MetricsArgs;
 use crate::exit::Exit;
 use crate::lock::{Ends, Query};
 use crate::output;
-use crate::output::metrics::{NamedKey, render, render_outage};
 use crate::store::StoreError;
+use crate::views::metrics::{NamedKey, render, render_outage};
 
 pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, Error> {
     let (text, done) = match collect(&mut session, args) {

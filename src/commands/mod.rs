@@ -34,6 +34,7 @@ use self::session::Session;
 use crate::cli::{self, AlertArgs, Cli, Command, CrontabArgs, LogFormat, StoreArgs};
 use crate::config::{self, Sources};
 use crate::exit::{Exit, Status};
+use crate::health;
 use crate::lock::{Key, Owner};
 use crate::output::{self, Console, JsonLog};
 
@@ -99,7 +100,7 @@ pub(crate) fn dispatch_extra(matches: &ArgMatches) -> Result<Option<Exit>, clap:
 }
 
 fn set_up_output(store: &StoreArgs, key: Option<&Key>) {
-    output::diagnosis::suggest_with(store);
+    health::diagnosis::suggest_with(store);
     if store.log_format == LogFormat::Json {
         output::log_as_json(JsonLog {
             run: Owner::generate().to_string(),

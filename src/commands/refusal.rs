@@ -7,10 +7,14 @@ use super::listing::{RowFilter, survey};
 use super::session::Session;
 use crate::config;
 use crate::exit::{Exit, Status};
+use crate::health;
+use crate::health::Diagnosis;
+use crate::health::diagnosis::{on_key, run_line};
 use crate::lease::acquire::{Refusal, WaitLimit};
-use crate::lock::{Due, Holder, Key, Mark, Mismatch, SkipReason, State, Who, foremost};
-use crate::output::diagnosis::{on_key, run_line};
-use crate::output::{self, Console, Diagnosis};
+use crate::lock::{Holder, Key, State, Who, foremost};
+use crate::output::{self, Console};
+use crate::records::Mark;
+use crate::schedule::{Due, Mismatch, SkipReason};
 use crate::store::StoreError;
 
 /// A refusal as the user sees it.
@@ -139,7 +143,7 @@ impl Refused {
             return None;
         };
         let mismatch = mismatch.filter(|_| skip_reason.is_served())?;
-        let reason = output::dropped(&claim.key, due, skip_reason, rows, &mismatch);
+        let reason = health::dropped(&claim.key, due, skip_reason, rows, &mismatch);
         Some(Self {
             kind: RefusalKind::Dropped,
             exit: Exit::SUCCESS,

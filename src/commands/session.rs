@@ -6,8 +6,9 @@ use anyhow::Error;
 
 use crate::cli::{Command, StoreArgs};
 use crate::config::{self, ConfigError, Settings, Sources};
-use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Query, ScheduleState, Token};
+use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Query, Token};
 use crate::output::Console;
+use crate::schedule::ScheduleState;
 use crate::store::{self, End, Feature, Limits, Released, Requirement, Store, StoreError, retry};
 
 /// State shared by all commands. Settings are read, and the store is opened, when a

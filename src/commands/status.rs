@@ -12,9 +12,10 @@ use crate::cli::StatusArgs;
 use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lock::{Claimant, Ends, Grant, Key, Query, State, foremost};
-use crate::output::alarm::{LastSuccess, Level, Verdict};
-use crate::output::status::{Diagnosed, ScheduleRow};
-use crate::output::{self, StatusRow, sentences};
+use crate::output::{self, sentences};
+use crate::views::StatusRow;
+use crate::views::check::{LastSuccess, Level, Verdict};
+use crate::views::status::{Diagnosed, ScheduleRow};
 
 pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Error> {
     let filter = RowFilter::of(args);

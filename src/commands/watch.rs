@@ -17,11 +17,14 @@ use super::session::Session;
 use crate::config;
 use crate::exit::Exit;
 use crate::lock::{Ends, Key, Query};
-use crate::output::watch::{ENTER, LEAVE, Snapshot, WatchView, changes, redrawn};
-use crate::output::{self, Screen, status};
-use crate::system::clock::{self, Tick};
+use crate::output::{self, Screen};
+use crate::system::clock::Tick;
 use crate::system::keyboard::Keyboard;
-use crate::system::signals::{self, Interrupt, Relay, Sig};
+use crate::system::signals::{Interrupt, Relay, Sig};
+use crate::system::{clock, signals};
+use crate::views;
+use crate::views::status;
+use crate::views::watch::{ENTER, LEAVE, Snapshot, WatchView, changes, redrawn};
 
 /// Time between two snapshots.
 const EVERY: Duration = Duration::from_secs(1);
@@ -206,7 +209,7 @@ fn read(session: &mut Session, filter: &RowFilter, subject: Subject) -> Result<S
     if !runs.is_empty() {
         runs.reverse();
         text.push('\n');
-        text += &output::history_table(&runs, Some(screen));
+        text += &views::history_table(&runs, Some(screen));
     }
     Ok(Snapshot::Card(key, text))
 }

@@ -10,7 +10,7 @@ use nix::unistd::{User, geteuid};
 
 use super::layer::Layer;
 use super::sourced::{ConfigError, not_utf8};
-use crate::lock::named_zone;
+use crate::schedule::named_zone;
 use crate::store::Field;
 
 /// A snapshot of the environment. It has no `Debug`, because it may contain passwords.

@@ -11,7 +11,8 @@ use super::environment::{Environment, cron_tz};
 use super::file::{ConfigFile, FileEntry};
 use super::settings::is_ambiguous;
 use crate::cli::{self, Command};
-use crate::lock::{Key, named_zone};
+use crate::lock::Key;
+use crate::schedule::named_zone;
 use crate::store::{Address, Field, Login, Secret};
 
 /// Returns advice about a command line and its environment.

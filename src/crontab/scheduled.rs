@@ -9,7 +9,8 @@ use super::locked::{Locked, named_key, named_keys};
 use super::table::{Job, Note, Table};
 use super::times::{self, Times};
 use crate::cli;
-use crate::lock::{Every, Key};
+use crate::lock::Key;
+use crate::schedule::Every;
 
 pub(super) fn times_of(job: &Job<'_>) -> Result<Option<Times>, Note> {
     Times::of(job).map_err(|why| job.note(format!("in '{}': {why}", job.fields)))

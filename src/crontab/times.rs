@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::table::Job;
 use crate::cli::{self, CrontabFormat as Format};
-use crate::lock::{Calendar, Every, default_grace};
+use crate::schedule::{Calendar, Every, default_grace};
 
 /// The schedule of one line.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::naming::{looks_generated, without_checksum};
 use super::scheduled::Expected;
-use crate::lock::{Calendar, Every};
+use crate::schedule::{Calendar, Every};
 
 /// A scheduled job in the store.
 #[derive(Clone, Debug, Serialize, Deserialize)]

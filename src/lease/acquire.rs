@@ -14,9 +14,9 @@ mod wanted;
 
 use std::time::Duration;
 
-use crate::lock::{
-    CheckIn, Grant, Holder, MarkCheck, Mismatch, Owner, Request, Stage, State, Waiter,
-};
+use crate::lock::{Grant, Holder, Owner, Request, State, Waiter};
+use crate::records::MarkCheck;
+use crate::schedule::{CheckIn, Mismatch, Stage};
 use crate::store::{Acquired, Call, End, Place, Reply, StoreError};
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;

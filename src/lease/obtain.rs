@@ -13,7 +13,8 @@ use crate::lease::acquire::{
     AcquireEvent, AcquireRng, Acquisition, Granted, Refusal, Step, Wanted,
 };
 use crate::lease::events::{Events, Incoming, bell};
-use crate::lock::{Due, Grant, Mismatch};
+use crate::lock::Grant;
+use crate::schedule::{Due, Mismatch};
 use crate::store::{Call, End, Reply, StoreError, Task};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::Sig;

@@ -107,7 +107,7 @@ pub struct Entry {
     /// Number of renewals.
     pub renewals: u64,
     /// The interval at which the job is due. The store keeps it with the key's
-    /// [`Schedule`](crate::lock::Schedule), and not in the history.
+    /// [`Schedule`](crate::schedule::Schedule), and not in the history.
     pub every: Option<Duration>,
     /// The grant time in Unix milliseconds by the store's clock, for display. Set by the store.
     pub acquired_at: Option<i64>,

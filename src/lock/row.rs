@@ -52,7 +52,7 @@ pub struct Row {
 
 impl Row {
     /// Returns a new row that does not prevent any grant.
-    pub(super) fn released(grant: Grant, claimant: Claimant, now: Now) -> Self {
+    pub(crate) fn released(grant: Grant, claimant: Claimant, now: Now) -> Self {
         Self {
             grant,
             phase: Phase::Released,
@@ -167,7 +167,7 @@ impl Row {
         (!is_state_slot(self.grant.slot)).then(|| self.view(state, remaining, now))
     }
 
-    pub(super) fn view(self, state: State, remaining: Duration, now: Now) -> Holder {
+    pub(crate) fn view(self, state: State, remaining: Duration, now: Now) -> Holder {
         Holder {
             grant: self.grant,
             state,

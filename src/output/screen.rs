@@ -27,7 +27,7 @@ impl Screen {
 }
 
 /// Returns the width and height of a terminal, or 80 by 24 if it does not report them.
-pub(super) fn size(terminal: &impl AsFd) -> (usize, usize) {
+pub(crate) fn size(terminal: &impl AsFd) -> (usize, usize) {
     let size = terminal_size::terminal_size_of(terminal);
     size.map_or((80, 24), |(width, height)| {
         (width.0.into(), height.0.into())
@@ -35,7 +35,7 @@ pub(super) fn size(terminal: &impl AsFd) -> (usize, usize) {
 }
 
 /// Returns how wide a line may be. A pipe has no limit.
-pub(super) fn max_width(screen: Option<Screen>) -> usize {
+pub(crate) fn max_width(screen: Option<Screen>) -> usize {
     screen.map_or(usize::MAX, |screen| screen.width)
 }
 
@@ -57,14 +57,14 @@ pub(crate) enum Tone {
 impl Tone {
     /// Paints a line of a table. Lines without a problem stay plain, so that the
     /// others stand out on light and dark screens.
-    pub(super) fn paint_line(self, line: &str, screen: Option<Screen>) -> String {
+    pub(crate) fn paint_line(self, line: &str, screen: Option<Screen>) -> String {
         match self {
             Self::Good | Self::Busy => line.to_owned(),
             Self::Paused | Self::Odd | Self::Bad | Self::Faint => self.paint(line, screen),
         }
     }
 
-    pub(super) fn paint(self, text: &str, screen: Option<Screen>) -> String {
+    pub(crate) fn paint(self, text: &str, screen: Option<Screen>) -> String {
         if text.is_empty() || !screen.is_some_and(|screen| screen.color) {
             return text.to_owned();
         }
@@ -82,12 +82,12 @@ impl Tone {
 }
 
 /// Returns the width of a text on a terminal, in columns.
-pub(super) fn width(text: &str) -> usize {
+pub(crate) fn width(text: &str) -> usize {
     UnicodeWidthStr::width(text)
 }
 
 /// Cuts a text to this number of columns, and marks the cut.
-pub(super) fn shortened(text: &str, columns: usize) -> String {
+pub(crate) fn shortened(text: &str, columns: usize) -> String {
     if width(text) <= columns {
         return text.to_owned();
     }
@@ -101,7 +101,7 @@ pub(super) fn shortened(text: &str, columns: usize) -> String {
 
 /// Breaks a line that is too wide, at spaces if possible, and indents the continuations.
 /// Such a line loses its colours.
-pub(super) fn wrapped(line: &str, columns: usize, indent: usize) -> Vec<String> {
+pub(crate) fn wrapped(line: &str, columns: usize, indent: usize) -> Vec<String> {
     let bare = without_colors(line);
     if width(&bare) <= columns {
         return vec![line.to_owned()];
@@ -123,7 +123,7 @@ pub(super) fn wrapped(line: &str, columns: usize, indent: usize) -> Vec<String> 
 }
 
 /// Removes the sequences of [`Tone::paint`].
-pub(super) fn without_colors(text: &str) -> String {
+pub(crate) fn without_colors(text: &str) -> String {
     let mut parts = text.split("\u{1b}[");
     let first = parts.next().unwrap_or_default().to_owned();
     let rest = parts.map(|part| part.split_once('m').map_or(part, |(_, rest)| rest));

@@ -5,10 +5,9 @@ use std::time::Duration;
 use super::text::{after, moment_in_zone, now, plain, rough};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
-use crate::lock::{
-    Claimant, Due, Every, Holder, Key, Kind, Mark, Missed, ScheduleState, SkipReason, State,
-    Waiter, Who, foremost, to_millis,
-};
+use crate::lock::{Claimant, Holder, Key, Kind, State, Waiter, Who, foremost, to_millis};
+use crate::records::Mark;
+use crate::schedule::{Due, Every, Missed, ScheduleState, SkipReason};
 use crate::store::{Place, StoreError};
 use crate::system::processes::Ended;
 
@@ -189,12 +188,12 @@ pub(crate) fn note(who: &Claimant) -> String {
 }
 
 /// Returns the time of day at which a row's state ends.
-pub(super) fn end_of(row: &Holder, now: i64) -> String {
+pub(crate) fn end_of(row: &Holder, now: i64) -> String {
     moment_in_zone(now.saturating_add_unsigned(to_millis(row.remaining)), now)
 }
 
 /// Returns `at TIME`, or `at 3 due times from TIME to TIME`.
-pub(super) fn missed_times(missed: Missed, now: i64) -> String {
+pub(crate) fn missed_times(missed: Missed, now: i64) -> String {
     let [first, last] = [missed.first, missed.last].map(|at| moment_in_zone(at, now));
     match missed.count {
         1 => format!("at {first}"),
@@ -203,7 +202,7 @@ pub(super) fn missed_times(missed: Missed, now: i64) -> String {
 }
 
 /// Returns how often a job is due: `every 1d`, or `every '0 2 * * *'`.
-pub(super) fn frequency(schedule: &ScheduleState) -> String {
+pub(crate) fn frequency(schedule: &ScheduleState) -> String {
     match &schedule.calendar {
         Some(calendar) => format!("every '{}'", calendar.fields()),
         None => format!("every {}", rough(schedule.interval())),

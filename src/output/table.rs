@@ -8,12 +8,12 @@ use super::screen::{Screen, Tone, max_width, shortened, width};
 use super::text::{plain, zone};
 
 /// The minimum width of a column that is cut only if nothing else can give way.
-pub(super) const WHOLE: usize = usize::MAX;
+pub(crate) const WHOLE: usize = usize::MAX;
 
 /// Space between two columns.
 const GAP: usize = 2;
 
-pub(super) struct TableColumn {
+pub(crate) struct TableColumn {
     header: String,
     narrowest: usize,
     rank: u8,
@@ -22,7 +22,7 @@ pub(super) struct TableColumn {
 
 /// Returns a column that may be cut down to `narrowest`. If the table still does not fit,
 /// the highest `rank` is dropped first. Rank 0 always stays.
-pub(super) fn column(header: &str, narrowest: usize, rank: u8) -> TableColumn {
+pub(crate) fn column(header: &str, narrowest: usize, rank: u8) -> TableColumn {
     TableColumn {
         header: header.to_owned(),
         narrowest,
@@ -33,13 +33,13 @@ pub(super) fn column(header: &str, narrowest: usize, rank: u8) -> TableColumn {
 
 impl TableColumn {
     /// Adds the reader's time zone to the header.
-    pub(super) fn in_zone(mut self, now: i64) -> Self {
+    pub(crate) fn in_zone(mut self, now: i64) -> Self {
         self.header += &format!(" ({})", zone(now));
         self
     }
 
     /// Colours this column instead of whole lines.
-    pub(super) fn painted(mut self) -> Self {
+    pub(crate) fn painted(mut self) -> Self {
         self.is_painted = true;
         self
     }
@@ -47,7 +47,7 @@ impl TableColumn {
 
 /// Lays out a table, without its empty columns. If a row has fewer cells than there are
 /// columns, its last cell takes the rest of the line.
-pub(super) fn table<C: IntoIterator<Item = String>>(
+pub(crate) fn table<C: IntoIterator<Item = String>>(
     columns: &[TableColumn],
     rows: impl IntoIterator<Item = (C, Tone)>,
     screen: Option<Screen>,

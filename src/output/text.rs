@@ -60,7 +60,7 @@ fn at_clock(at: i64, now: i64, with_zone: bool) -> String {
 }
 
 /// Returns a time in the reader's zone, from milliseconds since 1970 UTC.
-pub(super) fn zoned(at: i64) -> Option<ZonedDateTime> {
+pub(crate) fn zoned(at: i64) -> Option<ZonedDateTime> {
     let at = Timestamp::from_millisecond(at).ok()?;
     Some(at.to_zoned_datetime(TimeZone::system()))
 }
@@ -76,7 +76,7 @@ pub(crate) fn local(at: Option<i64>) -> String {
 }
 
 /// Formats a time to the second, with its weekday and without its zone.
-pub(super) fn dated(at: i64) -> String {
+pub(crate) fn dated(at: i64) -> String {
     formatted(Some(at), "%a %Y-%m-%d %H:%M:%S")
 }
 
@@ -85,7 +85,7 @@ fn formatted(at: Option<i64>, format: &str) -> String {
     text.unwrap_or_else(|| "unknown".to_owned())
 }
 
-pub(super) fn rfc3339(millis: i64) -> Option<String> {
+pub(crate) fn rfc3339(millis: i64) -> Option<String> {
     let at = Timestamp::from_millisecond(millis).ok()?;
     Some(at.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string())
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::world::{Happening, MILLI, World};
 use crate::job::supervisor::Event;
-use crate::lock::Stage;
+use crate::schedule::Stage;
 use crate::store::memory::MemoryStore;
 use crate::store::{Call, Reply, StoreError, Task};
 use crate::system::clock::Tick;

@@ -4,7 +4,9 @@ use super::run::{Run, Truth};
 use super::world::World;
 use crate::job::outcome::Outcome;
 use crate::lease::acquire::Refusal;
-use crate::lock::{Condition, Ending, Every, Grant, SkipReason, State};
+use crate::lock::{Ending, Grant, State};
+use crate::records::Condition;
+use crate::schedule::{Every, SkipReason};
 use crate::store::{Call, Released, Renewed, Reply};
 use crate::system::processes::Ended;
 

@@ -10,7 +10,9 @@ use crate::job::supervisor::{Leftovers, RunPlan};
 use crate::lease::Timeline;
 use crate::lease::acquire::{WaitLimit, Wanted};
 use crate::lease::hold::LeasePlan;
-use crate::lock::{Claimant, Condition, Due, Every, Kind, Terms, Ttl};
+use crate::lock::{Claimant, Kind, Terms, Ttl};
+use crate::records::Condition;
+use crate::schedule::{Due, Every};
 
 /// Host clock drifts in parts per thousand, which the safety margin must cover.
 const DRIFTS: [i32; 3] = [0, 5, -5];

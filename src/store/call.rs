@@ -7,10 +7,9 @@ use super::{
     Acquired, Connected, End, Released, Renewed, Result, Revive, RunContext, Store, StoreError,
     Waited,
 };
-use crate::lock::{
-    CheckIn, Condition, Due, Entry, Grant, Holder, Key, Mark, MarkCheck, Owner, Request,
-    ScheduleState, Skip, Ttl, Waiter,
-};
+use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, Ttl, Waiter};
+use crate::records::{Condition, Mark, MarkCheck};
+use crate::schedule::{CheckIn, Due, ScheduleState};
 use crate::system::clock::Tick;
 
 /// A call to the store.

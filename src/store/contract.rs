@@ -10,9 +10,10 @@ use super::finding::Finding;
 use super::history::{HistoryPage, Recent, RunContext, Span};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Acquired, CheckIn, Claimant, Due, End, Entry, Grant, Holder, Key, Now, Owner, Query, Released,
-    Renewed, Request, Revive, Revocation, Schedule, ScheduleState, Skip, Skips, Ttl, Waiter,
+    Acquired, Claimant, End, Entry, Grant, Holder, Key, Now, Owner, Query, Released, Renewed,
+    Request, Revive, Revocation, Skip, Skips, Ttl, Waiter,
 };
+use crate::schedule::{CheckIn, Due, Schedule, ScheduleState};
 
 /// A database that holds locks.
 ///

@@ -11,11 +11,12 @@ use super::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Page, Place, Released, Renewed,
     Result, Revive, Swept, Turn, WAITER_FORGOTTEN, Waited,
 };
-use crate::lock::rules::{self, Rows};
+use crate::lock::rules::Rows;
 use crate::lock::{
-    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row,
-    ScheduleState, Token, Ttl, Waiter, millis, schedule, schedule_state,
+    Claimant, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row, Token, Ttl, Waiter,
+    millis, rules,
 };
+use crate::schedule::{CheckIn, Due, ScheduleState, last_success, state};
 
 /// The whole state of the store.
 #[derive(Clone, Debug, Default, Hash)]
@@ -92,7 +93,7 @@ impl<A: Access> Locks for MemoryStore<A> {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let release = |rows: &mut Rows, now| schedule_state::release(rows, grant, end, entry, now);
+        let release = |rows: &mut Rows, now| state::release(rows, grant, end, entry, now);
         self.0.lock().apply(&grant.key, release)
     }
 
@@ -171,12 +172,14 @@ impl<A: Access> Schedules for MemoryStore<A> {
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let note = |rows: &mut Rows, now| schedule_state::note_run(rows, entry, due, now);
+        let note = |rows: &mut Rows, now| state::note_run(rows, entry, due, now);
         self.0.lock().apply(&entry.grant.key, note)
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        self.0.lock().apply(key, |rows, _| schedule::retire(rows))
+        self.0
+            .lock()
+            .apply(key, |rows, _| last_success::retire(rows))
     }
 }
 

@@ -15,9 +15,10 @@ use super::finding::Finding;
 use super::history::{HistoryPage, Recent, Retention, RunContext, Span};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Acquired, CheckIn, Claimant, Due, End, Entry, Grant, Holder, Key, Now, Owner, Query, Released,
-    Renewed, Request, Revive, Revocation, ScheduleState, Skip, Skips, Ttl, Waiter,
+    Acquired, Claimant, End, Entry, Grant, Holder, Key, Now, Owner, Query, Released, Renewed,
+    Request, Revive, Revocation, Skip, Skips, Ttl, Waiter,
 };
+use crate::schedule::{CheckIn, Due, ScheduleState};
 
 /// A built-in store.
 pub(super) trait Backend:

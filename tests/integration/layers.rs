@@ -12,6 +12,8 @@ const LAYERS: &[&str] = &[
     "fuzz",
     "exit",
     "lock",
+    "records",
+    "schedule",
     "cli",
     "crontab",
     "store",
@@ -19,8 +21,11 @@ const LAYERS: &[&str] = &[
     "job",
     "config",
     "output",
+    "health",
+    "views",
     "client",
     "commands",
+    "compat",
     "simulation",
 ];
 

@@ -15,9 +15,10 @@ use crate::commands::destination::screen;
 use crate::config::{self, Settings};
 use crate::job::child::Helper;
 use crate::lock::Key;
-use crate::output::{self, alert::Message};
+use crate::output;
 use crate::system::clock;
 use crate::system::processes::Ended;
+use crate::views::alert::Message;
 
 /// The beginning of the keys of all ledgers.
 const PREFIX: &str = "dblock-alert-";

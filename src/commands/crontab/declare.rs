@@ -5,9 +5,10 @@ use anyhow::Error;
 use crate::commands::session::Session;
 use crate::config;
 use crate::crontab::{Conflict, Expected, Known, Others};
-use crate::lock::schedule_state::{self, Declarer};
-use crate::lock::{Every, Key, ScheduleState};
-use crate::output::diagnosis::on_key;
+use crate::health::diagnosis::on_key;
+use crate::lock::Key;
+use crate::schedule::state::Declarer;
+use crate::schedule::{Every, ScheduleState, state};
 
 /// Returns this host and a crontab on it, which has this `--prefix` and name.
 pub(super) fn declarer(prefix: Option<&str>, name: &str) -> Declarer {
@@ -40,8 +41,7 @@ pub(super) fn declare<'a>(
             (every, _) => every.clone(),
         };
         let (key, grace) = (&job.key, job.grace);
-        let rule =
-            |rows: &mut _, now| schedule_state::declare(rows, key, &every, grace, declarer, now);
+        let rule = |rows: &mut _, now| state::declare(rows, key, &every, grace, declarer, now);
         session.ask(|store| store.amend(key, &rule))?;
     }
     Ok(())

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Error};
 use crate::cli::CrontabArgs;
 use crate::config::{self, ConfigError};
 use crate::crontab::{Mode, Options};
-use crate::output::diagnosis;
+use crate::health::diagnosis;
 
 /// Returns the path of this program.
 pub(super) fn program() -> Result<String, Error> {

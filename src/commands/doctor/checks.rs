@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use crate::commands::trial::Trial;
+use crate::health::Diagnosis;
 use crate::lease::Timeline;
 use crate::lock::{Key, Ttl};
-use crate::output::Diagnosis;
 use crate::store::{Finding, JOBS, ORIGIN};
 
 /// How far a server's clock is ahead of this host's, in milliseconds.

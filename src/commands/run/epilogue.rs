@@ -14,11 +14,13 @@ use crate::commands::refusal::{RefusalKind, Refused};
 use crate::exit::Exit;
 use crate::job::hook::{HookError, RunningHook};
 use crate::lease::events::{Events, Incoming};
-use crate::lock::{Due, Key, to_millis};
-use crate::output::{self, Console, DueTimes, RunReport, StatusRow};
+use crate::lock::{Key, to_millis};
+use crate::output::{self, Console};
+use crate::schedule::Due;
 use crate::system::clock;
 use crate::system::files::expand_home;
 use crate::system::signals::Sig;
+use crate::views::{DueTimes, RunReport, StatusRow};
 
 /// How often to check whether a hook has ended.
 const POLL: Duration = Duration::from_millis(10);

@@ -7,11 +7,13 @@ use super::epilogue::{Epilogue, Hook};
 use crate::commands::session::TOLERATED_OUTAGE;
 use crate::lease::acquire::Refusal;
 use crate::lease::events::Events;
-use crate::lock::{Due, to_millis};
-use crate::output::{self, Console, DueTimes};
+use crate::lock::to_millis;
+use crate::output::{self, Console};
+use crate::schedule::Due;
 use crate::store::StoreError;
 use crate::system::clock::{self, Tick};
 use crate::system::signals::Sig;
+use crate::views::DueTimes;
 
 pub(super) struct OutageAlarm<'a> {
     epilogue: &'a Epilogue,

@@ -21,13 +21,15 @@ use crate::job::outcome::{Outcome, StartFault};
 use crate::job::supervisor::{Action, Event, Naming, Note, Supervisor};
 use crate::lease::acquire::Granted;
 use crate::lease::events::Incoming;
-use crate::lock::{Condition, End, Entry, Grant, Kind, Owner, fit, to_millis};
-use crate::output::{self, DueTimes, RunReport};
+use crate::lock::{End, Entry, Grant, Kind, Owner, fit, to_millis};
+use crate::output;
+use crate::records::Condition;
 use crate::store::{Call, Endpoint, Released, Reply, RunContext, Task};
-use crate::system::clock::{self, Tick};
+use crate::system::clock::Tick;
 use crate::system::processes::Ended;
-use crate::system::signals::{self, Sig};
-use crate::system::terminal;
+use crate::system::signals::Sig;
+use crate::system::{clock, signals, terminal};
+use crate::views::{DueTimes, RunReport};
 
 /// How often to check the processes of a job whose guard has died.
 const POLL: Duration = Duration::from_millis(20);

@@ -12,10 +12,11 @@ use crate::job::guard::Guard;
 use crate::job::lease_file::LeaseFile;
 use crate::job::nesting::Outer;
 use crate::lease::events::Events;
-use crate::lock::{Claimant, Due};
+use crate::lock::Claimant;
 use crate::output::Console;
-use crate::system::processes;
-use crate::system::terminal::{self, Terminal};
+use crate::schedule::Due;
+use crate::system::terminal::Terminal;
+use crate::system::{processes, terminal};
 
 pub(super) struct Setup {
     pub console: Console,

@@ -8,15 +8,18 @@ use nix::unistd::getpgrp;
 use super::epilogue::Epilogue;
 use crate::cli::{LeftoversArg, RunArgs, RunExtras, Trigger};
 use crate::commands::claim::Claim;
+use crate::config;
 use crate::job::child::JobSpec;
 use crate::job::outcome::Accepted;
 use crate::job::supervisor::{Leftovers, RunPlan};
 use crate::lease::Timeline;
 use crate::lease::hold::LeasePlan;
-use crate::lock::{Claimant, Condition, Due, Every, Job, Kind};
+use crate::lock::{Claimant, Kind};
+use crate::output;
+use crate::records::Condition;
+use crate::schedule::{Due, Every, Job};
 use crate::system::signals::Inherited;
 use crate::system::{processes, terminal};
-use crate::{config, output};
 
 pub(super) struct RunSpec {
     pub claim: Claim,

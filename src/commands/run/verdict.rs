@@ -3,8 +3,9 @@
 use super::spec::RunSpec;
 use crate::exit::{Exit, Status};
 use crate::job::outcome::Outcome;
-use crate::lock::{Condition, Ending};
+use crate::lock::Ending;
 use crate::output;
+use crate::records::Condition;
 
 #[derive(Clone)]
 pub(super) struct Verdict {

@@ -2,7 +2,9 @@
 //! job.
 
 use super::{Acquisition, Pending, Purpose, Refusal, Step};
-use crate::lock::{Condition, Holder, MarkCheck, Stage};
+use crate::lock::Holder;
+use crate::records::{Condition, MarkCheck};
+use crate::schedule::Stage;
 use crate::store::{Call, End};
 use crate::system::clock::Tick;
 

@@ -2,9 +2,8 @@
 //! gives up.
 
 use super::{Acquisition, Activity, NextCall, Pending, Purpose, Refusal, Step, WaitLimit, backoff};
-use crate::lock::{
-    CheckIn, Decision, Due, Holder, Mismatch, ScheduleState, SkipReason, Stage, State,
-};
+use crate::lock::{Holder, State};
+use crate::schedule::{CheckIn, Decision, Due, Mismatch, ScheduleState, SkipReason, Stage};
 use crate::store::{Call, End};
 use crate::system::clock::Tick;
 

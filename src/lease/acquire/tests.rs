@@ -5,7 +5,13 @@ mod grants;
 mod waiting;
 
 use super::*;
-use crate::lock::{Claimant, Due, Key, Kind, Terms, Token, Ttl};
+use crate::lock::Claimant;
+use crate::lock::Key;
+use crate::lock::Kind;
+use crate::lock::Terms;
+use crate::lock::Token;
+use crate::lock::Ttl;
+use crate::schedule::Due;
 use crate::store::{Turn, Waited};
 
 const SECOND: Duration = Duration::from_secs(1);

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::lock::{
-    Claimant, Condition, Due, Grant, Holder, Key, Kind, Owner, SkipReason, Terms, Ttl,
-};
+use crate::lock::{Claimant, Grant, Holder, Key, Kind, Owner, Terms, Ttl};
+use crate::records::Condition;
+use crate::schedule::{Due, SkipReason};
 use crate::store::StoreError;
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;

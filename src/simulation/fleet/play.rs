@@ -5,19 +5,19 @@ use std::time::Duration;
 
 use super::scheduler::MINUTE;
 use super::story::{BEGIN, END, Intent, Start, Story};
+use crate::health;
 use crate::lease::acquire::{
     AcquireEvent, AcquireRng, Acquisition, Refusal, Step, WaitLimit, Wanted,
 };
-use crate::lock::{
-    Claimant, Due, End, Ending, Entry, Every, Grant, Job, Kind, Now, Terms, Ttl, millis,
-};
-use crate::output::alarm::{Level, Verdict};
-use crate::output::{self, Overview};
+use crate::lock::{Claimant, End, Ending, Entry, Grant, Kind, Now, Terms, Ttl, millis};
+use crate::schedule::{Due, Every, Job};
 use crate::simulation::network::failure;
 use crate::simulation::world::key;
 use crate::store::memory::{Memory, MemoryStore};
 use crate::store::{Call, Reply, Store, StoreError, Task};
 use crate::system::clock::Tick;
+use crate::views::Overview;
+use crate::views::check::{Level, Verdict};
 
 /// What people and monitoring could see. Times are true ones.
 #[derive(Default)]
@@ -187,7 +187,7 @@ fn mail(machine: &Acquisition, refusal: Refusal) -> Option<String> {
         return Some(format!("did not run here: {refusal:?}"));
     };
     let (due, mismatch) = (machine.due()?, machine.mismatch()?);
-    Some(output::dropped(&key(), due, &skip_reason, &rows, mismatch))
+    Some(health::dropped(&key(), due, &skip_reason, &rows, mismatch))
 }
 
 fn claimant(start: &Start) -> Claimant {

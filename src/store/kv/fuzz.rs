@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use super::{Cell, Countdown, Mutation, Name, Snapshot};
 use crate::fuzz;
-use crate::lock::{Key, Revive, ScheduleState, Ttl, rules};
+use crate::lock::{Key, Revive, Ttl, rules};
+use crate::schedule::ScheduleState;
 
 /// An input is a cell's name, the moments when it was made and renewed, and its text.
 #[test]

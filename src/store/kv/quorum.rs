@@ -19,9 +19,9 @@ use super::state::Memory;
 use super::store::KvStore;
 use crate::lock::rules::Rows;
 use crate::lock::{
-    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Kind, Now, Owner, Request, Revocation,
-    ScheduleState, Terms, Ttl, Waiter,
+    Claimant, Entry, Grant, Holder, Key, Kind, Now, Owner, Request, Revocation, Terms, Ttl, Waiter,
 };
+use crate::schedule::{CheckIn, Due, ScheduleState};
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
 use crate::store::finding::PERSISTENCE;
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};

@@ -1,7 +1,9 @@
 //! The cells in which a key remembers something, and how to copy them from server to server.
 
 use super::contract::{Change, Mutation, Name, Snapshot};
-use crate::lock::{JOURNAL_SLOT, Mark, ONCE_SLOT, ORDER_SLOT, Phase, SCHEDULE_SLOT, ScheduleState};
+use crate::lock::{JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, Phase, SCHEDULE_SLOT};
+use crate::records::Mark;
+use crate::schedule::ScheduleState;
 
 /// Something that a key remembers.
 #[derive(Clone, Copy)]

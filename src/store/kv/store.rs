@@ -5,12 +5,12 @@ use std::time::Duration;
 use super::contract::{Basis, Cell, Change, KvBackend, Snapshot};
 use super::record::UNKNOWN;
 use super::state::Memory;
-use crate::lock::rules::{self, Rows};
+use crate::lock::rules::Rows;
 use crate::lock::{
-    CheckIn, Claimant, Due, Entry, Grant, Holder, Key, Kind, Now, Owner, RETIRED_SLOTS, Request,
-    Revocation, Row, ScheduleState, State, Token, Ttl, Waiter, is_state_slot, schedule_state,
-    to_millis,
+    Claimant, Entry, Grant, Holder, Key, Kind, Now, Owner, RETIRED_SLOTS, Request, Revocation, Row,
+    State, Token, Ttl, Waiter, is_state_slot, rules, to_millis,
 };
+use crate::schedule::{CheckIn, Due, ScheduleState, state};
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Page, Place, Released, Renewed,
@@ -326,7 +326,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
         };
         let (released, _) = self.begin().decide(&grant.key, |seen| {
             let mut rows = seen.rows();
-            let released = schedule_state::release(&mut rows, grant, end, entry, seen.moment());
+            let released = state::release(&mut rows, grant, end, entry, seen.moment());
             let dead = seen.without_dead(&overtaken);
             (released, [seen.changes(&rows), dead].concat())
         })?;
@@ -453,9 +453,7 @@ impl<C: KvBackend> Schedules for KvStore<C> {
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
         let key = &entry.grant.key;
         self.begin().read(key)?;
-        self.apply(key, |rows, now| {
-            schedule_state::note_run(rows, entry, due, now)
-        })
+        self.apply(key, |rows, now| state::note_run(rows, entry, due, now))
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {

@@ -8,10 +8,8 @@ use super::packet::{Exchange, Handle, SqlClient};
 use super::server::{LockTable, holders, read_as, read_row, turn_to_trim};
 use super::tables::Tables;
 use crate::lock::rules::Rows;
-use crate::lock::{
-    CheckIn, Due, Ending, Entry, Grant, Holder, Key, Now, Query, RETIRED_SLOTS, Row, ScheduleState,
-    Skip, Skips, schedule_state,
-};
+use crate::lock::{Ending, Entry, Grant, Holder, Key, Now, Query, RETIRED_SLOTS, Row, Skip, Skips};
+use crate::schedule::{CheckIn, Due, ScheduleState, state};
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
 use crate::store::{HistoryPage, Recent, Result, Retention, RunContext, Span};
 
@@ -97,7 +95,7 @@ pub(in crate::store) trait SqlStore:
     /// The lease is released, even if this fails.
     fn note_release(&mut self, key: &Key, entry: &Entry) {
         if self.state().is_scheduled || entry.every.is_some() {
-            let rule = |rows: &mut _, now| schedule_state::note_unscheduled(rows, entry, now);
+            let rule = |rows: &mut _, now| state::note_unscheduled(rows, entry, now);
             self.client().change_state(key, rule).ok();
         }
     }
@@ -134,7 +132,7 @@ impl<S: SqlStore> Schedules for S {
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let rule = |rows: &mut _, now| schedule_state::note_run(rows, entry, due, now);
+        let rule = |rows: &mut _, now| state::note_run(rows, entry, due, now);
         self.for_state(false, |client| client.change_state(&entry.grant.key, rule))?;
         self.state().is_scheduled = false;
         Ok(())

@@ -15,9 +15,10 @@ use super::transaction::{SQL, Transaction};
 use super::{file, schema};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    CheckIn, Claimant, Due, Ending, Entry, Grant, Holder, Key, Now, Owner, Query, Request,
-    Revocation, Row, ScheduleState, Skip, Skips, Ttl, Waiter, rules, schedule, schedule_state,
+    Claimant, Ending, Entry, Grant, Holder, Key, Now, Owner, Query, Request, Revocation, Row, Skip,
+    Skips, Ttl, Waiter, rules,
 };
+use crate::schedule::{CheckIn, Due, ScheduleState, last_success, state};
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
 use crate::store::sql::{Result, Tables};
 use crate::store::{
@@ -200,7 +201,7 @@ impl Locks for SqliteStore {
             if let Some(entry) = entry.filter(|_| history) {
                 tx.record_release(entry, retention)?;
             }
-            let rule = |rows: &mut _, now| schedule_state::release(rows, grant, end, entry, now);
+            let rule = |rows: &mut _, now| state::release(rows, grant, end, entry, now);
             tx.apply(&grant.key, rule)
         })
     }
@@ -278,12 +279,12 @@ impl Schedules for SqliteStore {
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let rule = |rows: &mut _, now| schedule_state::note_run(rows, entry, due, now);
+        let rule = |rows: &mut _, now| state::note_run(rows, entry, due, now);
         self.locked((), |tx| tx.apply(&entry.grant.key, rule))
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        self.locked(false, |tx| tx.change(key, schedule::retire))
+        self.locked(false, |tx| tx.change(key, last_success::retire))
     }
 }
 

@@ -99,7 +99,7 @@ fn an_earlier_success_is_not_waited_out() {
 
 #[test]
 fn a_success_that_counted_when_the_wait_began_still_counts() {
-    let due = Due::new(crate::lock::Every::Interval(60 * SECOND), 0);
+    let due = Due::new(crate::schedule::Every::Interval(60 * SECOND), 0);
     let wanted = wanted(WaitLimit::None).scheduled(due);
     let (mut machine, _) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
     machine.answer(at(0), busy(30 * SECOND), at(0));
@@ -114,7 +114,7 @@ fn a_success_that_counted_when_the_wait_began_still_counts() {
 
 #[test]
 fn a_pause_does_not_make_an_old_success_count() {
-    let due = Due::new(crate::lock::Every::Interval(60 * SECOND), 0);
+    let due = Due::new(crate::schedule::Every::Interval(60 * SECOND), 0);
     let wanted = wanted(WaitLimit::None).scheduled(due);
     let (mut machine, first) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
     let checked_in = |step| match step {

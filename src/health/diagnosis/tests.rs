@@ -1,0 +1,305 @@
+use super::*;
+use crate::lock::Entry;
+use crate::lock::Grant;
+use crate::lock::Now;
+use crate::lock::Owner;
+use crate::lock::Token;
+use crate::lock::rules::Rows;
+use crate::schedule::Due;
+use crate::schedule::Every;
+use crate::schedule::state;
+use crate::views::Overview;
+
+/// 08:00 UTC.
+const NOW: i64 = 1_800_000_000_000;
+
+fn seconds(number: u64) -> Duration {
+    Duration::from_secs(number)
+}
+
+fn ago(length: Duration) -> i64 {
+    NOW - i64::try_from(length.as_millis()).expect("a short time")
+}
+
+fn row(key: &str, state: State, held: u64, remaining: u64) -> Holder {
+    Holder {
+        grant: Grant {
+            key: Key::from_store(key.into()),
+            slot: 0,
+            owner: Owner::from_store("o".into()),
+            token: Token(1),
+        },
+        state,
+        kind: if state == State::Blocked {
+            Kind::Block
+        } else {
+            Kind::Run
+        },
+        slots: 1,
+        claimant: Claimant {
+            host: "web-2".into(),
+            pid: 27891,
+            user: "deploy".into(),
+            command: "./job.sh".into(),
+            note: None,
+        },
+        acquired_at: None,
+        held: seconds(held),
+        remaining: seconds(remaining),
+        ttl: seconds(30),
+        renewals: 1,
+        revocation: None,
+    }
+}
+
+fn waiter(key: &str) -> Waiter {
+    Waiter {
+        id: Owner::from_store("w".into()),
+        key: Key::from_store(key.into()),
+        host: "db-1".into(),
+        pid: 1,
+        user: "deploy".into(),
+        waiting: seconds(70),
+    }
+}
+
+/// Returns the judged overview of keys, each with its story: events such as `ok 5h`, the oldest
+/// first. Runs take 50 minutes. `daily` and `cron` give the later ones a schedule, `unnoted`
+/// keeps them out of the schedule state as earlier versions do, and `no-history` forgets the earlier ones.
+pub(crate) fn overview_of(stories: &[(&str, &str)]) -> Overview {
+    let mut seen = Overview {
+        now: NOW,
+        ..Overview::default()
+    };
+    let mut stories = stories.to_vec();
+    stories.sort_unstable();
+    for (name, story) in stories {
+        tell(&mut seen, name, story);
+    }
+    seen.judge();
+    seen
+}
+
+fn tell(seen: &mut Overview, name: &str, story: &str) {
+    let key = Key::from_store(name.into());
+    let (mut every, mut noted, mut entries, mut refused_at) = (None, Rows::new(), Vec::new(), None);
+    let now = |day| Now { clock: day, day };
+    for (token, event) in (1..).zip(story.split(", ")) {
+        let (event, age) = event.split_once(' ').unwrap_or((event, "0s"));
+        let age = humantime::parse_duration(age).expect(age);
+        let new = |state, left| row(name, state, age.as_secs(), left);
+        match event {
+            "daily" => every = Some(Every::Interval(seconds(86_400))),
+            "cron" => every = "CRON_TZ=UTC 0 2 * * *".parse().ok().map(Every::Calendar),
+            "unnoted" => every = None,
+            "no-history" => entries.clear(),
+            "refused" => refused_at = Some(ago(age)),
+            "waiter" => seen.waiters.extend([(key.clone(), vec![waiter(name)])]),
+            "held" => seen.rows.push(new(State::Held, 24)),
+            "slot" => seen.rows.push(Holder {
+                slots: 3,
+                ..new(State::Held, 24)
+            }),
+            "hand" => seen.rows.push(Holder {
+                kind: Kind::Acquire,
+                ..new(State::Held, 1)
+            }),
+            "silent" => seen.rows.push(new(State::Held, 9)),
+            "revoked" => seen.rows.push(new(State::Revoked, 24)),
+            "expired" => seen.rows.push(new(State::Expired, 0)),
+            "closing" => seen.rows.push(new(State::Closing, 60)),
+            "done" => seen.rows.push(new(State::Done, 60)),
+            "blocked" => seen.rows.push(new(State::Blocked, 1 << 40)),
+            run => {
+                let (ending, status) = match run {
+                    "ok" => (Ending::Exited, Some(0)),
+                    "failed" => (Ending::Exited, Some(3)),
+                    "died" => (Ending::Expired, None),
+                    "released" => (Ending::Released, None),
+                    _ => panic!("unknown event {run}"),
+                };
+                let mut entry = Entry::reported_by_others(&new(State::Held, 0), ending, None);
+                (entry.status, entry.held) = (status, seconds(3000));
+                (entry.grant.token, entry.ended_at) = (Token(token), Some(ago(age)));
+                if let Some(every) = every.clone() {
+                    state::note_run(
+                        &mut noted,
+                        &entry,
+                        &Due::new(every, ago(age)),
+                        now(ago(age)),
+                    );
+                }
+                entries.push(entry);
+            }
+        }
+    }
+    if let Some(mut schedule) = ScheduleState::of(&noted, now(NOW)) {
+        schedule.running = seen
+            .rows_of(&key)
+            .iter()
+            .find(|row| row.is_running())
+            .map(|row| row.held);
+        seen.schedules.push(schedule);
+    }
+    let successes: Vec<_> = entries
+        .iter()
+        .filter(|entry| entry.succeeded())
+        .cloned()
+        .collect();
+    seen.pasts.insert(
+        key,
+        Past {
+            refused_at,
+            directory: Some("/srv".to_owned()),
+            ..Past::of(&entries, &successes)
+        },
+    );
+}
+
+/// Replaces each `<5h>` by the moment so long ago, in the zone of this host.
+pub(crate) fn dated(text: &str) -> String {
+    let parts = text
+        .split(['<', '>'])
+        .map(|part| match humantime::parse_duration(part) {
+            Ok(age) => moment_in_zone(ago(age), NOW),
+            Err(_) => part.to_owned(),
+        });
+    parts.collect()
+}
+
+fn diagnosis_of(story: &str) -> Option<Diagnosis> {
+    overview_of(&[("k", story)]).diagnoses.into_values().next()
+}
+
+#[test]
+fn each_trouble_has_its_word_and_its_step() {
+    let table = "\
+        ok 5d, ok 4d, ok 3d, held 2d, waiter
+            STUCK: held for 2d by deploy@web-2, usually 50m
+            dblock force-release k (stops ./job.sh on web-2; db-1 starts next)
+        daily, ok 3d, no-history, held 2d, blocked, waiter
+            STUCK: held for 2d by deploy@web-2, usually 50m
+            dblock force-release k (stops ./job.sh on web-2; the key stays blocked)
+        ok 5d, ok 4d, ok 3d, slot 3h
+            STUCK: held for 3h by deploy@web-2, usually 50m
+            dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody is waiting)
+        expired 3h
+            HOST DIED: started 3h ago by deploy@web-2, then went silent
+            start the job again (as deploy on a host that is up)
+        ok 1d, expired 3h
+            HOST DIED: started 3h ago by deploy@web-2, then went silent
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up)
+        expired 3h, waiter
+            HOST DIED: started 3h ago by deploy@web-2, then went silent
+            wait: db-1 starts next
+        daily, ok 2d, unnoted, died 5h
+            HOST DIED: started at <5h> by deploy@web-2, then went silent
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up)
+        cron, ok 29h
+            NOT TRIED: no host has tried since <29h>, or none has reached the store
+            check that cron is running on web-2, which ran it last (if it was moved, renamed or removed: dblock retire k)
+        cron, ok 53h, failed 29h, no-history
+            NOT TRIED: no host has tried since <29h>, or none has reached the store
+            check that cron is running on web-2, which ran it last (if it was moved, renamed or removed: dblock retire k)
+        ok 3h, failed 2h, failed 1h
+            FAILING: failed 2 times since <2h>, last on web-2 (exit 3)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed)
+        cron, ok 29h, unnoted, failed 5h
+            FAILING: the last run failed at <5h> on web-2 (exit 3)
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2, once the cause is fixed)
+        cron, ok 29h, failed 5h, no-history
+            FAILING: the last run failed at <5h> on web-2 (exit 3)
+            run its crontab line by hand (once the cause is fixed)
+        failed 2h, failed 1h, held 1m
+            FAILING: failed 2 times since <2h>, last on web-2 (exit 3)
+            wait: web-2 is running it now
+        daily, ok 3d, blocked 60h
+            BLOCKED: overdue for 2d, blocked for 2d 12h
+            ask deploy@web-2 whether the job may run
+        daily, ok 3d, hand 60h
+            BLOCKED: overdue for 2d, held with 'dblock acquire' for 2d 12h
+            ask deploy@web-2 whether the job may run
+        daily, ok 3d, held 1m
+            LATE: overdue for 2d, held by web-2 for 1m
+            wait: web-2 is running it now
+        daily, ok 3d, revoked 2d
+            LATE: overdue for 2d, held by web-2 for 2d
+            wait: web-2 must stop within 24s
+        daily, ok 3d, refused 2h
+            LATE: overdue for 2d, the key was busy at <2h>
+            cd /srv && dblock run --key k -- ./job.sh (as deploy on web-2)
+        silent 1h
+            LATE: no renewal from deploy@web-2 for 21s
+            wait: the lease expires in 9s unless it is renewed";
+    let lines: Vec<_> = table.lines().map(str::trim).collect();
+    for case in lines.chunks(3) {
+        let found = diagnosis_of(case[0]).expect(case[0]);
+        assert_eq!(found.to_string(), dated(case[1]), "{}", case[0]);
+        assert_eq!(found.advice(), case[2], "{}", case[0]);
+    }
+}
+
+#[test]
+fn healthy_key_has_no_diagnosis() {
+    for story in [
+        "cron, ok 5h, done",
+        "cron, ok 5h, blocked",
+        "cron, failed 6h, ok 5h",
+        "cron, ok 29h, failed 5h, held 1m",
+        "ok 5d, ok 4d, ok 3d, held 2h",
+        "held 30d",
+        "hand 30d",
+        "ok 2h, failed 1h",
+        "failed 9d, failed 8d",
+        "failed 3d, failed 2d, held 1d",
+        "released 2h, released 1h",
+    ] {
+        assert_eq!(diagnosis_of(story), None, "{story}");
+    }
+}
+
+/// The alarm goes by the diagnoses.
+#[test]
+fn an_overdue_job_has_a_diagnosis_whatever_else_is_true() {
+    let events = "failed 1h, died 2d, refused 1h, no-history, waiter, held 1m, held 2d, hand, \
+                  silent, revoked, expired, closing, done, blocked";
+    for first in events.split(", ") {
+        for second in events.split(", ") {
+            let story = format!("daily, ok 9d, {first}, {second}");
+            assert!(diagnosis_of(&story).is_some(), "{story}");
+        }
+    }
+}
+
+#[test]
+fn only_exact_commands_are_offered() {
+    let key = |text: &str| Key::from_store(text.into());
+    let again = |name, job, owner| typed::run_again(&key(name), job, owner, "/a b");
+    let own = Owner::generate();
+    let of_0_2_1 = Owner::from_store("7ea5e000-0000-8000-8000-000000000201".into());
+    for job in [
+        "",
+        "rm -r /srv/cache…",
+        "load 'mysql://u:***@db/x'",
+        "cat 'a\u{fffd}'",
+        "cat 'a\u{202e}'",
+        "true; reboot",
+        "echo $(id)",
+        "sh -c 'rm -r ${CACHE}/old'",
+    ] {
+        assert_eq!(again("k", job, &own), None, "{job}");
+    }
+    // An earlier version may have recorded a newline as a space.
+    let script = r"sh -c 'cd /srv && echo it'\''s'";
+    assert_eq!(again("k", script, &of_0_2_1), None);
+    assert!(again("k", script, &own).is_some_and(|line| line.ends_with(script)));
+    let line = again("-a b", "find -name '*.log' ''", &of_0_2_1);
+    assert_eq!(
+        line.as_deref(),
+        Some("cd '/a b' && dblock run --key='-a b' -- find -name '*.log' ''")
+    );
+    assert_eq!(
+        on_key("force-release", &key("--now")),
+        "dblock force-release --key=--now"
+    );
+}

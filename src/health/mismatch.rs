@@ -1,0 +1,122 @@
+//! The words for a mismatch between `--every`, the scheduler and the hosts.
+
+use std::time::Duration;
+
+use crate::lock::{Holder, Key, millis, to_millis};
+use crate::output::text::{moment_in_zone, now, rough};
+use crate::schedule::{Due, Job, Mismatch, SkipReason};
+
+/// Returns what is wrong, and the next step.
+pub(super) fn describe(mismatch: &Mismatch, now: i64) -> (String, String) {
+    let at = |moment: &i64| moment_in_zone(*moment, now);
+    match mismatch {
+        Mismatch::Starts {
+            seen,
+            delay,
+            are_late,
+            offset,
+        } => {
+            let times = Vec::from_iter(seen.iter().map(at)).join(", ");
+            let step = step_for_starts(*delay, *are_late, *offset);
+            (format!("starts do not fit --every: {times}"), step)
+        }
+        Mismatch::Jobs(jobs) => {
+            let [ran, dropped] = jobs.each_ref().map(job);
+            let mut step = "give each job its own --key".to_owned();
+            if jobs[0].schema != jobs[1].schema {
+                step += " or database: a schema in the URL separates no locks";
+            }
+            let problem = format!("two different jobs use this key: {ran} ran, {dropped} did not");
+            (problem, step)
+        }
+        Mismatch::Clock { host, skew } => {
+            let gap = rough(millis(skew.saturating_abs()));
+            let side = if *skew > 0 { "ahead of" } else { "behind" };
+            (
+                format!("the clock of {host} is {gap} {side} the store's"),
+                format!("synchronize the clock of {host}; 'dblock doctor' there compares the two"),
+            )
+        }
+        Mismatch::Hosts {
+            runs,
+            have_same_fields,
+        } => {
+            let runs = runs
+                .iter()
+                .map(|(host, due)| format!("{host} at {}", at(due)));
+            let runs = Vec::from_iter(runs).join(", ");
+            let (what, step) = if *have_same_fields {
+                ("zone", "give all hosts, or their crontabs, the same zone")
+            } else {
+                let step =
+                    "for one run, add --grace 1h; for two, join the lines in --every with ';'";
+                ("time", step)
+            };
+            let problem = format!("the hosts disagree about the {what}, and each runs it: {runs}");
+            (problem, step.to_owned())
+        }
+    }
+}
+
+fn step_for_starts(delay: Duration, are_late: bool, offset: Option<i32>) -> String {
+    let mut steps = Vec::from_iter(offset.map(|seconds| {
+        let offset = utc(seconds);
+        format!("they would fit at {offset}: begin --every with CRON_TZ= and the scheduler's zone")
+    }));
+    // A start that is nearly a day late is rather an early one, or an extra one.
+    let may_be_late = (60..20 * 3600).contains(&delay.as_secs());
+    if !(are_late && may_be_late) {
+        steps.push("make --every say what the scheduler does".to_owned());
+    }
+    if may_be_late {
+        let grace = rounded_up(delay);
+        steps.push(format!("if starts may be this late, add --grace {grace}"));
+    }
+    steps.join("; or ")
+}
+
+/// Explains why a start runs nothing, although it is not proven to be served.
+pub(crate) fn dropped(
+    key: &Key,
+    due: &Due,
+    skip_reason: &SkipReason,
+    rows: &[Holder],
+    mismatch: &Mismatch,
+) -> String {
+    let now = now();
+    let served = match (skip_reason, rows.first()) {
+        (SkipReason::Done { host, ago, .. }, _) => {
+            let ended = moment_in_zone(now.saturating_sub_unsigned(to_millis(*ago)), now);
+            format!("{host} finished it at {ended}")
+        }
+        (_, Some(row)) => format!("{} is running it", row.claimant.host),
+        (_, None) => "another host is running it".to_owned(),
+    };
+    let due = due.calendar().map(|_| moment_in_zone(due.at, now));
+    let due = due.map(|at| format!("it was due at {at}, and "));
+    let served = due.unwrap_or_default() + &served;
+    let (problem, step) = describe(mismatch, now);
+    format!(
+        "\"{key}\" did not run here: {served}; leave out --every to run it now. MISMATCH: \
+         {problem}; do now: {step}"
+    )
+}
+
+fn job(job: &Job) -> String {
+    let schema = job.schema.as_ref().map(|name| format!(", schema {name}"));
+    let schema = schema.unwrap_or_default();
+    format!("{} (on {}{schema})", job.command, job.host)
+}
+
+fn utc(seconds: i32) -> String {
+    let (sign, minutes) = (if seconds < 0 { '-' } else { '+' }, seconds.abs() / 60);
+    format!("UTC{sign}{:02}:{:02}", minutes / 60, minutes % 60)
+}
+
+/// Returns a value for `--grace` that leaves some room beyond a delay.
+fn rounded_up(delay: Duration) -> String {
+    match delay.as_secs() * 11 / 10 {
+        seconds @ ..3600 => format!("{}m", seconds.div_ceil(60)),
+        seconds => format!("{}h", seconds.div_ceil(3600)),
+    }
+}

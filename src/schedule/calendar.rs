@@ -1,0 +1,285 @@
+//! Cron schedules. Timestamps are Unix milliseconds.
+
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::iter::successors;
+use std::str::FromStr;
+use std::time::Duration;
+
+use croner::Cron;
+use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
+use jiff::tz::{Offset, TimeZone, TimeZoneDatabase};
+use jiff::{Timestamp, ZonedDateTime};
+
+use crate::lock::{after, millis};
+
+/// The last moment of 2023. Any other would do, if it is the same on every host.
+const SAMPLE_START: i64 = 1_704_067_199_999;
+
+/// The maximum length in bytes, which leaves room for a zone name in the column.
+const TEXT_MAX: usize = 200;
+
+/// The time fields of one crontab line, or of several with `;` between them, in a time zone:
+/// `CRON_TZ=Europe/Berlin 0 2 * * 1-5; 0 6 * * 0,6`.
+#[derive(Clone, Debug)]
+pub struct Calendar {
+    fields: String,
+    lines: Vec<Cron>,
+    /// `None` means the local time zone.
+    zone: Option<TimeZone>,
+}
+
+impl Calendar {
+    /// The error for fields such as `0 0 31 2 *`, which people write to switch a job off.
+    pub(crate) const NEVER: &str = "this date never comes";
+
+    /// Returns the text without the zone.
+    pub(crate) fn fields(&self) -> &str {
+        &self.fields
+    }
+
+    /// Returns it in `zone`, unless it has one.
+    pub(crate) fn or_in(&self, zone: &TimeZone) -> Self {
+        self.in_zone(self.zone.as_ref().unwrap_or(zone).clone())
+    }
+
+    pub(super) fn in_zone(&self, zone: TimeZone) -> Self {
+        Self {
+            zone: Some(zone),
+            ..self.clone()
+        }
+    }
+
+    /// Returns it without its zone, if that has the given name.
+    pub(crate) fn without_zone(mut self, name: Option<&str>) -> Self {
+        self.zone
+            .take_if(|zone| name.is_some() && zone.iana_name() == name);
+        self
+    }
+
+    pub(crate) fn zone(&self) -> TimeZone {
+        self.zone.clone().unwrap_or_else(TimeZone::system)
+    }
+
+    /// Returns the zone's offset from UTC at a moment, in seconds.
+    pub(super) fn offset(&self, moment: i64) -> i32 {
+        let moment = Timestamp::from_millisecond(moment).unwrap_or(Timestamp::MAX);
+        self.zone().to_offset(moment).seconds()
+    }
+
+    /// Returns that offset if the zone has no name by which another host could find it.
+    pub(super) fn nameless_offset(&self, moment: i64) -> Option<i32> {
+        self.zone()
+            .iana_name()
+            .is_none()
+            .then(|| self.offset(moment))
+    }
+
+    /// Returns it for a reader who knows only the `offset` of its zone at `moment`. The reader's
+    /// own zone is better if it agrees, because it also knows when the clocks change.
+    pub(super) fn or_at_offset(self, offset: Option<i32>, moment: i64) -> Self {
+        let other = offset.filter(|offset| self.zone.is_none() && *offset != self.offset(moment));
+        match other.and_then(|seconds| Offset::from_seconds(seconds).ok()) {
+            Some(offset) => self.in_zone(TimeZone::fixed(offset)),
+            None => self,
+        }
+    }
+
+    /// Returns the last due time at or before `moment`.
+    pub(crate) fn last(&self, moment: i64) -> i64 {
+        let found = self.search(moment, |line, from| {
+            line.find_previous_occurrence(from, true).ok()
+        });
+        found.max().unwrap_or(moment)
+    }
+
+    /// Returns the first due time after `moment`.
+    pub(crate) fn next(&self, moment: i64) -> i64 {
+        let found = self.search(moment, |line, from| {
+            line.find_next_occurrence(from, false).ok()
+        });
+        found.min().unwrap_or(i64::MAX)
+    }
+
+    /// Returns the shortest and the longest time between two due times, without changes of clocks.
+    pub(crate) fn gaps(&self) -> (Duration, Duration) {
+        let times = self.in_zone(TimeZone::UTC).sample();
+        let gaps = times
+            .windows(2)
+            .map(|pair| millis(pair[1].saturating_sub(pair[0])));
+        let (shortest, longest) = (gaps.clone().min(), gaps.max());
+        (shortest.unwrap_or_default(), longest.unwrap_or_default())
+    }
+
+    /// Returns whether the fields have each time that those of `other` have.
+    pub(crate) fn includes(&self, other: &Self) -> bool {
+        let [own, other] = [self, other].map(|it| it.in_zone(TimeZone::UTC));
+        // All days have the same times, and four years have each kind of day.
+        let days =
+            (0..1461).map(|day| other.next(after(SAMPLE_START, Duration::from_secs(day * 86_400))));
+        let mut times = other.sample().into_iter().chain(days);
+        times.all(|time| own.next(time - 1) == time)
+    }
+
+    /// Returns 25 due times in a row, or more if they lie within eight days.
+    fn sample(&self) -> Vec<i64> {
+        let end = after(SAMPLE_START, Duration::from_secs(8 * 86_400));
+        let times = successors(Some(SAMPLE_START), |time| Some(self.next(*time)));
+        let times = times.skip(1).take(1500).enumerate();
+        let times = times.take_while(|(count, time)| *count < 25 || *time < end);
+        times.map(|(_, time)| time).collect()
+    }
+
+    fn search(
+        &self,
+        moment: i64,
+        find: impl Fn(&Cron, &ZonedDateTime) -> Option<ZonedDateTime>,
+    ) -> impl Iterator<Item = i64> {
+        let from = Timestamp::from_second(moment.div_euclid(1000)).ok();
+        let from = from.map(|from| from.to_zoned_datetime(self.zone()));
+        let found = self
+            .lines
+            .iter()
+            .filter_map(move |line| find(line, from.as_ref()?));
+        found.map(|due| due.timestamp().as_millisecond())
+    }
+}
+
+impl FromStr for Calendar {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let named = text
+            .strip_prefix("CRON_TZ=")
+            .and_then(|rest| rest.split_once(' '));
+        let (zone, text) = match named {
+            Some((name, rest)) => {
+                let zone = named_zone(name).ok_or_else(|| format!("unknown time zone {name}"))?;
+                (Some(zone), rest)
+            }
+            None => (None, text),
+        };
+        let lines: Vec<Vec<&str>> = text
+            .split(';')
+            .map(|line| line.split_whitespace().collect())
+            .collect();
+        let fields: Vec<String> = lines.iter().map(|line| line.join(" ")).collect();
+        let fields = fields.join("; ");
+        if fields.len() > TEXT_MAX {
+            return Err(format!("longer than {TEXT_MAX} characters"));
+        }
+        let lines = lines
+            .iter()
+            .map(|line| parse_line(line))
+            .collect::<Result<_, _>>()?;
+        Ok(Self {
+            fields,
+            lines,
+            zone,
+        })
+    }
+}
+
+/// Finds a zone in the host's files, or else among those that are built in.
+pub(crate) fn named_zone(name: &str) -> Option<TimeZone> {
+    let built_in = |_| TimeZoneDatabase::bundled().get(name);
+    TimeZone::get(name).or_else(built_in).ok()
+}
+
+fn parse_line(fields: &[&str]) -> Result<Cron, String> {
+    let needs_both_days = match fields {
+        [name] if name.starts_with('@') => false,
+        // The two day fields are ORed only if neither starts with `*` (crontab(5)).
+        [_, _, day, _, weekday] => day.starts_with('*') || weekday.starts_with('*'),
+        _ => return Err("a crontab line has five time fields, such as '0 2 * * 1-5'".to_owned()),
+    };
+    let parser = CronParser::builder()
+        .seconds(Seconds::Disallowed)
+        .year(Year::Disallowed)
+        .dom_and_dow(needs_both_days)
+        .sloppy_ranges(true)
+        .fixed_time_rule(FixedTimeRule::NoWildcard)
+        .build();
+    let line = parser.parse(&fields.join(" ")).map_err(|_| {
+        "expected minute (0-59), hour (0-23), day (1-31), month (1-12) and weekday (0-7), or a \
+         name such as @daily"
+    })?;
+    let start = Timestamp::UNIX_EPOCH.to_zoned_datetime(TimeZone::UTC);
+    line.find_next_occurrence(&start, true)
+        .map_err(|_| Calendar::NEVER)?;
+    Ok(line)
+}
+
+impl fmt::Display for Calendar {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(name) = self.zone.as_ref().and_then(TimeZone::iana_name) {
+            write!(f, "CRON_TZ={name} ")?;
+        }
+        f.write_str(&self.fields)
+    }
+}
+
+impl Hash for Calendar {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.fields.hash(state);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_start_lies_between_two_due_times() {
+        let berlin = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").expect("a zone");
+        let table = "\
+            0 2 * * *              | 01-08 02:00:00+01 | 01-08 02:00+01 | 01-09 02:00+01
+            0 2 * * *              | 01-08 01:59:59+01 | 01-07 02:00+01 | 01-08 02:00+01
+            0 2 * * 1-5            | 01-10 12:00:00+01 | 01-08 02:00+01 | 01-11 02:00+01
+            */15 8-18 * * mon-fri  | 01-08 18:45:01+01 | 01-08 18:45+01 | 01-11 08:00+01
+            0 3 1 * *              | 02-20 00:00:00+01 | 02-01 03:00+01 | 03-01 03:00+01
+            0 2 * * 1-5; 0 6 * * 7 | 01-09 12:00:00+01 | 01-08 02:00+01 | 01-10 06:00+01
+            0 0 13 * 5             | 01-14 00:00:00+01 | 01-13 00:00+01 | 01-15 00:00+01
+            0 0 */2 * 5            | 01-09 00:00:00+01 | 01-01 00:00+01 | 01-15 00:00+01
+            @daily                 | 01-08 12:00:00+01 | 01-08 00:00+01 | 01-09 00:00+01
+            CRON_TZ=UTC 0 2 * * *  | 01-08 12:00:00+01 | 01-08 03:00+01 | 01-09 03:00+01
+            30 2 * * *             | 03-28 03:00:00+02 | 03-28 03:00+02 | 03-29 02:30+02
+            30 2 * * *             | 03-28 03:00:05+02 | 03-28 03:00+02 | 03-29 02:30+02
+            30 2 * * *             | 10-31 02:30:01+02 | 10-31 02:30+02 | 11-01 02:30+01
+            30 2 * * *             | 10-31 02:10:00+01 | 10-31 02:30+02 | 11-01 02:30+01
+            30 2 * * *             | 10-31 02:30:01+01 | 10-31 02:30+02 | 11-01 02:30+01
+            30 2,14 * * *          | 10-31 02:30:01+01 | 10-31 02:30+02 | 10-31 14:30+01
+            */30 * * * *           | 10-31 02:30:01+02 | 10-31 02:30+02 | 10-31 02:00+01
+            */30 * * * *           | 10-31 02:00:01+01 | 10-31 02:00+01 | 10-31 02:30+01";
+        for line in table.lines() {
+            let cells: Vec<&str> = line.split('|').map(str::trim).collect();
+            let calendar: Calendar = cells[0].parse().expect(line);
+            let calendar = calendar.or_in(&berlin);
+            let [start, last, next] = [1, 2, 3].map(|cell| {
+                let moment: Timestamp = format!("2027-{}", cells[cell]).parse().expect(line);
+                moment.as_millisecond()
+            });
+            assert_eq!(
+                (calendar.last(start), calendar.next(start)),
+                (last, next),
+                "{line}"
+            );
+        }
+    }
+
+    #[test]
+    fn rejects_schedules_that_are_never_due() {
+        for text in [
+            "",
+            "0 2 * *",
+            "0 0 2 * * *",
+            "60 2 * * *",
+            "0 0 30 2 *",
+            "@reboot",
+            "@daily;",
+            "CRON_TZ=Nowhere @daily",
+        ] {
+            assert!(text.parse::<Calendar>().is_err(), "{text}");
+        }
+    }
+}

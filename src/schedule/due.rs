@@ -1,0 +1,276 @@
+//! Maps a start of `run --every` to its due time. Timestamps are Unix milliseconds on the
+//! host's clock, which cron also uses.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use serde::{Deserialize, Serialize};
+
+use super::calendar::Calendar;
+use super::identity::Job;
+use crate::lock::{after, millis};
+
+pub(super) const MINUTE: Duration = Duration::from_secs(60);
+pub(super) const HOUR: Duration = Duration::from_secs(3600);
+pub(super) const DAY: Duration = Duration::from_secs(86_400);
+
+/// How far apart two lines for one key may be and still share a run, unless `--grace` says.
+const STAGGER: Duration = Duration::from_secs(1800);
+
+/// How long a manual run of an interval job suppresses cron's runs.
+pub(super) const TRIAL: Duration = Duration::from_secs(300);
+
+/// A job's schedule.
+#[derive(Clone, Debug, Hash)]
+#[non_exhaustive]
+pub enum Every {
+    /// Once per interval. Intervals are not aligned, so each invocation is its own due time.
+    Interval(Duration),
+    /// At the times of a cron expression.
+    Calendar(Calendar),
+}
+
+/// Returns the grace of a cron expression whose due times are `period` apart.
+pub(crate) fn default_grace(period: Duration) -> Duration {
+    (period / 4).clamp(MINUTE, HOUR)
+}
+
+/// One invocation of a scheduled job on one host.
+#[derive(Clone, Debug, Hash)]
+pub struct Due {
+    pub(crate) every: Every,
+    /// When dblock was started.
+    pub(crate) started: i64,
+    /// The due time of this start, and its neighbours.
+    pub(crate) at: i64,
+    previous: i64,
+    pub(crate) next: i64,
+    /// Whether a person has started it.
+    pub(crate) attended: bool,
+    /// Whether it makes up for a due time that may have passed while the host was off.
+    pub(crate) catches_up: bool,
+    /// How many runs may fail for one due time.
+    pub(crate) tries: Option<u16>,
+    /// The value of `--grace`.
+    pub(crate) grace: Option<Duration>,
+    pub(crate) job: Job,
+    /// The calendar in each zone that the scheduler may use, the likeliest first.
+    readings: Vec<Calendar>,
+    /// How far the host's clock is ahead of the store's, if that could select another due time,
+    /// or else 0. Like `last_due`, it is known once the start has checked in.
+    pub(super) skew: i64,
+    /// The due time of the last success.
+    pub(crate) last_due: Option<i64>,
+}
+
+/// The stored form of a due time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Stamp {
+    pub(super) at: i64,
+    /// The exclusive upper bound of due times that count as the same one.
+    pub(super) until: i64,
+    /// A checksum of the crontab fields; 0 for an interval.
+    pub(super) line: u32,
+}
+
+impl Due {
+    /// Creates a non-interactive invocation with unlimited tries.
+    #[must_use]
+    pub fn new(every: Every, started: i64) -> Self {
+        let [previous, at, next] = due_times(&every, started);
+        Self {
+            every,
+            started,
+            at,
+            previous,
+            next,
+            attended: false,
+            catches_up: false,
+            tries: None,
+            grace: None,
+            job: Job::default(),
+            readings: Vec::new(),
+            skew: 0,
+            last_due: None,
+        }
+    }
+
+    /// Returns the invocation as by a scheduler that uses one of these zones.
+    pub(crate) fn in_one_of(mut self, zones: &[TimeZone]) -> Self {
+        if let Every::Calendar(calendar) = &self.every {
+            self.readings = zones.iter().map(|zone| calendar.or_in(zone)).collect();
+        }
+        self.in_best_zone(None)
+    }
+
+    /// Chooses the zone in which the start is on time. The zone that has fitted so far is given
+    /// up only for one in which it is punctual: a late start fits some other zone by chance.
+    pub(super) fn in_best_zone(self, known: Option<&Calendar>) -> Self {
+        let read = |it: &Calendar| self.moved(Every::Calendar(it.clone()), self.started);
+        let known = known.filter(|_| self.readings.len() > 1);
+        let known_at = known.map(|calendar| read(calendar).at);
+        let best = self.readings.iter().map(read).min_by_key(|due| {
+            let (is_known, is_on_time) = (Some(due.at) == known_at, due.is_on_time());
+            let fits = is_known && is_on_time || due.delay() < MINUTE;
+            (!fits, !is_known, !is_on_time)
+        });
+        best.unwrap_or(self)
+    }
+
+    /// Returns the same invocation by another reading of its schedule or its clock.
+    pub(super) fn moved(&self, every: Every, started: i64) -> Self {
+        let [previous, at, next] = due_times(&every, started);
+        Self {
+            every,
+            started,
+            at,
+            previous,
+            next,
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn calendar(&self) -> Option<&Calendar> {
+        match &self.every {
+            Every::Interval(_) => None,
+            Every::Calendar(calendar) => Some(calendar),
+        }
+    }
+
+    /// Formats a time as in RFC 3339, with the offset of the schedule's zone.
+    pub(crate) fn format(&self, moment: i64) -> Option<String> {
+        let zone = self
+            .calendar()
+            .map_or_else(TimeZone::system, Calendar::zone);
+        let moment = Timestamp::from_millisecond(moment)
+            .ok()?
+            .to_zoned_datetime(zone);
+        Some(moment.strftime("%Y-%m-%dT%H:%M:%S%:z").to_string())
+    }
+
+    /// Returns the time from this due time to the next.
+    pub(crate) fn period(&self) -> Duration {
+        millis(self.next.saturating_sub(self.at))
+    }
+
+    /// Returns the time to the nearer neighbour of this due time.
+    pub(super) fn spacing(&self) -> Duration {
+        self.period().min(millis(self.at - self.previous))
+    }
+
+    /// Returns how long after its due time the start came.
+    pub(super) fn delay(&self) -> Duration {
+        millis(self.started - self.at)
+    }
+
+    /// Returns how late a start may be.
+    pub(super) fn grace(&self) -> Duration {
+        self.grace.unwrap_or(match self.every {
+            Every::Interval(length) => length / 4,
+            Every::Calendar(_) => default_grace(self.period()),
+        })
+    }
+
+    /// Returns whether the start is within the grace of a time in its calendar.
+    pub(super) fn is_on_time(&self) -> bool {
+        self.calendar().is_some_and(|calendar| {
+            // Some schedulers start a job again when the clocks go back and repeat its time.
+            let repeated = (calendar.offset(self.at) - calendar.offset(self.started)).max(0);
+            millis(self.started - self.at - i64::from(repeated) * 1000) <= self.grace()
+        })
+    }
+
+    /// Returns the time from the start to the next due time.
+    pub(crate) fn remaining(&self) -> Duration {
+        millis(self.next.saturating_sub(self.started))
+    }
+
+    /// Returns how long to wait for the key and for the store. After that, the next due
+    /// time is closer.
+    pub(crate) fn wait_limit(&self) -> Duration {
+        self.remaining() / 2
+    }
+
+    /// Returns the lifetime of a `done` row, counted from the grant. It shrinks after a long
+    /// wait, so that the row does not suppress the next invocation.
+    pub(crate) fn success_lasts(&self, waited: Duration) -> Duration {
+        let excess = waited.saturating_sub(self.remaining() / 4);
+        self.remaining() - excess.min(self.remaining() * 3 / 4)
+    }
+
+    /// Returns how long to stand by while another host runs the job under a lease of `ttl`. This
+    /// includes the TTL, because a dead host's lease must expire before a takeover. The wait ends
+    /// before the next start, so that no processes pile up.
+    pub(crate) fn standby(&self, ttl: Duration) -> Duration {
+        (self.wait_limit() + ttl).min(self.remaining() * 9 / 10)
+    }
+
+    /// Returns the time after which a run under another line counts for this due time.
+    pub(super) fn earliest(&self) -> i64 {
+        let half = millis(self.at - self.previous) / 2;
+        let apart = match self.every {
+            Every::Interval(_) => half,
+            Every::Calendar(_) => half.min(self.grace.unwrap_or(STAGGER)),
+        };
+        self.at - after(0, apart)
+    }
+
+    pub(super) fn stamp(&self) -> Stamp {
+        let checksum = |calendar: &Calendar| crc32fast::hash(calendar.fields().as_bytes());
+        let mut until = after(self.at, self.spacing() / 2);
+        if self.attended && self.calendar().is_none() {
+            until = until.min(after(self.at, TRIAL));
+        }
+        Stamp {
+            at: self.at,
+            until,
+            line: self.calendar().map_or(0, checksum),
+        }
+    }
+
+    /// Returns whether a stamp is that of this due time, or of a later one.
+    fn is_reached_by(&self, stamp: Stamp) -> bool {
+        // The same line in another time zone is the same job.
+        let earliest = if stamp.line == self.stamp().line {
+            self.at.midpoint(self.previous)
+        } else {
+            self.earliest()
+        };
+        stamp.at > earliest && self.at < stamp.until
+    }
+
+    /// Returns whether a stamp is that of this due time.
+    pub(super) fn matches(&self, stamp: Stamp) -> bool {
+        self.is_reached_by(stamp) && stamp.at < after(self.at, self.spacing() / 2)
+    }
+
+    /// Returns whether a run for `stamp` counts for this start: it was for the same due time, or
+    /// for a later one that has come by the store's time `now`, though not by this host's.
+    pub(super) fn is_covered_by(&self, stamp: Stamp, now: i64) -> bool {
+        let has_come = self.calendar().is_none() || stamp.at <= after(now, MINUTE);
+        self.matches(stamp) || self.is_reached_by(stamp) && has_come
+    }
+}
+
+/// Returns the due time of a start, between the previous and the next one.
+fn due_times(every: &Every, started: i64) -> [i64; 3] {
+    let calendar = match every {
+        Every::Interval(length) => {
+            return [
+                started - after(0, *length),
+                started,
+                after(started, *length),
+            ];
+        }
+        Every::Calendar(calendar) => calendar,
+    };
+    let (last, next) = (calendar.last(started), calendar.next(started));
+    // The scheduler may have another clock, which is a little ahead.
+    let lead = (millis(next.saturating_sub(last)) / 10).min(MINUTE);
+    if millis(next.saturating_sub(started)) <= lead {
+        [last, next, calendar.next(next)]
+    } else {
+        [calendar.last(last - 1), last, next]
+    }
+}

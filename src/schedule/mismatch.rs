@@ -1,0 +1,31 @@
+//! The ways in which `--every`, the scheduler and the hosts can disagree.
+
+use std::time::Duration;
+
+use super::identity::Job;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Mismatch {
+    /// The scheduler starts the job at other times than `--every` says.
+    Starts {
+        /// The last starts.
+        seen: Vec<i64>,
+        /// The longest time from a due time to one of them.
+        delay: Duration,
+        /// Whether a longer grace is a likely remedy: they were late, and each ran the job.
+        are_late: bool,
+        /// The offset from UTC, in seconds, at which all of them would be on time.
+        offset: Option<i32>,
+    },
+    /// The job that ran, and another one under the same key.
+    Jobs(Box<[Job; 2]>),
+    /// A host's clock is ahead of the store's by `skew` milliseconds.
+    Clock { host: String, skew: i64 },
+    /// Hosts have different due times, and each ran the job.
+    Hosts {
+        /// The last hosts and their due times.
+        runs: Vec<(String, i64)>,
+        /// Whether they have the same fields, and so differ in their zones.
+        have_same_fields: bool,
+    },
+}

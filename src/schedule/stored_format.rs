@@ -1,0 +1,414 @@
+//! Rows as version 0.2.1 stores them. Each literal was written by that program, and must never
+//! change: hosts of different versions read each other's rows.
+//!
+//! A missing field reads as empty, so a renamed one would fail no other test. Each sample is
+//! therefore checked both ways: the literal reads as the value, and the value writes the literal.
+//! What only the whole program decides is in `tests/integration/stored_format.rs`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::due::Stamp;
+use super::journal::{self, Conflict, Declaration, DueRecord, Journal, WrongClock};
+use super::note::LastRun;
+use super::{Due, Every, Job, Missed};
+use crate::lock::rules::Rows;
+use crate::lock::{Claimant, Grant, Key, Now, Owner, Phase, Row, Terms, Token};
+use crate::records::{Condition, Ledger, Mark, MarkCheck, Told};
+
+const NOW: Now = Now { clock: 0, day: 0 };
+
+/// The checksums of the fields `0 2 * * *` and `*/10 * * * *`.
+const NIGHTLY: u32 = 1505276350;
+const EVERY_TEN_MINUTES: u32 = 4026929240;
+
+/// The text columns of a row: `host`, `user_name`, `command` and `note`.
+type Columns<'a> = [&'a str; 4];
+
+fn key() -> Key {
+    Key::from_store("report".into())
+}
+
+fn claimant([host, user, command, note]: Columns<'_>) -> Claimant {
+    Claimant {
+        host: host.into(),
+        pid: 0,
+        user: user.into(),
+        command: command.into(),
+        note: Some(note.into()),
+    }
+}
+
+fn row(slot: u16, columns: Columns<'_>) -> (u16, Row) {
+    let grant = Grant {
+        key: key(),
+        slot,
+        owner: Owner::generate(),
+        token: Token(1),
+    };
+    (slot, Row::released(grant, claimant(columns), NOW))
+}
+
+/// Checks the whole row in a slot, apart from its random owner id.
+#[track_caller]
+fn assert_stored(rows: &Rows, (slot, mut expected): (u16, Row)) {
+    let stored = rows.get(&slot).expect("a row in the slot");
+    expected.grant.owner = stored.grant.owner.clone();
+    assert_eq!(*stored, expected);
+}
+
+#[track_caller]
+fn assert_journal(columns: Columns<'_>, journal: Journal) {
+    // A journal counts only beside a schedule.
+    let schedule = row(65534, [""; 4]);
+    let stored = Rows::from([schedule.clone(), row(65533, columns)]);
+    assert_eq!(Journal::of(&stored), journal);
+
+    let mut written = Rows::from([schedule]);
+    // Writing raises the revision.
+    let revision = journal.revision - 1;
+    Journal {
+        revision,
+        ..journal
+    }
+    .write(&mut written, NOW);
+    assert_stored(&written, row(65533, columns));
+}
+
+fn job(id: u32, command: &str, host: &str) -> Job {
+    Job {
+        id,
+        command: command.into(),
+        host: host.into(),
+        schema: None,
+    }
+}
+
+fn night(at: i64) -> Stamp {
+    Stamp {
+        at,
+        until: at + 43_200_000,
+        line: NIGHTLY,
+    }
+}
+
+#[test]
+fn journal_of_a_job_that_was_only_declared() {
+    let text = r#"{"revision":1,"grace":600000,"dues":[],"declared":{"crontab":3139619323,"since":1798797600000}}"#;
+    let journal = Journal {
+        revision: 1,
+        grace: Some(600_000),
+        declared: Some(Declaration {
+            crontab: 3139619323,
+            since: Some(1798797600000),
+            host: None,
+        }),
+        ..Journal::default()
+    };
+    assert_journal([text, "", "", ""], journal.clone());
+
+    // Since 0.2.2 a declaration may name its host.
+    let text = text.replace("}}", r#","host":7}}"#);
+    let declared = journal.declared.map(|it| Declaration {
+        host: Some(7),
+        ..it
+    });
+    assert_journal(
+        [&text, "", "", ""],
+        Journal {
+            declared,
+            ..journal
+        },
+    );
+}
+
+#[test]
+fn journal_of_a_job_with_all_kinds_of_trouble() {
+    let columns = [
+        r#"{"revision":22,"grace":600000,"offset":7200,"last_due":1799193600000,"dues":[{"at":1798934400000,"until":1798977600000,"line":1505276350,"host":"web-1","delay":1000,"starts":1,"done":true},{"at":1799193600000,"until":1799236800000,"line":1505276350,"host""#,
+        r#":"web-2","delay":2000,"starts":2,"deaths":1,"done":true,"dropped":[1799204400000]},{"at":1799280000000,"until":1799323200000,"line":1505276350,"host":"web-1","delay":0,"manual":true,"starts":3}],"run":{"due":1799280000000,"started":1799280300000,"token":1"#,
+        r#"798711201048583,"id":3579982721,"command":"report --daily","host":"web-2","manual":true,"ended":true},"conflict":{"ids":[3579982721,2767779414],"first":1799193600000,"last":1799193600000,"jobs":[{"id":3579982721,"command":"report --daily","host":"web-1"},"#,
+        r#"{"id":2767779414,"command":"export --all","host":"web-1"}]},"missed":{"count":2,"first":1799020800000,"last":1799107200000,"total":3,"told":true},"gaps":[[1798848000000,1798848000000]],"declared":{"crontab":3139619323,"since":1798711200000}}"#,
+    ];
+    let record = |at, host: &str, delay, starts| DueRecord {
+        stamp: night(at),
+        host: host.into(),
+        delay,
+        starts,
+        ..DueRecord::default()
+    };
+    let journal = Journal {
+        revision: 22,
+        grace: Some(600_000),
+        offset: Some(7200),
+        last_due: Some(1799193600000),
+        dues: vec![
+            DueRecord {
+                done: true,
+                ..record(1798934400000, "web-1", 1000, 1)
+            },
+            DueRecord {
+                deaths: 1,
+                done: true,
+                dropped: vec![1799204400000],
+                ..record(1799193600000, "web-2", 2000, 2)
+            },
+            DueRecord {
+                manual: true,
+                ..record(1799280000000, "web-1", 0, 3)
+            },
+        ],
+        run: Some(journal::LastRun {
+            due: 1799280000000,
+            started: 1799280300000,
+            token: 1798711201048583,
+            job: job(3579982721, "report --daily", "web-2"),
+            manual: true,
+            ended: true,
+        }),
+        conflict: Some(Conflict {
+            ids: vec![3579982721, 2767779414],
+            first: 1799193600000,
+            last: 1799193600000,
+            jobs: Some([
+                job(3579982721, "report --daily", "web-1"),
+                job(2767779414, "export --all", "web-1"),
+            ]),
+        }),
+        clock: None,
+        missed: Some(Missed {
+            count: 2,
+            first: 1799020800000,
+            last: 1799107200000,
+            total: 3,
+            told: true,
+        }),
+        gaps: vec![(1798848000000, 1798848000000)],
+        declared: Some(Declaration {
+            crontab: 3139619323,
+            since: Some(1798711200000),
+            host: None,
+        }),
+    };
+    assert_journal(columns, journal);
+}
+
+#[test]
+fn journal_with_a_schema_and_a_wrong_clock() {
+    let columns = [
+        r#"{"revision":6,"last_due":1798317000000,"dues":[{"at":1798327800000,"until":1798328100000,"line":4026929240,"host":"web-3","delay":504713,"skew":10799968,"starts":1,"done":true},{"at":1798317000000,"until":1798317300000,"line":4026929240,"host":"web-1","de"#,
+        r#"lay":505047,"starts":1,"done":true}],"run":{"due":1798317000000,"started":1798317505047,"token":1798317505070508,"id":2127620427,"command":"report --daily","host":"web-1","schema":"shop","ended":true},"clock":{"host":"web-3","skew":10799968,"at":179831750"#,
+        r#"4745,"refuted":true,"token":1798317504929583}}"#,
+        "",
+    ];
+    let success = |at, host: &str, delay, skew| DueRecord {
+        stamp: Stamp {
+            at,
+            until: at + 300_000,
+            line: EVERY_TEN_MINUTES,
+        },
+        host: host.into(),
+        delay,
+        skew,
+        starts: 1,
+        done: true,
+        ..DueRecord::default()
+    };
+    let journal = Journal {
+        revision: 6,
+        last_due: Some(1798317000000),
+        dues: vec![
+            success(1798327800000, "web-3", 504_713, 10_799_968),
+            success(1798317000000, "web-1", 505_047, 0),
+        ],
+        run: Some(journal::LastRun {
+            due: 1798317000000,
+            started: 1798317505047,
+            token: 1798317505070508,
+            job: Job {
+                schema: Some("shop".into()),
+                ..job(2127620427, "report --daily", "web-1")
+            },
+            manual: false,
+            ended: true,
+        }),
+        clock: Some(WrongClock {
+            host: "web-3".into(),
+            skew: 10_799_968,
+            at: 1798317504745,
+            refuted: true,
+            token: 1798317504929583,
+        }),
+        ..Journal::default()
+    };
+    assert_journal(columns, journal);
+}
+
+/// Another id would make the same job on two hosts look like two jobs.
+#[test]
+fn ids_of_jobs() {
+    let new =
+        |host: &str, command: &str, schema| Job::new(&claimant([host, "", command, ""]), schema);
+    for (host, command, expected) in [
+        (
+            "web-1",
+            "report --daily",
+            job(3579982721, "report --daily", "web-1"),
+        ),
+        (
+            "web-1",
+            "/srv/shop/bin/sync --shard 2",
+            job(363943644, "/srv/shop/bin/sync --shard 2", "web-1"),
+        ),
+        (
+            "web-1.example.com",
+            "/srv/shop/bin/sync --as web-1.example.com --log web-1.log --to web-10",
+            job(
+                1474333430,
+                "/srv/shop/bin/sync --as web-1.example.com --log web-1.lo…",
+                "web-1",
+            ),
+        ),
+        (
+            "web-1",
+            "/srv/shop/bin/export --since 2027-01-05T02:00:00 --limit 5000 --top 100",
+            job(
+                1275124656,
+                "/srv/shop/bin/export --since 2027-01-05T02:00:00 --limit…",
+                "web-1",
+            ),
+        ),
+        (
+            "a-host-with-a-rather-long-name",
+            "sh -c 'cd /srv/shop && bin/recalculate --all-customers --größe 3'",
+            job(
+                1056297496,
+                "sh -c 'cd /srv/shop && bin/recalculate --all-customers -…",
+                "a-host-with-a-rather-lon…",
+            ),
+        ),
+    ] {
+        assert_eq!(new(host, command, None), expected);
+    }
+    assert_eq!(new("web-1", "report --daily", Some("shop")).id, 2127620427);
+    assert_eq!(
+        new("web-1", "report --daily", Some("public")).id,
+        3579982721
+    );
+}
+
+#[test]
+fn stamps_of_due_times() {
+    let stamp = |every, started| Due::new(every, started).stamp();
+    let calendar = |text: &str| Every::Calendar(text.parse().expect("a calendar"));
+    let nightly = calendar("CRON_TZ=Europe/Berlin 0 2 * * *");
+    assert_eq!(stamp(nightly, 1799283600000), night(1799283600000));
+    let frequent = calendar("CRON_TZ=UTC */10 * * * *");
+    assert_eq!(stamp(frequent, 1798317505047).line, EVERY_TEN_MINUTES);
+    let hourly = Every::Interval(Duration::from_secs(3600));
+    let expected = Stamp {
+        at: 1799294400000,
+        until: 1799296200000,
+        line: 0,
+    };
+    assert_eq!(stamp(hourly, 1799294400000), expected);
+}
+
+#[test]
+fn notes_of_a_schedule() {
+    let before_any_run = r#"{"token":0,"due":null,"done":false,"failures":0,"attended":false,"took":null,"failed_at":null}"#;
+    let after_a_success = r#"{"token":1798797601048583,"due":{"at":1799283600000,"until":1799326800000,"line":1505276350},"done":true,"failures":0,"attended":false,"took":4,"failed_at":null}"#;
+    let success = LastRun {
+        token: 1798797601048583,
+        due: Some(night(1799283600000)),
+        done: true,
+        took: Some(4),
+        ..LastRun::default()
+    };
+    let after_failures = r#"{"token":1798711201048583,"due":{"at":1799280000000,"until":1799323200000,"line":1505276350},"done":false,"failures":1,"attended":true,"took":5,"failed_at":1799280300000,"on":"web-2","exit":3}"#;
+    let failure = LastRun {
+        token: 1798711201048583,
+        due: Some(night(1799280000000)),
+        done: false,
+        failures: 1,
+        attended: true,
+        took: Some(5),
+        failed_at: Some(1799280300000),
+        on: Some("web-2".into()),
+        exit: Some(3),
+    };
+    for (text, notes) in [
+        (before_any_run, LastRun::default()),
+        (after_a_success, success),
+        (after_failures, failure),
+    ] {
+        let (_, stored) = row(65534, ["", "", "", text]);
+        // The type has no `PartialEq`.
+        assert_eq!(format!("{:?}", LastRun::of(&stored)), format!("{notes:?}"));
+        assert_eq!(notes.text().as_deref(), Some(text));
+    }
+}
+
+#[test]
+fn page_of_a_ledger() {
+    let text = r#"{"revision":1,"keys":{"report":{"trouble":"MISMATCH","at":1799208000000,"missed":[1799107200000,2]}}}"#;
+    let told = Told {
+        trouble: Some("MISMATCH".into()),
+        at: 1799208000000,
+        missed: Some((1799107200000, 2)),
+    };
+    let entries = BTreeMap::from([(key(), told)]);
+    let page = row(1000, [text, "", "", ""]);
+
+    let mut read = Ledger::default();
+    read.merge(&Rows::from([page.clone()]));
+    assert_eq!(read.entries(), entries);
+
+    let (mut ledger, mut written) = (Ledger::default(), Rows::new());
+    let changed = ledger.replace(entries);
+    ledger.write(&key(), &changed, &mut written, NOW);
+    assert_stored(&written, page);
+}
+
+/// Checks that a run with the condition `sets` stores a row, and that the row turns away a run with
+/// the condition `asks`.
+#[track_caller]
+fn assert_mark(stored: (u16, Row), sets: Condition, asks: Condition, mark: Mark) {
+    let check = |condition, setter| MarkCheck {
+        key: key(),
+        condition,
+        setter,
+    };
+    let found = check(asks, None).apply(&mut Rows::from([stored.clone()]), NOW);
+    assert_eq!(found.as_ref().and_then(Mark::of), Some(mark));
+
+    let mut written = Rows::new();
+    let setter = claimant(["web-1", "root", "report --daily", "build 7"]);
+    check(sets, Some(setter)).apply(&mut written, NOW);
+    assert_stored(&written, stored);
+}
+
+#[test]
+fn mark_of_once() {
+    let (slot, mut done) = row(65532, ["web-1", "root", "report --daily", "build 7"]);
+    (done.phase, done.done_until) = (Phase::Done, 9223372036854775807);
+    assert_mark((slot, done), Condition::Once, Condition::Once, Mark::Done);
+}
+
+#[test]
+fn mark_of_order() {
+    let stored = row(65531, ["web-1", "root", "42", "build 7"]);
+    let (sets, asks) = (Condition::Order(42), Condition::Order(41));
+    assert_mark(stored, sets, asks, Mark::Started(42));
+}
+
+#[test]
+fn slots_of_shared_holders() {
+    let shared = Terms {
+        slots: 1001,
+        ..Terms::default()
+    };
+    assert!(shared.is_shared());
+    assert_eq!(shared.range(), 60000..61000);
+    assert_eq!(crate::lock::INTENT_SLOT, 61000);
+}

@@ -1,0 +1,406 @@
+//! The timeline of `history --timeline`, as text. Pure.
+
+use std::collections::HashMap;
+
+use jiff::{ToSpan, ZonedDateTime};
+
+use super::failures::Failures;
+use super::timeline::{HistoryChart, Lane, Mark};
+use crate::health::Trouble;
+use crate::health::diagnosis::Step;
+use crate::lock::{Grant, millis};
+use crate::output::screen::{Screen, Tone, max_width, shortened, width, without_colors, wrapped};
+use crate::output::text::{dated, zone, zoned};
+use crate::output::{plain, rough};
+use crate::views::Overview;
+
+/// Width without a terminal.
+const WIDTH: usize = 100;
+/// Minimum width of a lane, alone and next to the totals.
+const LANE_MIN: (usize, usize) = (20, 30);
+const TOTALS: &str = "  RUNS   BAD  SKIP";
+/// Maximum number of diagnoses, and of keys with failures.
+const LISTED: usize = 5;
+const QUOTED_LINES: usize = 2;
+
+/// Possible distances between two labels on the axis, in minutes.
+const STEPS: [i64; 17] = [
+    1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, DAY, 2880, 10_080, 20_160, 40_320, 161_280,
+];
+const DAY: i64 = 1440;
+
+/// Returns the list of problems and the chart. `outputs` are the last lines of failed jobs.
+pub(crate) fn chart(
+    timeline: &HistoryChart<'_>,
+    seen: &Overview,
+    outputs: &HashMap<Grant, String>,
+    screen: Option<Screen>,
+) -> String {
+    let mut wrong = diagnoses(seen, outputs, screen);
+    let mut failures = Failures::of(timeline);
+    failures.retain(|failures| {
+        let diagnosis = seen.diagnoses.get(&failures.last.grant.key);
+        diagnosis.is_none_or(|diagnosis| diagnosis.kind != Trouble::Failing)
+    });
+    for Failures { last, sentence, .. } in failures.iter().take(LISTED) {
+        let line = format!("{}: {sentence}", last.grant.key);
+        wrong += &item(Mark::Failed, &line, outputs.get(&last.grant), screen);
+    }
+    wrong += &more(failures.len(), "dblock history --failed");
+
+    let lanes = lanes(timeline, screen);
+    // Includes the blank line and the next prompt.
+    let height = wrong.lines().count() + lanes.lines().count() + 2;
+    match screen {
+        _ if wrong.is_empty() => lanes,
+        // When output scrolls, the reader sees its end first.
+        Some(screen) if height > screen.height => format!("{lanes}\n{wrong}"),
+        _ => format!("{wrong}\n{lanes}"),
+    }
+}
+
+fn diagnoses(seen: &Overview, outputs: &HashMap<Grant, String>, screen: Option<Screen>) -> String {
+    let step = |label: &str, step: &Step| {
+        let room = max_width(screen.filter(|_| matches!(step, Step::Sentence(_))));
+        wrapped(&format!("  {label:8}{step}"), room, 10).join("\n") + "\n"
+    };
+    let mut text = String::new();
+    for (key, diagnosis) in seen.troubles().into_iter().take(LISTED) {
+        let is_quoted = |grant: &&Grant| diagnosis.kind == Trouble::Failing && grant.key == *key;
+        let output = outputs.keys().find(is_quoted).map(|grant| &outputs[grant]);
+        let mark = Mark::of_trouble(diagnosis.kind);
+        text += &item(mark, &format!("{key}: {diagnosis}"), output, screen);
+        text += &step("do now:", &diagnosis.step);
+        let effect = diagnosis.effect.clone().map(Step::Sentence);
+        text.extend(effect.map(|effect| step("", &effect)));
+    }
+    text + &more(seen.diagnoses.len(), "dblock status")
+}
+
+/// Returns a list item, wrapped to the screen, with the end of a job's output below it.
+fn item(mark: Mark, line: &str, output: Option<&String>, screen: Option<Screen>) -> String {
+    let room = max_width(screen).saturating_sub(2);
+    let lines = wrapped(&plain(line), room, 2).join("\n  ");
+    let mut text = format!("{} {lines}\n", symbols(mark, 1, screen));
+    let room = screen.map_or(WIDTH, |screen| screen.width);
+    for line in last_lines(output, QUOTED_LINES) {
+        text += &(shortened(&format!("  | {line}"), room) + "\n");
+    }
+    text
+}
+
+fn symbols(mark: Mark, count: usize, screen: Option<Screen>) -> String {
+    let style = mark.style();
+    style.tone.paint(&style.symbol.repeat(count), screen)
+}
+
+/// Returns the end of a job's output, safe to print.
+pub(super) fn last_lines(output: Option<&String>, count: usize) -> Vec<String> {
+    let lines = output.map_or("", |output| output.trim_end()).lines();
+    let earlier = lines.clone().count().saturating_sub(count);
+    lines.skip(earlier).map(plain).collect()
+}
+
+fn more(count: usize, command: &str) -> String {
+    match count.saturating_sub(LISTED) {
+        0 => String::new(),
+        more => format!("  and {more} more: {command}\n"),
+    }
+}
+
+/// Returns the chart, with times in the reader's zone.
+fn lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
+    let Some(widest) = timeline.lanes.keys().map(|name| width(&plain(name))).max() else {
+        return "nothing is recorded\n".to_owned();
+    };
+    let full = screen.map_or(WIDTH, |screen| screen.width);
+    let margin = widest.min(full / 3) + 2;
+    let room = full.saturating_sub(margin);
+    let has_totals = room >= LANE_MIN.1 + TOTALS.len();
+    let totals = if has_totals { TOTALS } else { "" };
+    let columns = (room - totals.len()).max(LANE_MIN.0);
+
+    let (to, length) = (timeline.to, rough(millis(timeline.length())));
+    let end = format!("{} {} ({length})", dated(to), zone(to));
+    let [labels, dates] = axis(timeline, columns);
+    let axis: String = [dates, labels + totals]
+        .iter()
+        .filter(|line| !line.trim().is_empty())
+        .map(|line| format!("{:margin$}{}\n", "", line.trim_end()))
+        .collect();
+    let mut text = joined(&[dated(timeline.from) + " to", end], " ", full) + &axis;
+    let mut used = Vec::new();
+    for (name, lane) in timeline.ordered() {
+        let name = shortened(&plain(name), margin - 2);
+        let tone = lane.trouble.map_or(Tone::Good, |_| Tone::Bad);
+        let mut line = tone.paint_line(&name, screen) + &" ".repeat(margin - width(&name));
+        for run in cells(timeline, lane, columns).chunk_by(PartialEq::eq) {
+            used.extend(run[0]);
+            line += &match run[0] {
+                Some(mark) => symbols(mark, run.len(), screen),
+                None => " ".repeat(run.len()),
+            };
+        }
+        if has_totals {
+            let bad = lane.count(Mark::Failed) + lane.count(Mark::Broken);
+            line += &format!("{:>6}{bad:>6}{:>6}", lane.bars.len(), lane.skipped());
+        }
+        text.extend([line.trim_end(), "\n"]);
+    }
+    // The first axis may scroll out of sight.
+    if screen.is_some_and(|screen| timeline.lanes.len() > screen.height / 2) {
+        text += &axis;
+    }
+    if !used.is_empty() {
+        let marks = Mark::BARS.into_iter().chain([Mark::Missed, Mark::Skipped]);
+        let entry = |mark| format!("{} {}", symbols(mark, 1, screen), mark.style().name);
+        let legend = Vec::from_iter(marks.filter(|mark| used.contains(mark)).map(entry));
+        text.extend(["\n", &joined(&legend, "   ", full)]);
+    }
+    text
+}
+
+/// Joins parts on one line if they fit, and otherwise gives each its own.
+fn joined(parts: &[String], separator: &str, room: usize) -> String {
+    let fits = width(&without_colors(&parts.join(separator))) <= room;
+    parts.join(if fits { separator } else { "\n" }) + "\n"
+}
+
+fn cells(timeline: &HistoryChart<'_>, lane: &Lane<'_>, columns: usize) -> Vec<Option<Mark>> {
+    let edge = |column: usize| {
+        let offset = i128::from(timeline.length()) * column as i128 / columns as i128;
+        // The last column includes the present moment.
+        timeline.from + offset as i64 + i64::from(column == columns)
+    };
+    let cell = |column| lane.mark_in(edge(column), edge(column + 1));
+    (0..columns).map(cell).collect()
+}
+
+/// Returns the line with the weekdays or times, and the line with the dates.
+fn axis(timeline: &HistoryChart<'_>, columns: usize) -> [String; 2] {
+    let (mut labels, mut dates) = (String::new(), String::new());
+    for AxisTick { at, label, date } in ticks(timeline, columns) {
+        let offset = i128::from(at - timeline.from);
+        let place = (offset * columns as i128 / i128::from(timeline.length())) as usize;
+        let is_free = |line: &str| line.is_empty() || line.len() < place;
+        if !is_free(&labels) || place + label.len() >= columns {
+            continue;
+        }
+        labels = format!("{labels:place$}|{label}");
+        if let Some(date) = date.filter(|date| is_free(&dates) && place + date.len() <= columns) {
+            dates = format!("{dates:place$}{date}");
+        }
+    }
+    [labels, dates].map(|line| format!("{line:columns$}"))
+}
+
+/// A round time on the axis.
+#[derive(Debug)]
+pub(super) struct AxisTick {
+    pub at: i64,
+    /// The time of day, or the weekday at midnight.
+    pub label: String,
+    /// Month and day, at midnight.
+    pub date: Option<String>,
+}
+
+/// Returns the ticks for an axis of this width.
+pub(super) fn ticks(timeline: &HistoryChart<'_>, columns: usize) -> Vec<AxisTick> {
+    let fits = |step: &i64| {
+        // Single days may be closer together, so that a week shows all of its names.
+        let spacing = if *step == DAY { 5 } else { 10 };
+        timeline.length() / 60_000 * spacing <= step * columns as i64
+    };
+    let [.., longest] = STEPS;
+    let step = STEPS.into_iter().find(fits).unwrap_or(longest);
+    let mut ticks = Vec::new();
+    let mut next = start_of_day(timeline.from);
+    while let Some(day) = next.filter(|day| day.timestamp().as_millisecond() <= timeline.to) {
+        next = day.checked_add((step / DAY).max(1).days()).ok();
+        for minute in (0..DAY).step_by(step as usize) {
+            let time = day.saturating_add(minute.minutes());
+            let at = time.timestamp().as_millisecond();
+            if Some(&time) < next.as_ref() && (timeline.from..=timeline.to).contains(&at) {
+                let format = |format| time.strftime(format).to_string();
+                let label = format(if minute == 0 { "%a" } else { "%H:%M" });
+                let date = (minute == 0).then(|| format("%m-%d"));
+                ticks.push(AxisTick { at, label, date });
+            }
+        }
+    }
+    ticks
+}
+
+fn start_of_day(at: i64) -> Option<ZonedDateTime> {
+    zoned(at)?.start_of_day().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::LanesArg;
+    use crate::health::diagnosis::Diagnosis;
+    use crate::lock::{Cause, Ending, Entry, HOUR, Key, Skips, Token};
+    use crate::views::history::timeline::tests;
+
+    fn timeline(from: i64, to: i64) -> HistoryChart<'static> {
+        HistoryChart {
+            from,
+            to,
+            lanes: Default::default(),
+        }
+    }
+
+    #[test]
+    fn ticks_are_round_and_have_room() {
+        let minute = 60_000;
+        for length in [
+            0,
+            minute,
+            17 * minute,
+            HOUR,
+            26 * HOUR,
+            800 * HOUR,
+            5000 * HOUR,
+        ] {
+            for columns in [20, 60, 200] {
+                let begin = 1_790_000_123_456;
+                let timeline = timeline(begin, begin + length);
+                let ticks = ticks(&timeline, columns);
+                assert!(
+                    ticks.len() <= columns / 5 + 2,
+                    "{length} {columns}: {ticks:?}"
+                );
+                assert!(ticks.is_sorted_by_key(|tick| tick.at), "{ticks:?}");
+                for AxisTick { at: moment, .. } in &ticks {
+                    assert_eq!(moment.rem_euclid(minute), 0, "{length} {columns}");
+                    assert!((begin..=begin + length).contains(moment));
+                }
+                assert_eq!(
+                    axis(&timeline, columns).map(|line| line.len()),
+                    [columns; 2]
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn a_week_has_its_weekdays_and_dates() {
+        let monday = start_of_day(1_797_847_200_000).expect("a day");
+        let from = monday.timestamp().as_millisecond();
+        let [labels, dates] = axis(&timeline(from, from + 7 * 24 * HOUR), 42);
+        assert!(labels.contains("|Tue  |Wed  |Thu  |Fri  |Sat"), "{labels}");
+        assert_eq!(dates.find("12-22"), labels.find("|Tue"), "{dates}");
+    }
+
+    #[test]
+    fn failures_and_their_last_lines_stay_on_the_screen() {
+        let runs = [entry(0, Ending::Timeout), entry(1, Ending::Timeout)];
+        let outputs = HashMap::from([(runs[1].grant.clone(), "a\nb\nc\x1bd\n".to_owned())]);
+        let timeline = HistoryChart::new(&runs, &[], &[], LanesArg::Key, HOUR, None);
+        let drawn = |height| {
+            let screen = Screen {
+                width: 80,
+                height,
+                color: false,
+            };
+            chart(&timeline, &Overview::default(), &outputs, Some(screen))
+        };
+        assert!(drawn(24).starts_with("x k: failed 2 times since "));
+        assert!(drawn(6).ends_with("(timeout)\n  | b\n  | c d\n"));
+    }
+
+    #[test]
+    fn chart_and_page_begin_with_the_diagnosis() {
+        let runs = [entry(0, Ending::Timeout)];
+        let timeline = HistoryChart::new(&runs, &[], &[], LanesArg::Key, HOUR, None);
+        let diagnosis = Diagnosis {
+            kind: Trouble::Failing,
+            headline: "again".to_owned(),
+            step: Step::Command("dblock run".to_owned()),
+            effect: Some("on web-1".to_owned()),
+            then: None,
+            retire: None,
+        };
+        let mut seen = Overview::default();
+        seen.diagnoses.insert(runs[0].grant.key.clone(), diagnosis);
+        let outputs = HashMap::from([(runs[0].grant.clone(), "why".to_owned())]);
+        let text = chart(&timeline, &seen, &outputs, None);
+        let start = "! k: FAILING: again\n  | why\n  do now: dblock run\n          on web-1\n\n";
+        assert!(text.starts_with(start), "{text}");
+        let page = crate::views::history::page(&timeline, &[], &seen, &HashMap::new());
+        let first = page.split("<h2").nth(1).expect("a section");
+        assert!(first.contains("<code>dblock run</code>"), "{first}");
+    }
+
+    #[test]
+    fn colours_change_nothing_but_the_colour() {
+        let skips = [Skips {
+            key: Key::new("k").expect("a key"),
+            hour: 0,
+            cause: Cause::Held,
+            token: Token(1),
+            count: 9,
+            in_a_row: 9,
+            last_at: HOUR / 2,
+        }];
+        let rows: Vec<_> = [Ending::Exited, Ending::Released, Ending::Lost]
+            .into_iter()
+            .enumerate()
+            .map(|(number, ending)| entry(i64::try_from(number).expect("few"), ending))
+            .collect();
+        let timeline = HistoryChart::new(&rows, &[], &skips, LanesArg::Key, HOUR, None);
+        for columns in [30, 60, 100, 120] {
+            let drawn = |color| {
+                let screen = Screen {
+                    width: columns,
+                    height: 24,
+                    color,
+                };
+                lanes(&timeline, Some(screen))
+            };
+            let (bare, colored) = (drawn(false), drawn(true));
+            assert_ne!(bare, colored);
+            assert_eq!(bare, without_colors(&colored), "{columns}");
+        }
+    }
+
+    fn entry(number: i64, ending: Ending) -> Entry {
+        let at = HOUR / 2 + number * HOUR / 8;
+        tests::entry("k", "", at, at + HOUR / 10, ending)
+    }
+
+    #[test]
+    fn a_lane_is_as_wide_as_the_screen_and_no_wider() {
+        let key = "a key with rather a long name, longer than a third of it";
+        let skips = [Skips {
+            key: Key::new(key).expect("a key"),
+            hour: 0,
+            cause: Cause::Held,
+            token: Token(1),
+            count: 9,
+            in_a_row: 9,
+            last_at: HOUR / 2,
+        }];
+        let timeline = HistoryChart::new(&[], &[], &skips, LanesArg::Key, HOUR, None);
+        for columns in [40, 80, 200] {
+            let screen = Some(Screen {
+                width: columns,
+                height: 24,
+                color: false,
+            });
+            let text = lanes(&timeline, screen);
+            assert!(text.lines().all(|line| width(line) <= columns), "{text}");
+            let lane = text.lines().find(|line| line.starts_with("a key"));
+            let lane = lane.expect("the lane is there");
+            let dots = lane.matches('.').count();
+            assert!(dots * 5 > columns && dots * 2 < columns, "{text}");
+            assert_eq!(
+                lane.ends_with("     0     0     9"),
+                columns >= 80,
+                "{text}"
+            );
+            assert!(text.contains(". skipped"), "{text}");
+        }
+    }
+}

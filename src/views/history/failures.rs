@@ -1,0 +1,105 @@
+//! The failures in a timeline, in one sentence for each key. Pure.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::timeline::{Bar, HistoryChart};
+use crate::lock::{Ending, Entry, Key};
+use crate::output::plain;
+use crate::output::text::moment;
+use crate::system::signals;
+use crate::views::tables::outcome;
+
+/// A summary of one key's failed leases.
+pub(super) struct Failures<'a> {
+    pub last: &'a Entry,
+    /// Such as `failed 4 times since Mon 04:04 (exit 3)`.
+    pub sentence: String,
+    /// Whether a later run has succeeded.
+    recovered: bool,
+}
+
+impl<'a> Failures<'a> {
+    /// Returns the failures of each key: ongoing ones first, then the most recent.
+    pub(super) fn of(timeline: &HistoryChart<'a>) -> Vec<Self> {
+        let mut keys: BTreeMap<&Key, Vec<&Entry>> = BTreeMap::new();
+        for entry in timeline.bars().filter_map(Bar::entry) {
+            keys.entry(&entry.grant.key).or_default().push(entry);
+        }
+        let among = |runs| Self::among(runs, timeline.to);
+        let mut all: Vec<Self> = keys.into_values().filter_map(among).collect();
+        all.sort_by_key(|failures| (failures.recovered, Reverse(failures.last.ended_at)));
+        all
+    }
+
+    fn among(mut runs: Vec<&'a Entry>, now: i64) -> Option<Self> {
+        runs.sort_by_key(|run| run.ended_at);
+        let (bad, good): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.failed());
+        let (first, last) = (*bad.first()?, *bad.last()?);
+        let (since, how) = (moment(first.ended_at?, now), cause(last));
+        let mut sentence = match bad.len() {
+            1 => format!("failed {since} on {} ({how})", plain(&last.claimant.host)),
+            count if bad.iter().all(|run| cause(run) == how) => {
+                format!("failed {count} times since {since} ({how})")
+            }
+            count => format!("failed {count} times since {since} (last: {how})"),
+        };
+        let success = good
+            .iter()
+            .find(|run| run.succeeded() && run.ended_at > last.ended_at);
+        if let Some(success) = success {
+            sentence += &format!("; ok since {}", moment(success.ended_at?, now));
+        }
+        Some(Self {
+            last,
+            sentence,
+            recovered: success.is_some(),
+        })
+    }
+}
+
+fn cause(entry: &Entry) -> String {
+    match (entry.ending, entry.status, entry.signal) {
+        (Ending::Exited, Some(status), _) => format!("exit {status}"),
+        (Ending::Signaled | Ending::Interrupted, _, Some(signal)) => signals::name(signal),
+        _ => outcome(entry),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::LanesArg;
+    use crate::lock::HOUR;
+    use crate::views::history::timeline::tests::entry;
+
+    #[test]
+    fn each_key_has_one_sentence_whatever_the_lanes_are() {
+        let runs = [
+            ("same", "b", 1, 3),
+            ("same", "a", 2, 3),
+            ("mixed", "a", 3, 1),
+            ("mixed", "a", 4, 2),
+            ("once", "b", 5, 1),
+            ("once", "a", 6, 0),
+            ("well", "a", 7, 0),
+        ];
+        let runs = runs.map(|(key, host, hour, status)| Entry {
+            status: Some(status),
+            ..entry(key, host, 0, hour * HOUR, Ending::Exited)
+        });
+        let at = |hour| moment(hour * HOUR, 48 * HOUR);
+        for grouping in [LanesArg::Key, LanesArg::Host] {
+            let timeline = HistoryChart::new(&runs, &[], &[], grouping, 48 * HOUR, None);
+            let all = Failures::of(&timeline).into_iter();
+            assert_eq!(
+                all.map(|failures| failures.sentence).collect::<Vec<_>>(),
+                [
+                    format!("failed 2 times since {} (last: exit 2)", at(3)),
+                    format!("failed 2 times since {} (exit 3)", at(1)),
+                    format!("failed {} on b (exit 1); ok since {}", at(5), at(6)),
+                ]
+            );
+        }
+    }
+}

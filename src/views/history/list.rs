@@ -1,0 +1,252 @@
+//! The tables and lines of `dblock history`.
+
+use std::collections::HashMap;
+
+use super::timeline::Mark;
+use crate::lock::{Cause, Claimant, Entry, Grant, Key, Kind, Skips, State};
+use crate::output::screen::{Screen, Tone, shortened, width};
+use crate::output::sentences::{at_host, note};
+use crate::output::table::{column, table};
+use crate::output::text::{local, moment, now, plain, rough};
+use crate::views::Overview;
+use crate::views::status::{headline, last_success};
+use crate::views::tables::{outcome, reason};
+
+/// Returns the table of `history`.
+pub(crate) fn history_table(entries: &[Entry], screen: Option<Screen>) -> String {
+    let mut table = HistoryTable::new(screen);
+    table.measure(entries);
+    table.page(entries, &HashMap::new()) + table.end()
+}
+
+/// The table of `history`, a page at a time. Pages line up if all were measured first.
+pub(crate) struct HistoryTable {
+    screen: Option<Screen>,
+    now: i64,
+    /// The widest cell of each column.
+    widest: [String; 9],
+    begun: bool,
+}
+
+impl HistoryTable {
+    const SLOT: usize = 2;
+    /// Lines of output that a terminal shows for each failure but the latest.
+    const EARLIER_LINES: usize = 3;
+
+    pub(crate) fn new(screen: Option<Screen>) -> Self {
+        Self {
+            screen,
+            now: now(),
+            widest: Default::default(),
+            begun: false,
+        }
+    }
+
+    fn cells(&self, entry: &Entry) -> [String; 9] {
+        let has_slots = entry.grant.slot > 0 || !self.widest[Self::SLOT].is_empty();
+        let slot = has_slots.then(|| match entry.grant.slot {
+            _ if entry.grant.is_shared() => "shared".to_owned(),
+            slot => slot.to_string(),
+        });
+        let ended = entry.ended_at.map(|at| moment(at, self.now));
+        [
+            ended.unwrap_or_else(|| "?".to_owned()),
+            entry.grant.key.to_string(),
+            slot.unwrap_or_default(),
+            holder(entry.kind, &entry.claimant),
+            entry.waited.map_or_else(|| "?".to_owned(), rough),
+            rough(entry.held),
+            outcome(entry),
+            command(entry.kind, &entry.claimant).to_owned(),
+            remark(entry).unwrap_or_default(),
+        ]
+    }
+
+    /// Widens the columns to fit these entries.
+    pub(crate) fn measure(&mut self, entries: &[Entry]) {
+        let mut widths = self.widest.each_ref().map(|cell| width(cell));
+        for entry in entries {
+            for (column, cell) in self.cells(entry).iter().map(|cell| plain(cell)).enumerate() {
+                if width(&cell) > widths[column] {
+                    (widths[column], self.widest[column]) = (width(&cell), cell);
+                }
+            }
+        }
+    }
+
+    /// Returns the next rows, each with the output of its job below it.
+    pub(crate) fn page(&mut self, entries: &[Entry], outputs: &HashMap<Grant, String>) -> String {
+        let columns = [
+            column("ENDED", 16, 0).in_zone(self.now),
+            column("KEY", 12, 0),
+            column("SLOT", 4, 5),
+            column("HOLDER", 16, 2),
+            column("WAITED", 6, 6),
+            column("HELD", 6, 0),
+            column("OUTCOME", 10, 0).painted(),
+            column("COMMAND", 16, 3),
+            column("NOTE", 16, 4),
+        ];
+        let row = |entry| (self.cells(entry), Mark::of(entry).style().tone);
+        // This row only sets the widths.
+        let ruler = [(self.widest.clone(), Tone::Good)];
+        let rows = table(&columns, entries.iter().map(row).chain(ruler), self.screen);
+        let mut rows = rows.split_inclusive('\n');
+        let header = rows.next().filter(|_| !self.begun && !entries.is_empty());
+        self.begun |= header.is_some();
+        let mut text = header.unwrap_or_default().to_owned();
+        let latest = entries
+            .iter()
+            .rfind(|entry| outputs.contains_key(&entry.grant));
+        for (entry, row) in entries.iter().zip(rows) {
+            text += row;
+            if let Some(output) = outputs.get(&entry.grant) {
+                text += &Self::quote(output, self.screen.filter(|_| Some(entry) != latest));
+            }
+        }
+        text
+    }
+
+    /// Returns the output of a job: whole, or its end cut to a screen.
+    fn quote(output: &str, screen: Option<Screen>) -> String {
+        let surplus = output.lines().count().saturating_sub(Self::EARLIER_LINES);
+        let (omitted, room) = screen.map_or((0, usize::MAX), |screen| (surplus, screen.width));
+        let ellipsis = (omitted > 0).then_some("…");
+        let lines = ellipsis.into_iter().chain(output.lines().skip(omitted));
+        let quote = |line| shortened(&format!("  | {}", plain(line)), room) + "\n";
+        lines.map(quote).collect()
+    }
+
+    /// Returns the text after the last page.
+    pub(crate) fn end(self) -> &'static str {
+        if self.begun {
+            ""
+        } else {
+            "nothing is recorded\n"
+        }
+    }
+}
+
+pub(super) fn command(kind: Kind, who: &Claimant) -> &str {
+    match kind {
+        Kind::Run => &who.command,
+        Kind::Acquire | Kind::Block => "(dblock acquire)",
+    }
+}
+
+/// Returns the table of `history --skips`.
+pub(crate) fn skips_table(skips: &[Skips], screen: Option<Screen>) -> String {
+    if skips.is_empty() {
+        return "nothing was skipped\n".to_owned();
+    }
+    let now = now();
+    let columns = [
+        column("HOUR", 16, 0).in_zone(now),
+        column("KEY", 12, 0),
+        column("SKIPPED", 7, 0),
+        column("BECAUSE", 9, 1),
+        column("LAST", 16, 2),
+    ];
+    let rows = skips.iter().map(|hour| {
+        let cells = [
+            moment(hour.hour, now),
+            hour.key.to_string(),
+            hour.count.to_string(),
+            cause_text(hour.cause).to_owned(),
+            moment(hour.last_at, now),
+        ];
+        (cells, Tone::Good)
+    });
+    table(&columns, rows, screen)
+}
+
+/// Returns the cause of a skip in words.
+pub(super) fn cause_text(cause: Cause) -> &'static str {
+    match cause {
+        Cause::Held => "held",
+        Cause::Closing => "kept closed",
+        Cause::Done => "already done",
+        Cause::Blocked => "blocked",
+    }
+}
+
+/// Returns a line of `history --follow`.
+pub(crate) fn history_line(entry: &Entry) -> String {
+    let note = remark(entry).map_or(String::new(), |note| format!(" ({note})"));
+    let line = format!(
+        "{} \"{}\" of {}: {} after {}{note}",
+        local(entry.ended_at),
+        entry.grant.key,
+        holder(entry.kind, &entry.claimant),
+        outcome(entry),
+        rough(entry.held),
+    );
+    plain(&line) + "\n"
+}
+
+/// Returns why the lease ended, or else the holder's note.
+pub(super) fn remark(entry: &Entry) -> Option<String> {
+    reason(entry).or_else(|| entry.claimant.note.clone())
+}
+
+/// Describes what keeps a key busy now, and how many attempts were skipped since its
+/// last grant. Returns `None` if there is nothing to report.
+pub(crate) fn current_state(key: &Key, seen: &Overview) -> Option<String> {
+    let rows = seen.rows.iter().filter(|row| row.grant.key == *key);
+    let more = rows.clone().count().saturating_sub(1);
+    let skipped = seen.skips.get(key).copied().unwrap_or(0);
+    let mut text = match rows.max_by_key(|row| (row.state == State::Blocked, row.held)) {
+        Some(row) if row.state == State::Blocked => headline(row, seen) + &note(&row.claimant),
+        Some(row) => headline(row, seen),
+        None => {
+            let mut schedules = seen.schedules.iter();
+            let schedule = schedules.find(|schedule| schedule.key() == key);
+            match schedule.filter(|schedule| schedule.is_overdue()) {
+                Some(schedule) => format!("overdue; {}", last_success(schedule, seen.now)),
+                None if skipped == 0 => return None,
+                None => "free".to_owned(),
+            }
+        }
+    };
+    if more > 0 {
+        text += &format!(", and {more} more");
+    }
+    match skipped {
+        0 => {}
+        1 => text += "; 1 attempt skipped since the last grant",
+        many => text += &format!("; {many} attempts skipped since the last grant"),
+    }
+    Some(plain(&text))
+}
+
+/// Returns a holder as `user@host:pid`.
+pub(super) fn holder(kind: Kind, who: &Claimant) -> String {
+    plain(&match kind {
+        Kind::Run => format!("{}:{}", at_host(who), who.pid),
+        // The process that took it exited long ago.
+        Kind::Acquire | Kind::Block => at_host(who),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::lock::Ending;
+    use crate::views::history::timeline::tests::entry;
+
+    #[test]
+    fn a_narrow_screen_still_ends_with_the_newest_entry() {
+        let keys = ["an old and rather long key", "new"];
+        let entries = keys.map(|key| entry(key, "h", 0, 6_000_000, Ending::NotStarted));
+        for width in 30..50 {
+            let screen = Screen {
+                width,
+                height: 24,
+                color: false,
+            };
+            let text = history_table(&entries, Some(screen));
+            let newest = text.lines().nth(2).expect("a header and two rows");
+            assert!(newest.contains("new"), "{text}");
+        }
+    }
+}

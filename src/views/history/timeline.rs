@@ -1,0 +1,467 @@
+//! The layout of past leases in lanes, for the charts of `history`. Pure arithmetic.
+//!
+//! Times are milliseconds since 1970 UTC, by the store's time of day.
+
+use std::collections::{BTreeMap, HashSet};
+use std::iter::successors;
+use std::time::Duration;
+
+use crate::cli::LanesArg;
+use crate::health::Trouble;
+use crate::lock::{
+    Cause, Claimant, Ending, Entry, Grant, HOUR, Holder, Kind, Skips, State, to_millis,
+};
+use crate::output::screen::Tone;
+use crate::views::Overview;
+
+/// The most missed due times that are drawn across a lane.
+const MISSES_MAX: i64 = 300;
+
+/// A kind of event in a chart. Where several overlap, the greatest is drawn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Mark {
+    Skipped,
+    Blocked,
+    Succeeded,
+    ByHand,
+    Held,
+    Missed,
+    Failed,
+    Broken,
+}
+
+/// How a [`Mark`] is drawn in a terminal, styled in HTML, and named in a legend.
+pub(super) struct MarkStyle {
+    pub symbol: &'static str,
+    pub tone: Tone,
+    pub class: &'static str,
+    pub name: &'static str,
+}
+
+impl Mark {
+    /// The marks that a [`Bar`] can have, in ascending order.
+    pub(super) const BARS: [Self; 6] = [
+        Self::Blocked,
+        Self::Succeeded,
+        Self::ByHand,
+        Self::Held,
+        Self::Failed,
+        Self::Broken,
+    ];
+
+    pub(super) fn of(entry: &Entry) -> Self {
+        match entry.ending {
+            Ending::Exited if entry.succeeded() => Self::Succeeded,
+            Ending::Released => Self::ByHand,
+            Ending::Lost | Ending::Revoked | Ending::Error | Ending::Expired => Self::Broken,
+            _ => Self::Failed,
+        }
+    }
+
+    pub(super) fn of_trouble(trouble: Trouble) -> Self {
+        match trouble {
+            Trouble::Blocked => Self::Blocked,
+            _ => Self::Broken,
+        }
+    }
+
+    pub(super) fn style(self) -> MarkStyle {
+        let (symbol, tone, class, name) = match self {
+            Self::Skipped => (".", Tone::Faint, "skipped", "skipped, because it was busy"),
+            Self::Blocked => ("=", Tone::Paused, "blocked", "blocked"),
+            Self::Succeeded => ("█", Tone::Good, "well", "ok"),
+            Self::ByHand => ("▒", Tone::Faint, "by-hand", "dblock acquire"),
+            Self::Held => (">", Tone::Busy, "held", "still held"),
+            Self::Missed => ("?", Tone::Bad, "missed", "due, but missed"),
+            Self::Failed => ("x", Tone::Odd, "failed", "failed"),
+            Self::Broken => ("!", Tone::Bad, "broken", "lost, revoked or expired"),
+        };
+        MarkStyle {
+            symbol,
+            tone,
+            class,
+            name,
+        }
+    }
+}
+
+/// A lease in a lane, from its grant to its end or to the present.
+pub(super) struct Bar<'a> {
+    pub from: i64,
+    pub to: i64,
+    pub mark: Mark,
+    pub grant: &'a Grant,
+    pub kind: Kind,
+    pub claimant: &'a Claimant,
+    pub source: BarSource<'a>,
+}
+
+pub(super) enum BarSource<'a> {
+    History(&'a Entry),
+    Row(&'a Holder),
+}
+
+impl<'a> Bar<'a> {
+    fn of_entry(entry: &'a Entry) -> Option<Self> {
+        let to = entry.ended_at?;
+        Some(Self {
+            from: entry.acquired_at.unwrap_or(to).min(to),
+            to,
+            mark: Mark::of(entry),
+            grant: &entry.grant,
+            kind: entry.kind,
+            claimant: &entry.claimant,
+            source: BarSource::History(entry),
+        })
+    }
+
+    /// Returns the bar of a row, unless its lease was released.
+    fn of_row(row: &'a Holder, now: i64) -> Option<Self> {
+        let from = row.acquired_at?;
+        let after = |length| from.saturating_add_unsigned(length);
+        let (mark, to) = match row.state {
+            State::Held | State::Revoked => (Mark::Held, after(to_millis(row.held))),
+            State::Blocked => (Mark::Blocked, now),
+            // Stores do not report when a lease expired, but `run` renews at a known pace.
+            State::Expired => {
+                let ttl = to_millis(row.ttl);
+                let pace = if row.kind == Kind::Run { ttl / 3 } else { ttl };
+                let length = pace.saturating_mul(row.renewals).saturating_add(ttl);
+                (Mark::Broken, after(length).min(now))
+            }
+            State::Closing | State::Done => return None,
+        };
+        Some(Self {
+            from,
+            to: to.max(from),
+            mark,
+            grant: &row.grant,
+            kind: row.kind,
+            claimant: &row.claimant,
+            source: BarSource::Row(row),
+        })
+    }
+
+    pub(super) fn entry(&self) -> Option<&'a Entry> {
+        match self.source {
+            BarSource::History(entry) => Some(entry),
+            BarSource::Row(_) => None,
+        }
+    }
+
+    pub(super) fn length(&self) -> Duration {
+        Duration::from_millis(self.to.abs_diff(self.from))
+    }
+}
+
+/// The events of one key or host.
+#[derive(Default)]
+pub(super) struct Lane<'a> {
+    /// Ordered by their ends, followed by those still held.
+    pub bars: Vec<Bar<'a>>,
+    /// The block of a key, which does not count as a lease.
+    pub block: Option<Bar<'a>>,
+    /// Skips that indicate trouble. Hosts have none, because skips are not counted by host.
+    pub skips: Vec<&'a Skips>,
+    /// Due times without a success. Those too close to tell apart are left out.
+    pub missed: Vec<i64>,
+    pub trouble: Option<Trouble>,
+}
+
+impl Lane<'_> {
+    pub(super) fn count(&self, mark: Mark) -> u64 {
+        self.bars.iter().filter(|bar| bar.mark == mark).count() as u64
+    }
+
+    pub(super) fn skipped(&self) -> u64 {
+        self.skips.iter().map(|skips| skips.count).sum()
+    }
+
+    /// Returns the most important mark in `from..to`.
+    pub(super) fn mark_in(&self, from: i64, to: i64) -> Option<Mark> {
+        // A lease of zero length is visible, too.
+        let overlaps = |bar: &&Bar<'_>| bar.from < to && (bar.to > from || bar.from >= from);
+        let bars = self.bars.iter().chain(&self.block).filter(overlaps);
+        let is_inside = |skips: &&Skips| skips.hour < to && skips.last_at >= from;
+        let skipped = self.skips.iter().any(is_inside).then_some(Mark::Skipped);
+        let is_missed = self.missed.iter().any(|at| (from..to).contains(at));
+        let missed = is_missed.then_some(Mark::Missed);
+        bars.map(|bar| bar.mark).chain(skipped).chain(missed).max()
+    }
+}
+
+/// A span of time up to the present, with a lane for each key or host.
+pub(crate) struct HistoryChart<'a> {
+    pub(super) from: i64,
+    pub(super) to: i64,
+    pub(super) lanes: BTreeMap<&'a str, Lane<'a>>,
+}
+
+impl<'a> HistoryChart<'a> {
+    /// Arranges ended leases, current ones and skips. The timeline ends at `now`, and
+    /// begins `since` before that, or with the first grant.
+    pub(crate) fn new(
+        entries: &'a [Entry],
+        rows: &'a [Holder],
+        skips: &'a [Skips],
+        grouping: LanesArg,
+        now: i64,
+        since: Option<Duration>,
+    ) -> Self {
+        let since = since.map(|since| now.saturating_sub_unsigned(to_millis(since)));
+        let recorded: HashSet<&Grant> = entries.iter().map(|entry| &entry.grant).collect();
+        let current = rows
+            .iter()
+            .filter(|row| row.state.is_live() || !recorded.contains(&row.grant))
+            .filter_map(|row| Bar::of_row(row, now))
+            .filter(|bar| bar.mark != Mark::Broken || Some(bar.to) >= since);
+        let mut lanes: BTreeMap<&str, Lane<'a>> = BTreeMap::new();
+        for bar in entries.iter().filter_map(Bar::of_entry).chain(current) {
+            let (key, host) = (bar.grant.key.as_str(), &bar.claimant.host);
+            match (grouping, bar.mark) {
+                (LanesArg::Key, Mark::Blocked) => lanes.entry(key).or_default().block = Some(bar),
+                (LanesArg::Key, _) => lanes.entry(key).or_default().bars.push(bar),
+                (LanesArg::Host, Mark::Blocked) => {}
+                (LanesArg::Host, _) => lanes.entry(host).or_default().bars.push(bar),
+            }
+        }
+        let bars = || lanes.values().flat_map(|lane| &lane.bars);
+        let skips = || skips.iter().filter(|skips| skips.cause != Cause::Done);
+        let to = bars().map(|bar| bar.to).fold(now, i64::max);
+        let to = skips().map(|skips| skips.last_at).fold(to, i64::max);
+        let first = bars().map(|bar| bar.from).min();
+        let from = since.or(first).unwrap_or(to.saturating_sub(HOUR));
+        for hour in skips().filter(|hour| grouping == LanesArg::Key && hour.last_at >= from) {
+            lanes.entry(hour.key.as_str()).or_default().skips.push(hour);
+        }
+        Self { from, to, lanes }
+    }
+
+    /// Adds the diagnoses and the missed due times to the lanes of keys.
+    pub(crate) fn add_troubles(&mut self, seen: &'a Overview) {
+        let step = self.length() / MISSES_MAX;
+        for schedule in &seen.schedules {
+            for (first, last) in schedule.gaps() {
+                let first = match first {
+                    _ if first >= self.from => first,
+                    _ => schedule.next_due(self.from),
+                };
+                let times = successors(Some(first), |at| Some(schedule.next_due(at + step)));
+                let times = Vec::from_iter(times.take_while(|at| *at <= last.min(self.to)));
+                if !times.is_empty() {
+                    let lane = self.lanes.entry(schedule.key().as_str()).or_default();
+                    lane.missed.extend(times);
+                }
+            }
+        }
+        for (key, diagnosis) in &seen.diagnoses {
+            self.lanes.entry(key.as_str()).or_default().trouble = Some(diagnosis.kind);
+        }
+    }
+
+    /// Returns the lanes, those in trouble first.
+    pub(super) fn ordered(&self) -> Vec<(&'a str, &Lane<'a>)> {
+        let mut lanes = Vec::from_iter(self.lanes.iter().map(|(name, lane)| (*name, lane)));
+        lanes.sort_by_key(|(_, lane)| (lane.trouble.is_none(), lane.trouble));
+        lanes
+    }
+
+    pub(super) fn bars(&self) -> impl Iterator<Item = &Bar<'a>> {
+        self.lanes.values().flat_map(|lane| &lane.bars)
+    }
+
+    /// Returns its length, at least one second.
+    pub(super) fn length(&self) -> i64 {
+        self.to.saturating_sub(self.from).max(1000)
+    }
+}
+
+/// Returns the median, the 95th percentile and the maximum, by nearest rank.
+pub(super) fn spread(times: impl Iterator<Item = Duration>) -> [Option<Duration>; 3] {
+    let mut times: Vec<Duration> = times.collect();
+    times.sort();
+    let index = |percent: usize| (times.len() * percent).div_ceil(100).max(1) - 1;
+    [50, 95, 100].map(|percent| times.get(index(percent)).copied())
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use crate::lock::{Key, Owner, Token};
+
+    pub(crate) fn entry(key: &str, host: &str, from: i64, to: i64, ending: Ending) -> Entry {
+        Entry {
+            grant: Grant {
+                key: Key::new(key).expect("a key"),
+                slot: 0,
+                owner: Owner::generate(),
+                token: Token(1),
+            },
+            kind: Kind::Run,
+            claimant: Claimant {
+                host: host.to_owned(),
+                ..Claimant::default()
+            },
+            ending,
+            status: (ending == Ending::Exited).then_some(0),
+            signal: None,
+            reason: None,
+            waited: None,
+            held: Duration::from_millis((to - from).unsigned_abs()),
+            renewals: 0,
+            every: None,
+            acquired_at: Some(from),
+            ended_at: Some(to),
+            reported_by_others: false,
+        }
+    }
+
+    /// Returns a row with a lease of 30 s that was renewed for ten minutes.
+    pub(crate) fn row(key: &str, state: State, from: i64) -> Holder {
+        let Entry {
+            grant,
+            kind,
+            claimant,
+            ..
+        } = entry(key, "web-3", from, from, Ending::Expired);
+        Holder {
+            grant,
+            state,
+            kind,
+            claimant,
+            slots: 1,
+            acquired_at: Some(from),
+            held: Duration::ZERO,
+            remaining: Duration::ZERO,
+            ttl: Duration::from_secs(30),
+            renewals: 60,
+            revocation: None,
+        }
+    }
+
+    #[test]
+    fn the_run_of_a_dead_host_is_drawn_once_and_ends_with_its_lease() {
+        let rows = [row("a", State::Expired, 0)];
+        let bars = |entries: &[Entry], grouping, since| {
+            let timeline = HistoryChart::new(entries, &rows, &[], grouping, HOUR, since);
+            let bars = timeline.bars();
+            bars.map(|bar| (bar.mark, bar.to)).collect::<Vec<_>>()
+        };
+        for grouping in [LanesArg::Key, LanesArg::Host] {
+            assert_eq!(bars(&[], grouping, None), [(Mark::Broken, 630_000)]);
+        }
+        assert_eq!(bars(&[], LanesArg::Key, Some(Duration::from_secs(60))), []);
+        let mut lost = entry("a", "web-3", 0, 5, Ending::Lost);
+        lost.grant = rows[0].grant.clone();
+        assert_eq!(bars(&[lost], LanesArg::Key, None), [(Mark::Broken, 5)]);
+    }
+
+    #[test]
+    fn a_block_is_neither_a_run_nor_a_fault() {
+        let rows = [row("a", State::Blocked, 0)];
+        let lanes = |grouping| HistoryChart::new(&[], &rows, &[], grouping, HOUR, None).lanes;
+        let lane = &lanes(LanesArg::Key)["a"];
+        assert_eq!(lane.mark_in(HOUR - 1, HOUR), Some(Mark::Blocked));
+        assert!(lane.bars.is_empty() && lanes(LanesArg::Host).is_empty());
+    }
+
+    fn skips(key: &str, hour: i64, cause: Cause, count: u64) -> Skips {
+        Skips {
+            key: Key::new(key).expect("a key"),
+            hour,
+            cause,
+            token: Token(1),
+            count,
+            in_a_row: count,
+            last_at: hour + 60_000,
+        }
+    }
+
+    #[test]
+    fn lanes_are_keys_or_hosts() {
+        let entries = [
+            entry("b", "web-1", 1000, 2000, Ending::Exited),
+            entry("a", "web-1", 3000, 5000, Ending::Lost),
+            entry("b", "web-2", 6000, 9000, Ending::Exited),
+        ];
+        let skips = [
+            skips("c", 0, Cause::Held, 7),
+            skips("c", 0, Cause::Done, 100),
+        ];
+        let layout = |grouping| {
+            let timeline = HistoryChart::new(&entries, &[], &skips, grouping, 10_000, None);
+            assert_eq!((timeline.from, timeline.to), (1000, 60_000));
+            let lanes = timeline.lanes.iter();
+            let lane = |(name, lane): (&&str, &Lane<'_>)| {
+                (name.to_string(), lane.bars.len(), lane.skipped())
+            };
+            lanes.map(lane).collect::<Vec<_>>()
+        };
+        let named = |name: &str, bars, skipped| (name.to_owned(), bars, skipped);
+        assert_eq!(
+            layout(LanesArg::Key),
+            [named("a", 1, 0), named("b", 2, 0), named("c", 0, 7)]
+        );
+        assert_eq!(
+            layout(LanesArg::Host),
+            [named("web-1", 2, 0), named("web-2", 1, 0)]
+        );
+    }
+
+    #[test]
+    fn spans_from_the_requested_start_to_now() {
+        let entries = [entry("a", "h", 1000, 2000, Ending::Exited)];
+        let span = |now, since: Option<u64>| {
+            let since = since.map(Duration::from_millis);
+            let timeline = HistoryChart::new(&entries, &[], &[], LanesArg::Key, now, since);
+            (timeline.from, timeline.to)
+        };
+        assert_eq!(span(9000, None), (1000, 9000));
+        assert_eq!(span(9000, Some(8500)), (500, 9000));
+        // By a host's clock that is late.
+        assert_eq!(span(1500, None), (1000, 2000));
+        let nothing = HistoryChart::new(&[], &[], &[], LanesArg::Key, HOUR, None);
+        assert_eq!((nothing.from, nothing.length()), (0, HOUR));
+    }
+
+    #[test]
+    fn a_cell_shows_what_matters_most_in_it() {
+        let entries = [
+            entry("a", "h", 100, 200, Ending::Exited),
+            entry("a", "h", 250, 250, Ending::Lost),
+            entry("a", "h", 300, 400, Ending::Released),
+        ];
+        let timeline = HistoryChart::new(&entries, &[], &[], LanesArg::Key, 1000, None);
+        let lane = &timeline.lanes["a"];
+        for (from, to, mark) in [
+            (0, 100, None),
+            (0, 101, Some(Mark::Succeeded)),
+            (199, 210, Some(Mark::Succeeded)),
+            (200, 250, None),
+            (200, 251, Some(Mark::Broken)),
+            (250, 300, Some(Mark::Broken)),
+            (251, 300, None),
+            (100, 400, Some(Mark::Broken)),
+            (390, 500, Some(Mark::ByHand)),
+            (400, 500, None),
+        ] {
+            assert_eq!(lane.mark_in(from, to), mark, "{from}..{to}");
+        }
+        for (number, mark) in Mark::BARS.into_iter().enumerate() {
+            assert!(Mark::BARS[..number].iter().all(|less| *less < mark));
+        }
+    }
+
+    #[test]
+    fn durations_are_percentiles() {
+        let spread = |times: &[u64]| {
+            let times = times.iter().map(|ms| Duration::from_millis(*ms));
+            spread(times).map(|time| time.map(|time| time.as_millis()))
+        };
+        assert_eq!(spread(&[]), [None; 3]);
+        assert_eq!(spread(&[5]), [5, 5, 5].map(Some));
+        assert_eq!(spread(&[9, 1, 5]), [5, 9, 9].map(Some));
+        let many: Vec<u64> = (1..=100).collect();
+        assert_eq!(spread(&many), [50, 95, 100].map(Some));
+    }
+}

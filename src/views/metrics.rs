@@ -1,0 +1,242 @@
+//! Metrics in the text format of Prometheus. Pure.
+//!
+//! Names follow Prometheus' conventions: base units, with the unit at the end. Only
+//! keys that the user named and some in trouble become labels, which bounds their number.
+
+use std::cmp::Reverse;
+use std::fmt::Display;
+use std::time::Duration;
+
+use super::status::Overview;
+use crate::health::diagnosis::{Facts, Trouble};
+use crate::lock::{Holder, Key};
+use crate::output::text::plain;
+
+/// Maximum number of keys that become labels only because they are in trouble.
+const UNNAMED: usize = 100;
+
+/// A key that the user named. Times are in milliseconds since 1970 UTC.
+pub(crate) struct NamedKey<'a> {
+    pub facts: Facts<'a>,
+    /// How many attempts gave up since the last grant.
+    pub skipped: u64,
+    pub last_end: Option<i64>,
+    pub last_success: Option<i64>,
+}
+
+/// The labels of a series, in braces, and its value.
+type Sample = (String, String);
+
+/// The name of a metric, its help text, and its series.
+type Metric = (&'static str, &'static str, Vec<Sample>);
+
+pub(crate) fn render(seen: &Overview, named: &[NamedKey<'_>]) -> String {
+    let mut metrics = health(true, seen.now);
+    metrics.extend(totals(seen, named));
+    metrics.extend(misses(seen, named));
+    if !named.is_empty() {
+        metrics.extend(by_key(named));
+    }
+    text(metrics)
+}
+
+/// Returns all that can be said without the store.
+pub(crate) fn render_outage(now: i64) -> String {
+    text(health(false, now))
+}
+
+fn text(metrics: Vec<Metric>) -> String {
+    let mut text = String::new();
+    for (name, help, samples) in metrics {
+        // Only Prometheus' counters may have this suffix.
+        let kind = if name.ends_with("_total") {
+            "counter"
+        } else {
+            "gauge"
+        };
+        text += &format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
+        for (labels, value) in samples {
+            text += &format!("{name}{labels} {value}\n");
+        }
+    }
+    text
+}
+
+fn health(is_up: bool, now: i64) -> Vec<Metric> {
+    vec![
+        (
+            "dblock_up",
+            "1 if the store has answered, else 0.",
+            vec![(String::new(), u8::from(is_up).to_string())],
+        ),
+        (
+            "dblock_collected_timestamp_seconds",
+            "Time when these metrics were written.",
+            vec![(String::new(), timestamp(now))],
+        ),
+    ]
+}
+
+/// Returns the misses of the named keys, and of those that have missed last.
+fn misses(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
+    let schedules = seen.schedules.iter();
+    let mut all = Vec::from_iter(schedules.filter_map(|it| Some((it.key(), it.missed()?))));
+    all.sort_by_key(|(_, missed)| Reverse(missed.last));
+    let is_named = |key: &Key| named.iter().any(|one| one.facts.key == key);
+    let shown = (0..)
+        .zip(all)
+        .filter(|(place, (key, _))| *place < UNNAMED || is_named(key));
+    let (totals, times) = shown
+        .map(|(_, (key, missed))| {
+            let total = sample(&[("key", key)], missed.total);
+            (total, sample(&[("key", key)], timestamp(missed.last)))
+        })
+        .unzip();
+    vec![
+        (
+            "dblock_missed_due_times_total",
+            "Number of due times that had no success before a later one had one.",
+            totals,
+        ),
+        (
+            "dblock_last_missed_timestamp_seconds",
+            "The last of these due times.",
+            times,
+        ),
+    ]
+}
+
+fn totals(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
+    let total = |count: usize| vec![(String::new(), count.to_string())];
+    let states = ["held", "revoked", "expired", "closing", "blocked"].map(|state| {
+        let rows = seen.rows.iter().filter(|row| row.state.as_str() == state);
+        sample(&[("state", &state)], rows.count())
+    });
+    let overdue = seen.schedules.iter().filter(|it| it.is_overdue());
+    let kinds = Trouble::ALL.map(|kind| sample(&[("diagnosis", &kind)], seen.count(kind)));
+    let is_named = |key: &Key| named.iter().any(|one| one.facts.key == key);
+    let troubles = (0..)
+        .zip(seen.troubles())
+        .filter(|(place, (key, _))| *place < UNNAMED || is_named(key))
+        .map(|(_, (key, found))| sample(&[("key", key), ("diagnosis", &found.kind)], 1));
+    vec![
+        (
+            "dblock_locks",
+            "Number of rows in the lock table.",
+            states.into(),
+        ),
+        (
+            "dblock_waiters",
+            "Number of processes that wait for a key.",
+            total(seen.waiters.values().flatten().count()),
+        ),
+        (
+            "dblock_scheduled_keys",
+            "Number of keys with --every.",
+            total(seen.schedules.len()),
+        ),
+        (
+            "dblock_overdue_keys",
+            "Number of keys with --every whose job has missed its time.",
+            total(overdue.count()),
+        ),
+        (
+            "dblock_troubled_keys",
+            "Number of keys with this diagnosis.",
+            kinds.into(),
+        ),
+        (
+            "dblock_key_trouble",
+            "1 while this key has this diagnosis.",
+            troubles.collect(),
+        ),
+    ]
+}
+
+fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
+    let keys = |value: fn(&NamedKey<'_>) -> Option<String>| {
+        let of = |one: &NamedKey<'_>| Some(sample(&[("key", one.facts.key)], value(one)?));
+        named.iter().filter_map(of).collect()
+    };
+    let leases = |value: fn(&Holder) -> Duration| {
+        let rows = named.iter().flat_map(|one| one.facts.rows);
+        let samples = rows.filter(|row| row.state.is_live()).map(|row| {
+            let (key, slot, host) = (&row.grant.key, &row.grant.slot, &row.claimant.host);
+            let seconds = format!("{:.3}", value(row).as_secs_f64());
+            sample(&[("key", key), ("slot", slot), ("host", host)], seconds)
+        });
+        samples.collect()
+    };
+    vec![
+        (
+            "dblock_key_waiters",
+            "Number of processes that wait for this key.",
+            keys(|one| Some(one.facts.waiters.len().to_string())),
+        ),
+        (
+            "dblock_key_skips_in_a_row",
+            "Number of attempts that found the key busy since it was last granted.",
+            keys(|one| Some(one.skipped.to_string())),
+        ),
+        (
+            "dblock_key_overdue",
+            "1 if a job with --every has missed its time, else 0.",
+            keys(|one| Some(u8::from(one.facts.schedule?.is_overdue()).to_string())),
+        ),
+        (
+            "dblock_lease_held_seconds",
+            "Time since the grant of a lease that is held.",
+            leases(|row| row.held),
+        ),
+        (
+            "dblock_lease_remaining_seconds",
+            "Time until the end of a lease that is held.",
+            leases(|row| row.remaining),
+        ),
+        (
+            "dblock_last_end_timestamp_seconds",
+            "Time when the key's last lease ended.",
+            keys(|one| one.last_end.map(timestamp)),
+        ),
+        (
+            "dblock_last_success_timestamp_seconds",
+            "Time when the key's last successful run ended.",
+            keys(|one| one.last_success.map(timestamp)),
+        ),
+    ]
+}
+
+fn timestamp(millis: i64) -> String {
+    format!("{}.{:03}", millis.div_euclid(1000), millis.rem_euclid(1000))
+}
+
+fn sample(labels: &[(&str, &dyn Display)], value: impl Display) -> Sample {
+    let labels = labels.iter().map(|(name, text)| {
+        let text = plain(&text.to_string()).replace('\\', r"\\");
+        format!("{name}=\"{}\"", text.replace('"', "\\\""))
+    });
+    let labels = Vec::from_iter(labels).join(",");
+    (format!("{{{labels}}}"), value.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::health::diagnosis::tests::overview_of;
+
+    #[test]
+    fn labels_are_escaped() {
+        assert_eq!(
+            sample(&[("key", &"a\"b\\c\nd")], 1).0,
+            r#"{key="a\"b\\c d"}"#
+        );
+    }
+
+    #[test]
+    fn without_keys_there_are_totals_only() {
+        let seen = overview_of(&["a", "b", "c"].map(|key| (key, "waiter")));
+        let text = render(&seen, &[]);
+        assert!(text.contains("dblock_locks{state=\"held\"} 0\n"), "{text}");
+        assert!(text.contains("dblock_waiters 3\n"), "{text}");
+    }
+}

@@ -1,0 +1,19 @@
+//! What the commands show, for people and for scripts: lists, cards, charts, JSON and metrics.
+//!
+//! A view never queries a store and decides nothing: `health/` says what is wrong.
+
+pub(crate) mod alert;
+pub(crate) mod check;
+pub(crate) mod history;
+mod json;
+pub(crate) mod metrics;
+pub(crate) mod status;
+mod tables;
+pub(crate) mod watch;
+
+pub(crate) use history::history_table;
+pub(crate) use json::{
+    AcquiredReport, Details, DueTimes, HistoryRow, RunReport, SkipsRow, StatusRow,
+};
+pub(crate) use status::Overview;
+pub(crate) use tables::{config_table, findings};

@@ -1,0 +1,89 @@
+//! Schedules and diagnoses in `dblock status --json`.
+
+use serde::Serialize;
+
+use super::state;
+use crate::health::diagnosis::Diagnosis;
+use crate::lock::{Key, to_millis};
+use crate::output::text::rfc3339;
+use crate::schedule::ScheduleState;
+
+/// An object of `status --json`, with the diagnosis of its key.
+#[derive(Debug, Serialize)]
+pub(crate) struct Diagnosed<'a, T> {
+    #[serde(flatten)]
+    row: T,
+    diagnosis: Option<String>,
+    problem: Option<&'a str>,
+    next_step: Option<String>,
+}
+
+impl<'a, T> Diagnosed<'a, T> {
+    pub(crate) fn new(row: T, found: Option<&'a Diagnosis>) -> Self {
+        Self {
+            row,
+            diagnosis: found.map(|found| found.kind.to_string()),
+            problem: found.map(|found| &*found.headline),
+            next_step: found.map(Diagnosis::advice),
+        }
+    }
+}
+
+/// A schedule in the JSON output of `status`.
+#[derive(Debug, Serialize)]
+pub(crate) struct ScheduleRow<'a> {
+    key: &'a Key,
+    state: &'static str,
+    host: Option<&'a str>,
+    every_ms: u64,
+    last_success_at: Option<String>,
+    cron: Option<String>,
+    due_at: Option<String>,
+    missed: u64,
+    last_missed_at: Option<String>,
+    kind: &'static str,
+    #[serde(flatten)]
+    lease: NoLease,
+}
+
+/// The other fields of a lease, because scripts expect them in every object.
+#[derive(Debug, Default, Serialize)]
+struct NoLease {
+    slot: (),
+    slots: (),
+    shared: bool,
+    owner: (),
+    token: (),
+    pid: (),
+    user: (),
+    command: (),
+    note: (),
+    acquired_at: (),
+    held_ms: u64,
+    remaining_ms: u64,
+    ttl_ms: u64,
+    renewals: u64,
+    reason: (),
+    waiters: [(); 0],
+}
+
+impl<'a> ScheduleRow<'a> {
+    /// Returns the JSON form of a schedule. `now` is in milliseconds since 1970 UTC.
+    pub(crate) fn new(schedule: &'a ScheduleState, now: i64) -> Self {
+        let host = schedule.last_host();
+        let ended_at = now.saturating_sub_unsigned(to_millis(schedule.age()));
+        Self {
+            key: schedule.key(),
+            state: state(schedule),
+            host,
+            every_ms: to_millis(schedule.interval()),
+            last_success_at: host.and(rfc3339(ended_at)),
+            cron: schedule.calendar.as_ref().map(ToString::to_string),
+            due_at: rfc3339(schedule.due_at()),
+            missed: schedule.missed().map_or(0, |missed| missed.total),
+            last_missed_at: schedule.missed().and_then(|missed| rfc3339(missed.last)),
+            kind: "schedule",
+            lease: NoLease::default(),
+        }
+    }
+}

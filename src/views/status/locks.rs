@@ -1,0 +1,149 @@
+//! The table of locks: a line for each key and state.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::{Overview, state};
+use crate::lock::{Holder, Key, Kind, SHARED, State};
+use crate::output::screen::{Screen, Tone};
+use crate::output::sentences::{at_host, end_of, frequency};
+use crate::output::table::{self, WHOLE, column};
+use crate::output::text::{moment_in_zone, rough};
+use crate::schedule::ScheduleState;
+
+/// The rows of a key in the same state, or its schedule, or neither if it is free.
+pub(super) struct LockLine<'a> {
+    pub key: &'a Key,
+    state: &'static str,
+    rows: Vec<&'a Holder>,
+    pub schedule: Option<&'a ScheduleState>,
+    pub trouble: bool,
+}
+
+/// The words for states, the strongest obstacle first.
+const STATES: [&str; 7] = [
+    "held", "revoked", "overdue", "expired", "blocked", "closed", "idle",
+];
+
+fn word(state: State) -> &'static str {
+    match state {
+        State::Closing | State::Done => "closed",
+        other => other.as_str(),
+    }
+}
+
+/// Returns all lines, those in trouble first.
+pub(super) fn of(seen: &Overview) -> Vec<LockLine<'_>> {
+    let new = |key, state, rows, schedule| LockLine {
+        key,
+        state,
+        rows,
+        schedule,
+        trouble: seen.diagnoses.contains_key(key),
+    };
+    let mut lines = Vec::new();
+    for key in seen.keys() {
+        let schedule = seen.schedule_of(key).filter(|_| seen.is_idle(key));
+        let mut states: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for row in seen.rows_of(key) {
+            if row.state != State::Done || schedule.is_none() {
+                states.entry(word(row.state)).or_default().push(row);
+            }
+        }
+        for (state, mut rows) in states {
+            rows.sort_by_key(|row| Reverse(row.held));
+            lines.push(new(key, state, rows, None));
+        }
+        lines.extend(schedule.map(|own| new(key, state(own), vec![], schedule)));
+    }
+    lines.extend(seen.free.iter().map(|key| new(key, "free", vec![], None)));
+    lines.sort_by_key(|line| !line.trouble);
+    lines
+}
+
+/// Returns the number of locks in each state: `2 held, 1 idle`.
+pub(super) fn counts(lines: &[LockLine<'_>]) -> String {
+    let counts = STATES.into_iter().filter_map(|state| {
+        let own = lines.iter().filter(|line| line.state == state);
+        let count: usize = own.map(|line| line.rows.len().max(1)).sum();
+        (count > 0).then(|| format!("{count} {state}"))
+    });
+    counts.collect::<Vec<_>>().join(", ")
+}
+
+pub(super) fn table(lines: &[LockLine<'_>], seen: &Overview, screen: Option<Screen>) -> String {
+    let columns = [
+        column("", 1, 0),
+        column("KEY", WHOLE, 0),
+        column("STATE", 7, 0),
+        column("FOR", 7, 0),
+        column("ALIVE", 7, 0),
+        column("HOLDER", WHOLE, 0),
+        column("WAIT", 4, 2),
+        column("SKIP", 4, 3),
+        column("USUAL", 6, 4),
+        column("COMMAND", 24, 6),
+        column("NOTE", 24, 5),
+    ];
+    let rows = lines.iter().map(|line| {
+        let mark = if line.trouble { "!" } else { "" };
+        let tone = if line.trouble { Tone::Bad } else { Tone::Good };
+        let name = match line.rows.first().map_or(0, |row| row.slots) {
+            0 | 1 => line.key.to_string(),
+            SHARED => format!("{} ({} shared)", line.key, line.rows.len()),
+            slots => format!("{} {}/{slots}", line.key, line.rows.len()),
+        };
+        let cells = [mark.to_owned(), name, line.state.to_owned()];
+        (cells.into_iter().chain(details(line, seen)), tone)
+    });
+    table::table(&columns, rows, screen)
+}
+
+/// Returns when and where a job last succeeded, and how often it is due.
+pub(crate) fn last_success(schedule: &ScheduleState, now: i64) -> String {
+    let at = moment_in_zone(schedule.since(), now);
+    let every = frequency(schedule);
+    match schedule.last_host() {
+        Some(host) => format!("last ok {at} on {host}, due {every}"),
+        None => format!("no success since {at}, due {every}"),
+    }
+}
+
+/// Returns the cells after the state. Without a holder, the last one takes the rest of the line.
+fn details(line: &LockLine<'_>, seen: &Overview) -> Vec<String> {
+    if let Some(schedule) = line.schedule {
+        let age = schedule.late().unwrap_or(schedule.age());
+        return vec![rough(age), last_success(schedule, seen.now)];
+    }
+    let [row, others @ ..] = &line.rows[..] else {
+        return vec![String::new()];
+    };
+    let (who, note) = (at_host(&row.claimant), row.claimant.note.clone());
+    let until = |why| vec![format!("until {}, {why}", end_of(row, seen.now))];
+    let silence = line.rows.iter().map(|row| row.silent()).max();
+    let alive = match row.state {
+        State::Blocked if row.has_no_end() => return vec![note.unwrap_or(format!("by {who}"))],
+        State::Blocked => return until(note.unwrap_or(format!("by {who}"))),
+        State::Closing | State::Done => return until(format!("after a run by {who}")),
+        State::Expired => "silent".to_owned(),
+        _ if row.kind == Kind::Acquire => "manual".to_owned(),
+        _ => format!("{} ago", rough(silence.unwrap_or_default())),
+    };
+    let holders = match others.len() {
+        0 => who,
+        more => format!("{who} +{more}"),
+    };
+    let facts = seen.facts(line.key);
+    let count = |count: u64| (count > 0).then(|| count.to_string());
+    let optional = [
+        count(facts.waiters.len() as u64),
+        seen.skips.get(line.key).copied().and_then(count),
+        facts.usual().map(rough),
+        (row.kind == Kind::Run).then(|| row.claimant.command.clone()),
+        // A revocation matters more than the holder's note.
+        row.revocation.as_ref().map(ToString::to_string).or(note),
+    ];
+    let mut cells = vec![rough(row.held), alive, holders];
+    cells.extend(optional.map(Option::unwrap_or_default));
+    cells
+}

@@ -1,0 +1,157 @@
+use super::*;
+use crate::health::diagnosis::tests::dated;
+use crate::health::diagnosis::tests::overview_of;
+use crate::output::Screen;
+
+const STUCK: &str = "daily, ok 3d, held 2d, waiter";
+const WELL: &str = "daily, ok 5h, done";
+
+fn screen(width: usize) -> Option<Screen> {
+    Some(Screen {
+        width,
+        height: 24,
+        color: false,
+    })
+}
+
+/// Returns so many keys with each story, named `job-0` and up.
+fn fleet(groups: &[(usize, &str)]) -> Overview {
+    let stories = groups.iter().flat_map(|&(count, story)| vec![story; count]);
+    let names: Vec<_> = (0..stories.clone().count())
+        .map(|n| format!("job-{n}"))
+        .collect();
+    overview_of(
+        &names
+            .iter()
+            .map(String::as_str)
+            .zip(stories)
+            .collect::<Vec<_>>(),
+    )
+}
+
+#[test]
+fn trouble_comes_first_and_healthy_keys_are_folded() {
+    let seen = fleet(&[(41, WELL), (1, "hand 7s"), (1, STUCK)]);
+    let expected = "1 job needs attention: 1 STUCK.
+
+job-42: STUCK. Held for 2d by deploy@web-2, usually 50m
+  do now    dblock force-release job-42
+            stops ./job.sh on web-2; db-1 starts next
+
+KEY     STATE  FOR  ALIVE   HOLDER
+job-41  held   7s   manual  deploy@web-2
+
+Also 41 idle, all on time: dblock status --all
+";
+    assert_eq!(overview(&seen, screen(80), false), expected);
+    for whole in [
+        overview(&seen, screen(80), true),
+        overview(&seen, None, false),
+    ] {
+        assert!(
+            (0..43).all(|n| whole.contains(&format!("job-{n} "))),
+            "{whole}"
+        );
+    }
+    let keyed = lines(&seen, screen(80))
+        .into_iter()
+        .filter_map(|(key, line)| Some((key?, line)));
+    assert_eq!(
+        keyed
+            .filter(|(key, line)| line.starts_with(&format!("{key} ")))
+            .count(),
+        43
+    );
+}
+
+#[test]
+fn a_healthy_morning_says_so() {
+    let text = overview(&fleet(&[(34, WELL)]), screen(80), false);
+    assert!(text.starts_with("All 34 jobs are on time.\n"), "{text}");
+    assert_eq!(text.matches("web-2  50m").count(), 17, "{text}");
+    assert!(
+        text.ends_with("Also 17 idle, all on time: dblock status --all\n"),
+        "{text}"
+    );
+}
+
+#[test]
+fn any_number_of_keys_fits_on_one_screen() {
+    for stuck in [0, 1, 4, 5, 17, 43] {
+        for others in [0, 3, 30] {
+            let seen = fleet(&[(stuck, STUCK), (others, "held 1m"), (others, WELL)]);
+            let text = overview(&seen, screen(60), false);
+            assert!(text.lines().count() < 24, "{text}");
+            assert!(
+                text.lines().all(|line| line.chars().count() <= 60),
+                "{text}"
+            );
+            assert_eq!(text.contains("26 more in trouble"), stuck == 43, "{text}");
+        }
+    }
+}
+
+#[test]
+fn names_stay_whole_while_other_columns_can_go() {
+    let key = "a-key-of-thirty-six-characters-long!";
+    let seen = overview_of(&[(key, "ok 3d, ok 2d, ok 1d, held 10m, waiter")]);
+    let text = overview(&seen, screen(80), false);
+    assert!(
+        text.contains(key) && text.contains("deploy@web-2"),
+        "{text}"
+    );
+    assert!(!text.contains("USUAL"), "{text}");
+}
+
+fn card_of(story: &str) -> String {
+    let (key, mut seen) = (Key::from_store("k".into()), overview_of(&[("k", story)]));
+    seen.outputs.insert(key.clone(), "one\n\x1b[2Jtwo".into());
+    card(&key, &seen, None, None)
+}
+
+#[test]
+fn a_card_answers_what_people_ask() {
+    let held = "k: held for 1m by deploy@web-2 (pid 27891); it usually takes 50m
+  alive     renewed 6s ago; the lease has 24s left
+  command   ./job.sh
+  waiting   deploy@db-1 for 1m 10s
+  last ok   <1d> on web-2, after 50m
+  to end it dblock force-release k
+            stops ./job.sh on web-2; db-1 starts next
+";
+    assert_eq!(card_of("ok 3d, ok 2d, ok 1d, held 1m, waiter"), dated(held));
+    let failing = "k: FAILING. The last run failed at <1h> on web-2 (exit 3)
+  lock      free
+  last run  failed (3): <1h> on web-2, after 50m
+            | one
+            |  [2Jtwo
+  last ok   <2d> on web-2, after 50m
+  due       every 1d; overdue for 1d
+  do now    cd /srv && dblock run --key k -- ./job.sh
+            as deploy on web-2, once the cause is fixed
+";
+    assert_eq!(card_of("daily, ok 2d, failed 1h"), dated(failing));
+    assert!(card_of("blocked").contains("  to end it dblock unblock k\n"));
+    assert!(card_of("slot 9s").starts_with("k (slot 1 of 3): held for 9s"));
+    assert!(card_of("ok 1h").starts_with("k: free\n"));
+}
+
+#[test]
+fn a_narrow_screen_never_cuts_a_command() {
+    let text = overview(&fleet(&[(1, "ok 1d, expired 1h")]), screen(30), false);
+    assert!(
+        text.contains(" dblock run --key job-0 -- ./job.sh\n"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_key_that_nobody_used_may_be_misspelt() {
+    let key = Key::from_store("nightly".into());
+    let card = |similar| card(&key, &Overview::default(), similar, None);
+    assert_eq!(card(None), "nightly: never seen\n");
+    assert_eq!(
+        card(Some("nightly-etl")),
+        "nightly: never seen; did you mean nightly-etl?\n"
+    );
+}

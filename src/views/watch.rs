@@ -1,0 +1,345 @@
+//! The screen of `status --watch`: layout and key bindings. Pure.
+
+use std::time::Duration;
+
+use anstyle::Style;
+
+use super::status::{INDENT, KeyedLine};
+use crate::lock::Key;
+use crate::output::screen::{Screen, Tone, shortened, width, without_colors, wrapped};
+use crate::output::text::{plain, rough};
+use crate::system::clock::Tick;
+use crate::system::keyboard::Press;
+
+/// Switches to the alternate screen, and hides the cursor.
+pub(crate) const ENTER: &str = "\x1b[?1049h\x1b[?25l";
+/// Undoes [`ENTER`]. The newline is for terminals without an alternate screen.
+pub(crate) const LEAVE: &str = "\n\x1b[?25h\x1b[?1049l";
+
+/// The age at which a snapshot is marked as out of date.
+const STALE: Duration = Duration::from_secs(3);
+/// Lines that stay on top of a scrolled list: the summary and the table's header.
+const PINNED: usize = 2;
+/// Marks a line that continues the one above by wrapping. The sequence has no effect.
+const CONTINUED: &str = "\x1b[m";
+
+/// The result of one poll of the store.
+pub(crate) enum Snapshot {
+    List(Vec<KeyedLine>),
+    Card(Key, String),
+}
+
+/// The state of the screen.
+#[derive(Default)]
+pub(crate) struct WatchView {
+    list: List,
+    /// Covers the list while it is open.
+    card: Option<OpenCard>,
+    /// Whether letters go to the filter.
+    typing: bool,
+    /// The error of the last poll.
+    fault: Option<String>,
+    /// How far PgUp and PgDn move.
+    page: usize,
+}
+
+impl WatchView {
+    /// Returns a screen that begins with the list, or with the card of a key.
+    pub(crate) fn new(key: Option<Key>) -> Self {
+        Self {
+            card: key.map(OpenCard::new),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the key whose card is open.
+    pub(crate) fn opened(&self) -> Option<&Key> {
+        self.card.as_ref().map(|card| &card.key)
+    }
+
+    /// Applies a snapshot requested at `at`. After a failure, the previous one stays.
+    pub(crate) fn update(&mut self, snapshot: Result<Snapshot, String>, at: Tick) {
+        self.fault = None;
+        match snapshot {
+            Ok(Snapshot::List(lines)) => self.list.update(lines, at),
+            Ok(Snapshot::Card(key, text)) => {
+                if let Some(card) = self.card.as_mut().filter(|card| card.key == key) {
+                    (card.text, card.read_at) = (text, Some(at));
+                }
+            }
+            Err(fault) => self.fault = Some(plain(&fault)),
+        }
+    }
+
+    /// Handles a key press. Returns `false` if the user quits.
+    pub(crate) fn press(&mut self, press: Press) -> bool {
+        use Press::{Backspace, Enter, Escape, Left, Letter, Right};
+        let list = &mut self.list;
+        match (press, &mut self.card) {
+            (Letter(letter), _) if self.typing => list.edit(|filter| filter.push(letter)),
+            (Backspace, _) if self.typing => list.edit(String::pop),
+            (Enter | Right, _) if self.typing => self.typing = false,
+            (Letter('q' | 'Q'), _) => return false,
+            (Letter('/'), _) => (self.card, self.typing) = (None, true),
+            (Escape | Left | Backspace, Some(_)) => self.card = None,
+            (Escape, None) if self.typing || !list.filter.is_empty() => {
+                self.typing = false;
+                list.edit(String::clear);
+            }
+            (Enter | Right, None) => {
+                self.card = list.key(list.selected).cloned().map(OpenCard::new)
+            }
+            (_, Some(card)) => card.top = moved(card.top, press, self.page),
+            (_, None) => list.select(moved(list.selected, press, self.page)),
+        }
+        true
+    }
+
+    /// Returns one text for each line of the screen.
+    pub(crate) fn frame(&mut self, screen: Screen, now: Tick) -> Vec<String> {
+        let warnings = self.warnings(screen, now);
+        let room = screen.height.saturating_sub(warnings.len() + 1).max(1);
+        self.page = room.saturating_sub(PINNED).max(1);
+        let (mut lines, below) = match &mut self.card {
+            Some(card) => card.window(room, screen.width),
+            None => self.list.window(room, screen.width),
+        };
+        lines.resize(room, String::new());
+        lines.extend(warnings);
+        lines.push(self.footer(below, screen));
+        lines.truncate(screen.height);
+        // A line may have been laid out for a wider terminal.
+        let clipped = |line: String| match without_colors(&line) {
+            bare if width(&bare) > screen.width => shortened(&bare, screen.width),
+            _ => line,
+        };
+        lines.into_iter().map(clipped).collect()
+    }
+
+    /// Returns why the screen is out of date, and by how much.
+    fn warnings(&self, screen: Screen, now: Tick) -> Vec<String> {
+        let (what, read_at) = match &self.card {
+            Some(card) => ("page", card.read_at),
+            None => ("list", self.list.read_at),
+        };
+        let wrap = |fault| wrapped(fault, screen.width, 0);
+        let mut lines = self.fault.as_deref().map(wrap).unwrap_or_default();
+        lines.truncate(screen.height / 4);
+        match read_at.map(|at| now - at) {
+            None => lines.push("Waiting for the store".to_owned()),
+            Some(age) if age >= STALE => {
+                let text = format!("This {what} is {} old: waiting for the store", rough(age));
+                lines.push(Tone::Bad.paint(&text, Some(screen)));
+            }
+            Some(_) => {}
+        }
+        lines
+    }
+
+    fn footer(&self, below: usize, screen: Screen) -> String {
+        let filter = plain(&self.list.filter);
+        let (mut left, keys) = match &self.card {
+            Some(_) => (String::new(), "↑↓ scroll  Esc back  q quit"),
+            None if self.typing => (format!("/{filter}_  "), "Enter keep  Esc clear"),
+            None if filter.is_empty() => {
+                (String::new(), "↑↓ select  Enter details  / filter  q quit")
+            }
+            None => (format!("/{filter}  "), "Enter details  Esc clear  q quit"),
+        };
+        if below > 0 {
+            left += &format!("{below} more below  ");
+        }
+        let gap = " ".repeat(screen.width.saturating_sub(width(&left) + width(keys)));
+        left + &gap + &Tone::Faint.paint(keys, Some(screen))
+    }
+}
+
+/// Returns the position after a key press. The letters are those of less(1).
+fn moved(place: usize, press: Press, page: usize) -> usize {
+    match press {
+        Press::Up | Press::Letter('k') => place.saturating_sub(1),
+        Press::Down | Press::Letter('j') => place.saturating_add(1),
+        Press::PageUp | Press::Letter('b') => place.saturating_sub(page),
+        Press::PageDown | Press::Letter(' ') => place.saturating_add(page),
+        Press::Home | Press::Letter('g') => 0,
+        Press::End | Press::Letter('G') => usize::MAX,
+        _ => place,
+    }
+}
+
+/// Returns the output that turns one frame into the next (ECMA-48: CUP, EL). Unchanged lines are
+/// not written again, so that the mouse can select a command.
+pub(crate) fn changes(before: &[String], after: &[String]) -> String {
+    let (mut text, mut rows) = (String::new(), 0..0);
+    for lines in after.chunk_by(|_, next| next.starts_with(CONTINUED)) {
+        rows = rows.end..rows.end + lines.len();
+        if before.get(rows.clone()) != Some(lines) {
+            let erase = |row| format!("\x1b[{}H\x1b[K", row + 1);
+            text.extend(rows.clone().rev().map(erase));
+            text += &lines.concat();
+        }
+    }
+    text
+}
+
+/// Returns the output that replaces the whole screen with a text (ECMA-48: CUP, EL, ED).
+pub(crate) fn redrawn(text: &str, screen: Screen) -> String {
+    let lines = text.lines().take(screen.height - 1);
+    let lines: String = lines.map(|line| format!("{line}\x1b[K\n")).collect();
+    format!("\x1b[H{lines}\x1b[J")
+}
+
+/// Breaks a line of a card. A command breaks where the terminal wraps it, because a copy
+/// with a newline in it would run half of the command.
+fn folded(line: &str, columns: usize) -> Vec<String> {
+    let is_command = |text: &str| text.starts_with("dblock ") || text.starts_with("cd ");
+    if !line.get(INDENT..).is_some_and(is_command) {
+        return wrapped(line, columns, INDENT);
+    }
+    let (mut lines, mut last, mut used) = (Vec::new(), String::new(), 0);
+    for letter in line.split_inclusive(|_| true) {
+        if used + width(letter) > columns {
+            lines.push(std::mem::replace(&mut last, CONTINUED.to_owned()));
+            used = 0;
+        }
+        last += letter;
+        used += width(letter);
+    }
+    lines.push(last);
+    lines
+}
+
+#[derive(Default)]
+struct List {
+    lines: Vec<KeyedLine>,
+    read_at: Option<Tick>,
+    filter: String,
+    /// The lines that pass the filter.
+    shown: Vec<KeyedLine>,
+    /// Those of them that have a key, as indexes of `shown`.
+    rows: Vec<usize>,
+    /// An index of `rows`.
+    selected: usize,
+    /// The first line on the screen, as an index of `shown`.
+    top: usize,
+}
+
+impl List {
+    fn key(&self, row: usize) -> Option<&Key> {
+        self.shown[*self.rows.get(row)?].0.as_ref()
+    }
+
+    fn select(&mut self, row: usize) {
+        self.selected = row.min(self.rows.len().saturating_sub(1));
+    }
+
+    /// Replaces the lines. The selection follows its key, except from the first row: a
+    /// screen that nobody touches has to stay where new trouble appears.
+    fn update(&mut self, lines: Vec<KeyedLine>, at: Tick) {
+        let before = self.selected;
+        let key = self.key(before).filter(|_| before > 0).cloned();
+        (self.lines, self.read_at) = (lines, Some(at));
+        self.apply_filter();
+        let same = (0..self.rows.len()).filter(|row| self.key(*row) == key.as_ref());
+        let nearest = same.min_by_key(|row| row.abs_diff(before));
+        self.select(nearest.unwrap_or(before));
+    }
+
+    fn edit<T>(&mut self, change: impl FnOnce(&mut String) -> T) {
+        change(&mut self.filter);
+        self.apply_filter();
+        self.selected = 0;
+    }
+
+    /// Applies the filter. A table without a match loses its header, too.
+    fn apply_filter(&mut self) {
+        let filter = self.filter.to_lowercase();
+        let matches = |key: &Key| key.as_str().to_lowercase().contains(&filter);
+        let is_match = |line: &KeyedLine| line.0.as_ref().is_some_and(matches);
+        let same_table = |line: &KeyedLine, next: &KeyedLine| line.0.is_none() || next.0.is_some();
+        (self.shown, self.rows) = (Vec::new(), Vec::new());
+        for (number, table) in self.lines.chunk_by(same_table).enumerate() {
+            let stays = table.iter().any(is_match) || table.iter().all(|line| line.0.is_none());
+            for (place, line) in table.iter().enumerate() {
+                let is_summary = (number, place) == (0, 0);
+                if line.0.as_ref().map_or(stays || is_summary, matches) {
+                    self.rows.extend(line.0.as_ref().map(|_| self.shown.len()));
+                    self.shown.push(line.clone());
+                }
+            }
+        }
+    }
+
+    /// Scrolls to the selection. Returns the visible lines, and the number of rows below.
+    fn window(&mut self, room: usize, columns: usize) -> (Vec<String>, usize) {
+        let selected = self.rows.get(self.selected).copied();
+        let pinned = if room > PINNED { PINNED } else { 0 };
+        let last_top = self.shown.len().saturating_sub(room);
+        let top = match self.selected {
+            0 => 0,
+            row if row + 1 == self.rows.len() => last_top,
+            _ => self.top.min(last_top),
+        };
+        let place = selected.unwrap_or(0);
+        let first_top = (place + 1).saturating_sub(room);
+        self.top = top.clamp(first_top, place.saturating_sub(pinned));
+        let end = self.shown.len().min(self.top + room);
+        let mut places: Vec<usize> = (self.top..end).collect();
+        if self.top > 0 && pinned > 0 {
+            let header = (1..=places[1]).rfind(|place| self.shown[*place].0.is_none());
+            (places[0], places[1]) = (0, header.unwrap_or(places[1]));
+        }
+        let text = |place: usize| {
+            if Some(place) == selected {
+                highlighted(&self.shown[place].1, columns)
+            } else {
+                self.shown[place].1.clone()
+            }
+        };
+        let mut lines: Vec<String> = places.into_iter().map(text).collect();
+        if selected.is_none() && !self.filter.is_empty() {
+            lines.push(format!("No key contains \"{}\".", plain(&self.filter)));
+        }
+        let below = self.rows.iter().filter(|place| **place >= end);
+        (lines, below.count())
+    }
+}
+
+/// Returns a line in reverse video, which needs no colours.
+fn highlighted(line: &str, columns: usize) -> String {
+    let line = shortened(&without_colors(line), columns);
+    let rest = " ".repeat(columns.saturating_sub(width(&line)));
+    let style = Style::new().invert();
+    format!("{style}{line}{rest}{style:#}")
+}
+
+struct OpenCard {
+    key: Key,
+    text: String,
+    read_at: Option<Tick>,
+    top: usize,
+}
+
+impl OpenCard {
+    fn new(key: Key) -> Self {
+        Self {
+            text: plain(key.as_str()),
+            key,
+            read_at: None,
+            top: 0,
+        }
+    }
+
+    /// Returns the visible lines, and the number of lines below.
+    fn window(&mut self, room: usize, columns: usize) -> (Vec<String>, usize) {
+        let lines = self.text.lines().flat_map(|line| folded(line, columns));
+        let lines: Vec<String> = lines.collect();
+        let hidden = lines.len().saturating_sub(room);
+        self.top = self.top.min(hidden);
+        let visible = lines.into_iter().skip(self.top).take(room);
+        (visible.collect(), hidden - self.top)
+    }
+}
+
+#[cfg(test)]
+mod tests;
