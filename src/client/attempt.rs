@@ -89,7 +89,9 @@ impl<T> Attempt<T> {
 /// Converts a refusal to the library's result.
 pub(super) fn refused<T>(refusal: Refusal) -> Result<Attempt<T>, Error> {
     match refusal {
-        Refusal::Busy(holders) | Refusal::Excused(_, holders) => Ok(Attempt::Busy(holders)),
+        Refusal::Busy(holders) | Refusal::Skipped(_, holders) => Ok(Attempt::Busy(holders)),
+        // The library has neither `--once` nor `--order`.
+        Refusal::Marked(_) => Ok(Attempt::Busy(Vec::new())),
         Refusal::Interrupted(_) => Ok(Attempt::Cancelled),
         Refusal::SlotsDiffer(holders) => Err(Error::SlotsDiffer(holders)),
         Refusal::Failed(error) => Err(error.into()),

@@ -9,12 +9,13 @@ use std::time::Duration;
 use nix::sys::eventfd::EventFd;
 
 use super::attempt::{Attempt, Error, refused};
-use crate::lease::acquire::{Granted, Refusal, Wanted};
-use crate::lease::events::{Events, Incoming, bell};
-use crate::lease::hold::{HeldLease, LeaseEnd, LeasePlan, Loss, StoreRequest};
+use crate::lease::acquire::{Refusal, Wanted};
+use crate::lease::events::{Events, bell};
+use crate::lease::hold::{HeldLease, LeaseEnd, LeasePlan, Loss};
 use crate::lease::obtain::{CancelHandle, obtain_from_store};
-use crate::lock::{Ending, Entry, Grant, Kind, Owner, Token, fit};
-use crate::store::{Call, End, Renewed, Reply, Store, StoreError};
+use crate::lease::renewer::{Renewer, Tenure};
+use crate::lock::{Grant, Owner, Token};
+use crate::store::{End, Store, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::signals;
 
@@ -273,9 +274,9 @@ pub(super) fn acquire(
     let thread = thread::Builder::new().name("dblock-lease".into());
     thread.spawn(move || {
         signals::leave_to_other_threads();
-        match Renewer::acquire(wanted, plan, store, cancel.as_ref()) {
-            // If waiting fails, dropping the renewer reports the loss.
-            Ok(Ok(renewer)) => renewer.run(caller).ok(),
+        match LeaseThread::acquire(wanted, plan, store, cancel.as_ref()) {
+            // If waiting fails, dropping the thread's state reports the loss.
+            Ok(Ok(thread)) => thread.run(caller).ok(),
             Ok(Err(refusal)) => caller.send(refused(refusal)).ok(),
             Err(error) => caller.send(Err(error.into())).ok(),
         }
@@ -284,121 +285,86 @@ pub(super) fn acquire(
 }
 
 /// The renewing thread's state. Dropping it early, even in a panic, marks the lease as lost.
-struct Renewer {
+struct LeaseThread {
     shared: Arc<Shared>,
-    wanted: Wanted,
-    granted: Granted,
-    requested_at: Tick,
-    renewals: u64,
-    events: Events,
+    renewer: Renewer,
 }
 
-impl Drop for Renewer {
+impl Drop for LeaseThread {
     fn drop(&mut self) {
         self.shared.lock().die(clock::now());
         self.shared.changed.notify_all();
     }
 }
 
-impl Renewer {
+impl LeaseThread {
     fn acquire(
         wanted: Wanted,
         plan: LeasePlan,
         store: Box<dyn Store>,
         mut cancel: Option<&CancelHandle>,
     ) -> io::Result<Result<Self, Refusal>> {
-        let (mut events, bell) = (Events::new(store)?, bell()?);
+        let mut events = Events::new(store)?;
+        let bell = bell()?;
         let requested_at = clock::now();
-        let answer = obtain_from_store(wanted.clone(), &mut events, &mut cancel)?;
-        Ok(answer.map(|granted| Self {
-            shared: Arc::new(Shared {
-                grant: granted.grant.clone(),
-                call_limit: plan.line.call_limit(),
-                machine: Mutex::new(HeldLease::begin(plan, granted.sent, clock::now())),
-                changed: Condvar::new(),
-                bell,
-            }),
-            wanted,
-            granted,
-            requested_at,
-            renewals: 0,
-            events,
-        }))
+        let granted = match obtain_from_store(wanted.clone(), &mut events, &mut cancel)? {
+            Ok(granted) => granted,
+            Err(refusal) => return Ok(Err(refusal)),
+        };
+        let shared = Arc::new(Shared {
+            grant: granted.grant.clone(),
+            call_limit: plan.line.call_limit(),
+            machine: Mutex::new(HeldLease::begin(plan, granted.sent, clock::now())),
+            changed: Condvar::new(),
+            bell,
+        });
+        let tenure = Tenure {
+            claimant: wanted.claimant,
+            granted_at: granted.sent,
+            waited: granted.sent - requested_at,
+        };
+        let renewer = Renewer::new(events, granted.grant, wanted.ttl, Some(tenure))
+            .with_former_attempts(granted.former);
+        Ok(Ok(Self { shared, renewer }))
     }
 
     /// Hands the lease to the caller once it is confirmed, and renews it until it is over.
     fn run(mut self, caller: ResultSender) -> io::Result<()> {
-        let mut caller = Some(caller);
+        let mut waiting_caller = Some(caller);
         loop {
             let mut machine = self.shared.lock();
             let now = clock::now();
-            let request = machine.next_step(now);
-            let is_pending = machine.is_being_proven() || machine.unproven(now).is_some();
-            let (until, is_over) = (machine.wake_at(), machine.is_over());
+            self.renewer.send_due_calls(&mut machine, now);
+            let is_confirmed = !machine.is_being_proven() && machine.unproven(now).is_none();
+            let is_over = machine.is_over();
+            let until = machine.wake_at();
             drop(machine);
-            if let Some(caller) = caller.take_if(|_| is_over || !is_pending) {
-                let result = match is_over.then(|| self.shared.lock().take_outcome()) {
-                    None => Ok(Attempt::Held(Lease(Watch(Arc::clone(&self.shared))))),
-                    Some(Some(LeaseEnd::Unproven(why))) => Err(Error::Unproven(why)),
-                    Some(_) => Err(Error::Died),
-                };
-                caller.send(result).ok();
+            if (is_confirmed || is_over)
+                && let Some(caller) = waiting_caller.take()
+            {
+                caller.send(self.result(is_over)).ok();
             }
             self.shared.changed.notify_all();
-            if let Some(request) = request {
-                self.send(request);
-            }
             if is_over {
                 return Ok(());
             }
-            for incoming in self.events.wait(until, Some(self.shared.bell.as_fd()))? {
-                match incoming {
-                    Incoming::Guard => {
-                        self.shared.bell.read().ok();
-                    }
-                    Incoming::Answer(answer) => {
-                        if let Reply::Renewed(Ok(Renewed::Extended)) = answer.reply {
-                            self.renewals += 1;
-                        }
-                        let mut machine = self.shared.lock();
-                        machine.answer(answer.sent, answer.reply, clock::now());
-                    }
-                    Incoming::Signal(_) | Incoming::Timer => {}
-                }
-            }
+            let bell = &self.shared.bell;
+            let answers = self.renewer.await_answers(until, Some(bell.as_fd()))?;
+            // Whoever rings has changed the machine first, so the next round sees that change.
+            bell.read().ok();
+            self.renewer
+                .handle_answers(answers, &mut self.shared.lock());
         }
     }
 
-    fn send(&mut self, request: StoreRequest) {
-        let grant = self.shared.grant.clone();
-        let call = match request {
-            StoreRequest::Renew => Call::Renew(grant, self.wanted.ttl),
-            StoreRequest::Record => Call::Record(self.history_entry()),
-            StoreRequest::Release(end) => {
-                // A server may yet execute earlier attempts whose outcome is unknown.
-                let former = std::mem::take(&mut self.granted.former);
-                self.events.forget(&grant.key, former);
-                Call::Release(grant, end, Some(self.history_entry()))
-            }
-        };
-        self.events.ask(call);
-    }
-
-    fn history_entry(&self) -> Box<Entry> {
-        let now = clock::now();
-        let loss = self.shared.lock().loss(now).cloned();
-        let ending = match loss {
-            None => Ending::Released,
-            Some(Loss::Revoked(_)) => Ending::Revoked,
-            Some(_) => Ending::Lost,
-        };
-        let claimant = self.wanted.claimant.clone();
-        Box::new(Entry {
-            reason: loss.map(|loss| fit(&loss.to_string())),
-            waited: Some(self.granted.sent - self.requested_at),
-            held: now - self.granted.sent,
-            renewals: self.renewals,
-            ..Entry::new(self.shared.grant.clone(), Kind::Run, claimant, ending)
-        })
+    /// Returns the result of the attempt, once the lease is confirmed or over.
+    fn result(&self, is_over: bool) -> Result<Attempt<Lease>, Error> {
+        if !is_over {
+            return Ok(Attempt::Held(Lease(Watch(Arc::clone(&self.shared)))));
+        }
+        match self.shared.lock().take_outcome() {
+            Some(LeaseEnd::Unproven(why)) => Err(Error::Unproven(why)),
+            _ => Err(Error::Died),
+        }
     }
 }

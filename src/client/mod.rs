@@ -150,16 +150,14 @@ use crate::store::{
 };
 use crate::system::clock::{self, Tick};
 
+#[doc(hidden)]
+#[expect(deprecated, reason = "programs of the first release use it")]
+pub use crate::compat::first_release::{Surroundings, obtain};
 pub use crate::lease::hold::Loss;
 pub use crate::lease::obtain::CancelHandle;
 use crate::lease::obtain::{give_back_unused, obtain_from_store};
 pub use attempt::{Attempt, Error};
 pub use lease::{Ended, Lease, Standing, Watch};
-#[doc(hidden)]
-#[expect(deprecated, reason = "programs of the first release use it")]
-pub use {
-    crate::compat::first_release::obtain, crate::lease::obtain::AcquireObserver as Surroundings,
-};
 
 const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const DEFAULT_TTL: Duration = Duration::from_secs(30);

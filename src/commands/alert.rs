@@ -8,7 +8,6 @@ mod outage;
 mod receiver;
 mod turn;
 
-use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::Error;
@@ -24,7 +23,7 @@ use crate::lock::Key;
 use crate::output;
 use crate::records::Ledger;
 use crate::schedule::state;
-use crate::store::{Store, StoreError};
+use crate::store::{self, Store, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::views::Overview;
 use crate::views::alert::{Message, News};
@@ -171,12 +170,11 @@ impl Alert {
 
 /// Returns a ledger, and the store's time.
 fn read_ledger(store: &mut dyn Store, key: &Key) -> Result<(Ledger, i64), StoreError> {
-    let found = Mutex::new((Ledger::default(), 0));
-    store.amend(key, &|rows, now| {
-        if let Ok(mut found) = found.lock() {
-            found.0.merge(rows);
-            found.1 = now.day;
-        }
-    })?;
-    Ok(found.into_inner().unwrap_or_default())
+    let copies = store::amend(store, key, |rows, now| (rows.clone(), now))?;
+    let mut ledger = Ledger::default();
+    for (rows, _) in &copies {
+        ledger.merge(rows);
+    }
+    let now = copies.last().map_or(0, |(_, now)| now.day);
+    Ok((ledger, now))
 }

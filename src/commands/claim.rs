@@ -1,7 +1,7 @@
 //! The lock that `run` or `acquire` asks for, and the messages while they wait for it.
 
+use std::io;
 use std::time::Duration;
-use std::{io, mem};
 
 use anyhow::{Context, Error};
 
@@ -9,13 +9,14 @@ use super::probe::BlockerProbe;
 use crate::cli::{LockArgs, WakeArg};
 use crate::config::{self, Settings};
 use crate::lease::acquire::{Acquisition, Refusal, WaitLimit, Wanted};
+use crate::lease::call::Call;
 use crate::lease::events::{Events, Incoming};
 use crate::lease::obtain::{AcquireObserver, Obtained, obtain_through_outages};
 use crate::lock::{Cause, Claimant, Key, Kind, Skip, Terms, Ttl, slot_of};
 use crate::output::{self, Console};
-use crate::records::{Condition, Mark};
-use crate::schedule::{Due, SkipReason};
-use crate::store::{Call, Limits, StoreError};
+use crate::records::Condition;
+use crate::schedule::Due;
+use crate::store::{Limits, StoreError};
 use crate::system::clock::Tick;
 use crate::system::signals::{Relay, Sig};
 use crate::system::{clock, signals};
@@ -138,20 +139,28 @@ impl Claim {
         };
         let obtained = obtain_through_outages(wanted, events, &mut command, on_outage)?;
         if let Err(refusal) = &obtained.answer {
-            if let Refusal::Busy(rows) | Refusal::Excused(_, rows) = refusal
-                && rows.first().and_then(Mark::of).is_none()
-            {
-                let mut skip = Skip::of(&self.key, rows);
-                if let Refusal::Excused(SkipReason::Done { .. } | SkipReason::OutOfTries(_), _) =
-                    refusal
-                {
-                    skip.cause = Cause::Done;
-                }
+            if let Some(skip) = self.skip_for(refusal) {
                 events.ask(Call::Skip(skip));
             }
             events.dismiss_store();
         }
         Ok(obtained)
+    }
+
+    /// Returns the skip that the history counts for a refusal, if any.
+    fn skip_for(&self, refusal: &Refusal) -> Option<Skip> {
+        match refusal {
+            Refusal::Skipped(reason, rows) if reason.is_final() => Some(Skip {
+                cause: Cause::Done,
+                ..Skip::of(&self.key, rows)
+            }),
+            Refusal::Busy(rows) | Refusal::Skipped(_, rows) => Some(Skip::of(&self.key, rows)),
+            Refusal::Marked(_)
+            | Refusal::SlotsDiffer(_)
+            | Refusal::Failed(_)
+            | Refusal::Interrupted(_)
+            | Refusal::ThreadDied => None,
+        }
     }
 }
 
@@ -183,9 +192,13 @@ impl AcquireObserver for WaitingCommand<'_> {
 
     fn show(&mut self, machine: &Acquisition) -> Option<Tick> {
         let now = clock::now();
-        let error = machine.last_error().filter(|_| self.is_scheduled);
-        let has_begun_to_fail =
-            !mem::replace(&mut self.was_failing, error.is_some()) && error.is_some();
+        let error = if self.is_scheduled {
+            machine.last_error()
+        } else {
+            None
+        };
+        let has_begun_to_fail = error.is_some() && !self.was_failing;
+        self.was_failing = error.is_some();
         if has_begun_to_fail || self.remind_at.is_none_or(|moment| now >= moment) {
             let is_unasked = machine.settling().is_some() && !self.has_wait_option;
             let urgent = self.attended || self.remind_at.is_some() || is_unasked;

@@ -1,7 +1,6 @@
 //! Reads the data for `dblock status`: rows, schedules, waiters, and as much of each key's
 //! history as its diagnosis needs.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 
 use anyhow::Error;
@@ -350,7 +349,7 @@ pub(super) fn survey_with_output(
 pub(super) fn text(session: &mut Session, filter: &RowFilter) -> Result<(String, bool), Error> {
     let mut seen = survey_with_output(session, filter)?;
     if let Some(key) = filter.card_key() {
-        seen.marks = marks(session, key)?;
+        seen.marks = Mark::latest(session.optional(|store| store.marks(key))?);
     }
     let is_new = seen.keys().is_empty() && seen.marks.is_empty() && seen.gap.is_none();
     let text = match filter.card_key() {
@@ -364,15 +363,6 @@ pub(super) fn text(session: &mut Session, filter: &RowFilter) -> Result<(String,
         seen.held_elsewhere.contains(key) || seen.rows_of(key).iter().any(|row| row.state.is_live())
     };
     Ok((text, filter.keys.iter().all(is_held)))
-}
-
-/// Returns what a key remembers of `--once` and `--order`.
-fn marks(session: &mut Session, key: &Key) -> Result<Vec<Holder>, Error> {
-    // Each server of a quorum answers, and one may have missed the highest number.
-    let mut marks = session.optional(|store| store.marks(key))?;
-    marks.sort_by_key(|row| Reverse(Mark::of(row)));
-    marks.dedup_by_key(|row| row.grant.slot);
-    Ok(marks)
 }
 
 /// Returns a scheduled or recently used key with a similar name.

@@ -13,7 +13,7 @@ use crate::health::diagnosis::{on_key, run_line};
 use crate::lease::acquire::{Refusal, WaitLimit};
 use crate::lock::{Holder, Key, State, Who, foremost};
 use crate::output::{self, Console};
-use crate::records::Mark;
+use crate::records::{Mark, MarkKind};
 use crate::schedule::{Due, Mismatch, SkipReason};
 use crate::store::StoreError;
 
@@ -79,28 +79,22 @@ impl Refused {
         Self::error(Status::Config, why)
     }
 
-    fn by_mark(mark: Mark, row: &Holder) -> Self {
-        let (kind, exit) = match mark {
-            Mark::Done => (RefusalKind::Served, Exit::SUCCESS),
-            Mark::Started(_) => (RefusalKind::Overtaken, Exit::OVERTAKEN),
+    fn by_mark(mark: &Mark) -> Self {
+        let (kind, exit) = match mark.kind {
+            MarkKind::Done => (RefusalKind::Served, Exit::SUCCESS),
+            MarkKind::Started(_) => (RefusalKind::Overtaken, Exit::OVERTAKEN),
         };
         Self {
             kind,
-            advice: format!("; '{}' forgets that", on_key("retire", &row.grant.key)),
-            ..Self::error(exit, output::sentences::marked(mark, row))
+            advice: format!("; '{}' forgets that", on_key("retire", &mark.key)),
+            ..Self::error(exit, output::sentences::marked(mark))
         }
     }
 
     pub(super) fn of(refusal: Refusal, claim: &Claim) -> Self {
         let key = &claim.key;
-        if let Refusal::Busy(rows) = &refusal
-            && let Some(row) = rows.first()
-            && let Some(mark) = Mark::of(row)
-        {
-            return Self::by_mark(mark, row);
-        }
         match refusal {
-            Refusal::Busy(rows) | Refusal::Excused(_, rows) => {
+            Refusal::Busy(rows) | Refusal::Skipped(_, rows) => {
                 // Waiting does not help against `--once-per`.
                 let is_done = foremost(&rows).is_some_and(|row| row.state == State::Done);
                 let wait = match claim.wait_limit {
@@ -112,6 +106,7 @@ impl Refused {
                     ..Self::busy(claim, output::held_by(key, &rows), rows.first())
                 }
             }
+            Refusal::Marked(mark) => Self::by_mark(&mark),
             Refusal::SlotsDiffer(rows) => {
                 let usage = match rows.iter().find(|row| row.slots != claim.terms.slots) {
                     Some(row) => format!("in use with --slots {} by {}", row.slots, Who(row)),
@@ -139,11 +134,13 @@ impl Refused {
         due: &Due,
         mismatch: Option<Mismatch>,
     ) -> Option<Self> {
-        let Refusal::Excused(skip_reason, rows) = refusal else {
+        let Refusal::Skipped(skip_reason, rows) = refusal else {
             return None;
         };
-        let mismatch = mismatch.filter(|_| skip_reason.is_served())?;
-        let reason = health::dropped(&claim.key, due, skip_reason, rows, &mismatch);
+        if !skip_reason.is_served() {
+            return None;
+        }
+        let reason = health::dropped(&claim.key, due, skip_reason, rows, &mismatch?);
         Some(Self {
             kind: RefusalKind::Dropped,
             exit: Exit::SUCCESS,
@@ -159,7 +156,7 @@ impl Refused {
         session: Session,
     ) -> Self {
         let key = &claim.key;
-        if let Refusal::Excused(skip_reason, rows) = &refusal {
+        if let Refusal::Skipped(skip_reason, rows) = &refusal {
             let busy = Self::busy(
                 claim,
                 output::skipped(key, due, skip_reason, rows),
@@ -178,7 +175,7 @@ impl Refused {
         refused.reason = refused.reason.map(|why| output::not_run(key, due, &why));
         refused.advice = match refused.kind {
             RefusalKind::Busy => match diagnosis(session, key) {
-                Some(found) => format!(". {found}; do now: {}", found.advice()),
+                Some(diagnosis) => format!(". {diagnosis}; do now: {}", diagnosis.advice()),
                 None => format!("; see '{}'", on_key("status", key)),
             },
             _ => match rerun_line(key, command) {
@@ -219,6 +216,6 @@ fn rerun_line(key: &Key, command: &[OsString]) -> Option<String> {
 /// scheduled run can afford: it has waited a long time, and its message is emailed by cron.
 fn diagnosis(session: Session, key: &Key) -> Option<Diagnosis> {
     let filter = RowFilter::of_keys(vec![key.clone()]);
-    let mut seen = survey(&mut session.without_retries().ok()?, &filter).ok()?;
-    seen.diagnoses.remove(key)
+    let mut overview = survey(&mut session.without_retries().ok()?, &filter).ok()?;
+    overview.diagnoses.remove(key)
 }

@@ -2,16 +2,25 @@
 //! crate's root exports these modules under their old paths. Nothing in dblock uses them.
 
 use std::io;
+use std::os::fd::{AsFd, BorrowedFd};
 
-use crate::lease::acquire::{self, Granted, Refusal};
-use crate::lease::obtain::AcquireObserver;
+use self::acquisition::Refusal;
+use super::calls::Incoming;
+use crate::lease::acquire::{self, Acquisition, Granted};
+use crate::lease::events;
+use crate::lease::obtain::{AcquireObserver, CancelHandle, obtain_from_store};
+use crate::system::clock::Tick;
+use crate::system::signals::Sig;
 
 /// The request and result types of `obtain`.
 pub mod acquisition {
     use std::time::Duration;
 
-    pub use crate::lease::acquire::{Acquisition, Granted as Won, Refusal, WaitLimit as Patience};
-    use crate::lock::{Claimant, Key, Kind, Terms, Ttl};
+    pub use crate::lease::acquire::{Acquisition, Granted as Won, WaitLimit as Patience};
+    use crate::lock::{Claimant, Holder, Key, Kind, Terms, Ttl};
+    use crate::schedule::SkipReason;
+    use crate::store::StoreError;
+    use crate::system::signals::Sig;
 
     /// The lock to acquire.
     #[derive(Clone, Debug)]
@@ -26,6 +35,23 @@ pub mod acquisition {
         pub patience: Patience,
         pub contact: Duration,
     }
+
+    /// The reason a lock was not acquired.
+    #[derive(Clone, Debug, Hash)]
+    pub enum Refusal {
+        /// Others hold the key, or it is kept closed.
+        Busy(Vec<Holder>),
+        /// A scheduled job is skipped. Contains any rows that prevent a grant.
+        Excused(SkipReason, Vec<Holder>),
+        /// Others use the key with a different number of slots.
+        SlotsDiffer(Vec<Holder>),
+        /// The store has failed.
+        Failed(StoreError),
+        /// A signal interrupted the attempt.
+        Interrupted(Sig),
+        /// The store thread has ended.
+        ThreadDied,
+    }
 }
 
 /// The events that `obtain` waits for.
@@ -33,7 +59,7 @@ pub mod inbox {
     use std::cell::Cell;
     use std::io;
 
-    pub use crate::lease::events::Incoming;
+    pub use crate::compat::calls::Incoming;
     use crate::system::signals::Relay;
 
     /// The signals that may end a wait.
@@ -94,7 +120,7 @@ pub fn obtain(
     wanted: acquisition::Wanted,
     _: &mut inbox::Inbox,
     keeper: &mut keeper::Keeper,
-    around: &mut impl AcquireObserver,
+    around: &mut impl Surroundings,
 ) -> io::Result<Result<Granted, Refusal>> {
     let wanted = acquire::Wanted {
         key: wanted.key,
@@ -110,5 +136,63 @@ pub fn obtain(
         outwaits_settling: wanted.patience == acquire::WaitLimit::None,
         contact: wanted.contact,
     };
-    crate::lease::obtain::obtain_from_store(wanted, &mut keeper.0, around)
+    let answer = obtain_from_store(wanted, &mut keeper.0, &mut Observer(around))?;
+    Ok(answer.map_err(|refusal| match refusal {
+        acquire::Refusal::Busy(rows) => Refusal::Busy(rows),
+        acquire::Refusal::Skipped(reason, rows) => Refusal::Excused(reason, rows),
+        // This does not occur without a condition.
+        acquire::Refusal::Marked(_) => Refusal::Busy(Vec::new()),
+        acquire::Refusal::SlotsDiffer(rows) => Refusal::SlotsDiffer(rows),
+        acquire::Refusal::Failed(error) => Refusal::Failed(error),
+        acquire::Refusal::Interrupted(sig) => Refusal::Interrupted(sig),
+        acquire::Refusal::ThreadDied => Refusal::ThreadDied,
+    }))
+}
+
+/// The caller's side of an attempt to acquire a lock: cancellation and progress.
+pub trait Surroundings {
+    /// Returns another descriptor to watch. Input on it arrives as [`Incoming::Guard`].
+    fn bell(&self) -> Option<BorrowedFd<'_>> {
+        None
+    }
+
+    /// Receives each event. Returning a signal ends the attempt.
+    fn ends(&mut self, incoming: &Incoming) -> Option<Sig>;
+
+    /// Receives the state of the attempt, and returns the latest time for the next call.
+    fn show(&mut self, machine: &Acquisition) -> Option<Tick>;
+}
+
+impl Surroundings for Option<&CancelHandle> {
+    fn bell(&self) -> Option<BorrowedFd<'_>> {
+        self.map(AsFd::as_fd)
+    }
+
+    fn ends(&mut self, incoming: &Incoming) -> Option<Sig> {
+        match incoming {
+            Incoming::Guard => AcquireObserver::ends(self, &events::Incoming::Readable),
+            Incoming::Signal(_) | Incoming::Answer(_) | Incoming::Timer => None,
+        }
+    }
+
+    fn show(&mut self, _: &Acquisition) -> Option<Tick> {
+        None
+    }
+}
+
+/// Shows the events of an attempt to a program's [`Surroundings`].
+struct Observer<'a, S>(&'a mut S);
+
+impl<S: Surroundings> AcquireObserver for Observer<'_, S> {
+    fn bell(&self) -> Option<BorrowedFd<'_>> {
+        self.0.bell()
+    }
+
+    fn ends(&mut self, incoming: &events::Incoming) -> Option<Sig> {
+        self.0.ends(&Incoming::of(incoming))
+    }
+
+    fn show(&mut self, machine: &Acquisition) -> Option<Tick> {
+        self.0.show(machine)
+    }
 }

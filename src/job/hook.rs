@@ -1,20 +1,27 @@
-//! A hook that runs with a time limit, and the words for its failures.
+//! A shell command that dblock runs for the user, with a time limit: `--on-failure` and its kind,
+//! and the `--command` of `alert`.
 
 use std::ffi::OsStr;
 use std::io;
+use std::process::Stdio;
 use std::time::Duration;
 
 use super::child::Helper;
 use crate::system::clock::{self, Tick};
 use crate::system::processes::Ended;
+use crate::system::signals::Sig;
 
-/// How long a hook may take.
+/// How long a hook may take, unless it has a limit of its own.
 const LIMIT: Duration = Duration::from_secs(10);
+
+/// How often to check whether a hook has ended.
+const POLL: Duration = Duration::from_millis(10);
 
 #[derive(Debug)]
 pub(crate) struct RunningHook {
     helper: Helper,
-    deadline: Tick,
+    started: Tick,
+    limit: Duration,
 }
 
 /// Why a hook has not succeeded. The text follows "the command".
@@ -24,20 +31,34 @@ pub(crate) enum HookError {
     Io(#[from] io::Error),
     #[error("failed: {0}")]
     Failed(Ended),
-    #[error("took longer than {}s and was killed", LIMIT.as_secs())]
-    TimedOut,
+    #[error("took longer than {}s and was killed", .0.as_secs())]
+    TimedOut(Duration),
+    #[error("was killed, because a signal asked dblock to stop")]
+    Interrupted(Sig),
 }
 
 impl RunningHook {
-    /// Starts a shell command without the `hidden` variables, and with these others.
+    /// Starts a shell command without input, without the `hidden` variables, and with these others.
     pub(crate) fn start(
         command: &OsStr,
         hidden: &[&str],
         variables: &[(&'static str, String)],
     ) -> Result<Self, HookError> {
+        Self::start_with(Stdio::null(), LIMIT, command, hidden, variables)
+    }
+
+    /// Does the same with this input and this time limit.
+    pub(crate) fn start_with(
+        input: Stdio,
+        limit: Duration,
+        command: &OsStr,
+        hidden: &[&str],
+        variables: &[(&'static str, String)],
+    ) -> Result<Self, HookError> {
         Ok(Self {
-            helper: Helper::start(command, hidden, variables)?,
-            deadline: clock::now() + LIMIT,
+            helper: Helper::start_with(input, command, hidden, variables)?,
+            started: clock::now(),
+            limit,
         })
     }
 
@@ -47,15 +68,36 @@ impl RunningHook {
         match self.helper.ended()? {
             Some(Ended::Exited(0)) => Ok(None),
             Some(ended) => Err(HookError::Failed(ended)),
-            None if clock::now() < self.deadline => Ok(Some(self)),
+            None if clock::now() - self.started < self.limit => Ok(Some(self)),
             None => {
-                self.kill()?;
-                Err(HookError::TimedOut)
+                self.helper.kill()?;
+                Err(HookError::TimedOut(self.limit))
             }
         }
     }
 
-    pub(crate) fn kill(self) -> io::Result<()> {
-        self.helper.kill()
+    /// Waits until the hook has ended, and calls `meanwhile` every few milliseconds.
+    pub(crate) fn wait(self, mut meanwhile: impl FnMut()) -> Result<(), HookError> {
+        self.wait_with(|length| {
+            meanwhile();
+            clock::pause(length);
+            Ok(None)
+        })
+    }
+
+    /// Does the same with the caller's way to `pause`. If that returns a signal, the hook is killed.
+    pub(crate) fn wait_with(
+        self,
+        mut pause: impl FnMut(Duration) -> io::Result<Option<Sig>>,
+    ) -> Result<(), HookError> {
+        let mut running = self.poll()?;
+        while let Some(hook) = running {
+            if let Some(sig) = pause(POLL)? {
+                hook.helper.kill()?;
+                return Err(HookError::Interrupted(sig));
+            }
+            running = hook.poll()?;
+        }
+        Ok(())
     }
 }

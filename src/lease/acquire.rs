@@ -14,16 +14,16 @@ mod wanted;
 
 use std::time::Duration;
 
+use crate::lease::call::{Call, Reply};
 use crate::lock::{Grant, Holder, Owner, Request, State, Waiter};
-use crate::records::MarkCheck;
-use crate::schedule::{CheckIn, Mismatch, Stage};
-use crate::store::{Acquired, Call, End, Place, Reply, StoreError};
+use crate::schedule::{Mismatch, Stage};
+use crate::store::{Acquired, End, Place, StoreError};
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
 
 pub(crate) use rng::AcquireRng;
-pub(crate) use wanted::Wanted;
-pub use wanted::{Granted, Refusal, WaitLimit};
+pub use wanted::{Granted, WaitLimit};
+pub(crate) use wanted::{Refusal, Wanted};
 
 /// An input to the state machine.
 #[derive(Debug)]
@@ -41,10 +41,6 @@ pub(crate) enum AcquireEvent {
 pub(crate) enum Step {
     /// Make this call, and report the answer.
     Ask(Call),
-    /// Check in with the schedule state of a scheduled job, and report the answer.
-    CheckIn(Box<CheckIn>),
-    /// Ask the key whether `--once` or `--order` still needs this run, and report the answer.
-    CheckMark(Box<MarkCheck>),
     /// Abort the current call; its answer still arrives.
     Cancel,
     /// Wait for an event, or until [`Acquisition::wake_at`].
@@ -155,7 +151,6 @@ enum Activity {
 enum Purpose {
     /// An attempt at the lock, with this owner id.
     Attempt(Owner),
-    Mark,
     Intent,
     #[default]
     Other,
@@ -318,7 +313,6 @@ impl Acquisition {
             }
         };
         let (asked, reply) = match (purpose, reply) {
-            (Purpose::Mark, Reply::Looked(Ok(marks))) => return self.marks_checked(marks, now),
             (Purpose::Intent, Reply::Acquired(Ok(_)) | Reply::Renewed(Ok(_))) => {
                 return self.intent_declared(now);
             }
@@ -343,7 +337,8 @@ impl Acquisition {
                     self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
                 }
             },
-            Reply::Logbook(Ok(schedule)) => self.checked_in(schedule, now),
+            Reply::CheckedIn(Ok(schedule)) => self.checked_in(*schedule, now),
+            Reply::MarkChecked(Ok(mark)) => self.mark_checked(mark, now),
             Reply::Acquired(Ok(Acquired::Contested(grant, rows))) => self.withdraw(grant, rows),
             Reply::Acquired(Ok(Acquired::Queued(holders))) => {
                 self.yields = false;
@@ -362,7 +357,8 @@ impl Acquisition {
             }
             Reply::Waited(Ok(waited)) => self.waited(waited, now),
             Reply::Looked(Err(error))
-            | Reply::Logbook(Err(error))
+            | Reply::CheckedIn(Err(error))
+            | Reply::MarkChecked(Err(error))
             | Reply::Waited(Err(error))
             | Reply::Renewed(Err(error)) => self.failed(error, now),
             Reply::Gone => Step::End(Refusal::ThreadDied),

@@ -11,20 +11,20 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::eventfd::{EfdFlags, EventFd};
 
 use super::store_thread::StoreThread;
+use crate::lease::call::{Answer, Call, Reply};
 use crate::lock::{Key, Owner};
-use crate::store::{Answer, Call, Reply, Store, Task};
+use crate::store::Store;
 use crate::system::clock::{self, Tick, Timer};
 use crate::system::signals::{Relay, Sig};
 use crate::system::wake_socket::WakeSocket;
 
 /// An event delivered to the main loop.
 #[derive(Debug)]
-pub enum Incoming {
+pub(crate) enum Incoming {
     /// A signal reached this process.
     Signal(Sig),
-    /// The caller's descriptor is readable, whether or not it is a guard's. The name is public
-    /// API.
-    Guard,
+    /// The caller's descriptor is readable.
+    Readable,
     /// The store answered.
     Answer(Answer),
     /// The timer has expired.
@@ -90,9 +90,9 @@ impl Events {
 
     /// Queues a call for the store thread. The response arrives as [`Incoming::Answer`]. If the
     /// thread has died, it has already sent [`Reply::Gone`].
-    pub(crate) fn ask(&self, call: impl Into<Task>) {
+    pub(crate) fn ask(&self, call: Call) {
         if let Some(store) = &self.store {
-            store.ask(call.into());
+            store.ask(call);
         }
     }
 
@@ -179,7 +179,7 @@ impl Events {
             let readable = watched.is_some() && fds.last().and_then(PollFd::any) == Some(true);
             let mut happened = self.pending_signals();
             if readable {
-                happened.push(Incoming::Guard);
+                happened.push(Incoming::Readable);
             }
             // Reset before the channel is read, so that an answer sent in between rings again.
             self.bell.read().ok();

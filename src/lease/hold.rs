@@ -16,8 +16,9 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::lease::Timeline;
+use crate::lease::call::Reply;
 use crate::lock::{Holder, Revocation, Who};
-use crate::store::{End, Released, Renewed, Reply, StoreError};
+use crate::store::{End, Released, Renewed, StoreError};
 use crate::system::clock::Tick;
 
 /// How a lease was lost.
@@ -292,7 +293,8 @@ impl HeldLease {
             Reply::Gone => self.thread_died(now),
             Reply::Acquired(_)
             | Reply::Looked(_)
-            | Reply::Logbook(_)
+            | Reply::CheckedIn(_)
+            | Reply::MarkChecked(_)
             | Reply::Waited(_)
             | Reply::Recorded(_)
             | Reply::Skipped(_)

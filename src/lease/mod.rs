@@ -2,9 +2,11 @@
 //! thread that calls the store.
 
 pub(crate) mod acquire;
+pub(crate) mod call;
 pub(crate) mod events;
 pub(crate) mod hold;
 pub(crate) mod obtain;
+pub(crate) mod renewer;
 mod store_thread;
 mod timeline;
 

@@ -12,10 +12,11 @@ use nix::sys::eventfd::EventFd;
 use crate::lease::acquire::{
     AcquireEvent, AcquireRng, Acquisition, Granted, Refusal, Step, Wanted,
 };
+use crate::lease::call::{Call, Reply};
 use crate::lease::events::{Events, Incoming, bell};
 use crate::lock::Grant;
 use crate::schedule::{Due, Mismatch};
-use crate::store::{Call, End, Reply, StoreError, Task};
+use crate::store::{End, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::Sig;
 use crate::system::wake_socket::WakeSocket;
@@ -76,8 +77,8 @@ impl AsFd for CancelHandle {
 }
 
 /// The caller's side of an attempt to acquire a lock: cancellation and progress.
-pub trait AcquireObserver {
-    /// Returns another descriptor to watch. Input on it arrives as [`Incoming::Guard`].
+pub(crate) trait AcquireObserver {
+    /// Returns another descriptor to watch. Input on it arrives as [`Incoming::Readable`].
     fn bell(&self) -> Option<BorrowedFd<'_>> {
         None
     }
@@ -96,10 +97,11 @@ impl AcquireObserver for Option<&CancelHandle> {
 
     fn ends(&mut self, incoming: &Incoming) -> Option<Sig> {
         // Any terminating signal would do. It is reported only once.
-        matches!(incoming, Incoming::Guard).then(|| {
-            *self = None;
-            Sig::Term
-        })
+        if !matches!(incoming, Incoming::Readable) {
+            return None;
+        }
+        *self = None;
+        Some(Sig::Term)
     }
 
     fn show(&mut self, _: &Acquisition) -> Option<Tick> {
@@ -111,9 +113,9 @@ impl AcquireObserver for Option<&CancelHandle> {
 pub(crate) fn obtain_from_store(
     wanted: Wanted,
     events: &mut Events,
-    around: &mut impl AcquireObserver,
+    observer: &mut impl AcquireObserver,
 ) -> io::Result<Result<Granted, Refusal>> {
-    Ok(obtain_through_outages(wanted, events, around, |_, _, _| None)?.answer)
+    Ok(obtain_through_outages(wanted, events, observer, |_, _, _| None)?.answer)
 }
 
 /// The end of an attempt.
@@ -131,7 +133,7 @@ pub(crate) struct Obtained {
 pub(crate) fn obtain_through_outages(
     wanted: Wanted,
     events: &mut Events,
-    around: &mut impl AcquireObserver,
+    observer: &mut impl AcquireObserver,
     mut on_outage: impl FnMut(&StoreError, Duration, &mut Events) -> Option<Sig>,
 ) -> io::Result<Obtained> {
     let key = wanted.key.clone();
@@ -143,8 +145,6 @@ pub(crate) fn obtain_through_outages(
         for step in steps {
             match step {
                 Step::Ask(call) => events.ask(call),
-                Step::CheckIn(start) => events.ask(Task::CheckIn(start)),
-                Step::CheckMark(check) => events.ask(Task::CheckMark(check)),
                 Step::Cancel => events.cancel_call(),
                 Step::Wait => {}
                 Step::Granted(mut granted) => {
@@ -155,7 +155,7 @@ pub(crate) fn obtain_through_outages(
                 Step::End(refusal) => break 'attempt Err(refusal),
             }
         }
-        let show_at = around.show(&machine);
+        let show_at = observer.show(&machine);
         failing_since = machine
             .last_error()
             .map(|_| failing_since.unwrap_or_else(clock::now));
@@ -171,17 +171,17 @@ pub(crate) fn obtain_through_outages(
         wake_socket = machine
             .far_waiter()
             .and_then(|id| wake_socket.or_else(|| WakeSocket::new(&id.to_string()).ok()));
-        let incoming = events.wait_or_ring(until, around.bell(), wake_socket.as_ref())?;
+        let incoming = events.wait_or_ring(until, observer.bell(), wake_socket.as_ref())?;
         if wake_socket.as_ref().is_some_and(WakeSocket::has_rung) {
             machine.move_up(clock::now());
         }
-        let event = |incoming| match (around.ends(&incoming), incoming) {
+        let event = |incoming| match (observer.ends(&incoming), incoming) {
             (Some(sig), _) => Some(AcquireEvent::Signal(sig)),
             (None, Incoming::Answer(answer)) => {
                 Some(AcquireEvent::Answer(answer.sent, answer.reply))
             }
             (None, Incoming::Timer) => Some(AcquireEvent::Timer),
-            (None, Incoming::Signal(_) | Incoming::Guard) => None,
+            (None, Incoming::Signal(_) | Incoming::Readable) => None,
         };
         let batch = incoming.into_iter().filter_map(event).collect();
         steps = machine.handle_all(batch, clock::now());

@@ -8,7 +8,8 @@ use std::{io, thread};
 
 use nix::sys::eventfd::EventFd;
 
-use crate::store::{Answer, Canceller, Reply, Store, Task};
+use crate::lease::call::{Answer, Call, Reply};
+use crate::store::{Canceller, Store};
 use crate::system::clock;
 
 /// How long a store waits for another call before it rests.
@@ -17,7 +18,7 @@ const REST_AFTER: Duration = Duration::from_millis(30);
 /// The thread's handle. Once it is dropped, the thread finishes its calls and ends.
 #[derive(Debug)]
 pub(super) struct StoreThread {
-    calls: mpsc::Sender<Task>,
+    calls: mpsc::Sender<Call>,
     canceller: Option<Box<dyn Canceller>>,
     /// The number of calls that are queued or in progress.
     pending: Arc<AtomicUsize>,
@@ -59,7 +60,7 @@ impl StoreThread {
     }
 
     /// Queues a call. If the thread is gone, it has sent [`Reply::Gone`].
-    pub(super) fn ask(&self, call: Task) {
+    pub(super) fn ask(&self, call: Call) {
         self.pending.fetch_add(1, SeqCst);
         self.calls.send(call).ok();
     }
@@ -67,7 +68,7 @@ impl StoreThread {
 
 fn work(
     mut store: Box<dyn Store>,
-    calls: &mpsc::Receiver<Task>,
+    calls: &mpsc::Receiver<Call>,
     pending: &AtomicUsize,
     answers: &AnswerSender,
 ) {

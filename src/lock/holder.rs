@@ -105,11 +105,18 @@ impl fmt::Display for Who<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let who = &self.0.claimant;
         match self.0.kind {
-            Kind::Run => write!(f, "{} (pid {}, {})", who.host, who.pid, who.user),
+            Kind::Run => f.write_str(&who.as_process()),
             // The acquiring process exited long ago.
             Kind::Acquire => write!(f, "{} (dblock acquire, {})", who.host, who.user),
             Kind::Block => write!(f, "{} on {}", who.user, who.host),
         }
+    }
+}
+
+impl Claimant {
+    /// Names the process by its host, pid and user.
+    pub(crate) fn as_process(&self) -> String {
+        format!("{} (pid {}, {})", self.host, self.pid, self.user)
     }
 }
 

@@ -6,7 +6,7 @@ use super::text::{after, moment_in_zone, now, plain, rough};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
 use crate::lock::{Claimant, Holder, Key, Kind, State, Waiter, Who, foremost, to_millis};
-use crate::records::Mark;
+use crate::records::{Mark, MarkKind};
 use crate::schedule::{Due, Every, Missed, ScheduleState, SkipReason};
 use crate::store::{Place, StoreError};
 use crate::system::processes::Ended;
@@ -83,12 +83,14 @@ pub(crate) fn not_run_yet(key: &Key, due: &Due, error: &StoreError) -> String {
 }
 
 /// Explains why `--once` or `--order` does not run a job.
-pub(crate) fn marked(mark: Mark, row: &Holder) -> String {
-    let (key, who, ago) = (&row.grant.key, Who(row), rough(row.held));
-    let note = note(&row.claimant);
-    match mark {
-        Mark::Done => format!("\"{key}\" was done {ago} ago by {who}{note}"),
-        Mark::Started(number) => format!(
+pub(crate) fn marked(mark: &Mark) -> String {
+    let key = &mark.key;
+    let who = mark.setter.as_process();
+    let ago = rough(mark.age);
+    let note = note(&mark.setter);
+    match mark.kind {
+        MarkKind::Done => format!("\"{key}\" was done {ago} ago by {who}{note}"),
+        MarkKind::Started(number) => format!(
             "this run was overtaken: --order {number} was started under \"{key}\" {ago} ago by \
              {who}{note}"
         ),

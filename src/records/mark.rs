@@ -1,14 +1,14 @@
 //! What a key remembers for `--once` and `--order`. Like a due time, each is a question that a run
 //! asks before it competes, under the lock, and before it gives up: has the key served this start?
 //!
-//! A mark is a state row with the claimant of the run that set it. It is a stored format: the
-//! number of `--order` stands in place of the command.
+//! A mark is a hidden row with the claimant of the run that set it. The number of `--order` stands
+//! in place of the command.
 
 use std::time::Duration;
 
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Claimant, Grant, Holder, Key, Now, ONCE_SLOT, ORDER_SLOT, Owner, Phase, Row, State, Token,
+    Claimant, Grant, Key, Now, ONCE_SLOT, ORDER_SLOT, Owner, Phase, Row, Token, millis,
 };
 
 /// When a run is still needed.
@@ -20,29 +20,68 @@ pub(crate) enum Condition {
     Order(u64),
 }
 
-/// Why a run is not needed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Mark {
-    Done,
-    Started(u64),
-}
+impl Condition {
+    fn slot(self) -> u16 {
+        match self {
+            Self::Once => ONCE_SLOT,
+            Self::Order(_) => ORDER_SLOT,
+        }
+    }
 
-impl Mark {
-    /// Reads a row that [`MarkCheck::apply`] has returned. Returns `None` for a lease.
-    pub(crate) fn of(row: &Holder) -> Option<Self> {
-        match row.grant.slot {
-            ONCE_SLOT => Some(Self::Done),
-            ORDER_SLOT => row.claimant.command.parse().ok().map(Self::Started),
-            _ => None,
+    /// Returns whether a run with this condition is needless after a mark.
+    fn is_settled_by(self, mark: MarkKind) -> bool {
+        match (self, mark) {
+            (Self::Once, MarkKind::Done) => true,
+            (Self::Order(own), MarkKind::Started(other)) => other > own,
+            (Self::Once, MarkKind::Started(_)) | (Self::Order(_), MarkKind::Done) => false,
         }
     }
 }
 
-impl Row {
-    /// Returns the public view of a mark, or `None` for any other row.
-    pub(crate) fn into_mark(self, now: Now) -> Option<Holder> {
-        let is_mark = [ONCE_SLOT, ORDER_SLOT].contains(&self.grant.slot);
-        is_mark.then(|| self.view(State::Done, Duration::ZERO, now))
+/// What a mark says. Of two marks of one kind, the greater is the later.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum MarkKind {
+    /// A run with `--once` has succeeded.
+    Done,
+    /// A run with this `--order` has started.
+    Started(u64),
+}
+
+/// What a run with `--once` or `--order` has left for later runs.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Mark {
+    pub(crate) key: Key,
+    pub(crate) kind: MarkKind,
+    /// The run that has set it.
+    pub(crate) setter: Claimant,
+    /// When it was set, in Unix milliseconds; `None` if the stored value is invalid.
+    pub(crate) set_at: Option<i64>,
+    pub(crate) age: Duration,
+}
+
+impl Mark {
+    /// Reads a row. Returns `None` if it holds no mark.
+    pub(crate) fn read(row: Row, now: Now) -> Option<Self> {
+        let kind = match row.grant.slot {
+            ONCE_SLOT => MarkKind::Done,
+            ORDER_SLOT => MarkKind::Started(row.claimant.command.parse().ok()?),
+            _ => return None,
+        };
+        Some(Self {
+            key: row.grant.key,
+            kind,
+            setter: row.claimant,
+            set_at: row.acquired_at,
+            age: millis(now.clock.saturating_sub(row.granted_at)),
+        })
+    }
+
+    /// Returns the latest mark of each kind, that of `--order` first. A server of a quorum may
+    /// have missed the highest number.
+    pub(crate) fn latest(mut marks: Vec<Self>) -> Vec<Self> {
+        marks.sort_by_key(|mark| std::cmp::Reverse(mark.kind));
+        marks.dedup_by_key(|mark| std::mem::discriminant(&mark.kind));
+        marks
     }
 }
 
@@ -51,51 +90,58 @@ impl Row {
 pub(crate) struct MarkCheck {
     pub key: Key,
     pub condition: Condition,
-    /// Who sets the mark, unless it is turned away.
+    /// Who sets the mark, unless it is turned away. `None` only asks.
     pub setter: Option<Claimant>,
 }
 
 impl MarkCheck {
     /// Returns the mark that turns the run away, if there is one.
-    pub(crate) fn apply(&self, rows: &mut Rows, now: Now) -> Option<Holder> {
-        let (slot, own) = match self.condition {
-            Condition::Once => (ONCE_SLOT, None),
-            Condition::Order(number) => (ORDER_SLOT, Some(Mark::Started(number))),
-        };
-        let found = rows.get(&slot).and_then(|row| row.clone().into_mark(now));
-        if found.as_ref().and_then(Mark::of) > own {
-            return found;
+    pub(crate) fn apply(&self, rows: &mut Rows, now: Now) -> Option<Mark> {
+        let slot = self.condition.slot();
+        if let Some(row) = rows.get(&slot)
+            && let Some(mark) = Mark::read(row.clone(), now)
+            && self.condition.is_settled_by(mark.kind)
+        {
+            return Some(mark);
         }
+        if let Some(setter) = &self.setter {
+            rows.insert(slot, self.row(setter.clone(), now));
+        }
+        None
+    }
+
+    fn row(&self, setter: Claimant, now: Now) -> Row {
         let grant = Grant {
             key: self.key.clone(),
-            slot,
+            slot: self.condition.slot(),
             owner: Owner::generate(),
             token: Token(1),
         };
-        let mut row = Row::released(grant, self.setter.clone()?, now);
+        let mut row = Row::released(grant, setter, now);
         match self.condition {
-            // The `gc` of an earlier version knows no marks, but keeps a success that counts.
-            Condition::Once => (row.phase, row.done_until) = (Phase::Done, i64::MAX),
+            Condition::Once => {
+                // The `gc` of an earlier version knows no marks, but keeps a success that counts.
+                row.phase = Phase::Done;
+                row.done_until = i64::MAX;
+            }
             Condition::Order(number) => row.claimant.command = number.to_string(),
         }
-        rows.insert(slot, row);
-        None
+        row
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lock::rules;
-    use crate::schedule::last_success;
+    use crate::lock::{rules, schedule};
 
-    fn check(rows: &mut Rows, condition: Condition, sets: bool) -> Option<Mark> {
+    fn check(rows: &mut Rows, condition: Condition, sets: bool) -> Option<MarkKind> {
         let check = MarkCheck {
             key: Key::from_store("k".into()),
             condition,
             setter: sets.then(Claimant::default),
         };
-        Mark::of(&check.apply(rows, Now::default())?)
+        check.apply(rows, Now::default()).map(|mark| mark.kind)
     }
 
     #[test]
@@ -105,7 +151,7 @@ mod tests {
         assert_eq!(check(rows, Condition::Order(10), true), None);
         assert_eq!(check(rows, Condition::Order(10), true), None);
         let overtaken = check(rows, Condition::Order(9), true);
-        assert_eq!(overtaken, Some(Mark::Started(10)));
+        assert_eq!(overtaken, Some(MarkKind::Started(10)));
         assert_eq!(check(rows, Condition::Order(u64::MAX), true), None);
         assert_eq!(check(rows, Condition::Once, false), None);
     }
@@ -114,8 +160,8 @@ mod tests {
     fn success_is_hidden_from_holders_and_lasts_until_retired() {
         let rows = &mut Rows::new();
         assert_eq!(check(rows, Condition::Once, true), None);
-        assert_eq!(check(rows, Condition::Once, false), Some(Mark::Done));
+        assert_eq!(check(rows, Condition::Once, false), Some(MarkKind::Done));
         assert_eq!(rules::holders(rows, Now::default()), []);
-        assert!(last_success::retire(rows) && rows.is_empty());
+        assert!(schedule::retire(rows) && rows.is_empty());
     }
 }

@@ -6,4 +6,4 @@ mod mark;
 pub(crate) mod text_row;
 
 pub(crate) use ledger::{Ledger, Told};
-pub(crate) use mark::{Condition, Mark, MarkCheck};
+pub(crate) use mark::{Condition, Mark, MarkCheck, MarkKind};

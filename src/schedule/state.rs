@@ -101,7 +101,6 @@ impl ScheduleState {
     }
 
     /// Orders copies of one schedule state, the most recent first.
-    #[cfg(feature = "net")]
     pub(crate) fn staleness(&self) -> impl Ord + use<> {
         let newest = std::cmp::Reverse((self.notes.token, self.journal.revision));
         // Among equals all hosts choose the same server, which decides who reports a mismatch.

@@ -14,7 +14,7 @@ use super::note::LastRun;
 use super::{Due, Every, Job, Missed};
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, Phase, Row, Terms, Token};
-use crate::records::{Condition, Ledger, Mark, MarkCheck, Told};
+use crate::records::{Condition, Ledger, MarkCheck, MarkKind, Told};
 
 const NOW: Now = Now { clock: 0, day: 0 };
 
@@ -373,14 +373,14 @@ fn page_of_a_ledger() {
 /// Checks that a run with the condition `sets` stores a row, and that the row turns away a run with
 /// the condition `asks`.
 #[track_caller]
-fn assert_mark(stored: (u16, Row), sets: Condition, asks: Condition, mark: Mark) {
+fn assert_mark(stored: (u16, Row), sets: Condition, asks: Condition, mark: MarkKind) {
     let check = |condition, setter| MarkCheck {
         key: key(),
         condition,
         setter,
     };
     let found = check(asks, None).apply(&mut Rows::from([stored.clone()]), NOW);
-    assert_eq!(found.as_ref().and_then(Mark::of), Some(mark));
+    assert_eq!(found.map(|found| found.kind), Some(mark));
 
     let mut written = Rows::new();
     let setter = claimant(["web-1", "root", "report --daily", "build 7"]);
@@ -392,14 +392,19 @@ fn assert_mark(stored: (u16, Row), sets: Condition, asks: Condition, mark: Mark)
 fn mark_of_once() {
     let (slot, mut done) = row(65532, ["web-1", "root", "report --daily", "build 7"]);
     (done.phase, done.done_until) = (Phase::Done, 9223372036854775807);
-    assert_mark((slot, done), Condition::Once, Condition::Once, Mark::Done);
+    assert_mark(
+        (slot, done),
+        Condition::Once,
+        Condition::Once,
+        MarkKind::Done,
+    );
 }
 
 #[test]
 fn mark_of_order() {
     let stored = row(65531, ["web-1", "root", "42", "build 7"]);
     let (sets, asks) = (Condition::Order(42), Condition::Order(41));
-    assert_mark(stored, sets, asks, Mark::Started(42));
+    assert_mark(stored, sets, asks, MarkKind::Started(42));
 }
 
 #[test]

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use super::world::{Happening, MILLI, World};
 use crate::job::supervisor::Event;
+use crate::lease::call::{Call, Reply};
 use crate::schedule::Stage;
+use crate::store::StoreError;
 use crate::store::memory::MemoryStore;
-use crate::store::{Call, Reply, StoreError, Task};
 use crate::system::clock::Tick;
 
 #[derive(Clone, Copy, Debug)]
@@ -80,14 +81,11 @@ impl World {
         }
     }
 
-    pub(super) fn serve(&mut self, id: usize, call: Task, back: Option<(Tick, Duration)>) {
+    pub(super) fn serve(&mut self, id: usize, call: Call, back: Option<(Tick, Duration)>) {
         let reply = call.clone().make(&mut MemoryStore(&mut self.memory));
-        match &call {
-            Task::Call(call) => self.check_reply(id, call, &reply),
-            Task::CheckMark(_) | Task::FinishOnce(_) | Task::KeepContext(..) => {}
-            Task::CheckIn(start) => {
-                self.runs[id].truth.announced |= matches!(start.stage, Stage::Granted(_));
-            }
+        self.check_reply(id, &call, &reply);
+        if let Call::CheckIn(start) = &call {
+            self.runs[id].truth.announced |= matches!(start.stage, Stage::Granted(_));
         }
         if let Some((sent, delay)) = back {
             self.after(delay, id, Happening::Wake(Event::Answer(sent, reply)));
@@ -95,20 +93,17 @@ impl World {
     }
 }
 
-pub(super) fn failure(task: &Task, error: StoreError) -> Reply {
-    let call = match task {
-        Task::Call(call) => call,
-        Task::CheckIn(_) => return Reply::Logbook(Err(error)),
-        Task::CheckMark(_) => return Reply::Looked(Err(error)),
-        Task::FinishOnce(_) => return Reply::Released(Err(error)),
-        Task::KeepContext(..) => return Reply::Recorded(Ok(())),
-    };
+pub(super) fn failure(call: &Call, error: StoreError) -> Reply {
     match call {
         Call::Acquire(_) => Reply::Acquired(Err(error)),
         Call::Look(_) => Reply::Looked(Err(error)),
         Call::Renew(..) => Reply::Renewed(Err(error)),
-        Call::Release(..) | Call::Conclude(..) => Reply::Released(Err(error)),
-        Call::Logbook(_) => Reply::Logbook(Err(error)),
+        Call::Release(..) | Call::FinishScheduled(..) | Call::FinishOnce(_) => {
+            Reply::Released(Err(error))
+        }
+        Call::CheckIn(_) => Reply::CheckedIn(Err(error)),
+        Call::CheckMark(_) => Reply::MarkChecked(Err(error)),
+        Call::KeepContext(..) => Reply::Recorded(Ok(())),
         Call::Record(_) | Call::KeepOutput(..) => Reply::Recorded(Err(error)),
         Call::Skip(_) => Reply::Skipped(Err(error)),
         Call::Wait(..) => Reply::Waited(Err(error)),

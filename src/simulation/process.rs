@@ -10,8 +10,8 @@ use super::world::{Happening, MILLI, World, key};
 use crate::exit::Exit;
 use crate::job::supervisor::{Action, Event, Leftovers, Note, Supervisor};
 use crate::lease::acquire::{AcquireEvent, AcquireRng, Acquisition, Step, Wanted};
+use crate::lease::call::Call;
 use crate::lock::{End, Ending, Entry, Grant, Kind};
-use crate::store::{Call, Task};
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
 use crate::system::signals::Sig;
@@ -83,12 +83,12 @@ impl Run {
     fn release(&mut self, end: End, now: Duration) {
         let former = take(&mut self.granted.as_mut().expect("a grant").former);
         if !former.is_empty() {
-            self.calls.push_back(Call::Forget(key(), former).into());
+            self.calls.push_back(Call::Forget(key(), former));
         }
         let grant = self.grant().clone();
         let (Some(due), Some(Machine::Supervising(machine))) = (&self.wanted.due, &self.machine)
         else {
-            return self.calls.push_back(Call::Release(grant, end, None).into());
+            return self.calls.push_back(Call::Release(grant, end, None));
         };
         let outcome = machine.outcome().expect("the job is over");
         let claimant = self.wanted.claimant.clone();
@@ -102,8 +102,8 @@ impl Run {
             held: now - self.job.map_or(now, |job| job.started),
             ..Entry::new(grant, Kind::Run, claimant, ending)
         };
-        let call = Call::Conclude(Box::new(due.clone()), end, Box::new(entry));
-        self.calls.push_back(call.into());
+        let call = Call::FinishScheduled(Box::new(due.clone()), end, Box::new(entry));
+        self.calls.push_back(call);
     }
 }
 
@@ -197,14 +197,11 @@ impl World {
     fn follow(&mut self, id: usize, step: Step) {
         let run = &mut self.runs[id];
         match step {
-            Step::Ask(call) => run.calls.push_back(call.into()),
-            Step::CheckIn(start) => run.calls.push_back(Task::CheckIn(start)),
-            Step::CheckMark(check) => run.calls.push_back(Task::CheckMark(check)),
+            Step::Ask(call) => run.calls.push_back(call),
             Step::Cancel | Step::Wait => {}
             Step::Granted(mut granted) => {
                 if let Some(waiter) = granted.waiter.take() {
-                    run.calls
-                        .push_back(Call::Forget(key(), vec![waiter]).into());
+                    run.calls.push_back(Call::Forget(key(), vec![waiter]));
                 }
                 if let Some(Machine::Acquiring(machine)) = &run.machine {
                     run.wanted.due = machine.due().cloned();
@@ -237,7 +234,7 @@ impl World {
             }
             Action::Renew => {
                 let call = Call::Renew(run.grant().clone(), run.wanted.ttl);
-                run.calls.push_back(call.into());
+                run.calls.push_back(call);
             }
             Action::Release(end) => run.release(end, self.now),
             Action::Terminate(_) | Action::Forward(_) => {

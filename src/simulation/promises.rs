@@ -4,10 +4,11 @@ use super::run::{Run, Truth};
 use super::world::World;
 use crate::job::outcome::Outcome;
 use crate::lease::acquire::Refusal;
+use crate::lease::call::{Call, Reply};
 use crate::lock::{Ending, Grant, State};
 use crate::records::Condition;
 use crate::schedule::{Every, SkipReason};
-use crate::store::{Call, Released, Renewed, Reply};
+use crate::store::{Released, Renewed};
 use crate::system::processes::Ended;
 
 const SUCCESS: Ended = Ended::Exited(0);
@@ -101,7 +102,7 @@ impl World {
             (Call::Release(grant, ..), Reply::Released(Ok(answer))) => {
                 self.note_release(id, grant, *answer, &mut truth)
             }
-            (Call::Conclude(_, _, entry), Reply::Released(Ok(answer))) => {
+            (Call::FinishScheduled(_, _, entry), Reply::Released(Ok(answer))) => {
                 self.note_release(id, &entry.grant, *answer, &mut truth);
                 if truth.released && entry.ending == Ending::Exited {
                     truth.recorded.get_or_insert((self.now, entry.succeeded()));
@@ -124,25 +125,29 @@ impl World {
         let run = &self.runs[id];
         let serving = || self.runs.iter().filter(|other| run.is_served_by(other));
         let (promise, holds) = match refusal {
-            Refusal::Excused(SkipReason::Done { .. }, _) => (
+            Refusal::Skipped(SkipReason::Done { .. }, _) => (
                 "a job that is said to be done has succeeded",
                 serving().any(|other| other.job.is_some_and(|job| job.ended == Some(SUCCESS))),
             ),
-            Refusal::Excused(SkipReason::OutOfTries(count), _) => {
+            Refusal::Skipped(SkipReason::OutOfTries(count), _) => {
                 // The store cannot tell whether a host died before or after its job started.
                 let is_unproven = |other: &&Run| other.truth.announced && other.job.is_none();
                 let unproven = self.runs.iter().filter(is_unproven);
                 let failures = serving().chain(unproven).count();
                 ("each failure counts once", failures >= usize::from(*count))
             }
-            Refusal::Excused(SkipReason::Running, _) if self.options.is_ordinary => (
+            Refusal::Skipped(SkipReason::Running, _) if self.options.is_ordinary => (
                 "nobody leaves the job to a dead host",
                 serving().any(|other| other.machine.is_some() || other.truth.released),
             ),
             _ if self.options.is_ordinary => ("a small fault costs no run", false),
-            Refusal::Busy(rows) | Refusal::Excused(_, rows) | Refusal::SlotsDiffer(rows) => (
+            Refusal::Busy(rows) | Refusal::Skipped(_, rows) | Refusal::SlotsDiffer(rows) => (
                 "a key is busy only because of others",
                 rows.iter().any(|row| row.claimant != run.wanted.claimant),
+            ),
+            Refusal::Marked(mark) => (
+                "a mark turns away only other runs",
+                mark.setter != run.wanted.claimant,
             ),
             Refusal::Failed(_) | Refusal::Interrupted(_) | Refusal::ThreadDied => {
                 ("an error has a cause", run.truth.troubled)

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::job::supervisor::{Event, Supervisor};
 use crate::lease::acquire::{Acquisition, Granted, Wanted};
-use crate::store::Task;
+use crate::lease::call::Call;
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
 
@@ -19,7 +19,7 @@ pub(super) struct Run {
     /// How far its clock advances in a thousand units of true time.
     pub(super) pace: u32,
     pub(super) machine: Option<Machine>,
-    pub(super) calls: VecDeque<Task>,
+    pub(super) calls: VecDeque<Call>,
     pub(super) is_calling: bool,
     pub(super) is_paused: bool,
     pub(super) inbox: Vec<Event>,

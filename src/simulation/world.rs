@@ -7,9 +7,10 @@ use super::dice::Dice;
 use super::run::Run;
 use crate::job::supervisor::{Event, RunPlan};
 use crate::lease::acquire::WaitLimit;
+use crate::lease::call::Call;
 use crate::lock::{Claimant, End, Key, Now, Revocation, Terms, Ttl, to_millis};
+use crate::store::Store;
 use crate::store::memory::{Memory, MemoryStore};
-use crate::store::{Store, Task};
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
 
@@ -45,7 +46,7 @@ pub(super) enum Happening {
     Resume,
     Crash,
     /// A call reaches the store. If it gets a response: its send time and the return latency.
-    Arrival(Box<Task>, Option<(Tick, Duration)>),
+    Arrival(Box<Call>, Option<(Tick, Duration)>),
     /// The job's first process ends.
     JobEnds(Ended),
     /// All its processes end.

@@ -13,6 +13,7 @@ use crate::lock::{
     Acquired, Claimant, End, Entry, Grant, Holder, Key, Now, Owner, Query, Released, Renewed,
     Request, Revive, Revocation, Skip, Skips, Ttl, Waiter,
 };
+use crate::records::Mark;
 use crate::schedule::{CheckIn, Due, Schedule, ScheduleState};
 
 /// A database that holds locks.
@@ -122,7 +123,7 @@ pub trait Store: Debug + Send {
 
     /// Returns what a key remembers of `--once` and `--order`, as each server of a quorum has it.
     #[doc(hidden)]
-    fn marks(&mut self, _key: &Key) -> Result<Vec<Holder>> {
+    fn marks(&mut self, _key: &Key) -> Result<Vec<Mark>> {
         Ok(Vec::new())
     }
 

@@ -6,7 +6,8 @@ use std::fmt::Debug;
 use std::ops::DerefMut;
 use std::time::Duration;
 
-use super::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
+use super::parts::Amendment;
+use super::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
 use super::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Page, Place, Released, Renewed,
     Result, Revive, Swept, Turn, WAITER_FORGOTTEN, Waited,
@@ -16,7 +17,8 @@ use crate::lock::{
     Claimant, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row, Token, Ttl, Waiter,
     millis, rules,
 };
-use crate::schedule::{CheckIn, Due, ScheduleState, last_success, state};
+use crate::records::Mark;
+use crate::schedule::{ScheduleState, last_success, state};
 
 /// The whole state of the store.
 #[derive(Clone, Debug, Default, Hash)]
@@ -150,31 +152,27 @@ impl<A: Access> Waiters for MemoryStore<A> {
     }
 }
 
-impl<A: Access> Schedules for MemoryStore<A> {
+impl<A: Access> Records for MemoryStore<A> {
     fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         Ok(ScheduleState::all(
             self.0.lock().read(key, |row, now| Some((row, now))),
         ))
     }
 
-    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
-        self.0
-            .lock()
-            .apply(&start.key, |rows, now| start.apply(rows, now))
+    fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
+        Ok(self.0.lock().read(Some(key), Mark::read))
     }
 
-    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
-        self.0.lock().apply(key, rule)
+    fn amend<T: Send>(
+        &mut self,
+        key: &Key,
+        _: Amendment,
+        rule: impl Fn(&mut Rows, Now) -> T + Sync,
+    ) -> Result<Vec<T>> {
+        Ok(vec![self.0.lock().apply(key, rule)?])
     }
 
-    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
-        Ok(self.0.lock().read(Some(key), Row::into_mark))
-    }
-
-    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let note = |rows: &mut Rows, now| state::note_run(rows, entry, due, now);
-        self.0.lock().apply(&entry.grant.key, note)
-    }
+    fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
         self.0

@@ -15,7 +15,8 @@
 //! | `sql/` | what the stores with tables share |
 //! | `kv/` | locks on servers that have no tables |
 //! | `net/` | connections to servers |
-//! | `call.rs`, `retry.rs` | calls as values, and calls with retries |
+//! | `amend.rs` | applying a rule to the records of a key |
+//! | `retry.rs` | calls with retries |
 //! | `history.rs` | pages of the history, and a key's recent entries |
 //! | `finding.rs` | the findings of `dblock doctor` |
 
@@ -30,9 +31,9 @@
 )]
 
 mod address;
+mod amend;
 mod answers;
 mod backends;
-mod call;
 mod capabilities;
 mod contract;
 mod endpoint;
@@ -65,11 +66,11 @@ mod sqlite;
 #[cfg(feature = "zookeeper")]
 mod zookeeper;
 
+pub use crate::compat::calls::{Answer, Call, Reply};
 pub use crate::lock::{Acquired, End, Released, Renewed, Revive};
 pub use address::{Address, endpoint};
 pub use answers::{Connected, Initialized, Page, Place, Swept, Turn, Waited};
 pub use backends::{Login, fence, offers, refusal};
-pub use call::{Answer, Call, Reply};
 #[deprecated = "use `Capabilities`"]
 #[cfg_attr(not(whole_api), doc(hidden))]
 pub use capabilities::Capabilities as Offers;
@@ -84,11 +85,11 @@ pub use fields::{Field, Fields, Secret, UrlError};
 pub use finding::{CLUSTER, Finding, Severity, WRITABLE};
 pub use history::{HistoryPage, Recent, Span};
 
-use {answers::SWEEP, error::Result, fields::UrlFields, history::Retention};
 pub(crate) use {
-    call::Task, fields::Extra, fields::LoginSource, finding::GROWTH, finding::JOBS,
+    amend::amend, fields::Extra, fields::LoginSource, finding::GROWTH, finding::JOBS,
     finding::ORIGIN, finding::TRIMMING, history::RunContext, passwords::Passwords,
 };
+use {answers::SWEEP, error::Result, fields::UrlFields, history::Retention};
 
 /// The statements that create the tables in MySQL.
 #[deprecated(since = "0.2.0", note = "use `Endpoint::schema`")]

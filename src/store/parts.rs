@@ -18,11 +18,13 @@ use crate::lock::{
     Acquired, Claimant, End, Entry, Grant, Holder, Key, Now, Owner, Query, Released, Renewed,
     Request, Revive, Revocation, Skip, Skips, Ttl, Waiter,
 };
+use crate::records::Mark;
+use crate::schedule::state;
 use crate::schedule::{CheckIn, Due, ScheduleState};
 
 /// A built-in store.
 pub(super) trait Backend:
-    Locks + Waiters + Schedules + Admin + Connection + Debug + Send
+    Locks + Waiters + Records + Admin + Connection + Debug + Send
 {
     /// Returns `None` if this kind of store has no history.
     fn as_history(&mut self) -> Option<&mut dyn History>;
@@ -47,15 +49,32 @@ pub(super) trait Waiters {
     fn waiters(&mut self, key: Option<&Key>) -> Result<Vec<Waiter>>;
 }
 
-/// The state rows of each key: schedules, and what `--once`, `--order` and alerts remember.
-pub(super) trait Schedules {
+/// The records of each key: schedules, and what `--once`, `--order` and alerts remember.
+pub(super) trait Records {
     /// See [`Store::logbooks`].
     fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>>;
-    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState>;
-    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()>;
-    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>>;
-    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()>;
+    fn marks(&mut self, key: &Key) -> Result<Vec<Mark>>;
+    /// Applies a rule to the rows of a key, again if they have changed meanwhile. Returns the
+    /// answer that took effect, one for each server.
+    fn amend<T: Send>(
+        &mut self,
+        key: &Key,
+        amendment: Amendment,
+        rule: impl Fn(&mut Rows, Now) -> T + Sync,
+    ) -> Result<Vec<T>>;
+    /// Tells the store that its next call is seconds away. Hundreds of starts may be polling, so
+    /// a server with few connections needs this one back.
+    fn pause_until_next_poll(&mut self);
     fn retire(&mut self, key: &Key) -> Result<bool>;
+}
+
+/// What a rule is applied for. A store may save work on the second kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Amendment {
+    /// The caller acts on the answer, so the rule needs the latest rows and the exact time.
+    Decision,
+    /// The rule records the end of a run in its schedule, just before the release.
+    EndOfRun,
 }
 
 /// Ended leases and skipped starts.
@@ -160,23 +179,33 @@ impl<B: Backend> Store for B {
     }
 
     fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
-        Schedules::check_in(self, start)
+        let rule = |rows: &mut Rows, now| start.apply(rows, now);
+        let states = Records::amend(self, &start.key, Amendment::Decision, rule)?;
+        // A server of a quorum may have missed the last runs.
+        let newest = states.into_iter().min_by_key(ScheduleState::staleness);
+        let state =
+            newest.ok_or_else(|| StoreError::Unreachable("there is no server".to_owned()))?;
+        if state.polls() {
+            self.pause_until_next_poll();
+        }
+        Ok(state)
     }
 
     fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
-        Schedules::amend(self, key, rule)
+        Records::amend(self, key, Amendment::Decision, rule).map(drop)
     }
 
-    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
-        Schedules::marks(self, key)
+    fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
+        Records::marks(self, key)
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        Schedules::note_run(self, entry, due)
+        let rule = |rows: &mut Rows, now| state::note_run(rows, entry, due, now);
+        Records::amend(self, &entry.grant.key, Amendment::EndOfRun, rule).map(drop)
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        Schedules::retire(self, key)
+        Records::retire(self, key)
     }
 
     fn record(&mut self, entry: &Entry) -> Result<()> {

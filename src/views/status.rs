@@ -38,7 +38,7 @@ pub(crate) struct Overview {
     /// The last lines of a key's last run, if it failed.
     pub outputs: HashMap<Key, String>,
     /// The rows of `--once` and `--order`, if one key is shown.
-    pub marks: Vec<Holder>,
+    pub marks: Vec<crate::records::Mark>,
     /// Why waiters or the history could not be read.
     pub gap: Option<String>,
     pub diagnoses: BTreeMap<Key, Diagnosis>,

@@ -13,11 +13,9 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 use crate::cli::AlertArgs;
 use crate::commands::destination::screen;
 use crate::config::{self, Settings};
-use crate::job::child::Helper;
+use crate::job::hook::{HookError, RunningHook};
 use crate::lock::Key;
 use crate::output;
-use crate::system::clock;
-use crate::system::processes::Ended;
 use crate::views::alert::Message;
 
 /// The beginning of the keys of all ledgers.
@@ -25,13 +23,12 @@ const PREFIX: &str = "dblock-alert-";
 
 /// How long `--command` may take.
 const LIMIT: Duration = Duration::from_secs(60);
-const POLL: Duration = Duration::from_millis(10);
 
 /// The message has not arrived, so it is not marked as told.
 #[derive(Debug, thiserror::Error)]
 #[error("the --command {why}, so the next start will try again to tell this: {subject}")]
 pub(super) struct Undelivered {
-    why: String,
+    why: HookError,
     subject: String,
 }
 
@@ -68,7 +65,7 @@ impl Receiver {
     /// Returns whether a key is that of any receiver's ledger.
     pub(super) fn owns(key: &Key) -> bool {
         let rest = key.as_str().strip_prefix(PREFIX);
-        rest.is_some_and(|id| id.len() == 8 && id.bytes().all(|it| it.is_ascii_hexdigit()))
+        rest.is_some_and(|id| id.len() == 8 && id.bytes().all(|byte| byte.is_ascii_hexdigit()))
     }
 
     /// Delivers a message, and calls `meanwhile` now and then while a command does that.
@@ -76,40 +73,28 @@ impl Receiver {
         let Some(command) = &self.command else {
             return Ok(output::deliver(&message.text)?);
         };
-        let why = match self.run(command, message, meanwhile) {
-            Ok(Some(Ended::Exited(0))) => return Ok(()),
-            Ok(Some(ended)) => format!("failed: {ended}"),
-            Ok(None) => format!("took longer than {}s and was killed", LIMIT.as_secs()),
-            Err(error) => format!("could not be run: {error}"),
-        };
-        let subject = message.subject.trim_start_matches("dblock: ").to_owned();
-        Err(Undelivered { why, subject }.into())
+        self.run(command, message, meanwhile).map_err(|why| {
+            let subject = message.subject.trim_start_matches("dblock: ").to_owned();
+            Undelivered { why, subject }.into()
+        })
     }
 
-    /// Returns how the command has ended, or `None` if it was killed for taking too long.
     fn run(
         &self,
         command: &OsStr,
         message: &Message,
-        mut meanwhile: impl FnMut(),
-    ) -> io::Result<Option<Ended>> {
+        meanwhile: impl FnMut(),
+    ) -> Result<(), HookError> {
         // Files, because a variable has a limit, and a pipe needs a reader.
         let text = in_memory(&message.text, MFdFlags::MFD_CLOEXEC)?;
-        let json = in_memory(&output::json(message)?, MFdFlags::empty())?;
+        let json = output::json(message).map_err(io::Error::from)?;
+        let json = in_memory(&json, MFdFlags::empty())?;
         let variables = [
             ("DBLOCK_SUBJECT", message.subject.clone()),
             ("DBLOCK_JSON_FILE", format!("/dev/fd/{}", json.as_raw_fd())),
         ];
-        let mut helper = Helper::start_with(text.into(), command, self.hidden, &variables)?;
-        let give_up = clock::now() + LIMIT;
-        while clock::now() < give_up {
-            if let Some(ended) = helper.ended()? {
-                return Ok(Some(ended));
-            }
-            meanwhile();
-            clock::pause(POLL);
-        }
-        helper.kill().map(|()| None)
+        let hook = RunningHook::start_with(text.into(), LIMIT, command, self.hidden, &variables)?;
+        hook.wait(meanwhile)
     }
 }
 

@@ -1,26 +1,31 @@
 //! The lease under which one host at a time tells a receiver.
 
+use std::io;
 use std::time::Duration;
 
 use anyhow::Error;
 
 use crate::config::{self, Settings};
 use crate::exit::{Exit, Status};
-use crate::lock::{Grant, Holder, Key, Kind, Owner, Request, State, Terms, Ttl};
+use crate::lease::Timeline;
+use crate::lease::events::Events;
+use crate::lease::hold::{HeldLease, LeasePlan};
+use crate::lease::renewer::Renewer;
+use crate::lock::{Holder, Key, Kind, Owner, Request, State, Terms, Ttl};
 use crate::output::{self, Console};
-use crate::store::{Acquired, End, Limits, Revive, Store, retry};
+use crate::store::{Acquired, End, Limits, retry};
 use crate::system::clock::{self, Tick};
 
 /// How long a host that dies while it tells holds up the others.
 const TTL: Duration = Duration::from_secs(12);
 
-/// It is released when it is dropped. Nothing has to stop if it is lost: that only risks a second
-/// message.
+/// The lock of a receiver's ledger. It is released when it is dropped. Nothing has to stop if it is
+/// lost: that only risks a second message.
+///
+/// It is renewed only through [`Self::keep`], so a host that hangs loses it like one that dies.
 pub(super) struct Turn {
-    store: Box<dyn Store>,
-    grant: Grant,
-    ttl: Ttl,
-    renewed_at: Tick,
+    lease: HeldLease,
+    renewer: Renewer,
 }
 
 impl Turn {
@@ -52,11 +57,13 @@ impl Turn {
             let answer = retry::retry_until(settings.connect_timeout, |_| store.acquire(&request));
             let holders = match answer? {
                 Acquired::Granted(grant) => {
+                    let plan = LeasePlan {
+                        line: Timeline::new(request.ttl, None)?,
+                        delays_after_loss: false,
+                    };
                     return Ok(Ok(Self {
-                        store,
-                        grant,
-                        ttl: request.ttl,
-                        renewed_at: asked,
+                        lease: HeldLease::begin(plan, asked, asked),
+                        renewer: Renewer::new(Events::new(store)?, grant, request.ttl, None),
                     }));
                 }
                 Acquired::Contested(grant, holders) => {
@@ -72,21 +79,35 @@ impl Turn {
         }
     }
 
-    /// Renews the lease if that is due.
+    /// Renews the lease if that is due, without waiting for the store.
     pub(super) fn keep(&mut self) {
-        if clock::now() - self.renewed_at >= TTL / 4 {
-            self.renewed_at = clock::now();
-            self.store
-                .renew(&self.grant, self.ttl, Revive::Allowed)
-                .ok();
+        self.take_answers(Some(clock::now())).ok();
+        self.renewer.send_due_calls(&mut self.lease, clock::now());
+    }
+
+    fn release(&mut self) -> io::Result<()> {
+        self.lease.give_back(End::Dropped, false, clock::now());
+        loop {
+            self.renewer.send_due_calls(&mut self.lease, clock::now());
+            if self.lease.is_over() {
+                return Ok(());
+            }
+            self.take_answers(self.lease.wake_at())?;
         }
+    }
+
+    fn take_answers(&mut self, until: Option<Tick>) -> io::Result<()> {
+        let answers = self.renewer.await_answers(until, None)?;
+        self.renewer.handle_answers(answers, &mut self.lease);
+        Ok(())
     }
 }
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        // Otherwise it expires.
-        self.store.release(&self.grant, End::Dropped, None).ok();
+        // If this fails, the lease expires.
+        self.release().ok();
+        self.renewer.dismiss_store();
     }
 }
 

@@ -9,11 +9,11 @@ use std::time::Duration;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 
 use crate::job::hook::{HookError, RunningHook};
-use crate::lease::events::{Events, Incoming};
-use crate::lease::hold::{HeldLease, LeasePlan, Loss, Renewal, StoreRequest};
-use crate::lock::{Claimant, End, Ending, Entry, Grant, Kind, Ttl, fit, to_millis};
+use crate::lease::events::Events;
+use crate::lease::hold::{HeldLease, LeasePlan, Loss};
+use crate::lease::renewer::{Renewer, Tenure, ending_after};
+use crate::lock::{Claimant, End, Grant, Ttl, to_millis};
 use crate::output::{Console, rough};
-use crate::store::Call;
 use crate::system::clock::{self, Tick};
 use crate::system::knock::Door;
 use crate::system::signals::Sig;
@@ -34,17 +34,14 @@ pub(super) struct Orders<'a> {
 
 pub(super) struct Keeping<'a> {
     orders: Orders<'a>,
-    grant: Grant,
     granted_at: Tick,
-    waited: Duration,
-    renewals: u64,
     lease: HeldLease,
+    renewer: Renewer,
     door: Door,
-    events: Events,
-    /// Readable after a knock at the door, or the end of the process.
-    news: Epoll,
-    /// The loss that the process has been told of.
-    told: Option<Loss>,
+    /// Readable once the lease is released by hand, or the process has ended.
+    wake_ups: Epoll,
+    /// Whether the process has been told of a loss.
+    has_reported_loss: bool,
     hook: Option<RunningHook>,
 }
 
@@ -58,27 +55,25 @@ impl<'a> Keeping<'a> {
         door: Door,
         events: Events,
     ) -> io::Result<Self> {
-        let news = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
-        for source in orders
-            .process
-            .descriptor()
-            .into_iter()
-            .chain([door.as_fd()])
-        {
-            news.add(source, EpollEvent::new(EpollFlags::EPOLLIN, 0))?;
+        let wake_ups = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
+        let process = orders.process.descriptor();
+        for source in process.into_iter().chain([door.as_fd()]) {
+            wake_ups.add(source, EpollEvent::new(EpollFlags::EPOLLIN, 0))?;
         }
-        Ok(Self {
-            orders,
-            grant,
+        let tenure = Tenure {
+            claimant: orders.claimant.clone(),
             granted_at: sent,
             waited,
-            renewals: 0,
+        };
+        Ok(Self {
+            orders,
+            granted_at: sent,
             // `acquire` has checked that enough of it is left, so it needs no confirmation.
             lease: HeldLease::begin(orders.plan, sent, sent),
+            renewer: Renewer::new(events, grant, orders.ttl, Some(tenure)),
             door,
-            events,
-            news,
-            told: None,
+            wake_ups,
+            has_reported_loss: false,
             hook: None,
         })
     }
@@ -87,31 +82,31 @@ impl<'a> Keeping<'a> {
     pub(super) fn run(mut self) -> io::Result<()> {
         let result = self.keep();
         if result.is_err() && !self.lease.is_given_back() {
-            self.tell(Loss::Died);
+            self.report_loss(&Loss::Died);
         }
-        while self.hook.is_some() {
-            clock::pause(POLL);
-            self.tend_hook();
+        if let Some(hook) = self.hook.take()
+            && let Err(error) = hook.wait(|| {})
+        {
+            self.warn_of_hook(&error);
         }
-        self.events.dismiss_store();
+        self.renewer.dismiss_store();
         result
     }
 
     fn keep(&mut self) -> io::Result<()> {
         loop {
             let now = clock::now();
-            // After the store's answers: a release knocks before it removes the row.
+            // This comes after the store's answers, because a release tells the keeper before it
+            // removes the row.
             if !self.lease.is_given_back() && self.door.has_visitor() {
-                if self.told.is_some() {
-                    self.events.ask(Call::Record(self.entry(now)));
+                if self.has_reported_loss {
+                    self.renewer.record_end(&mut self.lease, now);
                 }
                 return Ok(());
             }
             self.decide(now);
-            self.tend_hook();
-            while let Some(request) = self.lease.next_step(now) {
-                self.send(request, now);
-            }
+            self.poll_hook();
+            self.renewer.send_due_calls(&mut self.lease, now);
             if self.lease.is_over() {
                 self.report_failed_release(now);
                 return Ok(());
@@ -128,7 +123,7 @@ impl<'a> Keeping<'a> {
             // Only its parent learns how it has ended.
             self.lease.release(End::Finished { succeeded: false }, now);
         } else if let Some(loss) = self.lease.loss(now).cloned() {
-            self.tell(loss);
+            self.report_loss(&loss);
             // Until then the row keeps others out while the process stops.
             if self.lease.may_be_taken(now) {
                 self.lease.abandon();
@@ -145,49 +140,22 @@ impl<'a> Keeping<'a> {
             is_held.then(|| self.lease.expires_at()),
         ];
         let until = moments.into_iter().flatten().min();
-        let news = is_held.then(|| self.news.0.as_fd());
+        let wake_ups = is_held.then(|| self.wake_ups.0.as_fd());
         // Signals are ignored: whatever ends the process must leave the keeper to release.
-        for incoming in self.events.wait(until, news)? {
-            if let Incoming::Answer(answer) = incoming {
-                let renewal = self.lease.answer(answer.sent, answer.reply, clock::now());
-                self.renewals += u64::from(matches!(renewal, Some(Renewal::Renewed { .. })));
-            }
-        }
+        let answers = self.renewer.await_answers(until, wake_ups)?;
+        self.renewer.handle_answers(answers, &mut self.lease);
         Ok(())
     }
 
-    fn send(&mut self, request: StoreRequest, now: Tick) {
-        let grant = self.grant.clone();
-        let call = match request {
-            StoreRequest::Renew => Call::Renew(grant, self.orders.ttl),
-            StoreRequest::Release(end) => Call::Release(grant, end, Some(self.entry(now))),
-            StoreRequest::Record => Call::Record(self.entry(now)),
-        };
-        self.events.ask(call);
-    }
-
-    fn entry(&self, now: Tick) -> Box<Entry> {
-        let loss = self.lease.clone().loss(now).cloned();
-        let (grant, claimant) = (self.grant.clone(), self.orders.claimant.clone());
-        let ending = loss.as_ref().map_or(Ending::Released, ending_after);
-        Box::new(Entry {
-            reason: loss.map(|loss| fit(&loss.to_string())),
-            waited: Some(self.waited),
-            held: now - self.granted_at,
-            renewals: self.renewals,
-            ..Entry::new(grant, Kind::Run, claimant, ending)
-        })
-    }
-
     /// Signals the process or starts the hook, once.
-    fn tell(&mut self, loss: Loss) {
-        if self.told.is_some() {
+    fn report_loss(&mut self, loss: &Loss) {
+        if self.has_reported_loss {
             return;
         }
-        let (process, grant) = (self.orders.process, &self.grant);
+        self.has_reported_loss = true;
+        let grant = self.renewer.grant();
         let reason = format!("\"{}\" is lost ({loss})", grant.key);
-        let outcome = ending_after(&loss).as_str();
-        self.told = Some(loss);
+        let outcome = ending_after(loss).as_str();
         if let Some(command) = self.orders.on_lost {
             let ran = to_millis(clock::now() - self.granted_at);
             let variables = [
@@ -208,7 +176,10 @@ impl<'a> Keeping<'a> {
                 Err(error) => self.warn_of_hook(&error),
             }
         }
-        let (console, pid) = (self.orders.console, process.pid());
+        let Orders {
+            console, process, ..
+        } = self.orders;
+        let pid = process.pid();
         console.warn(&format_args!("{reason}, sending SIGTERM to process {pid}"));
         // A stopped process would not act on it.
         let send = |sig: Sig| process.signal(sig.number());
@@ -218,7 +189,7 @@ impl<'a> Keeping<'a> {
     }
 
     /// Reaps the hook if it has ended, and kills it if its time is up.
-    fn tend_hook(&mut self) {
+    fn poll_hook(&mut self) {
         match self.hook.take().map_or(Ok(None), RunningHook::poll) {
             Ok(hook) => self.hook = hook,
             Err(error) => self.warn_of_hook(&error),
@@ -231,18 +202,14 @@ impl<'a> Keeping<'a> {
     }
 
     fn report_failed_release(&self, now: Tick) {
-        if let (Some(why), None) = (self.lease.not_released(), &self.told) {
-            let (key, left) = (&self.grant.key, rough(self.lease.expires_at() - now));
+        if let Some(why) = self.lease.not_released()
+            && !self.has_reported_loss
+        {
+            let key = &self.renewer.grant().key;
+            let left = rough(self.lease.expires_at() - now);
             self.orders.console.warn(&format_args!(
                 "warning: \"{key}\" could not be released and expires in {left}: {why}"
             ));
         }
-    }
-}
-
-fn ending_after(loss: &Loss) -> Ending {
-    match loss {
-        Loss::Revoked(_) => Ending::Revoked,
-        _ => Ending::Lost,
     }
 }

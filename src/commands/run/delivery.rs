@@ -7,10 +7,10 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 use crate::job::capture::{Capture, Faults, OutputReport};
+use crate::lease::call::{Call, Reply};
 use crate::lease::events::{Events, Incoming};
 use crate::lock::Grant;
 use crate::output::Console;
-use crate::store::{Call, Reply};
 use crate::system::clock::{self, Tick};
 
 /// How long a slow reader, and a slow store, may hold up the report and the hook.

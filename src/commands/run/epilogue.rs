@@ -22,9 +22,6 @@ use crate::system::files::expand_home;
 use crate::system::signals::Sig;
 use crate::views::{DueTimes, RunReport, StatusRow};
 
-/// How often to check whether a hook has ended.
-const POLL: Duration = Duration::from_millis(10);
-
 pub(super) struct Epilogue {
     pub key: Key,
     pub report: Option<PathBuf>,
@@ -141,35 +138,25 @@ impl Epilogue {
             ("DBLOCK_OUTCOME", outcome.to_owned()),
             ("DBLOCK_REASON", reason.unwrap_or_default().to_owned()),
         ]);
-        let end = RunningHook::start(command, self.hidden, &variables)
-            .and_then(|hook| await_hook(hook, events));
-        let problem = match &end {
-            Ok(None) => return None,
-            Ok(Some(_)) => "was killed, because a signal asked dblock to stop".to_owned(),
-            Err(error) => error.to_string(),
-        };
-        console.warn(&format_args!("warning: the {option} command {problem}"));
-        end.ok().flatten()
+        let error = RunningHook::start(command, self.hidden, &variables)
+            .and_then(|hook| await_hook(hook, events))
+            .err()?;
+        console.warn(&format_args!("warning: the {option} command {error}"));
+        match error {
+            HookError::Interrupted(sig) => Some(sig),
+            HookError::Io(_) | HookError::Failed(_) | HookError::TimedOut(_) => None,
+        }
     }
 }
 
-/// Waits until the hook has succeeded, or returns the signal that cut it short.
-fn await_hook(
-    mut hook: RunningHook,
-    mut events: Option<&mut Events>,
-) -> Result<Option<Sig>, HookError> {
-    while let Some(running) = hook.poll()? {
-        hook = running;
-        let Some(events) = &mut events else {
-            clock::pause(POLL);
-            continue;
-        };
-        let happened = events.wait(Some(clock::now() + POLL), None)?;
+/// Waits until the hook has ended. With `events`, a signal that ends dblock cuts it short.
+fn await_hook(hook: RunningHook, events: Option<&mut Events>) -> Result<(), HookError> {
+    let Some(events) = events else {
+        return hook.wait(|| {});
+    };
+    hook.wait_with(|length| {
+        let happened = events.wait(Some(clock::now() + length), None)?;
         let mut signals = happened.iter().filter_map(Incoming::signal);
-        if let Some(sig) = signals.find(|sig| sig.ends_by_default()) {
-            hook.kill()?;
-            return Ok(Some(sig));
-        }
-    }
-    Ok(None)
+        Ok(signals.find(|sig| sig.ends_by_default()))
+    })
 }

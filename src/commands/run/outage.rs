@@ -46,9 +46,10 @@ impl<'a> OutageAlarm<'a> {
         length: Duration,
         events: &mut Events,
     ) -> Option<Sig> {
-        let due = self
-            .due
-            .filter(|_| length >= TOLERATED_OUTAGE && !self.is_raised)?;
+        let due = self.due?;
+        if length < TOLERATED_OUTAGE || self.is_raised {
+            return None;
+        }
         self.is_raised = true;
         let waited = to_millis(clock::now() - self.started);
         let mut variables = vec![("DBLOCK_WAITED_MS", waited.to_string())];

@@ -20,11 +20,12 @@ use crate::job::nesting::{self, Outer};
 use crate::job::outcome::{Outcome, StartFault};
 use crate::job::supervisor::{Action, Event, Naming, Note, Supervisor};
 use crate::lease::acquire::Granted;
+use crate::lease::call::{Call, Reply};
 use crate::lease::events::Incoming;
 use crate::lock::{End, Entry, Grant, Kind, Owner, fit, to_millis};
 use crate::output;
 use crate::records::Condition;
-use crate::store::{Call, Endpoint, Released, Reply, RunContext, Task};
+use crate::store::{Endpoint, Released, RunContext};
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
 use crate::system::signals::Sig;
@@ -90,24 +91,31 @@ impl<'a> Runner<'a> {
 
     /// Runs the job and releases the lock. Then handles its output, the report and the hook.
     pub(super) fn run_job(mut self) -> Result<Exit, Error> {
-        let (console, epilogue) = (self.setup.console, &self.spec.epilogue);
+        let console = self.setup.console;
+        let epilogue = &self.spec.epilogue;
         let acquired_at = epilogue.report.as_ref().map(|_| output::time_of_day());
         // Before the job reads its input.
         let is_repeatable = self.spec.is_repeatable();
         let (outcome, ended) = self.supervise()?;
-        let (grant, held_ms) = (&self.record.grant, to_millis(self.held()));
+        let grant = &self.record.grant;
+        let held_ms = to_millis(self.held());
         let due = DueTimes::of(self.setup.due.as_ref());
 
-        let (events, mut delivery) = (&mut self.setup.events, self.delivery);
+        let events = &mut self.setup.events;
+        let mut delivery = self.delivery;
         delivery.begin(ended.succeeded, events);
         let verdict = ended.with_loss(delivery.loss());
         if self.setup.due.is_some() || !verdict.succeeded {
             let context = RunContext {
                 due: due.due.clone(),
                 // Without a directory, no version suggests a command that repeats the run.
-                directory: config::directory().filter(|_| is_repeatable),
+                directory: if is_repeatable {
+                    config::directory()
+                } else {
+                    None
+                },
             };
-            events.ask(Task::KeepContext(grant.clone(), context));
+            events.ask(Call::KeepContext(grant.clone(), context));
         }
         if self.spec.keep_output && !verdict.succeeded {
             delivery.keep(grant, console, events);
@@ -215,7 +223,7 @@ impl<'a> Runner<'a> {
 
     fn on_incoming(&self, incoming: Incoming) -> Option<Event> {
         match incoming {
-            Incoming::Signal(Sig::Child) | Incoming::Guard => None,
+            Incoming::Signal(Sig::Child) | Incoming::Readable => None,
             Incoming::Signal(sig) => Some(Event::Signal(sig)),
             Incoming::Answer(answer) => {
                 if let Reply::Released(Ok(Released::Released)) = answer.reply {
@@ -332,7 +340,9 @@ impl<'a> Runner<'a> {
     }
 
     fn release(&mut self, mut end: End, machine: &Supervisor) {
-        let entry = machine.outcome().map(|it| self.entry(it, machine));
+        let entry = machine
+            .outcome()
+            .map(|outcome| self.entry(outcome, machine));
         if let (End::Finished { succeeded }, Some(entry)) = (&mut end, &entry) {
             *succeeded = entry.succeeded();
         }
@@ -340,9 +350,9 @@ impl<'a> Runner<'a> {
         events.forget(&grant.key, std::mem::take(&mut self.former));
         let is_once = self.spec.claim.condition == Some(Condition::Once);
         events.ask(match (&self.setup.due, entry) {
-            (Some(due), Some(entry)) => Call::Conclude(Box::new(due.clone()), end, entry).into(),
-            (_, Some(entry)) if is_once && entry.succeeded() => Task::FinishOnce(entry),
-            (_, entry) => Call::Release(grant.clone(), end, entry).into(),
+            (Some(due), Some(entry)) => Call::FinishScheduled(Box::new(due.clone()), end, entry),
+            (_, Some(entry)) if is_once && entry.succeeded() => Call::FinishOnce(entry),
+            (_, entry) => Call::Release(grant.clone(), end, entry),
         });
     }
 

@@ -9,9 +9,12 @@ mod signals;
 use super::*;
 use crate::job::outcome::Accepted;
 use crate::lease::Timeline;
+use crate::lease::call::Reply;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Revocation, Ttl};
-use crate::store::{Released, Renewed, Reply, StoreError};
+use crate::store::Released;
+use crate::store::Renewed;
+use crate::store::StoreError;
 
 impl Supervisor {
     /// A wake-up with a single event.

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use crate::job::outcome::{Accepted, Outcome, StartFault};
 use crate::lease::Loss;
+use crate::lease::call::Reply;
 use crate::lease::hold::LeasePlan;
-use crate::store::{End, Reply};
+use crate::store::End;
 use crate::system::clock::Tick;
 use crate::system::processes::{Ended, Scope};
 use crate::system::signals::Sig;

@@ -6,8 +6,9 @@ use super::{
     AbortReason, Acquisition, Activity, FINAL_WAIT, FORMER_MAX, NextCall, Refusal, Step, WaitLimit,
     backoff,
 };
+use crate::lease::call::Call;
 use crate::lock::State;
-use crate::store::{Call, StoreError};
+use crate::store::StoreError;
 use crate::system::clock::Tick;
 
 impl Acquisition {

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use super::{Acquisition, Activity, NextCall, Step, backoff};
+use crate::lease::call::Call;
 use crate::lock::{Owner, Waiter};
-use crate::store::{Call, Turn, Waited};
+use crate::store::{Turn, Waited};
 use crate::system::clock::Tick;
 
 impl Acquisition {

@@ -1,10 +1,11 @@
 //! The check-ins of a scheduled job: before it asks for the key, after a grant, and before it
 //! gives up.
 
-use super::{Acquisition, Activity, NextCall, Pending, Purpose, Refusal, Step, WaitLimit, backoff};
+use super::{Acquisition, Activity, NextCall, Pending, Refusal, Step, WaitLimit, backoff};
+use crate::lease::call::Call;
 use crate::lock::{Holder, State};
 use crate::schedule::{CheckIn, Decision, Due, Mismatch, ScheduleState, SkipReason, Stage};
-use crate::store::{Call, End};
+use crate::store::End;
 use crate::system::clock::Tick;
 
 impl Acquisition {
@@ -43,20 +44,20 @@ impl Acquisition {
         let Some(due) = self.wanted.due.clone() else {
             return self.acquire(None, now);
         };
-        self.await_answer(Purpose::Other, now);
-        Step::CheckIn(Box::new(CheckIn {
+        let start = CheckIn {
             key: self.wanted.key.clone(),
             due,
             waited: now - self.started,
             stage,
-        }))
+        };
+        self.ask(Call::CheckIn(Box::new(start)), now)
     }
 
-    pub(super) fn checked_in(&mut self, schedule: Option<Box<ScheduleState>>, now: Tick) -> Step {
-        let answer = schedule.and_then(|mut schedule| Some((*schedule.decision.take()?, schedule)));
-        let (Some((decision, schedule)), None) = (answer, self.aborted) else {
+    pub(super) fn checked_in(&mut self, mut schedule: ScheduleState, now: Tick) -> Step {
+        let (Some(decision), None) = (schedule.decision.take(), self.aborted) else {
             return self.give_up(now);
         };
+        let decision = *decision;
         let Decision {
             due, skip_reason, ..
         } = decision;
@@ -69,7 +70,7 @@ impl Acquisition {
         self.mismatch = self.mismatch.take().or(decision.mismatch);
         match (self.pending.take(), skip_reason) {
             (None, Some(skip_reason)) if skip_reason.is_final() => {
-                self.end(Refusal::Excused(skip_reason, decision.holders), now)
+                self.end(Refusal::Skipped(skip_reason, decision.holders), now)
             }
             (None, _) if decision.polls && !self.is_over(now) => {
                 self.stand_by(&schedule, decision.holders, now)
@@ -87,7 +88,7 @@ impl Acquisition {
                 let Some(skip_reason) = skip_reason else {
                     return self.granted(grant, sent, now);
                 };
-                let refusal = Refusal::Excused(skip_reason, Vec::new());
+                let refusal = Refusal::Skipped(skip_reason, Vec::new());
                 self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
             }
             (Some(Pending::Rows(rows)), _) => {
@@ -104,7 +105,7 @@ impl Acquisition {
         now: Tick,
     ) -> Step {
         if let Some(skip_reason) = skip_reason {
-            return self.end(Refusal::Excused(skip_reason, rows), now);
+            return self.end(Refusal::Skipped(skip_reason, rows), now);
         }
         let Some(success) = rows.iter().find(|row| row.state == State::Done) else {
             return self.end(Refusal::Busy(rows), now);

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use super::{Acquisition, Activity, NextCall, Purpose, Step, backoff};
+use crate::lease::call::Call;
 use crate::lock::{Holder, INTENT_SLOT, Kind, Request, State, Terms, Ttl};
-use crate::store::Call;
 use crate::system::clock::Tick;
 
 /// The longest time for which a writer that has died keeps shared holders out.

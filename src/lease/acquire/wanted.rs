@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::lock::{Claimant, Grant, Holder, Key, Kind, Owner, Terms, Ttl};
-use crate::records::Condition;
+use crate::records::{Condition, Mark};
 use crate::schedule::{Due, SkipReason};
 use crate::store::StoreError;
 use crate::system::clock::Tick;
@@ -82,11 +82,13 @@ pub struct Granted {
 
 /// The reason a lock was not acquired.
 #[derive(Clone, Debug, Hash)]
-pub enum Refusal {
+pub(crate) enum Refusal {
     /// Others hold the key, or it is kept closed.
     Busy(Vec<Holder>),
     /// A scheduled job is skipped. Contains any rows that prevent a grant.
-    Excused(SkipReason, Vec<Holder>),
+    Skipped(SkipReason, Vec<Holder>),
+    /// `--once` or `--order` does not need this run.
+    Marked(Box<Mark>),
     /// Others use the key with a different number of slots.
     SlotsDiffer(Vec<Holder>),
     /// The store has failed.

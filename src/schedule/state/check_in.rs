@@ -100,7 +100,6 @@ impl ScheduleState {
 
     /// Returns whether the start that has checked in is going to poll, for which it should keep
     /// no connection.
-    #[cfg(any(feature = "mysql", feature = "postgres"))]
     pub(crate) fn polls(&self) -> bool {
         self.decision.as_ref().is_some_and(|it| it.polls)
     }

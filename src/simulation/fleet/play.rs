@@ -9,12 +9,13 @@ use crate::health;
 use crate::lease::acquire::{
     AcquireEvent, AcquireRng, Acquisition, Refusal, Step, WaitLimit, Wanted,
 };
+use crate::lease::call::{Call, Reply};
 use crate::lock::{Claimant, End, Ending, Entry, Grant, Kind, Now, Terms, Ttl, millis};
 use crate::schedule::{Due, Every, Job};
 use crate::simulation::network::failure;
 use crate::simulation::world::key;
 use crate::store::memory::{Memory, MemoryStore};
-use crate::store::{Call, Reply, Store, StoreError, Task};
+use crate::store::{Store, StoreError};
 use crate::system::clock::Tick;
 use crate::views::Overview;
 use crate::views::check::{Level, Verdict};
@@ -117,7 +118,8 @@ impl Player<'_> {
                     ..Entry::new(grant, Kind::Run, claimant(start), Ending::Exited)
                 };
                 let end = End::Finished { succeeded: true };
-                Call::Conclude(due, end, Box::new(entry)).make(&mut MemoryStore(&mut self.memory));
+                Call::FinishScheduled(due, end, Box::new(entry))
+                    .make(&mut MemoryStore(&mut self.memory));
                 *self.record.runs.entry(start.intent).or_default() += 1;
             }
         }
@@ -127,12 +129,10 @@ impl Player<'_> {
     fn follow(&mut self, id: usize, mut machine: Box<Acquisition>, mut steps: Vec<Step>) {
         while let Some(step) = steps.pop() {
             let reply = match step {
-                Step::Ask(call) => self.serve(call.into()),
-                Step::CheckIn(start) => self.serve(Task::CheckIn(start)),
-                Step::CheckMark(check) => self.serve(Task::CheckMark(check)),
+                Step::Ask(call) => self.serve(call),
                 Step::Cancel | Step::Wait => continue,
                 Step::Granted(granted) => {
-                    self.serve(Call::Forget(key(), Vec::from_iter(granted.waiter)).into());
+                    self.serve(Call::Forget(key(), Vec::from_iter(granted.waiter)));
                     let due = machine.due().cloned().expect("a due time");
                     let end = self.now() + self.story.starts[id].length;
                     return self.plan(end, Event::JobEnds(id, granted.grant, Box::new(due)));
@@ -150,7 +150,7 @@ impl Player<'_> {
         self.plan(at, Event::Wake(id, machine));
     }
 
-    fn serve(&mut self, call: Task) -> Reply {
+    fn serve(&mut self, call: Call) -> Reply {
         if self.is_store_away() {
             return failure(&call, StoreError::Unreachable("away".to_owned()));
         }
@@ -183,7 +183,7 @@ impl Player<'_> {
 
 /// Returns what a start that ran nothing would print.
 fn mail(machine: &Acquisition, refusal: Refusal) -> Option<String> {
-    let Refusal::Excused(skip_reason, rows) = refusal else {
+    let Refusal::Skipped(skip_reason, rows) = refusal else {
         return Some(format!("did not run here: {refusal:?}"));
     };
     let (due, mismatch) = (machine.due()?, machine.mismatch()?);

@@ -21,14 +21,14 @@ pub(crate) trait KvBackend: Debug + Send {
     /// Makes all changes to the key that was `seen`, or none: if a cell is not as expected, if
     /// `seen` is too old to rely on, or if a lease is to be granted while the server is
     /// [closed](Snapshot::closed). Without changes, it reads the key.
-    fn change(&mut self, seen: &Snapshot, changes: &[Change]) -> Result<Changed>;
+    fn change(&mut self, snapshot: &Snapshot, changes: &[Change]) -> Result<Changed>;
 
     /// Returns up to `limit` keys after this one, in the order of their bytes. Fewer
     /// mean that there are no more.
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>>;
 
     /// Sleeps until the key may be free and it is this waiter's turn, or for `limit`.
-    fn sleep(&mut self, seen: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()>;
+    fn sleep(&mut self, snapshot: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()>;
 
     /// See [`Store::time`](crate::store::Store::time).
     fn time(&mut self) -> Result<Option<i64>>;

@@ -48,19 +48,22 @@ fn seen(text: &str) -> Option<Snapshot> {
     Some(Snapshot::new(Key::new("k").ok()?, 5, vec![cell]))
 }
 
-fn check(mut seen: Snapshot) -> bool {
-    let (mut rows, now) = (seen.rows(), seen.moment());
+fn check(mut snapshot: Snapshot) -> bool {
+    let (mut rows, now) = (snapshot.rows(), snapshot.moment());
     let Some(mut row) = rows.values().next().cloned() else {
-        return seen.waiters().iter().any(|waiter| !waiter.host.is_empty());
+        return snapshot
+            .waiters()
+            .iter()
+            .any(|waiter| !waiter.host.is_empty());
     };
-    let mut cell = seen.cells.remove(0);
-    let (Mutation::New(text) | Mutation::Restored(text, ..)) = seen.changes(&rows).remove(0).to
+    let mut cell = snapshot.cells.remove(0);
+    let (Mutation::New(text) | Mutation::Restored(text, ..)) = snapshot.changes(&rows).remove(0).to
     else {
         panic!("the row is not written");
     };
     cell.text = text;
-    seen.cells.push(cell);
-    let again = &seen.rows()[&row.grant.slot];
+    snapshot.cells.push(cell);
+    let again = &snapshot.rows()[&row.grant.slot];
     // The writer derives the end from the phase.
     row.expires_at = again.expires_at;
     // At the ends of time, sums saturate and lose their lengths.

@@ -15,16 +15,18 @@ use std::thread;
 use std::time::Duration;
 
 use super::contract::{KvBackend, Snapshot};
-use super::state::Memory;
+use super::state::Remembered;
 use super::store::KvStore;
 use crate::lock::rules::Rows;
 use crate::lock::{
     Claimant, Entry, Grant, Holder, Key, Kind, Now, Owner, Request, Revocation, Terms, Ttl, Waiter,
 };
-use crate::schedule::{CheckIn, Due, ScheduleState};
+use crate::records::Mark;
+use crate::schedule::ScheduleState;
 use crate::store::StoreError::{Denied, Schema, Transient, Unavailable, Unreachable};
 use crate::store::finding::PERSISTENCE;
-use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
+use crate::store::parts::Amendment;
+use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Page, Released, Renewed, Result,
     Revive, StoreError, Swept, Waited,
@@ -169,19 +171,24 @@ impl<C: KvBackend> Quorum<C> {
     }
 
     /// Returns those of these servers that remember less than another, and what they have to copy.
-    fn lagging(&self, key: &Key, servers: &[usize]) -> (Vec<usize>, Vec<(Memory, Snapshot)>) {
+    fn lagging(&self, key: &Key, servers: &[usize]) -> (Vec<usize>, Vec<(Remembered, Snapshot)>) {
         let remembered = |at: &usize| (*at, self.servers[*at].remembered(key));
-        let seen = Vec::from_iter(servers.iter().map(remembered));
-        let latest = |memory: Memory| {
-            let (_, source) = seen.iter().max_by_key(|(_, seen)| memory.rank(seen))?;
+        let snapshot = Vec::from_iter(servers.iter().map(remembered));
+        let latest = |memory: Remembered| {
+            let (_, source) = snapshot
+                .iter()
+                .max_by_key(|(_, snapshot)| memory.rank(snapshot))?;
             Some((memory, source.clone()))
         };
-        let sources = Vec::from_iter(Memory::ALL.into_iter().filter_map(latest));
+        let sources = Vec::from_iter(Remembered::ALL.into_iter().filter_map(latest));
         let lags = |own: &Snapshot| {
             let mut sources = sources.iter();
             sources.any(|(memory, source)| !memory.copy(source, own).is_empty())
         };
-        let lagging = seen.iter().filter(|(_, own)| lags(own)).map(|(at, _)| *at);
+        let lagging = snapshot
+            .iter()
+            .filter(|(_, own)| lags(own))
+            .map(|(at, _)| *at);
         (lagging.collect(), sources)
     }
 
@@ -304,12 +311,12 @@ impl<C: KvBackend> Locks for Quorum<C> {
         }
         let (mut round, mut busy) = (0, None);
         loop {
-            let seen = self.each(|_, server| server.holders(Some(&request.key)));
-            let there = answering(&seen);
+            let snapshot = self.each(|_, server| server.holders(Some(&request.key)));
+            let there = answering(&snapshot);
             self.check_distinct()?;
             self.share_memories(&request.key, &there);
-            let seen = self.agreed(seen)?;
-            let rows = common(seen.concat(), self.majority_of(&seen));
+            let snapshot = self.agreed(snapshot)?;
+            let rows = common(snapshot.concat(), self.majority_of(&snapshot));
             let excludes = |row: &Holder| {
                 let is_own = row.grant.owner == request.owner;
                 row.grant.slot == request.slot && row.excludes(&request.terms) && !is_own
@@ -385,8 +392,8 @@ impl<C: KvBackend> Locks for Quorum<C> {
     }
 
     fn holders(&mut self, key: Option<&Key>) -> Result<Vec<Holder>> {
-        let seen = self.ask(|server| server.holders(key))?;
-        Ok(common(seen.concat(), self.majority_of(&seen)))
+        let snapshot = self.ask(|server| server.holders(key))?;
+        Ok(common(snapshot.concat(), self.majority_of(&snapshot)))
     }
 
     fn page(&mut self, after: Option<&(Key, u16)>, limit: u32) -> Result<Page> {
@@ -421,7 +428,7 @@ impl<C: KvBackend> Waiters for Quorum<C> {
     }
 }
 
-impl<C: KvBackend> Schedules for Quorum<C> {
+impl<C: KvBackend> Records for Quorum<C> {
     /// A server may have missed the last runs.
     fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         let mut all = self.ask(|server| server.schedule_states(key))?.concat();
@@ -430,26 +437,25 @@ impl<C: KvBackend> Schedules for Quorum<C> {
         Ok(all)
     }
 
-    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
-        let states = self
-            .ask_about(&start.key, |server| server.check_in(start))?
-            .into_iter();
-        let newest = states.min_by_key(ScheduleState::staleness);
-        newest.ok_or_else(|| Unreachable("there is no server".to_owned()))
-    }
-
-    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
-        self.ask_about(key, |server| server.amend(key, rule))
-            .map(drop)
-    }
-
-    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
+    fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
         Ok(self.ask(|server| server.marks(key))?.concat())
     }
 
-    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        self.ask(|server| server.note_run(entry, due)).map(drop)
+    fn amend<T: Send>(
+        &mut self,
+        key: &Key,
+        amendment: Amendment,
+        rule: impl Fn(&mut Rows, Now) -> T + Sync,
+    ) -> Result<Vec<T>> {
+        let call = |server: &mut KvStore<C>| server.amend(key, amendment, &rule);
+        let answers = match amendment {
+            Amendment::Decision => self.ask_about(key, call)?,
+            Amendment::EndOfRun => self.ask(call)?,
+        };
+        Ok(answers.into_iter().flatten().collect())
     }
+
+    fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
         let answers = self.each(|_, server| server.retire_rows(key, |_| true));
@@ -490,11 +496,11 @@ impl<C: KvBackend> Admin for Quorum<C> {
 
     fn examine(&mut self) -> Result<Vec<Finding>> {
         let answers = self.ask(|server| server.examine())?;
-        let seen = format!("{} of {} answer", answers.len(), self.servers.len());
+        let snapshot = format!("{} of {} answer", answers.len(), self.servers.len());
         let why = "if more fail, no lock is granted or renewed";
         let is_short = answers.len() < self.servers.len();
         let remedy = "start the others, or correct the URL";
-        let servers = Finding::fine("servers", seen).warn_if(is_short, why, remedy);
+        let servers = Finding::fine("servers", snapshot).warn_if(is_short, why, remedy);
         // The worst finding of each check.
         let (mut findings, mut checks) = (answers.concat(), HashSet::new());
         findings.sort_by_key(|finding| finding.severity);

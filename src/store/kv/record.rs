@@ -110,20 +110,22 @@ impl SlotRecord {
         }
     }
 
-    fn row(self, seen: &Snapshot, slot: u16, cell: &Cell) -> Row {
+    fn row(self, snapshot: &Snapshot, slot: u16, cell: &Cell) -> Row {
         let phase = Phase::from_store(&self.phase);
         let after_grant = |length| cell.made_at.saturating_add(length);
         let until = |term| if term == 0 { 0 } else { after_grant(term) };
         let lasts = |length| cell.renewed_at.saturating_add_unsigned(length);
         let expires_at = match self.lasts.map_or(i64::MAX, lasts) {
             // A released lease must not come back for a reader whose clock is behind.
-            end if matches!(phase, Phase::Released | Phase::Done) => end.min(seen.now),
-            end if cell.timer.is_some() && end <= seen.now => seen.now.saturating_add(OVERDUE),
+            end if matches!(phase, Phase::Released | Phase::Done) => end.min(snapshot.now),
+            end if cell.timer.is_some() && end <= snapshot.now => {
+                snapshot.now.saturating_add(OVERDUE)
+            }
             end => end,
         };
         Row {
             grant: Grant {
-                key: seen.key.clone(),
+                key: snapshot.key.clone(),
                 slot,
                 owner: Owner::from_store(self.owner),
                 token: Token(cell.mark),

@@ -2,18 +2,18 @@
 
 use super::contract::{Change, Mutation, Name, Snapshot};
 use crate::lock::{JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, Phase, SCHEDULE_SLOT};
-use crate::records::Mark;
+use crate::records::{Mark, MarkKind};
 use crate::schedule::ScheduleState;
 
 /// Something that a key remembers.
 #[derive(Clone, Copy)]
-pub(super) enum Memory {
+pub(super) enum Remembered {
     Once,
     Order,
     Schedule,
 }
 
-impl Memory {
+impl Remembered {
     pub(super) const ALL: [Self; 3] = [Self::Once, Self::Order, Self::Schedule];
 
     fn slots(self) -> &'static [u16] {
@@ -26,33 +26,36 @@ impl Memory {
 
     /// Returns a number that is higher for a later state, or `None` if a server has none. A server
     /// that has lost its data may have begun anew, with a lower build or a schedule without runs.
-    fn progress(self, seen: &Snapshot) -> Option<u64> {
-        let (rows, now) = (seen.rows(), seen.moment());
+    fn progress(self, snapshot: &Snapshot) -> Option<u64> {
+        let (rows, now) = (snapshot.rows(), snapshot.moment());
         if let Self::Schedule = self {
             return Some(ScheduleState::of(&rows, now)?.last_token());
         }
-        let mark = rows.get(self.slots().first()?)?.clone().into_mark(now)?;
-        Some(match Mark::of(&mark)? {
-            Mark::Done => 0,
-            Mark::Started(number) => number,
+        let mark = Mark::read(rows.get(self.slots().first()?)?.clone(), now)?;
+        Some(match mark.kind {
+            MarkKind::Done => 0,
+            MarkKind::Started(number) => number,
         })
     }
 
     /// Returns the slot in which a schedule's last run has left its success, while that counts.
     /// A job with an interval is skipped because of that row, and not because of its schedule.
-    fn success_slot(self, seen: &Snapshot) -> Option<u16> {
+    fn success_slot(self, snapshot: &Snapshot) -> Option<u16> {
         let Self::Schedule = self else {
             return None;
         };
-        let token = self.progress(seen)?;
-        let mut rows = seen.rows().into_values();
+        let token = self.progress(snapshot)?;
+        let mut rows = snapshot.rows().into_values();
         let row = rows.find(|row| row.phase == Phase::Done && row.grant.token.0 == token)?;
-        Some(row.holder(seen.moment())?.grant.slot)
+        Some(row.holder(snapshot.moment())?.grant.slot)
     }
 
     /// Returns a value that is highest for the server to copy from.
-    pub(super) fn rank(self, seen: &Snapshot) -> impl Ord + use<> {
-        (self.progress(seen), self.success_slot(seen).is_some())
+    pub(super) fn rank(self, snapshot: &Snapshot) -> impl Ord + use<> {
+        (
+            self.progress(snapshot),
+            self.success_slot(snapshot).is_some(),
+        )
     }
 
     /// Returns the changes that give a server the state of `source`, if that is later than its own.

@@ -4,14 +4,16 @@ use std::time::Duration;
 
 use super::contract::{Basis, Cell, Change, KvBackend, Snapshot};
 use super::record::UNKNOWN;
-use super::state::Memory;
+use super::state::Remembered;
 use crate::lock::rules::Rows;
 use crate::lock::{
     Claimant, Entry, Grant, Holder, Key, Kind, Now, Owner, RETIRED_SLOTS, Request, Revocation, Row,
     State, Token, Ttl, Waiter, is_state_slot, rules, to_millis,
 };
-use crate::schedule::{CheckIn, Due, ScheduleState, state};
-use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
+use crate::records::Mark;
+use crate::schedule::{ScheduleState, state};
+use crate::store::parts::Amendment;
+use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Page, Place, Released, Renewed,
     Result, Revive, SWEEP, StoreError, Swept, Turn, WAITER_FORGOTTEN, Waited,
@@ -62,29 +64,33 @@ impl<C: KvBackend> KvStore<C> {
     }
 
     fn demote(&mut self, basis: Basis) {
-        if let Some((seen, _)) = &mut self.last {
-            seen.basis = seen.basis.min(basis);
+        if let Some((snapshot, _)) = &mut self.last {
+            snapshot.basis = snapshot.basis.min(basis);
         }
     }
 
     /// Returns the key as it was last seen, or unused. Its clock has advanced, and is never
     /// ahead of the server's.
     pub(super) fn remembered(&self, key: &Key) -> Snapshot {
-        let Some((mut seen, at)) = self.last.clone().filter(|(seen, _)| seen.key == *key) else {
+        let Some((mut snapshot, at)) = self
+            .last
+            .clone()
+            .filter(|(snapshot, _)| snapshot.key == *key)
+        else {
             return Snapshot::unused(key);
         };
-        if seen.basis != Basis::Current {
+        if snapshot.basis != Basis::Current {
             let passed = to_millis(clock::now() - at);
-            seen.now = seen.now.saturating_add_unsigned(passed);
+            snapshot.now = snapshot.now.saturating_add_unsigned(passed);
         }
-        seen
+        snapshot
     }
 
     fn read(&mut self, key: &Key) -> Result<Snapshot> {
         self.demote(Basis::Guess);
-        let (_, seen) = self.cells.change(&Snapshot::unused(key), &[])?;
-        self.last = Some((seen.clone(), clock::now()));
-        Ok(seen)
+        let (_, snapshot) = self.cells.change(&Snapshot::unused(key), &[])?;
+        self.last = Some((snapshot.clone(), clock::now()));
+        Ok(snapshot)
     }
 
     /// Reads a key for a rule that needs the time of day. ZooKeeper has to be asked for that if
@@ -105,14 +111,14 @@ impl<C: KvBackend> KvStore<C> {
         decide: impl Fn(&Snapshot) -> (T, Vec<Change>),
     ) -> Result<(T, Snapshot)> {
         for _ in 0..ATTEMPTS {
-            let seen = self.remembered(key);
-            let (answer, changes) = decide(&seen);
-            if changes.is_empty() && seen.basis == Basis::Current {
-                return Ok((answer, seen));
+            let snapshot = self.remembered(key);
+            let (answer, changes) = decide(&snapshot);
+            if changes.is_empty() && snapshot.basis == Basis::Current {
+                return Ok((answer, snapshot));
             }
             // After an error, nothing is known about the key.
             self.last = None;
-            let (done, after) = self.cells.change(&seen, &changes)?;
+            let (done, after) = self.cells.change(&snapshot, &changes)?;
             self.last = Some((after.clone(), clock::now()));
             if done && !changes.is_empty() {
                 return Ok((answer, after));
@@ -124,9 +130,9 @@ impl<C: KvBackend> KvStore<C> {
 
     /// Applies a rule to the slots of a key.
     fn apply<T>(&mut self, key: &Key, rule: impl Fn(&mut Rows, Now) -> T) -> Result<T> {
-        let (answer, _) = self.decide(key, |seen| {
-            let mut rows = seen.rows();
-            (rule(&mut rows, seen.moment()), seen.changes(&rows))
+        let (answer, _) = self.decide(key, |snapshot| {
+            let mut rows = snapshot.rows();
+            (rule(&mut rows, snapshot.moment()), snapshot.changes(&rows))
         })?;
         Ok(answer)
     }
@@ -145,20 +151,20 @@ impl<C: KvBackend> KvStore<C> {
     /// This continues the operation that found it missing.
     pub(super) fn adopt(&mut self, row: &Row) -> Result<()> {
         let slot = row.grant.slot;
-        let ((), seen) = self.decide(&row.grant.key, |seen| {
-            let (mut rows, now) = (seen.rows(), seen.moment());
+        let ((), snapshot) = self.decide(&row.grant.key, |snapshot| {
+            let (mut rows, now) = (snapshot.rows(), snapshot.moment());
             if rows.get(&slot).is_none_or(|old| is_over(old, now)) {
                 let mut new = row.clone();
                 new.expires_at = now.clock.saturating_add_unsigned(to_millis(row.ttl));
                 // A closed server lets a lost lease be restored with its token.
-                if seen.closed.is_zero() {
+                if snapshot.closed.is_zero() {
                     new.grant.token = UNKNOWN;
                 }
                 rows.insert(slot, new);
             }
-            ((), seen.changes(&rows))
+            ((), snapshot.changes(&rows))
         })?;
-        let adopted = seen.rows().remove(&slot);
+        let adopted = snapshot.rows().remove(&slot);
         if let Some(adopted) = adopted.filter(|adopted| adopted.grant.owner == row.grant.owner) {
             self.set_token(&adopted.grant, row.grant.token)?;
         }
@@ -166,15 +172,15 @@ impl<C: KvBackend> KvStore<C> {
     }
 
     /// Takes over what other servers remember of a key, as far as it is later than its own.
-    pub(super) fn catch_up(&mut self, key: &Key, sources: &[(Memory, Snapshot)]) -> Result<()> {
-        let changes = |seen: &Snapshot| {
+    pub(super) fn catch_up(&mut self, key: &Key, sources: &[(Remembered, Snapshot)]) -> Result<()> {
+        let changes = |snapshot: &Snapshot| {
             let copies = sources
                 .iter()
-                .map(|(memory, source)| memory.copy(source, seen));
+                .map(|(memory, source)| memory.copy(source, snapshot));
             copies.flatten().collect()
         };
         self.begin()
-            .decide(key, |seen| ((), changes(seen)))
+            .decide(key, |snapshot| ((), changes(snapshot)))
             .map(drop)
     }
 
@@ -204,7 +210,7 @@ impl<C: KvBackend> KvStore<C> {
         }
         let mut all: Vec<Snapshot> = Vec::new();
         loop {
-            let last = all.last().map(|seen| &seen.key);
+            let last = all.last().map(|snapshot| &snapshot.key);
             let more = self.cells.list(last, KEYS)?;
             if more.first().is_some_and(|next| Some(&next.key) <= last) {
                 let text = "the server keeps listing the same keys";
@@ -220,7 +226,7 @@ impl<C: KvBackend> KvStore<C> {
 }
 
 /// Returns the row that explains why a server grants nothing: see [`Holder::is_settling`].
-fn settling(seen: &Snapshot) -> Option<Holder> {
+fn settling(snapshot: &Snapshot) -> Option<Holder> {
     let why = "the server has just started or may have lost data, so leases that it does not \
                know have to expire first";
     let claimant = Claimant {
@@ -229,8 +235,14 @@ fn settling(seen: &Snapshot) -> Option<Holder> {
         note: Some(why.to_owned()),
         ..Claimant::default()
     };
-    let now = seen.moment();
-    let mut row = Row::block(&seen.key, Some(seen.closed), &claimant, UNKNOWN, now);
+    let now = snapshot.moment();
+    let mut row = Row::block(
+        &snapshot.key,
+        Some(snapshot.closed),
+        &claimant,
+        UNKNOWN,
+        now,
+    );
     row.acquired_at = None;
     row.holder(now)
 }
@@ -252,9 +264,9 @@ impl<C: KvBackend> Locks for KvStore<C> {
         self.begin();
         // A guess would miss waiters, and the remains of earlier attempts.
         if request.yields || !request.former.is_empty() {
-            let seen = self.read(&request.key)?;
-            if request.yields && !seen.waiters().is_empty() {
-                return Ok(Acquired::Queued(seen.holders()));
+            let snapshot = self.read(&request.key)?;
+            if request.yields && !snapshot.waiters().is_empty() {
+                return Ok(Acquired::Queued(snapshot.holders()));
             }
         }
         // Those who were overtaken get until the release to stir, unless another process does that.
@@ -262,19 +274,19 @@ impl<C: KvBackend> Locks for KvStore<C> {
         let is_only_slot = request.terms.slots == 1 && request.slot == 0;
         let is_by_hand = request.kind == Kind::Acquire && is_only_slot;
         let overtaken = self.ahead.clone();
-        let (answer, seen) = self.decide(&request.key, |seen| {
-            let (mut rows, now) = (seen.rows(), seen.moment());
+        let (answer, snapshot) = self.decide(&request.key, |snapshot| {
+            let (mut rows, now) = (snapshot.rows(), snapshot.moment());
             let (answer, _) = rules::acquire(&mut rows, request, UNKNOWN, now);
-            if !seen.closed.is_zero() && !matches!(answer, Acquired::Busy(_)) {
-                let mut rows = seen.rows();
+            if !snapshot.closed.is_zero() && !matches!(answer, Acquired::Busy(_)) {
+                let mut rows = snapshot.rows();
                 rules::forget(&mut rows, &request.former);
                 let mut holders = rules::holders(&rows, now);
-                holders.extend(settling(seen));
-                return (Acquired::Busy(holders), seen.changes(&rows));
+                holders.extend(settling(snapshot));
+                return (Acquired::Busy(holders), snapshot.changes(&rows));
             }
-            let mut changes = [seen.changes(&rows), seen.without(&request.former)].concat();
+            let mut changes = [snapshot.changes(&rows), snapshot.without(&request.former)].concat();
             if is_by_hand && matches!(answer, Acquired::Granted(_)) {
-                changes.extend(seen.without_dead(&overtaken));
+                changes.extend(snapshot.without_dead(&overtaken));
             }
             (answer, changes)
         })?;
@@ -282,13 +294,17 @@ impl<C: KvBackend> Locks for KvStore<C> {
             return Ok(answer);
         }
         // Only the server knows the token.
-        let row = seen.rows().remove(&request.slot);
+        let row = snapshot.rows().remove(&request.slot);
         self.own = row.filter(|row| row.grant.owner == request.owner);
         let Some(Row { grant, .. }) = &self.own else {
             let text = "the server's response lacks the lease that it has granted";
             return Err(StoreError::Unavailable(text.to_owned()));
         };
-        Ok(Acquired::granted(grant.clone(), request, seen.holders()))
+        Ok(Acquired::granted(
+            grant.clone(),
+            request,
+            snapshot.holders(),
+        ))
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
@@ -298,22 +314,22 @@ impl<C: KvBackend> Locks for KvStore<C> {
         if revive == Revive::Refused {
             self.read(&grant.key)?;
         }
-        let (answer, seen) = self.decide(&grant.key, |seen| {
-            let mut rows = seen.rows();
+        let (answer, snapshot) = self.decide(&grant.key, |snapshot| {
+            let mut rows = snapshot.rows();
             // The server has lost the lease, perhaps with the release of the one before, and
             // has granted nothing since.
             let is_earlier = |row: &Row| row.grant.token < grant.token;
             if let Some(own) = &own
-                && !seen.closed.is_zero()
+                && !snapshot.closed.is_zero()
                 && rows.get(&grant.slot).is_none_or(is_earlier)
             {
                 rows.insert(grant.slot, own.clone());
             }
-            let answer = rules::renew(&mut rows, grant, ttl, revive, seen.moment());
-            (answer, seen.changes(&rows))
+            let answer = rules::renew(&mut rows, grant, ttl, revive, snapshot.moment());
+            (answer, snapshot.changes(&rows))
         })?;
         if answer == Renewed::Extended {
-            self.own = seen.rows().remove(&grant.slot);
+            self.own = snapshot.rows().remove(&grant.slot);
         }
         Ok(answer)
     }
@@ -324,11 +340,11 @@ impl<C: KvBackend> Locks for KvStore<C> {
             End::Dropped => Vec::new(),
             End::Finished { .. } => std::mem::take(&mut self.ahead),
         };
-        let (released, _) = self.begin().decide(&grant.key, |seen| {
-            let mut rows = seen.rows();
-            let released = state::release(&mut rows, grant, end, entry, seen.moment());
-            let dead = seen.without_dead(&overtaken);
-            (released, [seen.changes(&rows), dead].concat())
+        let (released, _) = self.begin().decide(&grant.key, |snapshot| {
+            let mut rows = snapshot.rows();
+            let released = state::release(&mut rows, grant, end, entry, snapshot.moment());
+            let dead = snapshot.without_dead(&overtaken);
+            (released, [snapshot.changes(&rows), dead].concat())
         })?;
         self.own.take_if(|own| own.grant == *grant);
         Ok(released)
@@ -341,10 +357,13 @@ impl<C: KvBackend> Locks for KvStore<C> {
 
     fn forget(&mut self, key: &Key, owners: &[Owner]) -> Result<()> {
         self.begin().read(key)?;
-        self.decide(key, |seen| {
-            let mut rows = seen.rows();
+        self.decide(key, |snapshot| {
+            let mut rows = snapshot.rows();
             rules::forget(&mut rows, owners);
-            ((), [seen.changes(&rows), seen.without(owners)].concat())
+            (
+                (),
+                [snapshot.changes(&rows), snapshot.without(owners)].concat(),
+            )
         })?;
         Ok(())
     }
@@ -368,7 +387,9 @@ impl<C: KvBackend> Locks for KvStore<C> {
         } else if more.len() < limit as usize {
             None
         } else {
-            all().next_back().map(|seen| (seen.key.clone(), u16::MAX))
+            all()
+                .next_back()
+                .map(|snapshot| (snapshot.key.clone(), u16::MAX))
         };
         Ok(Page { rows, next })
     }
@@ -385,8 +406,8 @@ impl<C: KvBackend> Locks for KvStore<C> {
 }
 
 /// Returns how long a waiter may sleep without being woken.
-fn longest_sleep(seen: &Snapshot, waiter: &Waiter) -> Duration {
-    match u32::try_from(seen.waiters_ahead_of(&waiter.id).len()) {
+fn longest_sleep(snapshot: &Snapshot, waiter: &Waiter) -> Duration {
+    match u32::try_from(snapshot.waiters_ahead_of(&waiter.id).len()) {
         Ok(ahead @ 1..) => (BEHIND_OTHERS + PER_PLACE * (ahead - 1)).min(WAITER_FORGOTTEN / 3),
         _ => WAITER_FORGOTTEN / 3,
     }
@@ -396,24 +417,25 @@ impl<C: KvBackend> Waiters for KvStore<C> {
     fn wait(&mut self, waiter: &Waiter, limit: Duration) -> Result<Waited> {
         self.ahead.clear();
         let before = self.begin().remembered(&waiter.key);
-        let (announced, mut seen) = self.decide(&waiter.key, |seen| {
-            let sleeps = longest_sleep(seen, waiter);
-            (sleeps, vec![seen.enqueue(waiter, sleeps)])
+        let (announced, mut snapshot) = self.decide(&waiter.key, |snapshot| {
+            let sleeps = longest_sleep(snapshot, waiter);
+            (sleeps, vec![snapshot.enqueue(waiter, sleeps)])
         })?;
-        let place = Place::of(waiter, &seen.waiters());
-        let longest = announced.min(longest_sleep(&seen, waiter));
+        let place = Place::of(waiter, &snapshot.waiters());
+        let longest = announced.min(longest_sleep(&snapshot, waiter));
         // A release before this waiter joined the queue has woken nobody.
-        let rows = seen.rows();
+        let rows = snapshot.rows();
         let stays =
             |(slot, old): (u16, Row)| rows.get(&slot).is_some_and(|new| new.phase == old.phase);
         // To a server, a limit of zero milliseconds may mean forever.
         if before.rows().into_iter().all(stays) && to_millis(limit) > 0 {
             // A server that can replay changes starts at the caller's last read.
-            seen.revision = before.revision.or(seen.revision);
+            snapshot.revision = before.revision.or(snapshot.revision);
             self.demote(Basis::Guess);
             let began = clock::now();
-            self.cells.sleep(&seen, &waiter.id, limit.min(longest))?;
-            self.ahead = seen.expected_to_stir(&waiter.id, clock::now() - began);
+            self.cells
+                .sleep(&snapshot, &waiter.id, limit.min(longest))?;
+            self.ahead = snapshot.expected_to_stir(&waiter.id, clock::now() - began);
         }
         Ok(Waited {
             turn: Turn::Look,
@@ -426,35 +448,34 @@ impl<C: KvBackend> Waiters for KvStore<C> {
     }
 }
 
-impl<C: KvBackend> Schedules for KvStore<C> {
+impl<C: KvBackend> Records for KvStore<C> {
     fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
-        let state = |seen: &Snapshot| ScheduleState::of(&seen.rows(), seen.moment());
+        let state = |snapshot: &Snapshot| ScheduleState::of(&snapshot.rows(), snapshot.moment());
         Ok(self.all(key)?.iter().filter_map(state).collect())
     }
 
-    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
-        self.begin().read_with_time(&start.key)?;
-        self.apply(&start.key, |rows, now| start.apply(rows, now))
-    }
-
-    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
-        self.begin().read_with_time(key)?;
-        self.apply(key, rule)
-    }
-
-    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
-        let seen = self.begin().read(key)?;
-        let rows = seen.rows().into_values();
+    fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
+        let snapshot = self.begin().read(key)?;
+        let rows = snapshot.rows().into_values();
         Ok(rows
-            .filter_map(|row| row.into_mark(seen.moment()))
+            .filter_map(|row| Mark::read(row, snapshot.moment()))
             .collect())
     }
 
-    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let key = &entry.grant.key;
-        self.begin().read(key)?;
-        self.apply(key, |rows, now| state::note_run(rows, entry, due, now))
+    fn amend<T: Send>(
+        &mut self,
+        key: &Key,
+        amendment: Amendment,
+        rule: impl Fn(&mut Rows, Now) -> T + Sync,
+    ) -> Result<Vec<T>> {
+        match amendment {
+            Amendment::Decision => self.begin().read_with_time(key).map(drop)?,
+            Amendment::EndOfRun => self.begin().read(key).map(drop)?,
+        }
+        Ok(vec![self.apply(key, rule)?])
     }
+
+    fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
         Ok(!self.retire_rows(key, |_| true)?.is_empty())
@@ -465,24 +486,30 @@ impl<C: KvBackend> Admin for KvStore<C> {
     /// A server may also delete obsolete cells by itself.
     fn sweep(&mut self, _keep: Duration) -> Result<Swept> {
         let mut swept = Swept::default();
-        for seen in self.all(None)? {
-            let gone: Vec<Owner> = seen.waiter_cells(false).map(|(id, _)| id.clone()).collect();
-            let clean = |seen: &Snapshot| {
-                let rows = seen.rows().into_iter();
-                let (over, kept) = rows.partition(|(_, row)| is_over(row, seen.moment()));
-                (over, [seen.changes(&kept), seen.without(&gone)].concat())
+        for snapshot in self.all(None)? {
+            let gone: Vec<Owner> = snapshot
+                .waiter_cells(false)
+                .map(|(id, _)| id.clone())
+                .collect();
+            let clean = |snapshot: &Snapshot| {
+                let rows = snapshot.rows().into_iter();
+                let (over, kept) = rows.partition(|(_, row)| is_over(row, snapshot.moment()));
+                (
+                    over,
+                    [snapshot.changes(&kept), snapshot.without(&gone)].concat(),
+                )
             };
-            if clean(&seen).1.is_empty() {
+            if clean(&snapshot).1.is_empty() {
                 continue;
             }
             if swept.expired.len() + swept.closed as usize >= SWEEP as usize {
                 swept.more = true;
                 break;
             }
-            self.last = Some((seen.clone(), clock::now()));
+            self.last = Some((snapshot.clone(), clock::now()));
             self.demote(Basis::Guess);
-            let (removed, _) = self.decide(&seen.key, clean)?;
-            let expired = rules::holders(&removed, seen.moment());
+            let (removed, _) = self.decide(&snapshot.key, clean)?;
+            let expired = rules::holders(&removed, snapshot.moment());
             swept.closed += (removed.len() - expired.len()) as u64;
             swept.waiters += gone.len() as u64;
             swept.expired.extend(expired);

@@ -82,10 +82,10 @@ impl FakeServer {
     }
 
     fn fits(&self, key: &str, changes: &[Change]) -> bool {
-        let seen = self.seen(key);
+        let snapshot = self.seen(key);
         changes.iter().all(|change| {
-            let cell = seen.cells.iter().find(|cell| cell.name == change.name);
-            let is_closed = !seen.closed.is_zero();
+            let cell = snapshot.cells.iter().find(|cell| cell.name == change.name);
+            let is_closed = !snapshot.closed.is_zero();
             cell.map(|cell| cell.version) == change.expected
                 && match change.to {
                     Mutation::Granted(_) => !is_closed,
@@ -155,8 +155,8 @@ impl KvBackend for FakeBackend {
         if fault == Some(InjectedFault::Unanswered) {
             return Err(StoreError::Unavailable("it went away".into()));
         }
-        let seen = server.seen(key.as_str());
-        Ok((done, seen))
+        let snapshot = server.seen(key.as_str());
+        Ok((done, snapshot))
     }
 
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>, StoreError> {

@@ -8,9 +8,11 @@ use super::packet::{Exchange, Handle, SqlClient};
 use super::server::{LockTable, holders, read_as, read_row, turn_to_trim};
 use super::tables::Tables;
 use crate::lock::rules::Rows;
-use crate::lock::{Ending, Entry, Grant, Holder, Key, Now, Query, RETIRED_SLOTS, Row, Skip, Skips};
-use crate::schedule::{CheckIn, Due, ScheduleState, state};
-use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
+use crate::lock::{Ending, Entry, Grant, Key, Now, Query, RETIRED_SLOTS, Row, Skip, Skips};
+use crate::records::Mark;
+use crate::schedule::{ScheduleState, state};
+use crate::store::parts::Amendment;
+use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
 use crate::store::{HistoryPage, Recent, Result, Retention, RunContext, Span};
 
 /// What a [`SqlStore`] remembers between calls.
@@ -36,15 +38,17 @@ impl SqlState {
         expired: Option<Handle>,
     ) {
         self.is_undecided = true;
-        let schedules = exchange.get(rows).map(|it| read_as(it, Row::as_schedule));
+        let schedules = exchange
+            .get(rows)
+            .map(|result| read_as(result, Row::as_schedule));
         self.is_scheduled = !matches!(schedules, Some(Ok(none)) if none.is_empty());
-        if let Some(row) = expired.and_then(|it| holders(exchange.get(it)?).ok()?.pop()) {
+        if let Some(row) = expired.and_then(|handle| holders(exchange.get(handle)?).ok()?.pop()) {
             self.predecessor = Some(Entry::reported_by_others(&row, Ending::Expired, None));
         }
     }
 }
 
-/// A store on a SQL server. It gets [`Schedules`], [`History`] and [`Backend`] from this trait.
+/// A store on a SQL server. It gets [`Records`], [`History`] and [`Backend`] from this trait.
 pub(in crate::store) trait SqlStore:
     Locks + Waiters + Admin + Connection + Debug + Send
 {
@@ -57,14 +61,6 @@ pub(in crate::store) trait SqlStore:
     /// Makes calls that read or change a key's state. If they decide whether a job runs, they have
     /// to see all earlier commits, even on a server that is behind.
     fn for_state<T>(&mut self, is_deciding: bool, calls: impl FnOnce(&mut Self::Client) -> T) -> T;
-
-    /// Applies a rule to the state rows of a key.
-    fn change_state<T>(&mut self, key: &Key, rule: impl Fn(&mut Rows, Now) -> T) -> Result<T> {
-        let is_deciding = self.state().is_undecided;
-        let answer = self.for_state(is_deciding, |client| client.change_state(key, rule))?;
-        self.state().is_undecided = false;
-        Ok(answer)
-    }
 
     /// Returns whether this client adds to the history. It may read it either way.
     fn writes_history(&self) -> bool;
@@ -91,7 +87,7 @@ pub(in crate::store) trait SqlStore:
     /// Executes the statement that deletes old skip counters. After a failure, a later skip does it.
     fn trim_skips(&mut self, deletion: String);
 
-    /// Notes a released run in its key's schedule, unless [`Schedules::note_run`] has done so.
+    /// Notes a released run in its key's schedule, unless [`Amendment::EndOfRun`] has done so.
     /// The lease is released, even if this fails.
     fn note_release(&mut self, key: &Key, entry: &Entry) {
         if self.state().is_scheduled || entry.every.is_some() {
@@ -107,35 +103,35 @@ impl<S: SqlStore> Backend for S {
     }
 }
 
-impl<S: SqlStore> Schedules for S {
+impl<S: SqlStore> Records for S {
     fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         let query = S::Client::select_locks(&S::Client::SQL.of_schedules(key));
         let answer = self.client().ask(query)?;
         Ok(ScheduleState::all(answer.read(read_row)?))
     }
 
-    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
-        let state = self.change_state(&start.key, |rows, now| start.apply(rows, now))?;
-        if state.polls() {
-            self.client().disconnect();
-        }
-        Ok(state)
-    }
-
-    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
-        self.change_state(key, rule)
-    }
-
-    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
+    fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
         let query = S::Client::select_locks(&S::Client::SQL.of_keys([key]));
-        read_as(&self.client().ask(query)?, Row::into_mark)
+        read_as(&self.client().ask(query)?, Mark::read)
     }
 
-    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let rule = |rows: &mut _, now| state::note_run(rows, entry, due, now);
-        self.for_state(false, |client| client.change_state(&entry.grant.key, rule))?;
-        self.state().is_scheduled = false;
-        Ok(())
+    fn amend<T: Send>(
+        &mut self,
+        key: &Key,
+        amendment: Amendment,
+        rule: impl Fn(&mut Rows, Now) -> T + Sync,
+    ) -> Result<Vec<T>> {
+        let is_deciding = amendment == Amendment::Decision && self.state().is_undecided;
+        let answer = self.for_state(is_deciding, |client| client.change_state(key, rule))?;
+        match amendment {
+            Amendment::Decision => self.state().is_undecided = false,
+            Amendment::EndOfRun => self.state().is_scheduled = false,
+        }
+        Ok(vec![answer])
+    }
+
+    fn pause_until_next_poll(&mut self) {
+        self.client().disconnect();
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {

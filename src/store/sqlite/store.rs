@@ -18,8 +18,10 @@ use crate::lock::{
     Claimant, Ending, Entry, Grant, Holder, Key, Now, Owner, Query, Request, Revocation, Row, Skip,
     Skips, Ttl, Waiter, rules,
 };
-use crate::schedule::{CheckIn, Due, ScheduleState, last_success, state};
-use crate::store::parts::{Admin, Backend, Connection, History, Locks, Schedules, Waiters};
+use crate::records::Mark;
+use crate::schedule::{ScheduleState, last_success, state};
+use crate::store::parts::Amendment;
+use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
 use crate::store::sql::{Result, Tables};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, HistoryPage, Initialized, Limits, Page, Place,
@@ -258,30 +260,30 @@ impl Waiters for SqliteStore {
     }
 }
 
-impl Schedules for SqliteStore {
+impl Records for SqliteStore {
     fn schedule_states(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>> {
         self.read(|tx| tx.rows(key, |row, now| Some((row, now))))
             .map(ScheduleState::all)
     }
 
-    fn check_in(&mut self, start: &CheckIn) -> Result<ScheduleState> {
-        self.transact(Immediate, |tx| {
-            tx.apply(&start.key, |rows, now| start.apply(rows, now))
-        })
+    fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
+        self.read(|tx| tx.rows(Some(key), Mark::read))
     }
 
-    fn amend(&mut self, key: &Key, rule: &(dyn Fn(&mut Rows, Now) + Sync)) -> Result<()> {
-        self.transact(Immediate, |tx| tx.apply(key, rule))
+    fn amend<T: Send>(
+        &mut self,
+        key: &Key,
+        amendment: Amendment,
+        rule: impl Fn(&mut Rows, Now) -> T + Sync,
+    ) -> Result<Vec<T>> {
+        match amendment {
+            Amendment::Decision => self.transact(Immediate, |tx| Ok(vec![tx.apply(key, &rule)?])),
+            // If the file has been removed under the job, the end of the run does not create it.
+            Amendment::EndOfRun => self.locked(Vec::new(), |tx| Ok(vec![tx.apply(key, &rule)?])),
+        }
     }
 
-    fn marks(&mut self, key: &Key) -> Result<Vec<Holder>> {
-        self.read(|tx| tx.rows(Some(key), Row::into_mark))
-    }
-
-    fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let rule = |rows: &mut _, now| state::note_run(rows, entry, due, now);
-        self.locked((), |tx| tx.apply(&entry.grant.key, rule))
-    }
+    fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
         self.locked(false, |tx| tx.change(key, last_success::retire))

@@ -6,7 +6,7 @@ use crate::lock::{Holder, Key, Kind, SHARED, State};
 use crate::output::screen::{Screen, Tone, max_width, shortened, wrapped};
 use crate::output::sentences::{at_host, end_of, frequency, missed_times, successor};
 use crate::output::text::{moment_in_zone, plain, rough};
-use crate::records::Mark;
+use crate::records::{Mark, MarkKind};
 use crate::views::tables::{outcome, reason};
 
 /// The column in which values start.
@@ -167,18 +167,15 @@ impl Card {
     }
 
     /// Adds what the key remembers of `--once` or `--order`.
-    fn mark(&mut self, row: &Holder, now: i64) {
-        let when = row.acquired_at.map(|at| moment_in_zone(at, now) + " ");
-        let run = format!("{}on {}", when.unwrap_or_default(), row.claimant.host);
-        match Mark::of(row) {
-            Some(Mark::Done) => self.add("--once", &format!("done {run}; it does not run again")),
-            Some(Mark::Started(number)) => {
-                self.add(
-                    "--order",
-                    &format!("{number} started {run}; lower numbers do not run"),
-                );
+    fn mark(&mut self, mark: &Mark, now: i64) {
+        let when = mark.set_at.map(|at| moment_in_zone(at, now) + " ");
+        let run = format!("{}on {}", when.unwrap_or_default(), mark.setter.host);
+        match mark.kind {
+            MarkKind::Done => self.add("--once", &format!("done {run}; it does not run again")),
+            MarkKind::Started(number) => {
+                let text = format!("{number} started {run}; lower numbers do not run");
+                self.add("--order", &text);
             }
-            None => {}
         }
     }
 

@@ -97,19 +97,34 @@ fn an_earlier_success_is_not_waited_out() {
     request(machine.answer(at(0), Reply::Acquired(Ok(Acquired::Busy(rows))), at(1)));
 }
 
+/// Answers a check-in like a store that knows nothing of the job.
+fn checked_in(step: Step) -> Reply {
+    let Step::Ask(Call::CheckIn(start)) = step else {
+        panic!("not a check-in: {step:?}");
+    };
+    let schedule = start.apply(&mut Rows::new(), Now::default());
+    Reply::CheckedIn(Ok(Box::new(schedule)))
+}
+
 #[test]
 fn a_success_that_counted_when_the_wait_began_still_counts() {
     let due = Due::new(crate::schedule::Every::Interval(60 * SECOND), 0);
     let wanted = wanted(WaitLimit::None).scheduled(due);
-    let (mut machine, _) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
+    let (mut machine, first) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
+    request(machine.answer(at(0), checked_in(first), at(0)));
     machine.answer(at(0), busy(30 * SECOND), at(0));
     machine.answer(at(0), waited(Turn::Look, 0), at(20_000));
     let mut done = beside(State::Done, 0, 1);
     done.remaining = 11 * SECOND;
-    machine.answer(at(20_000), Reply::Looked(Ok(vec![done])), at(20_000));
-    let step = machine.answer(at(20_000), Reply::Logbook(Ok(None)), at(20_000));
+    let step = machine.answer(at(20_000), Reply::Looked(Ok(vec![done])), at(20_000));
+    let step = machine.answer(at(20_000), checked_in(step), at(20_000));
     // It takes itself out of the queue, and ends.
     assert!(matches!(step, Step::Ask(Call::Forget(..))), "{step:?}");
+    let step = machine.answer(at(20_000), Reply::Forgot(Ok(())), at(20_000));
+    let Step::End(Refusal::Skipped(reason, _)) = step else {
+        panic!("not skipped: {step:?}");
+    };
+    assert!(reason.is_served());
 }
 
 #[test]
@@ -117,13 +132,6 @@ fn a_pause_does_not_make_an_old_success_count() {
     let due = Due::new(crate::schedule::Every::Interval(60 * SECOND), 0);
     let wanted = wanted(WaitLimit::None).scheduled(due);
     let (mut machine, first) = Acquisition::begin(wanted, AcquireRng::with_seed(7), at(0));
-    let checked_in = |step| match step {
-        Step::CheckIn(start) => {
-            let schedule = start.apply(&mut Rows::new(), Now::default());
-            Reply::Logbook(Ok(Some(Box::new(schedule))))
-        }
-        other => panic!("not a check-in: {other:?}"),
-    };
     request(machine.answer(at(0), checked_in(first), at(0)));
     let mut done = beside(State::Done, 0, 1);
     done.remaining = 15 * SECOND;

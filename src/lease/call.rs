@@ -1,0 +1,161 @@
+//! Calls to a store and their answers, as values that threads exchange.
+
+use std::time::Duration;
+
+use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, Ttl, Waiter};
+use crate::records::{Condition, Mark, MarkCheck};
+use crate::schedule::{CheckIn, Due, ScheduleState};
+use crate::store::{
+    self, Acquired, Connected, End, Released, Renewed, Revive, RunContext, Store, StoreError,
+    Waited,
+};
+use crate::system::clock::Tick;
+
+type Result<T> = std::result::Result<T, StoreError>;
+
+/// A call to the store.
+#[derive(Clone, Debug, Hash)]
+pub(crate) enum Call {
+    /// Try to take the key.
+    Acquire(Request),
+    /// Read the key's rows.
+    Look(Key),
+    /// Wait for the key, up to this time.
+    Wait(Waiter, Duration),
+    /// Record the start of a scheduled job, and ask whether it has to run.
+    CheckIn(Box<CheckIn>),
+    /// Ask whether `--once` or `--order` still needs this run.
+    CheckMark(Box<MarkCheck>),
+    /// Extend the lease.
+    Renew(Grant, Ttl),
+    /// Release the lease, and record its end.
+    Release(Grant, End, Option<Box<Entry>>),
+    /// Record the end of a scheduled run in its schedule, then release the lease.
+    FinishScheduled(Box<Due>, End, Box<Entry>),
+    /// Remember the success of `--once`, then release the lease.
+    FinishOnce(Box<Entry>),
+    /// Record the end of a lease that is already over.
+    Record(Box<Entry>),
+    /// Add the last lines of a job's output to its history entry.
+    KeepOutput(Grant, String),
+    /// Add a run's due time and directory to its history entry. A failure is not reported.
+    KeepContext(Grant, RunContext),
+    /// Count an attempt that gave up.
+    Skip(Skip),
+    /// Remove what attempts with an unknown outcome may have left.
+    Forget(Key, Vec<Owner>),
+}
+
+/// The answer to a call.
+#[derive(Clone, Debug, Hash)]
+pub(crate) enum Reply {
+    /// To [`Call::Acquire`].
+    Acquired(Result<Acquired>),
+    /// To [`Call::Look`].
+    Looked(Result<Vec<Holder>>),
+    /// To [`Call::Wait`].
+    Waited(Result<Waited>),
+    /// To [`Call::CheckIn`].
+    CheckedIn(Result<Box<ScheduleState>>),
+    /// To [`Call::CheckMark`]: the mark that makes the run needless, if there is one.
+    MarkChecked(Result<Option<Box<Mark>>>),
+    /// To [`Call::Renew`].
+    Renewed(Result<Renewed>),
+    /// To [`Call::Release`], [`Call::FinishScheduled`] and [`Call::FinishOnce`].
+    Released(Result<Released>),
+    /// To [`Call::Record`], [`Call::KeepOutput`] and [`Call::KeepContext`].
+    Recorded(Result<()>),
+    /// To [`Call::Skip`].
+    Skipped(Result<()>),
+    /// To [`Call::Forget`].
+    Forgot(Result<()>),
+    /// The thread has ended, because it was dismissed or failed.
+    Gone,
+}
+
+/// A reply, and when its call was sent: a lease counts from there.
+#[derive(Debug)]
+pub(crate) struct Answer {
+    /// The moment before the call.
+    pub sent: Tick,
+    /// The new connection, if the call made one.
+    pub connected: Option<Connected>,
+    pub reply: Reply,
+}
+
+impl Call {
+    /// Makes the call.
+    pub(crate) fn make(self, store: &mut dyn Store) -> Reply {
+        match self {
+            Self::Acquire(request) => Reply::Acquired(store.acquire(&request)),
+            Self::Look(key) => Reply::Looked(store.holders(Some(&key))),
+            Self::Wait(waiter, limit) => Reply::Waited(store.wait(&waiter, limit)),
+            Self::CheckIn(start) => Reply::CheckedIn(store.check_in(&start).map(Box::new)),
+            Self::CheckMark(check) => Reply::MarkChecked(check_mark(store, &check)),
+            Self::Renew(grant, ttl) => Reply::Renewed(store.renew(&grant, ttl, Revive::Allowed)),
+            Self::Release(grant, end, entry) => {
+                Reply::Released(release(store, &grant, end, entry.as_deref()))
+            }
+            Self::FinishScheduled(due, end, entry) => {
+                Reply::Released(finish_scheduled(store, &due, end, &entry))
+            }
+            Self::FinishOnce(entry) => Reply::Released(finish_once(store, &entry)),
+            Self::Record(entry) => Reply::Recorded(store.record(&entry)),
+            Self::KeepOutput(grant, text) => Reply::Recorded(store.keep_output(&grant, &text)),
+            Self::KeepContext(grant, context) => {
+                store.keep_context(&grant, &context).ok();
+                Reply::Recorded(Ok(()))
+            }
+            Self::Skip(skip) => Reply::Skipped(store.skip(&skip)),
+            Self::Forget(key, owners) => Reply::Forgot(store.forget(&key, &owners)),
+        }
+    }
+}
+
+/// Returns the mark that makes a run needless. A server of a quorum may have missed the latest
+/// one, so the highest counts.
+fn check_mark(store: &mut dyn Store, check: &MarkCheck) -> Result<Option<Box<Mark>>> {
+    let answers = store::amend(store, &check.key, |rows, now| check.apply(rows, now))?;
+    let highest = answers.into_iter().flatten().max_by_key(|mark| mark.kind);
+    Ok(highest.map(Box::new))
+}
+
+fn finish_scheduled(store: &mut dyn Store, due: &Due, end: End, entry: &Entry) -> Result<Released> {
+    match store.note_run(entry, due) {
+        // The next holder must find the note, unless it can never be written.
+        Ok(()) | Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
+            release(store, &entry.grant, end, Some(entry))
+        }
+        Err(error) => Err(error),
+    }
+}
+
+fn finish_once(store: &mut dyn Store, entry: &Entry) -> Result<Released> {
+    let check = MarkCheck {
+        key: entry.grant.key.clone(),
+        condition: Condition::Once,
+        setter: Some(entry.claimant.clone()),
+    };
+    check_mark(store, &check)?;
+    let end = End::Finished { succeeded: true };
+    release(store, &entry.grant, end, Some(entry))
+}
+
+/// Releases a lease. If a proxy sends the release twice, the answer belongs to the duplicate. A
+/// row that the first one closed distinguishes this from a removed lease.
+fn release(
+    store: &mut dyn Store,
+    grant: &Grant,
+    end: End,
+    entry: Option<&Entry>,
+) -> Result<Released> {
+    let answer = store.release(grant, end, entry)?;
+    if answer == Released::NotHeld
+        && end != End::Dropped
+        && let Ok(rows) = store.holders(Some(&grant.key))
+        && rows.iter().any(|row| row.grant == *grant)
+    {
+        return Ok(Released::Released);
+    }
+    Ok(answer)
+}
