@@ -2,21 +2,32 @@
 //!
 //! It receives events with their times, and returns the next step. It does no I/O and
 //! reads no clock, so that every order of events can be tested.
+//!
+//! | file | contents |
+//! |---|---|
+//! | this one | the events, and an attempt at the key |
+//! | `rows.rs` | what the key's rows mean: try again, wait or give up |
+//! | `queue.rs`, `shared.rs` | waiting for a busy key; a writer that waits for readers |
+//! | `scheduled.rs`, `marks.rs` | the check-ins of `--every`; those of `--once` and `--order` |
+//! | `ending.rs` | deadlines, errors and cleaning up |
+//! | `parts/` | what the machine remembers |
 
 mod backoff;
 mod ending;
 mod marks;
+mod parts;
 mod queue;
 mod rng;
+mod rows;
 mod scheduled;
 mod shared;
 mod wanted;
 
 use std::time::Duration;
 
+use self::parts::{CheckIns, Contact, KeyView, Pending, QueueEntry, Retries, StrayRows};
 use crate::lease::call::{Call, Reply};
-use crate::lock::{Grant, Holder, Owner, Request, State, Waiter};
-use crate::schedule::{Mismatch, Stage};
+use crate::lock::{Grant, Holder, Owner, Request};
 use crate::store::{Acquired, End, Place, StoreError};
 use crate::system::clock::Tick;
 use crate::system::signals::Sig;
@@ -54,67 +65,21 @@ pub(crate) enum Step {
 /// Extra time for a call after a signal or a timeout: enough to receive a grant and release it.
 const FINAL_WAIT: Duration = Duration::from_secs(1);
 
-/// How many attempts with an unknown outcome are remembered during a long outage. The row
-/// of an older one expires by itself.
-const FORMER_MAX: usize = 100;
-
 /// The state of a lock acquisition.
 #[derive(Clone, Debug, Hash)]
 pub struct Acquisition {
     wanted: Wanted,
     started: Tick,
-    /// When the last acquire request was made.
-    asked: Tick,
-    /// When the key's rows were last requested.
-    rows_at: Tick,
+    last_attempt_at: Tick,
     rng: AcquireRng,
     activity: Activity,
-    /// Backoff counters: polls of a busy key, and errors since the last response.
-    polls: u32,
-    failures: u32,
-    /// Consecutive refusals after which the key turned out to be free.
-    vanished: u32,
-    /// Whether the store has answered at all.
-    answered: bool,
-    /// Whether it has returned the key's rows.
-    seen: bool,
-    /// Whether a grant has arrived too late to be used.
-    had_stale_grant: bool,
-    last_error: Option<StoreError>,
-    holders: Vec<Holder>,
-    /// When the store will grant again, as estimated when it was first seen settling.
-    settled: Option<Tick>,
-    /// The latest attempts, and those that may have left a row.
-    tried: Vec<Owner>,
-    former: Vec<Owner>,
-    /// Successes for earlier due times and expired intents, whose rows the next attempt removes.
-    outdated: Vec<Owner>,
-    /// The expired lease that was last to be taken over.
-    cleared: Option<Owner>,
-    /// Whether this writer keeps new shared holders out, or is about to.
-    has_intent: bool,
-    /// Whether a shared and an exclusive lease have collided.
-    has_withdrawn: bool,
-    pending: Option<Pending>,
-    /// The next check-in, until it has shown that the run has to ask for the key.
-    stage: Option<Stage>,
-    mismatch: Option<Mismatch>,
-    /// Whether earlier waiters go first.
-    yields: bool,
-    /// The entry in the queue, once there is one.
-    waiter: Option<Waiter>,
-    place: Option<Place>,
-    is_far: bool,
     aborted: Option<AbortReason>,
-}
-
-/// An intermediate result that must be checked against the key's schedule state or mark.
-#[derive(Clone, Debug, Hash)]
-enum Pending {
-    /// A grant, and when its request was sent.
-    Grant(Grant, Tick),
-    /// Rows that end the wait.
-    Rows(Vec<Holder>),
+    contact: Contact,
+    key: KeyView,
+    queue: QueueEntry,
+    retries: Retries,
+    stray_rows: StrayRows,
+    check_ins: CheckIns,
 }
 
 /// The reason for giving up after the current call.
@@ -138,12 +103,16 @@ enum Activity {
     /// Releasing a contested grant. `rows` are the key's other rows.
     Releasing { owner: Owner, rows: Vec<Holder> },
     /// Removing leftover rows before giving up.
-    CleaningUp {
-        give_up: Tick,
-        call: Box<Call>,
-        retries: u32,
-        refusal: Refusal,
-    },
+    CleaningUp(Cleanup),
+}
+
+/// The last call of an acquisition that ends without a lease.
+#[derive(Clone, Debug, Hash)]
+struct Cleanup {
+    give_up: Tick,
+    call: Box<Call>,
+    retries_left: u32,
+    refusal: Refusal,
 }
 
 /// What a call is for, where its answer does not show that.
@@ -169,38 +138,21 @@ impl Acquisition {
     /// Returns the machine and its first step.
     pub(crate) fn begin(wanted: Wanted, rng: AcquireRng, now: Tick) -> (Self, Step) {
         let mut machine = Self {
-            yields: wanted.wait_limit != WaitLimit::None,
-            stage: wanted.may_be_served().then_some(Stage::Arriving),
-            wanted,
             started: now,
-            asked: now,
-            rows_at: now,
+            last_attempt_at: now,
             rng,
             activity: Activity::Pausing {
                 until: now,
                 then: NextCall::Acquire,
             },
-            polls: 0,
-            failures: 0,
-            vanished: 0,
-            answered: false,
-            seen: false,
-            had_stale_grant: false,
-            last_error: None,
-            holders: Vec::new(),
-            settled: None,
-            tried: Vec::new(),
-            former: Vec::new(),
-            outdated: Vec::new(),
-            cleared: None,
-            has_intent: false,
-            has_withdrawn: false,
-            pending: None,
-            mismatch: None,
-            waiter: None,
-            place: None,
-            is_far: false,
             aborted: None,
+            contact: Contact::default(),
+            key: KeyView::new(now),
+            queue: QueueEntry::new(wanted.wait_limit != WaitLimit::None),
+            retries: Retries::default(),
+            stray_rows: StrayRows::default(),
+            check_ins: CheckIns::new(wanted.may_be_served()),
+            wanted,
         };
         let step = machine.start_over(now);
         (machine, step)
@@ -209,12 +161,12 @@ impl Acquisition {
     /// Returns the key's holders as last seen.
     #[must_use]
     pub fn holders(&self) -> &[Holder] {
-        &self.holders
+        self.key.holders()
     }
 
     /// Returns the error that is being retried.
     pub(crate) fn last_error(&self) -> Option<&StoreError> {
-        self.last_error.as_ref()
+        self.contact.last_error()
     }
 
     /// Returns whether it is sleeping between two calls.
@@ -225,7 +177,7 @@ impl Acquisition {
     /// Returns the place in the queue, if it is known.
     #[must_use]
     pub fn place(&self) -> Option<Place> {
-        self.place
+        self.queue.place()
     }
 
     /// Returns when the unanswered attempt was sent, if there is one.
@@ -235,7 +187,7 @@ impl Acquisition {
             Activity::Asking {
                 purpose: Purpose::Attempt(_),
                 ..
-            } => Some(self.asked),
+            } => Some(self.last_attempt_at),
             _ => None,
         }
     }
@@ -247,7 +199,7 @@ impl Acquisition {
             Activity::Asking { give_up, .. } => *give_up,
             Activity::Pausing { until, .. } => Some(*until),
             Activity::Releasing { .. } => None,
-            Activity::CleaningUp { give_up, .. } => Some(*give_up),
+            Activity::CleaningUp(cleanup) => Some(cleanup.give_up),
         }
     }
 
@@ -284,82 +236,35 @@ impl Acquisition {
             Activity::Releasing { owner, rows } => {
                 // If the release has failed, the next attempt removes the row.
                 if !matches!(reply, Reply::Released(Ok(_))) {
-                    self.former.push(owner.clone());
+                    self.stray_rows.add_own(owner.clone());
                 }
                 let rows = std::mem::take(rows);
                 return self.withdrawn(rows, now);
             }
-            Activity::CleaningUp {
-                call,
-                retries,
-                refusal,
-                ..
-            } => {
-                // Retry: the connection may break, especially after a cancelled call, and a
-                // cluster may refuse a write.
-                if let Reply::Released(Err(error)) | Reply::Forgot(Err(error)) = reply
-                    && error.may_pass()
-                    && *retries > 0
-                {
-                    *retries -= 1;
-                    return Step::Ask(Call::clone(call));
-                }
-                let refusal = refusal.clone();
-                return match **call {
-                    // The other leftovers come next.
-                    Call::Release(..) => self.end(refusal, now),
-                    _ => Step::End(refusal),
-                };
+            Activity::CleaningUp(cleanup) => {
+                let cleanup = cleanup.clone();
+                return self.cleanup_answered(cleanup, &reply, now);
             }
         };
-        let (asked, reply) = match (purpose, reply) {
-            (Purpose::Intent, Reply::Acquired(Ok(_)) | Reply::Renewed(Ok(_))) => {
-                return self.intent_declared(now);
-            }
-            (Purpose::Attempt(owner), reply) => (Some(owner), reply),
-            (_, reply) => (None, reply),
-        };
+        if let (Purpose::Intent, Reply::Acquired(Ok(_)) | Reply::Renewed(Ok(_))) =
+            (&purpose, &reply)
+        {
+            return self.intent_declared(now);
+        }
         if let Reply::Acquired(_) | Reply::Looked(_) = reply {
-            self.rows_at = sent;
+            self.key.note_read(sent);
         }
         match reply {
-            Reply::Acquired(Ok(Acquired::Granted(grant))) => match self.aborted {
-                // It has only cleared an expired lease.
-                None if !self.wanted.covers(grant.slot) => self.withdraw(grant, Vec::new()),
-                None if self.wanted.may_be_served() => {
-                    // Until the key has been asked, every exit path must remove the grant.
-                    self.former.push(grant.owner.clone());
-                    self.confirm(Pending::Grant(grant, sent), now)
-                }
-                None => self.granted(grant, sent, now),
-                Some(_) => {
-                    let refusal = self.no_answer();
-                    self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
-                }
-            },
+            Reply::Acquired(Ok(answer)) => self.attempt_answered(answer, sent, now),
+            Reply::Acquired(Err(error)) => self.attempt_failed(purpose, error, now),
+            Reply::Looked(Ok(rows)) => self.handle_rows(rows, false, now),
+            Reply::Waited(Ok(waited)) => self.waited(waited, now),
             Reply::CheckedIn(Ok(schedule)) => self.checked_in(*schedule, now),
             Reply::MarkChecked(Ok(mark)) => self.mark_checked(mark, now),
-            Reply::Acquired(Ok(Acquired::Contested(grant, rows))) => self.withdraw(grant, rows),
-            Reply::Acquired(Ok(Acquired::Queued(holders))) => {
-                self.yields = false;
-                self.handle_rows(holders, true, now)
-            }
-            Reply::Acquired(Ok(Acquired::Busy(holders))) | Reply::Looked(Ok(holders)) => {
-                self.handle_rows(holders, false, now)
-            }
-            Reply::Acquired(Err(error)) => {
-                if error.outcome_unknown() {
-                    self.former.extend(asked);
-                }
-                // A takeover that has failed, perhaps behind a fence, has to be repeated.
-                self.cleared = None;
-                self.failed(error, now)
-            }
-            Reply::Waited(Ok(waited)) => self.waited(waited, now),
             Reply::Looked(Err(error))
+            | Reply::Waited(Err(error))
             | Reply::CheckedIn(Err(error))
             | Reply::MarkChecked(Err(error))
-            | Reply::Waited(Err(error))
             | Reply::Renewed(Err(error)) => self.failed(error, now),
             Reply::Gone => Step::End(Refusal::ThreadDied),
             Reply::Renewed(Ok(_))
@@ -368,6 +273,42 @@ impl Acquisition {
             | Reply::Skipped(_)
             | Reply::Forgot(_) => Step::Wait,
         }
+    }
+
+    fn attempt_answered(&mut self, answer: Acquired, sent: Tick, now: Tick) -> Step {
+        match answer {
+            Acquired::Granted(grant) if self.aborted.is_some() => {
+                let refusal = self.no_answer();
+                self.release_and_end(grant, refusal, now)
+            }
+            // The attempt has only cleared an expired lease.
+            Acquired::Granted(grant) if !self.wanted.covers(grant.slot) => {
+                self.withdraw(grant, Vec::new())
+            }
+            Acquired::Granted(grant) if self.wanted.may_be_served() => {
+                // Until the check-in has confirmed the grant, every exit path must remove it.
+                self.stray_rows.add_own(grant.owner.clone());
+                self.confirm(Pending::Grant(grant, sent), now)
+            }
+            Acquired::Granted(grant) => self.granted(grant, sent, now),
+            Acquired::Contested(grant, rows) => self.withdraw(grant, rows),
+            Acquired::Queued(rows) => {
+                self.queue.stop_yielding();
+                self.handle_rows(rows, true, now)
+            }
+            Acquired::Busy(rows) => self.handle_rows(rows, false, now),
+        }
+    }
+
+    fn attempt_failed(&mut self, purpose: Purpose, error: StoreError, now: Tick) -> Step {
+        if let Purpose::Attempt(owner) = purpose
+            && error.outcome_unknown()
+        {
+            self.stray_rows.add_own(owner);
+        }
+        // A takeover that has failed, perhaps behind a fence, has to be repeated.
+        self.retries.forget_takeover();
+        self.failed(error, now)
     }
 
     /// Releases a grant that must not be used. `rows` are the key's rows right after it.
@@ -381,26 +322,20 @@ impl Acquisition {
     fn granted(&mut self, grant: Grant, sent: Tick, now: Tick) -> Step {
         // Too little time is left to confirm the lease. That may be due to a pause or a slow
         // login, so a second attempt is worth it.
-        if now - sent >= self.wanted.ttl.get() * 3 / 4 && !self.had_stale_grant {
-            (self.had_stale_grant, self.answered, self.yields) = (true, true, false);
-            self.former.push(grant.owner);
+        let is_stale = now - sent >= self.wanted.ttl.get() * 3 / 4;
+        if is_stale && !self.retries.had_stale_grant() {
+            self.retries.note_stale_grant();
+            self.contact.responded();
+            self.queue.stop_yielding();
+            self.stray_rows.add_own(grant.owner);
             return self.acquire(Some(grant.slot), now);
         }
         Step::Granted(Granted {
             grant,
             sent,
-            former: std::mem::take(&mut self.former),
-            waiter: self.waiter.take().map(|waiter| waiter.id),
+            former: self.stray_rows.take_own(),
+            waiter: self.queue.leave(),
         })
-    }
-
-    /// Gives up because the key is busy, unless it turns out to have served this start.
-    fn refused_by(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
-        if self.wanted.may_be_served() {
-            self.confirm(Pending::Rows(rows), now)
-        } else {
-            self.end(Refusal::Busy(rows), now)
-        }
     }
 
     fn timer(&mut self, now: Tick) -> Step {
@@ -410,7 +345,7 @@ impl Acquisition {
         match &mut self.activity {
             Activity::Pausing { then, .. } => match *then {
                 NextCall::Look => self.look(now),
-                NextCall::Queue => self.queue(now),
+                NextCall::Queue => self.wait_in_queue(now),
                 NextCall::Acquire => self.start_over(now),
             },
             Activity::Asking { give_up, .. } => match self.aborted {
@@ -422,7 +357,7 @@ impl Acquisition {
                 Some(_) => Step::End(self.no_answer()),
             },
             Activity::Releasing { .. } => Step::Wait,
-            Activity::CleaningUp { refusal, .. } => Step::End(refusal.clone()),
+            Activity::CleaningUp(cleanup) => Step::End(cleanup.refusal.clone()),
         }
     }
 
@@ -441,7 +376,7 @@ impl Acquisition {
                 self.aborted = Some(AbortReason::Signal(sig));
                 Step::Wait
             }
-            Activity::CleaningUp { .. } => Step::Wait,
+            Activity::CleaningUp(_) => Step::Wait,
         }
     }
 
@@ -449,9 +384,8 @@ impl Acquisition {
     fn acquire(&mut self, slot: Option<u16>, now: Tick) -> Step {
         let slot = slot.unwrap_or_else(|| self.rng.any_slot(&self.wanted));
         let owner = self.rng.owner();
-        self.tried.insert(0, owner.clone());
-        self.tried.truncate(FORMER_MAX);
-        self.asked = now;
+        self.stray_rows.note_attempt(owner.clone());
+        self.last_attempt_at = now;
         let mut terms = self.wanted.terms;
         if let Some(due) = &self.wanted.due {
             terms.once_per = Some(due.success_lasts(now - self.started));
@@ -462,8 +396,8 @@ impl Acquisition {
             ttl: self.wanted.ttl,
             terms,
             owner,
-            former: self.former.iter().chain(&self.outdated).cloned().collect(),
-            yields: self.yields,
+            former: self.stray_rows.all(),
+            yields: self.queue.yields(),
             kind: self.wanted.kind,
             claimant: self.wanted.claimant.clone(),
         };
@@ -485,96 +419,16 @@ impl Acquisition {
         self.ask(Call::Look(self.wanted.key.clone()), now)
     }
 
-    /// Chooses the next step from a key's rows. With `others_first`, any free slot is left to
-    /// earlier waiters.
-    fn handle_rows(&mut self, mut holders: Vec<Holder>, others_first: bool, now: Tick) -> Step {
-        self.answered = true;
-        self.seen = true;
-        self.failures = 0;
-        self.last_error = None;
-        // A duplicated request may be granted long after the original was answered.
-        for owner in holders.iter().map(|row| &row.grant.owner) {
-            if self.tried.contains(owner) && !self.former.contains(owner) {
-                self.former.push(owner.clone());
-            }
-        }
-        if self.aborted.is_some() {
-            return self.give_up(now);
-        }
-        let terms = self.wanted.terms;
-        let intent = self.take_own_intent(&mut holders);
-        holders.retain(|row| !self.outdated.contains(&row.grant.owner));
-        let expired = holders.iter().find(|row| row.must_be_cleared(&terms));
-        let expired = expired.map(|row| row.grant.clone());
-        let mut taken = holders;
-        taken.retain(|row| row.excludes(&terms));
-        let conflicts = |row: &Holder| row.conflicts_with(&terms);
-        let differ =
-            |row: &Holder| row.state.takes_slot() && row.slots != terms.slots && !conflicts(row);
-        if taken.iter().any(differ) {
-            return self.end(Refusal::SlotsDiffer(taken), now);
-        }
-        // Never wait out a success: the work would be repeated.
-        if taken.iter().any(|row| row.state == State::Done) {
-            return self.refused_by(taken, now);
-        }
-        let is_closed =
-            |row: &Holder| row.state == State::Blocked || row.is_intent() || conflicts(row);
-        let blocked = taken.iter().any(is_closed);
-        let own_leftover = taken
-            .iter()
-            .any(|row| self.former.contains(&row.grant.owner));
-        // Retry if a slot is free, or if one of our own earlier attempts occupies one.
-        let free = self
-            .rng
-            .free_slot(&self.wanted, &taken)
-            .filter(|_| !blocked);
-        let others_first = others_first && !self.is_over(now) && intent.is_none();
-        if (free.is_some() || own_leftover) && !others_first {
-            if let Some(grant) = expired.filter(|it| self.cleared.as_ref() != Some(&it.owner)) {
-                self.cleared = Some(grant.owner);
-                return self.acquire(Some(grant.slot), now);
-            }
-            self.vanished += 1;
-            if self.vanished <= self.retries_at_once() {
-                return self.acquire(free, now);
-            }
-            if self.deadline().is_some_and(|moment| now >= moment) {
-                return self.end(Refusal::Busy(taken), now);
-            }
-            self.cleared = None;
-            return self.pause(self.vanished, now);
-        }
-        (self.vanished, self.cleared) = (0, None);
-        // With a fixed slot, the holders of other slots are irrelevant.
-        if let Some(slot) = self.wanted.slot {
-            taken.retain(|row| is_closed(row) || row.grant.slot == slot);
-        }
-        if let Some(due) = &self.wanted.due
-            && let Some(run) = taken
-                .iter()
-                .find(|row| due.is_run_by(row, self.rows_at - self.started))
-        {
-            self.wanted.wait_limit = WaitLimit::For(due.standby(run.ttl));
-        }
-        // Nor are other shared holders, to one who shares.
-        if terms.is_shared() && blocked {
-            taken.retain(is_closed);
-        }
-        self.holders = taken;
-        if let Some(rest) = self.settling().filter(|_| self.wanted.outwaits_settling) {
-            self.settled.get_or_insert(now + rest + FINAL_WAIT);
-        }
-        if self.is_over(now) {
-            let holders = std::mem::take(&mut self.holders);
-            return self.refused_by(holders, now);
-        }
-        self.polls = self.polls.saturating_add(1);
-        match intent {
-            Some(intent) => self.keep_intent(intent, now),
-            None if !others_first && self.needs_intent() => self.declare_intent(now),
-            None => self.queue(now),
-        }
+    /// Returns how long we had been waiting when the key's rows were last requested.
+    fn waited_before_rows(&self) -> Duration {
+        self.key.read_at() - self.started
+    }
+
+    /// Pauses until `moment`, or until the wait ends if that is earlier.
+    fn pause_within_wait(&mut self, moment: Tick, then: NextCall) -> Step {
+        let until = self.wait_ends_at().map_or(moment, |end| end.min(moment));
+        self.activity = Activity::Pausing { until, then };
+        Step::Wait
     }
 }
 

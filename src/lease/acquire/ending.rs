@@ -3,19 +3,23 @@
 use std::time::Duration;
 
 use super::{
-    AbortReason, Acquisition, Activity, FINAL_WAIT, FORMER_MAX, NextCall, Refusal, Step, WaitLimit,
+    AbortReason, Acquisition, Activity, Cleanup, FINAL_WAIT, NextCall, Refusal, Step, WaitLimit,
     backoff,
 };
-use crate::lease::call::Call;
-use crate::lock::State;
-use crate::store::StoreError;
+use crate::lease::call::{Call, Reply};
+use crate::lock::Grant;
+use crate::store::{End, StoreError};
 use crate::system::clock::Tick;
+
+/// How often a call that cleans up is repeated. The connection may break, especially after a
+/// cancelled call, and a cluster may refuse a write.
+const CLEANUP_RETRIES: u32 = 3;
 
 impl Acquisition {
     /// Returns the deadline of a call made now. A waiter's final poll gets extra time; the first
     /// contact does not.
     pub(super) fn call_deadline(&self, now: Tick) -> Option<Tick> {
-        let extra = if self.answered {
+        let extra = if self.contact.has_responded() {
             FINAL_WAIT
         } else {
             Duration::ZERO
@@ -27,16 +31,18 @@ impl Acquisition {
     /// response, a waiter retries for its whole wait. A scheduled job always does, because
     /// nothing would restart it.
     pub(super) fn deadline(&self) -> Option<Tick> {
-        let end = match self.wanted.wait_limit {
-            WaitLimit::For(length) if self.wanted.due.is_some() => {
-                Some(self.started + length.max(self.wanted.contact))
-            }
-            WaitLimit::For(length) if self.answered => Some(self.started + length),
-            WaitLimit::Forever if self.answered => None,
-            _ => Some(self.started + self.wanted.contact),
-        }?;
-        let settled = self.settled.map(|moment| moment + self.wanted.contact);
-        settled.max(Some(end))
+        let first_contact = self.wanted.contact;
+        let length = match self.wanted.wait_limit {
+            WaitLimit::For(length) if self.wanted.due.is_some() => length.max(first_contact),
+            WaitLimit::For(length) if self.contact.has_responded() => length,
+            WaitLimit::Forever if self.contact.has_responded() => return None,
+            _ => first_contact,
+        };
+        let end = self.started + length;
+        Some(match self.key.settled_at() {
+            Some(settled_at) => end.max(settled_at + first_contact),
+            None => end,
+        })
     }
 
     /// Returns when the wait ends. A settling server extends it at most once.
@@ -46,16 +52,15 @@ impl Acquisition {
             WaitLimit::For(length) => self.started + length,
             WaitLimit::Forever => return None,
         };
-        self.settling().and(self.settled).max(Some(end))
+        Some(match self.key.settled_at() {
+            Some(settled_at) if self.settling().is_some() => end.max(settled_at),
+            _ => end,
+        })
     }
 
     /// Returns the server's remaining settling time, unless an operator has blocked the key.
     pub(crate) fn settling(&self) -> Option<Duration> {
-        let block = self
-            .holders
-            .iter()
-            .find(|row| row.state == State::Blocked)?;
-        block.is_settling().then_some(block.remaining)
+        self.key.settling()
     }
 
     pub(super) fn is_over(&self, now: Tick) -> bool {
@@ -64,39 +69,46 @@ impl Acquisition {
 
     pub(super) fn failed(&mut self, error: StoreError, now: Tick) -> Step {
         if self.aborted.is_some() {
-            self.last_error.get_or_insert(error);
+            self.contact.failed_after_cancel(error);
             return self.give_up(now);
         }
-        // A transient error still counts as a response.
-        self.answered |= matches!(error, StoreError::Transient(_));
-        // A caller that does not wait gives up if it cannot connect. Any other temporary
-        // error is retried within the connect timeout.
-        let is_fatal = match &error {
-            // But not after a first connection: the server may be restarting, and the
-            // request may have taken effect.
-            StoreError::Unreachable(_) => {
-                self.wanted.wait_limit == WaitLimit::None && !self.answered && self.failures == 0
-            }
-            // A failover may be under way. A caller that does not wait fails at once.
-            StoreError::ReadOnly(_) => !self.seen && self.wanted.wait_limit == WaitLimit::None,
-            other => !other.may_pass(),
-        };
-        // Do not wait forever for a server that was never seen writable.
-        let deadline = match &error {
-            StoreError::ReadOnly(_) if !self.seen && self.wanted.due.is_none() => {
-                Some(self.started + self.wanted.contact)
-            }
-            _ => self.deadline(),
-        };
-        if is_fatal || deadline.is_some_and(|moment| now >= moment) {
+        if let StoreError::Transient(_) = error {
+            self.contact.responded();
+        }
+        let is_too_late = self
+            .deadline_for(&error)
+            .is_some_and(|moment| now >= moment);
+        if self.is_fatal(&error) || is_too_late {
             return self.end(Refusal::Failed(error), now);
         }
-        self.former
-            .drain(..self.former.len().saturating_sub(FORMER_MAX));
-        self.last_error = Some(error);
-        self.vanished = 0;
-        self.failures = self.failures.saturating_add(1);
-        self.pause(self.failures, now)
+        self.stray_rows.forget_oldest();
+        self.retries.reset_count();
+        let failures = self.contact.failed(error);
+        self.pause(failures, now)
+    }
+
+    /// Returns whether an error is not worth another attempt.
+    fn is_fatal(&self, error: &StoreError) -> bool {
+        let does_not_wait = self.wanted.wait_limit == WaitLimit::None;
+        match error {
+            // After a first connection, the server may be restarting, and the request may have
+            // taken effect.
+            StoreError::Unreachable(_) => does_not_wait && self.contact.is_first_call(),
+            // A failover may be under way.
+            StoreError::ReadOnly(_) => does_not_wait && !self.contact.has_returned_rows(),
+            other => !other.may_pass(),
+        }
+    }
+
+    /// Returns until when an error is retried.
+    fn deadline_for(&self, error: &StoreError) -> Option<Tick> {
+        let was_never_writable =
+            matches!(error, StoreError::ReadOnly(_)) && !self.contact.has_returned_rows();
+        // The URL may name a replica, and then waiting would never end.
+        if was_never_writable && self.wanted.due.is_none() {
+            return Some(self.started + self.wanted.contact);
+        }
+        self.deadline()
     }
 
     /// Backs off before the next attempt.
@@ -119,7 +131,7 @@ impl Acquisition {
         if let Some(AbortReason::Signal(sig)) = self.aborted {
             return Refusal::Interrupted(sig);
         }
-        Refusal::Failed(self.last_error.take().unwrap_or_else(|| {
+        Refusal::Failed(self.contact.take_last_error().unwrap_or_else(|| {
             StoreError::Unreachable(format!(
                 "no answer from the database within {}; if it is slow to wake up, raise \
                  --connect-timeout",
@@ -130,23 +142,49 @@ impl Acquisition {
 
     /// Gives up, after removing any rows left by earlier attempts.
     pub(super) fn end(&mut self, refusal: Refusal, now: Tick) -> Step {
-        self.former
-            .extend(self.waiter.take().map(|waiter| waiter.id));
-        if self.former.is_empty() {
+        let mut owners = self.stray_rows.take_own();
+        owners.extend(self.queue.leave());
+        if owners.is_empty() {
             return Step::End(refusal);
         }
-        let former = std::mem::take(&mut self.former);
         let key = self.wanted.key.clone();
-        self.clean_up(Call::Forget(key, former), refusal, now)
+        self.clean_up(Call::Forget(key, owners), refusal, now)
     }
 
-    pub(super) fn clean_up(&mut self, call: Call, refusal: Refusal, now: Tick) -> Step {
-        self.activity = Activity::CleaningUp {
+    /// Gives up, after releasing a grant that is not needed.
+    pub(super) fn release_and_end(&mut self, grant: Grant, refusal: Refusal, now: Tick) -> Step {
+        self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
+    }
+
+    fn clean_up(&mut self, call: Call, refusal: Refusal, now: Tick) -> Step {
+        self.activity = Activity::CleaningUp(Cleanup {
             give_up: now + FINAL_WAIT,
             call: Box::new(call.clone()),
-            retries: 3,
+            retries_left: CLEANUP_RETRIES,
             refusal,
-        };
+        });
         Step::Ask(call)
+    }
+
+    pub(super) fn cleanup_answered(
+        &mut self,
+        mut cleanup: Cleanup,
+        reply: &Reply,
+        now: Tick,
+    ) -> Step {
+        if let Reply::Released(Err(error)) | Reply::Forgot(Err(error)) = reply
+            && error.may_pass()
+            && cleanup.retries_left > 0
+        {
+            cleanup.retries_left -= 1;
+            let call = Call::clone(&cleanup.call);
+            self.activity = Activity::CleaningUp(cleanup);
+            return Step::Ask(call);
+        }
+        match *cleanup.call {
+            // The other stray rows come next.
+            Call::Release(..) => self.end(cleanup.refusal, now),
+            _ => Step::End(cleanup.refusal),
+        }
     }
 }

@@ -1,11 +1,11 @@
 //! The check-ins of a run with `--once` or `--order`, at the same stages as those of a scheduled
 //! job.
 
-use super::{Acquisition, Pending, Refusal, Step};
+use super::parts::Pending;
+use super::{Acquisition, Refusal, Step};
 use crate::lease::call::Call;
 use crate::records::{Condition, Mark, MarkCheck};
 use crate::schedule::Stage;
-use crate::store::End;
 use crate::system::clock::Tick;
 
 impl Acquisition {
@@ -24,16 +24,11 @@ impl Acquisition {
         if self.aborted.is_some() {
             return self.give_up(now);
         }
-        (self.answered, self.last_error, self.failures) = (true, None, 0);
-        self.stage = None;
-        match (self.pending.take(), mark) {
+        self.contact.succeeded();
+        self.check_ins.allow_attempts();
+        match (self.check_ins.take_pending(), mark) {
             (Some(Pending::Grant(grant, sent)), mark) => {
-                self.former.retain(|owner| *owner != grant.owner);
-                let Some(mark) = mark else {
-                    return self.granted(grant, sent, now);
-                };
-                let release = Call::Release(grant, End::Dropped, None);
-                self.clean_up(release, Refusal::Marked(mark), now)
+                self.use_grant_unless(mark.map(Refusal::Marked), grant, sent, now)
             }
             (_, Some(mark)) => self.end(Refusal::Marked(mark), now),
             (Some(Pending::Rows(rows)), None) => self.end(Refusal::Busy(rows), now),

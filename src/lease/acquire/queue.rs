@@ -10,10 +10,10 @@ use crate::system::clock::Tick;
 
 impl Acquisition {
     /// Waits in the store's queue until the next deadline.
-    pub(super) fn queue(&mut self, now: Tick) -> Step {
-        self.yields = false;
+    pub(super) fn wait_in_queue(&mut self, now: Tick) -> Step {
+        self.queue.stop_yielding();
         let waiter = self.waiter(now);
-        let mut limit = backoff::in_queue(self.place, self.next_expiry());
+        let mut limit = backoff::in_queue(self.queue.place(), self.key.next_expiry());
         if let Some(end) = self.wait_ends_at() {
             limit = limit.min(end - now);
         }
@@ -23,25 +23,23 @@ impl Acquisition {
     /// Returns the entry in the queue, which is removed when the acquisition ends.
     pub(super) fn waiter(&mut self, now: Tick) -> Waiter {
         let claimant = &self.wanted.claimant;
-        let waiter = self.waiter.get_or_insert_with(|| Waiter {
+        self.queue.join(|| Waiter {
             id: self.rng.owner().inside(&self.wanted.outers),
             key: self.wanted.key.clone(),
             host: claimant.host.clone(),
             pid: claimant.pid,
             user: claimant.user.clone(),
             waiting: now - self.started,
-        });
-        waiter.clone()
+        })
     }
 
     pub(super) fn waited(&mut self, waited: Waited, now: Tick) -> Step {
-        self.failures = 0;
-        self.place = waited.place.or(self.place);
-        self.is_far = waited.turn == Turn::Far;
+        self.contact.reset_backoff();
+        self.queue.update(waited);
         if self.aborted.is_some() {
             return self.give_up(now);
         }
-        if self.has_intent {
+        if self.queue.has_intent() {
             return self.poll_shared_holders(now);
         }
         let then = match waited.turn {
@@ -49,10 +47,10 @@ impl Acquisition {
             Turn::First | Turn::NoQueue => NextCall::Look,
             Turn::Far => NextCall::Queue,
         };
-        let pause = backoff::while_busy(waited, self.wanted.terms.slots, self.polls);
+        let pause = backoff::while_busy(waited, self.wanted.terms.slots, self.queue.polls());
         let mut pause = self.rng.jitter(pause);
         // A waiter far back leaves it to those ahead to notice an expiry.
-        if let (NextCall::Look, Some(next_expiry)) = (then, self.next_expiry()) {
+        if let (NextCall::Look, Some(next_expiry)) = (then, self.key.next_expiry()) {
             pause = pause.min(next_expiry + Duration::from_millis(1));
         }
         let until = now + pause;
@@ -66,18 +64,13 @@ impl Acquisition {
         Step::Wait
     }
 
-    /// Returns the time until the first holder may expire.
-    fn next_expiry(&self) -> Option<Duration> {
-        self.holders.iter().map(|row| row.remaining).min()
-    }
-
     /// Returns the waiter's id while it pauses too far back for the store to wake it.
     pub(crate) fn far_waiter(&self) -> Option<&Owner> {
         match self.activity {
             Activity::Pausing {
                 then: NextCall::Queue | NextCall::Look,
                 ..
-            } if self.is_far => self.waiter.as_ref().map(|waiter| &waiter.id),
+            } if self.queue.is_far() => self.queue.id(),
             _ => None,
         }
     }

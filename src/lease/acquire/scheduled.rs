@@ -1,11 +1,11 @@
 //! The check-ins of a scheduled job: before it asks for the key, after a grant, and before it
 //! gives up.
 
-use super::{Acquisition, Activity, NextCall, Pending, Refusal, Step, WaitLimit, backoff};
+use super::parts::Pending;
+use super::{Acquisition, NextCall, Refusal, Step, WaitLimit, backoff};
 use crate::lease::call::Call;
-use crate::lock::{Holder, State};
+use crate::lock::{Grant, Holder, State};
 use crate::schedule::{CheckIn, Decision, Due, Mismatch, ScheduleState, SkipReason, Stage};
-use crate::store::End;
 use crate::system::clock::Tick;
 
 impl Acquisition {
@@ -16,12 +16,12 @@ impl Acquisition {
 
     /// Returns what a scheduled job has to report about a refusal that would be silent otherwise.
     pub(crate) fn mismatch(&self) -> Option<&Mismatch> {
-        self.mismatch.as_ref()
+        self.check_ins.mismatch()
     }
 
     /// Makes the first call, or the first after a pause.
     pub(super) fn start_over(&mut self, now: Tick) -> Step {
-        match self.stage {
+        match self.check_ins.before_attempt() {
             Some(stage) => self.check_in(stage, now),
             None => self.acquire(None, now),
         }
@@ -29,12 +29,24 @@ impl Acquisition {
 
     /// Checks an intermediate result against the schedule state or the mark.
     pub(super) fn confirm(&mut self, pending: Pending, now: Tick) -> Step {
-        let stage = match &pending {
-            Pending::Grant(grant, _) => Stage::Granted(grant.token),
-            Pending::Rows(_) => Stage::Refused,
-        };
-        self.pending = Some(pending);
+        let stage = self.check_ins.hold_back(pending);
         self.check_in(stage, now)
+    }
+
+    /// Ends the acquisition with a grant that a check-in has judged: with the lease, or with the
+    /// `refusal` if the run is not needed.
+    pub(super) fn use_grant_unless(
+        &mut self,
+        refusal: Option<Refusal>,
+        grant: Grant,
+        sent: Tick,
+        now: Tick,
+    ) -> Step {
+        self.stray_rows.remove_own(&grant.owner);
+        match refusal {
+            None => self.granted(grant, sent, now),
+            Some(refusal) => self.release_and_end(grant, refusal, now),
+        }
     }
 
     fn check_in(&mut self, stage: Stage, now: Tick) -> Step {
@@ -57,42 +69,39 @@ impl Acquisition {
         let (Some(decision), None) = (schedule.decision.take(), self.aborted) else {
             return self.give_up(now);
         };
-        let decision = *decision;
         let Decision {
-            due, skip_reason, ..
-        } = decision;
-        if self.stage == Some(Stage::Arriving) {
+            due,
+            holders,
+            skip_reason,
+            mismatch,
+            polls,
+        } = *decision;
+        if self.check_ins.before_attempt() == Some(Stage::Arriving) {
             // The schedule state may have changed the due time.
             self.wanted.wait_limit = WaitLimit::For(due.wait_limit());
         }
-        (self.answered, self.last_error, self.failures) = (true, None, 0);
+        self.contact.succeeded();
         self.wanted.due = Some(due.clone());
-        self.mismatch = self.mismatch.take().or(decision.mismatch);
-        match (self.pending.take(), skip_reason) {
+        self.check_ins.note_mismatch(mismatch);
+        match (self.check_ins.take_pending(), skip_reason) {
             (None, Some(skip_reason)) if skip_reason.is_final() => {
-                self.end(Refusal::Skipped(skip_reason, decision.holders), now)
+                self.end(Refusal::Skipped(skip_reason, holders), now)
             }
-            (None, _) if decision.polls && !self.is_over(now) => {
-                self.stand_by(&schedule, decision.holders, now)
-            }
+            (None, _) if polls && !self.is_over(now) => self.stand_by(&schedule, holders, now),
             (None, _) => {
-                self.stage = None;
+                self.check_ins.allow_attempts();
                 // These successes are for earlier due times, and so no obstacle.
-                let successes = decision.holders.iter().filter(|it| it.state == State::Done);
-                self.outdated
-                    .extend(successes.map(|row| row.grant.owner.clone()));
+                for success in holders.iter().filter(|row| row.state == State::Done) {
+                    self.stray_rows.add_outdated(success);
+                }
                 self.acquire(None, now)
             }
             (Some(Pending::Grant(grant, sent)), skip_reason) => {
-                self.former.retain(|owner| *owner != grant.owner);
-                let Some(skip_reason) = skip_reason else {
-                    return self.granted(grant, sent, now);
-                };
-                let refusal = Refusal::Skipped(skip_reason, Vec::new());
-                self.clean_up(Call::Release(grant, End::Dropped, None), refusal, now)
+                let refusal = skip_reason.map(|reason| Refusal::Skipped(reason, Vec::new()));
+                self.use_grant_unless(refusal, grant, sent, now)
             }
             (Some(Pending::Rows(rows)), _) => {
-                let skip_reason = schedule.skip_reason(&due, &rows, self.rows_at - self.started);
+                let skip_reason = schedule.skip_reason(&due, &rows, self.waited_before_rows());
                 self.refuse_or_go_on(skip_reason, rows, now)
             }
         }
@@ -110,7 +119,7 @@ impl Acquisition {
         let Some(success) = rows.iter().find(|row| row.state == State::Done) else {
             return self.end(Refusal::Busy(rows), now);
         };
-        self.outdated.push(success.grant.owner.clone());
+        self.stray_rows.add_outdated(success);
         self.handle_rows(rows, false, now)
     }
 
@@ -120,11 +129,8 @@ impl Acquisition {
         let age = run.map(|run| run.held).unwrap_or_default();
         let pause = backoff::standing_by(now - self.started, age, schedule.took());
         let until = now + self.rng.jitter(pause);
-        (self.stage, self.holders) = (Some(Stage::Polling), holders);
-        self.activity = Activity::Pausing {
-            until: self.wait_ends_at().map_or(until, |end| end.min(until)),
-            then: NextCall::Acquire,
-        };
-        Step::Wait
+        self.check_ins.poll();
+        self.key.set_holders(holders);
+        self.pause_within_wait(until, NextCall::Acquire)
     }
 }

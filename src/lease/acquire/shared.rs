@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::{Acquisition, Activity, NextCall, Purpose, Step, backoff};
+use super::{Acquisition, NextCall, Purpose, Step, backoff};
 use crate::lease::call::Call;
 use crate::lock::{Holder, INTENT_SLOT, Kind, Request, State, Terms, Ttl};
 use crate::system::clock::Tick;
@@ -14,44 +14,34 @@ use crate::system::clock::Tick;
 /// The longest time for which a writer that has died keeps shared holders out.
 const INTENT_TTL: Duration = Duration::from_secs(10);
 
-/// How often to retry without a pause after a collision, or as a shared holder.
-const SHARED_RETRIES: u32 = 8;
-
 impl Acquisition {
     /// Goes on after a grant was withdrawn because of `rows`.
     pub(super) fn withdrawn(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
         // No row explains a collision with the other side's `lock=row` or `lock=session`.
-        self.has_withdrawn |= rows.is_empty();
+        if rows.is_empty() {
+            self.retries.collided();
+        }
         // The other side may be withdrawing too, and then neither would run.
         let terms = self.wanted.terms;
         if self.aborted.is_none() && rows.iter().any(|row| row.conflicts_with(&terms)) {
-            (self.answered, self.has_withdrawn) = (true, true);
+            self.contact.responded();
+            self.retries.collided();
             return self.look(now);
         }
         self.handle_rows(rows, false, now)
     }
 
-    /// Returns how many attempts at a key that seems free are made without a pause.
-    pub(super) fn retries_at_once(&self) -> u32 {
-        let terms = self.wanted.terms;
-        if terms.is_shared() || self.has_withdrawn {
-            SHARED_RETRIES
-        } else {
-            terms.slots.into()
-        }
-    }
-
     /// Removes this writer's intent from a key's rows, and returns it.
     pub(super) fn take_own_intent(&mut self, rows: &mut Vec<Holder>) -> Option<Holder> {
-        self.has_intent = false;
-        let place = rows.iter().position(Holder::is_intent)?;
-        let owner = &rows[place].grant.owner;
-        if self.waiter.as_ref().is_some_and(|own| own.id == *owner) {
-            return Some(rows.remove(place));
+        self.queue.set_intent(false);
+        let index = rows.iter().position(Holder::is_intent)?;
+        let intent = &rows[index];
+        if self.queue.id() == Some(&intent.grant.owner) {
+            return Some(rows.remove(index));
         }
         // No job runs under it, so it need not be taken over.
-        if rows[place].state == State::Expired && !self.outdated.contains(owner) {
-            self.outdated.push(owner.clone());
+        if intent.state == State::Expired {
+            self.stray_rows.add_outdated(intent);
         }
         None
     }
@@ -59,13 +49,13 @@ impl Acquisition {
     /// Returns whether this is a writer that waits for shared holders, and the first one.
     pub(super) fn needs_intent(&self) -> bool {
         !self.wanted.terms.is_shared()
-            && self.holders.iter().any(Holder::is_shared)
-            && !self.holders.iter().any(Holder::is_intent)
+            && self.key.holders().iter().any(Holder::is_shared)
+            && !self.key.holders().iter().any(Holder::is_intent)
     }
 
     /// The intent has the id of the waiter, so whatever removes that also removes the intent.
     pub(super) fn declare_intent(&mut self, now: Tick) -> Step {
-        self.yields = false;
+        self.queue.stop_yielding();
         let request = Request {
             key: self.wanted.key.clone(),
             slot: INTENT_SLOT,
@@ -75,7 +65,7 @@ impl Acquisition {
                 ..Terms::default()
             },
             owner: self.waiter(now).id,
-            former: self.outdated.clone(),
+            former: self.stray_rows.outdated(),
             yields: false,
             kind: Kind::Acquire,
             claimant: self.wanted.claimant.clone(),
@@ -97,20 +87,17 @@ impl Acquisition {
         if self.aborted.is_some() {
             return self.give_up(now);
         }
-        self.has_intent = true;
+        self.queue.set_intent(true);
         let waiter = self.waiter(now);
         self.ask(Call::Wait(waiter, Duration::ZERO), now)
     }
 
     /// The writer must not sleep in the store's queue: those ahead of it may be waiting for it.
     pub(super) fn poll_shared_holders(&mut self, now: Tick) -> Step {
-        let pause = backoff::for_shared_holders(self.polls).min(self.intent_ttl().get() / 6);
+        let pause =
+            backoff::for_shared_holders(self.queue.polls()).min(self.intent_ttl().get() / 6);
         let until = now + self.rng.jitter(pause);
-        self.activity = Activity::Pausing {
-            until: self.wait_ends_at().map_or(until, |end| end.min(until)),
-            then: NextCall::Look,
-        };
-        Step::Wait
+        self.pause_within_wait(until, NextCall::Look)
     }
 
     fn intent_ttl(&self) -> Ttl {

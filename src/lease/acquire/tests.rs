@@ -5,12 +5,7 @@ mod grants;
 mod waiting;
 
 use super::*;
-use crate::lock::Claimant;
-use crate::lock::Key;
-use crate::lock::Kind;
-use crate::lock::Terms;
-use crate::lock::Token;
-use crate::lock::Ttl;
+use crate::lock::{Claimant, Key, Kind, State, Terms, Token, Ttl};
 use crate::schedule::Due;
 use crate::store::{Turn, Waited};
 

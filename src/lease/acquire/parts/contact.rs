@@ -1,0 +1,70 @@
+//! How the store has responded so far, which decides how long errors are retried.
+
+use crate::store::StoreError;
+
+#[derive(Clone, Debug, Default, Hash)]
+pub(crate) struct Contact {
+    /// Whether the store has responded at all.
+    has_responded: bool,
+    /// Whether it has returned the key's rows, which shows that it was writable.
+    has_returned_rows: bool,
+    /// The number of errors in a row.
+    failures: u32,
+    last_error: Option<StoreError>,
+}
+
+impl Contact {
+    /// Notes a sign of life that does not end a series of errors.
+    pub(crate) fn responded(&mut self) {
+        self.has_responded = true;
+    }
+
+    pub(crate) fn succeeded(&mut self) {
+        self.has_responded = true;
+        self.failures = 0;
+        self.last_error = None;
+    }
+
+    pub(crate) fn returned_rows(&mut self) {
+        self.succeeded();
+        self.has_returned_rows = true;
+    }
+
+    /// Makes the pause after the next error as short as after the first.
+    pub(crate) fn reset_backoff(&mut self) {
+        self.failures = 0;
+    }
+
+    /// Notes an error that will be retried, and returns the number of errors in a row.
+    pub(crate) fn failed(&mut self, error: StoreError) -> u32 {
+        self.last_error = Some(error);
+        self.failures = self.failures.saturating_add(1);
+        self.failures
+    }
+
+    /// Notes the error of a cancelled call. An earlier error says more, so it stays.
+    pub(crate) fn failed_after_cancel(&mut self, error: StoreError) {
+        self.last_error.get_or_insert(error);
+    }
+
+    pub(crate) fn has_responded(&self) -> bool {
+        self.has_responded
+    }
+
+    pub(crate) fn has_returned_rows(&self) -> bool {
+        self.has_returned_rows
+    }
+
+    /// Returns whether no call has had a response or an error yet.
+    pub(crate) fn is_first_call(&self) -> bool {
+        !self.has_responded && self.failures == 0
+    }
+
+    pub(crate) fn last_error(&self) -> Option<&StoreError> {
+        self.last_error.as_ref()
+    }
+
+    pub(crate) fn take_last_error(&mut self) -> Option<StoreError> {
+        self.last_error.take()
+    }
+}

@@ -1,0 +1,67 @@
+//! The key as it was last seen.
+
+use std::time::Duration;
+
+use crate::lock::{Holder, State};
+use crate::system::clock::Tick;
+
+#[derive(Clone, Debug, Hash)]
+pub(crate) struct KeyView {
+    /// The rows that we are waiting for.
+    holders: Vec<Holder>,
+    /// When the rows were last requested. Their ages count up to about this moment.
+    read_at: Tick,
+    /// When a server that is settling after a restart will grant again, as first estimated.
+    settled_at: Option<Tick>,
+}
+
+impl KeyView {
+    pub(crate) fn new(now: Tick) -> Self {
+        Self {
+            holders: Vec::new(),
+            read_at: now,
+            settled_at: None,
+        }
+    }
+
+    pub(crate) fn holders(&self) -> &[Holder] {
+        &self.holders
+    }
+
+    pub(crate) fn set_holders(&mut self, holders: Vec<Holder>) {
+        self.holders = holders;
+    }
+
+    pub(crate) fn take_holders(&mut self) -> Vec<Holder> {
+        std::mem::take(&mut self.holders)
+    }
+
+    /// Returns the time until the first holder may expire.
+    pub(crate) fn next_expiry(&self) -> Option<Duration> {
+        self.holders.iter().map(|row| row.remaining).min()
+    }
+
+    pub(crate) fn read_at(&self) -> Tick {
+        self.read_at
+    }
+
+    pub(crate) fn note_read(&mut self, sent: Tick) {
+        self.read_at = sent;
+    }
+
+    /// Returns the server's remaining settling time, unless an operator has blocked the key.
+    pub(crate) fn settling(&self) -> Option<Duration> {
+        let mut rows = self.holders.iter();
+        let block = rows.find(|row| row.state == State::Blocked)?;
+        block.is_settling().then_some(block.remaining)
+    }
+
+    /// Only the first estimate counts, so a server that keeps restarting cannot hold us for ever.
+    pub(crate) fn expect_settled_at(&mut self, moment: Tick) {
+        self.settled_at.get_or_insert(moment);
+    }
+
+    pub(crate) fn settled_at(&self) -> Option<Tick> {
+        self.settled_at
+    }
+}

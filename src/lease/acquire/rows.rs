@@ -1,0 +1,135 @@
+//! What a key's rows mean for the acquisition: try again, wait, or give up.
+
+use super::parts::Pending;
+use super::{Acquisition, FINAL_WAIT, Refusal, Step, WaitLimit};
+use crate::lock::{Grant, Holder, State, Terms};
+use crate::system::clock::Tick;
+
+/// Returns whether a row keeps us out of every slot, and not just out of its own.
+fn closes_key(row: &Holder, terms: &Terms) -> bool {
+    row.state == State::Blocked || row.is_intent() || row.conflicts_with(terms)
+}
+
+/// Returns whether a holder of our own kind has given another `--slots`.
+fn has_other_slot_count(row: &Holder, terms: &Terms) -> bool {
+    row.state.takes_slot() && row.slots != terms.slots && !row.conflicts_with(terms)
+}
+
+impl Acquisition {
+    /// Chooses the next step from a key's rows. With `others_first`, any free slot is left to
+    /// earlier waiters.
+    pub(super) fn handle_rows(
+        &mut self,
+        mut rows: Vec<Holder>,
+        others_first: bool,
+        now: Tick,
+    ) -> Step {
+        self.contact.returned_rows();
+        self.stray_rows.find_own_in(&rows);
+        if self.aborted.is_some() {
+            return self.give_up(now);
+        }
+        let terms = self.wanted.terms;
+        let intent = self.take_own_intent(&mut rows);
+        rows.retain(|row| !self.stray_rows.is_outdated(row));
+        let expired = rows.iter().find(|row| row.must_be_cleared(&terms));
+        let expired = expired.map(|row| row.grant.clone());
+
+        let mut obstacles = rows;
+        obstacles.retain(|row| row.excludes(&terms));
+        if obstacles
+            .iter()
+            .any(|row| has_other_slot_count(row, &terms))
+        {
+            return self.end(Refusal::SlotsDiffer(obstacles), now);
+        }
+        // Never wait out a success: the work would be repeated.
+        if obstacles.iter().any(|row| row.state == State::Done) {
+            return self.refused_by(obstacles, now);
+        }
+
+        let is_closed = obstacles.iter().any(|row| closes_key(row, &terms));
+        let empty_slot = self.rng.free_slot(&self.wanted, &obstacles);
+        let free_slot = if is_closed { None } else { empty_slot };
+        // The next attempt removes what an earlier one has left.
+        let is_in_own_way = obstacles.iter().any(|row| self.stray_rows.is_own(row));
+        let must_yield = others_first && !self.is_over(now) && intent.is_none();
+        if (free_slot.is_some() || is_in_own_way) && !must_yield {
+            return self.try_again(free_slot, expired, obstacles, now);
+        }
+
+        self.retries.reset_count();
+        self.retries.forget_takeover();
+        self.note_obstacles(obstacles, is_closed, now);
+        if self.is_over(now) {
+            let holders = self.key.take_holders();
+            return self.refused_by(holders, now);
+        }
+        self.queue.count_poll();
+        match intent {
+            Some(intent) => self.keep_intent(intent, now),
+            None if !must_yield && self.needs_intent() => self.declare_intent(now),
+            None => self.wait_in_queue(now),
+        }
+    }
+
+    /// Asks again for a key that seems to be free. An `expired` lease is taken over first.
+    fn try_again(
+        &mut self,
+        free_slot: Option<u16>,
+        expired: Option<Grant>,
+        obstacles: Vec<Holder>,
+        now: Tick,
+    ) -> Step {
+        if let Some(expired) = expired
+            && !self.retries.has_tried_to_take_over(&expired)
+        {
+            let slot = expired.slot;
+            self.retries.note_takeover(expired);
+            return self.acquire(Some(slot), now);
+        }
+        let refusals = self.retries.count_refusal();
+        if refusals <= self.retries.allowed_at_once(&self.wanted.terms) {
+            return self.acquire(free_slot, now);
+        }
+        if self.deadline().is_some_and(|moment| now >= moment) {
+            return self.end(Refusal::Busy(obstacles), now);
+        }
+        self.retries.forget_takeover();
+        self.pause(refusals, now)
+    }
+
+    /// Remembers the rows that we have to wait for, and adapts the length of the wait to them.
+    fn note_obstacles(&mut self, mut obstacles: Vec<Holder>, is_closed: bool, now: Tick) {
+        let terms = self.wanted.terms;
+        // With a fixed slot, the holders of other slots are irrelevant.
+        if let Some(slot) = self.wanted.slot {
+            obstacles.retain(|row| closes_key(row, &terms) || row.grant.slot == slot);
+        }
+        let waited = self.waited_before_rows();
+        if let Some(due) = &self.wanted.due
+            && let Some(run) = obstacles.iter().find(|row| due.is_run_by(row, waited))
+        {
+            self.wanted.wait_limit = WaitLimit::For(due.standby(run.ttl));
+        }
+        // A reader waits for the writer, and not for the other readers.
+        if terms.is_shared() && is_closed {
+            obstacles.retain(|row| closes_key(row, &terms));
+        }
+        self.key.set_holders(obstacles);
+        if self.wanted.outwaits_settling
+            && let Some(rest) = self.key.settling()
+        {
+            self.key.expect_settled_at(now + rest + FINAL_WAIT);
+        }
+    }
+
+    /// Gives up because the key is busy, unless it turns out to have served this start.
+    fn refused_by(&mut self, rows: Vec<Holder>, now: Tick) -> Step {
+        if self.wanted.may_be_served() {
+            self.confirm(Pending::Rows(rows), now)
+        } else {
+            self.end(Refusal::Busy(rows), now)
+        }
+    }
+}
