@@ -3,9 +3,9 @@
 use clap::{Args as _, CommandFactory, Parser, Subcommand};
 
 use super::{
-    AcquireArgs, BlockArgs, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand, DoctorArgs,
-    ForceReleaseArgs, GcArgs, HistoryArgs, InitArgs, KeyOnlyArgs, MetricsArgs, ReleaseArgs,
-    RenewArgs, RetireArgs, RunArgs, StatusArgs, StoreArgs, extra,
+    AcquireOptions, AlertArgs, BlockArgs, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand,
+    CrontabArgs, DoctorArgs, ForceReleaseArgs, GcArgs, HistoryArgs, InitOptions, KeyOnlyArgs,
+    MetricsArgs, ReleaseArgs, RenewArgs, RetireArgs, RunOptions, StatusArgs, StoreArgs,
 };
 use crate::lock::Key;
 
@@ -25,21 +25,22 @@ use crate::lock::Key;
     subcommand_required = true,
     arg_required_else_help = false
 )]
-pub struct Cli {
+struct CommandLine {
     #[command(subcommand)]
-    pub command: Command,
+    invocation: Invocation,
 }
 
+// A command with its arguments. A doc comment here would become a help text.
 #[derive(Debug, Subcommand)]
 #[expect(clippy::large_enum_variant, reason = "a process has one")]
-pub enum Command {
+pub(crate) enum Invocation {
     /// Run a command while holding a lock
-    Run(RunArgs),
+    Run(RunOptions),
     /// Acquire a lock and print its owner id
     ///
     /// Without --while-pid, the lease is not renewed: it expires after its TTL, unless you extend it
     /// with 'dblock renew' or end it with 'dblock release'.
-    Acquire(AcquireArgs),
+    Acquire(AcquireOptions),
     /// Extend a lease
     ///
     /// An expired lease cannot be renewed, even if the lock is still free.
@@ -95,7 +96,7 @@ pub enum Command {
     /// Create the tables, or check existing ones
     ///
     /// It is safe to repeat, even on several hosts at once.
-    Init(InitArgs),
+    Init(InitOptions),
     /// Check the server and its configuration for problems
     ///
     /// Checks each host of the URL: version, durability, replication, tables,
@@ -107,34 +108,74 @@ pub enum Command {
     Config(ConfigArgs),
     /// Print a completion script for a shell
     Completions(CompletionsArgs),
+    /// Put each job of a crontab under a lock, or check a crontab
+    ///
+    /// With --install it asks which jobs shall run on only one of the hosts that have them, and
+    /// replaces the crontab. Without it, it prints the converted crontab. Cron remains the scheduler.
+    #[command(display_order = 0)] // It is listed beside `run`.
+    Crontab(CrontabArgs),
+    /// Tell what has gone wrong or recovered since the last time
+    ///
+    /// Put the same line into the crontab of every host: one of them prints each change, and cron
+    /// mails it. It prints nothing while nothing changes, and a reminder after a day.
+    #[command(display_order = 7)] // It is listed before `metrics`.
+    Alert(AlertArgs),
 }
 
-impl Command {
-    /// Returns the command's store options, if it uses a store, and its key, if it
-    /// has exactly one.
-    #[must_use]
-    pub fn common(&self) -> (Option<&StoreArgs>, Option<&Key>) {
+impl Invocation {
+    /// Returns the command's store options, if it uses a store.
+    pub(crate) fn store(&self) -> Option<&StoreArgs> {
         match self {
-            Self::Run(args) => (Some(&args.store), Some(&args.lock.key)),
-            Self::Acquire(args) => (Some(&args.store), Some(&args.lock.key)),
-            Self::Renew(args) => (Some(&args.store), args.lease.key.get()),
-            Self::Release(args) => (Some(&args.store), args.lease.key.get()),
-            Self::Check(args) => (Some(&args.store), args.key()),
-            Self::Status(args) => (Some(&args.store), None),
-            Self::History(args) => (Some(&args.store), None),
-            Self::Metrics(args) => (Some(&args.store), None),
-            Self::ForceRelease(args) => (Some(&args.store), args.key()),
-            Self::Block(args) => (Some(&args.store), args.key.get()),
-            Self::Unblock(args) => (Some(&args.store), args.key.get()),
-            Self::Retire(args) => (Some(&args.store), args.key.get()),
-            Self::Gc(args) => (Some(&args.store), None),
-            Self::Init(args) => (Some(&args.store), None),
-            Self::Doctor(args) => (Some(&args.store), None),
+            Self::Run(args) => Some(&args.store),
+            Self::Acquire(args) => Some(&args.store),
+            Self::Renew(args) => Some(&args.store),
+            Self::Release(args) => Some(&args.store),
+            Self::Check(args) => Some(&args.store),
+            Self::Status(args) => Some(&args.store),
+            Self::History(args) => Some(&args.store),
+            Self::Metrics(args) => Some(&args.store),
+            Self::ForceRelease(args) => Some(&args.store),
+            Self::Block(args) => Some(&args.store),
+            Self::Unblock(args) => Some(&args.store),
+            Self::Retire(args) => Some(&args.store),
+            Self::Gc(args) => Some(&args.store),
+            Self::Init(args) => Some(&args.store),
+            Self::Doctor(args) => Some(&args.store),
+            Self::Crontab(args) => Some(&args.store),
+            Self::Alert(args) => Some(&args.store),
             Self::Config(args) => {
                 let ConfigCommand::Show(args) = &args.command;
-                (Some(&args.store), args.key.as_ref())
+                Some(&args.store)
             }
-            Self::Completions(_) => (None, None),
+            Self::Completions(_) => None,
+        }
+    }
+
+    /// Returns the command's key, if it has exactly one.
+    pub(crate) fn key(&self) -> Option<&Key> {
+        match self {
+            Self::Run(args) => Some(&args.lock.key),
+            Self::Acquire(args) => Some(&args.lock.key),
+            Self::Renew(args) => args.lease.key.get(),
+            Self::Release(args) => args.lease.key.get(),
+            Self::Check(args) => args.key(),
+            Self::ForceRelease(args) => args.key(),
+            Self::Block(args) => args.key.get(),
+            Self::Unblock(args) => args.key.get(),
+            Self::Retire(args) => args.key.get(),
+            Self::Config(args) => {
+                let ConfigCommand::Show(args) = &args.command;
+                args.key.as_ref()
+            }
+            Self::Status(_)
+            | Self::History(_)
+            | Self::Metrics(_)
+            | Self::Gc(_)
+            | Self::Init(_)
+            | Self::Doctor(_)
+            | Self::Completions(_)
+            | Self::Crontab(_)
+            | Self::Alert(_) => None,
         }
     }
 }
@@ -142,9 +183,7 @@ impl Command {
 /// Returns the definition of the command line.
 #[must_use]
 pub fn command() -> clap::Command {
-    Cli::command()
-        .mut_subcommands(extra::augment)
-        .subcommands([extra::crontab(), extra::alert()])
+    CommandLine::command()
 }
 
 /// Returns as much of the definition as the command of this name needs. Defining the other
@@ -153,8 +192,8 @@ pub(crate) fn command_for(name: &str) -> clap::Command {
     if name != "run" {
         return command();
     }
-    let run = RunArgs::augment_args(clap::Command::new("run"));
-    clap::Command::new("dblock").subcommand(extra::augment(run))
+    let run = RunOptions::augment_args(clap::Command::new("run"));
+    clap::Command::new("dblock").subcommand(run)
 }
 
 #[cfg(test)]
@@ -187,8 +226,8 @@ mod tests {
     #[test]
     fn arguments_after_the_command_belong_to_the_job() {
         let parse = |line: &str| {
-            Cli::try_parse_from(line.split(' ')).map(|cli| match cli.command {
-                Command::Run(run) => (run.lock.key.to_string(), run.command),
+            CommandLine::try_parse_from(line.split(' ')).map(|parsed| match parsed.invocation {
+                Invocation::Run(run) => (run.lock.key.to_string(), run.command),
                 other => panic!("{other:?}"),
             })
         };

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::since::WEEKDAYS;
-use super::values::{duration, up_to_a_year};
+use super::values::up_to_a_year;
+use crate::durations::duration;
 use crate::schedule::Every;
 
 const MINUTE: Duration = Duration::from_secs(60);

@@ -3,6 +3,7 @@
 use jiff::{Timestamp, tz::TimeZone};
 
 use super::{Since, values};
+use crate::durations::{duration, retention};
 use crate::fuzz;
 use crate::schedule::{Due, Every};
 
@@ -13,10 +14,10 @@ fn durations() {
     let samples = ["10s", "1m 30s", "1.5h", "90", "2mo", "1s 500ms 500ms"];
     fuzz::text(5000, &samples, "ns|ms|d|w|y|M|:|,|forever", |text| {
         values::ttl(text).ok();
-        values::retention(text).ok();
-        let read = values::duration(text).inspect(|length| {
+        retention(text).ok();
+        let read = duration(text).inspect(|length| {
             let written = format!("{}s {}ns", length.as_secs(), length.subsec_nanos());
-            assert_eq!(values::duration(&written), Ok(*length));
+            assert_eq!(duration(&written), Ok(*length));
         });
         read.is_ok()
     });
@@ -71,6 +72,6 @@ fn schedules() {
 
 #[test]
 fn the_longest_duration_does_not_overflow() {
-    assert!(values::duration("18446744073709551615s 500ms 500ms").is_err());
-    assert!(values::duration("307445734561825860m 15s 1000ms").is_err());
+    assert!(duration("18446744073709551615s 500ms 500ms").is_err());
+    assert!(duration("307445734561825860m 15s 1000ms").is_err());
 }

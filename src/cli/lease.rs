@@ -1,19 +1,15 @@
 //! Arguments of the commands that acquire, keep and check a lease.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
-use super::every::every;
-use super::values::{
-    duration, exit_status, key, positive_duration, slots, ttl, up_to_a_month, up_to_a_year,
-};
+use super::values::{exit_status, key, slots, ttl, up_to_a_month, up_to_a_year};
 use super::{KeyArgs, StoreArgs};
+use crate::durations::duration;
 use crate::exit::Status;
 use crate::lock::{Key, Owner, Ttl};
-use crate::schedule::Every;
 
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Lock")]
@@ -64,94 +60,8 @@ pub enum WakeArg {
     Poll,
 }
 
-#[derive(Debug, Clone, Args)]
-pub struct RunArgs {
-    #[command(flatten)]
-    pub lock: LockArgs,
-    /// Run the job once per due time, on whichever host is first; WHEN is five crontab fields in quotes, or an interval
-    ///
-    /// SUN#1 is the first Sunday of a month, and the day L its last. Most calendar events of
-    /// systemd work too.
-    #[arg(long, value_name = "WHEN", value_parser = every, help_heading = "Lock",
-        conflicts_with_all = ["once_per", "wait", "no_wait", "slots", "slot_by", "reentrant"])]
-    pub every: Option<Every>,
-    /// With --every, give up after N failed runs per due time; default: every host tries
-    #[arg(long, value_name = "N", value_parser = slots, help_heading = "Lock")]
-    pub tries: Option<u16>,
-    /// Exit statuses that count as a success besides 0, such as 1,24
-    #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = exit_status, help_heading = "Job")]
-    pub success_exit: Vec<u8>,
-    /// Time the job gets to exit before it is killed, unless the lease is lost sooner; default: a quarter of the TTL, at most 10s
-    #[arg(long, value_name = "D", value_parser = duration, help_heading = "Job")]
-    pub kill_after: Option<Duration>,
-    /// Stop the job if it takes longer than D, and exit with status 124
-    #[arg(long, value_name = "D", value_parser = positive_duration, help_heading = "Job")]
-    pub timeout: Option<Duration>,
-    /// What to do with processes left in the job's process group when its first process ends
-    #[arg(long, value_name = "HOW", value_enum, default_value_t = LeftoversArg::Wait, help_heading = "Job")]
-    pub leftovers: LeftoversArg,
-    /// If the enclosing job holds the key, run the command under that lease
-    #[arg(long, help_heading = "Job")]
-    pub reentrant: bool,
-    /// Run CMD with /bin/sh if the key is busy, for at most 10s
-    #[arg(long, value_name = "CMD", help_heading = "Job")]
-    pub on_busy: Option<OsString>,
-    /// Run CMD with /bin/sh after the lease was lost or revoked, for at most 10s
-    #[arg(long, value_name = "CMD", help_heading = "Job")]
-    pub on_lost: Option<OsString>,
-    /// Run CMD with /bin/sh after the job has failed or could not be run, for at most 10s
-    #[arg(long, value_name = "CMD", help_heading = "Job")]
-    pub on_failure: Option<OsString>,
-    /// If the job fails, keep the last 4 KiB of its output in the history, where other users can read it
-    #[arg(long, help_heading = "Job")]
-    pub keep_output: bool,
-    /// Buffer the job's output and print it only if the job fails
-    #[arg(long, help_heading = "Job")]
-    pub output_on_failure: bool,
-    /// Write a report about the run to FILE, as a JSON object
-    #[arg(long, value_name = "FILE", help_heading = "Job")]
-    pub report: Option<PathBuf>,
-    /// Keep dblock's credentials in the job's environment
-    #[arg(long, help_heading = "Job")]
-    pub pass_credentials: bool,
-    #[command(flatten)]
-    pub store: StoreArgs,
-    /// Command to run, and its arguments; dblock reads no options after it
-    #[arg(
-        required = true,
-        trailing_var_arg = true,
-        value_name = "COMMAND",
-        help_heading = "Job"
-    )]
-    pub command: Vec<OsString>,
-}
-
-impl RunArgs {
-    /// Returns the arguments with an interval of `--every` spelled out as `--once-per` and
-    /// `--wait`. A cron expression has no such form.
-    #[must_use]
-    pub fn settled(&self) -> Self {
-        let mut args = self.clone();
-        if let Some(Every::Interval(every)) = self.every {
-            args.lock.once_per = Some(every);
-            args.lock.wait = Some(Some(every / 2));
-        }
-        args
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum LeftoversArg {
-    /// Keep the lock until they end
-    Wait,
-    /// Terminate them
-    Kill,
-    /// Release the lock and leave them running
-    Leave,
-}
-
 #[derive(Debug, Args)]
-pub struct AcquireArgs {
+pub(crate) struct AcquireOptions {
     #[command(flatten)]
     pub lock: LockArgs,
     /// Print a JSON object instead of the owner id
@@ -159,6 +69,26 @@ pub struct AcquireArgs {
     pub json: bool,
     #[command(flatten)]
     pub store: StoreArgs,
+    /// Hold the key together with other shared holders, but with nobody else
+    #[arg(long, help_heading = "Lock", conflicts_with_all = ["once_per", "slots", "slot_by"])]
+    pub shared: bool,
+    /// Renew the lease in the background until this process ends, and send it SIGTERM if the lease is lost; in a script, $$
+    #[arg(long, value_name = "PID", value_parser = process_id, help_heading = "Lock")]
+    pub while_pid: Option<i32>,
+    /// With --while-pid, run CMD with /bin/sh in place of the SIGTERM, for at most 10s
+    #[arg(
+        long,
+        value_name = "CMD",
+        requires = "while_pid",
+        help_heading = "Lock"
+    )]
+    pub on_lost: Option<OsString>,
+}
+
+/// To kill(2), zero and negative numbers mean groups of processes.
+fn process_id(text: &str) -> Result<i32, &'static str> {
+    let pid = text.parse().ok().filter(|pid| *pid > 0);
+    pid.ok_or("must be the id of a process, such as $$ in a script")
 }
 
 #[derive(Debug, Args)]

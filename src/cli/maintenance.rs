@@ -5,7 +5,8 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 
 use super::StoreArgs;
-use super::values::{key, retention, ttl, up_to_a_year};
+use super::values::{key, ttl, up_to_a_year};
+use crate::durations::retention;
 use crate::lock::{Key, Owner, Ttl};
 
 #[derive(Debug, Args)]
@@ -107,12 +108,15 @@ pub struct GcArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct InitArgs {
+pub(crate) struct InitOptions {
     /// Print the SQL statements and the minimal grants instead of running them
     #[arg(long)]
     pub print_sql: bool,
     #[command(flatten)]
     pub store: StoreArgs,
+    /// Let runs delete history older than history-keep, as they do in a new store
+    #[arg(long, conflicts_with = "print_sql", help_heading = None, display_order = 1)]
+    pub trim_history: bool,
 }
 
 #[derive(Debug, Args)]

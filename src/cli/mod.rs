@@ -3,6 +3,10 @@
 //! The comments on fields, variants and commands are the help texts; the man pages
 //! and completions are generated from them. This module must not know about stores, files
 //! or the environment.
+//!
+//! Each command is a variant of `Invocation`, with one struct of arguments. A public struct cannot
+//! get a new field. Before its command gets a new option, leave a frozen copy in
+//! `compat/command_line.rs`, and make the struct here private under another name, like `RunOptions`.
 
 #![expect(
     rustdoc::broken_intra_doc_links,
@@ -10,40 +14,47 @@
 )]
 
 mod advice;
+mod alert;
 mod command;
 mod completions;
+mod crontab;
 mod every;
-mod extra;
 #[cfg(test)]
 mod fuzz;
 mod help;
 mod lease;
 mod maintenance;
 mod report;
+mod run;
 mod since;
 mod store;
-mod values;
+pub(crate) mod values;
 
 pub use advice::advice;
-pub(crate) use command::command_for;
-pub use command::{Cli, Command, command};
+pub(crate) use alert::AlertArgs;
+pub use command::command;
+pub(crate) use command::{Invocation, command_for};
 pub use completions::completions;
+pub(crate) use crontab::{CrontabArgs, CrontabFormat};
 pub(crate) use every::{earliest_times, every};
-pub(crate) use extra::{
-    AcquireExtras, AlertArgs, CrontabArgs, CrontabFormat, InitExtras, RunExtras, Trigger, extras,
-};
 pub(crate) use help::is_connection;
 pub use help::{connection, first_steps, with_help};
-pub use lease::{
-    AcquireArgs, CheckArgs, LeaseArgs, LeftoversArg, LockArgs, ReleaseArgs, RenewArgs, RunArgs,
-    WakeArg,
-};
+pub(crate) use lease::AcquireOptions;
+pub use lease::{CheckArgs, LeaseArgs, LockArgs, ReleaseArgs, RenewArgs, WakeArg};
+pub(crate) use maintenance::InitOptions;
 pub use maintenance::{
     BlockArgs, CompletionsArgs, ConfigArgs, ConfigCommand, ConfigShowArgs, DoctorArgs,
-    ForceReleaseArgs, GcArgs, InitArgs, KeyArgs, KeyOnlyArgs, RetireArgs,
+    ForceReleaseArgs, GcArgs, KeyArgs, KeyOnlyArgs, RetireArgs,
 };
 pub use report::{HistoryArgs, KeysArgs, LanesArg, MetricsArgs, StatusArgs};
+pub use run::LeftoversArg;
+pub(crate) use run::{RunOptions, Trigger};
 pub use since::Since;
 pub use store::{LogFormat, SslModeArg, StoreArgs};
-pub(crate) use values::{FOREVER, has_months, lacks_unit, retention};
-pub use values::{duration, positive_duration};
+
+// These are public paths of items that are defined elsewhere. dblock does not use them.
+pub use crate::compat::command_line::{AcquireArgs, Cli, Command, InitArgs, RunArgs};
+pub use crate::durations::{duration, positive_duration};
+
+// FORWARD: crate::durations
+pub(crate) use crate::durations::{FOREVER, lacks_unit, retention};

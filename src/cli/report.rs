@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
-use super::values::{key, positive_duration};
+use super::values::key;
 use super::{Since, StoreArgs};
+use crate::durations::positive_duration;
 use crate::lock::Key;
 
 #[derive(Debug, Args)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use jiff::ZonedDateTime;
 use jiff::civil::{Date, Time};
 
-use super::values::{duration, positive_duration};
+use crate::durations::{duration, positive_duration};
 use crate::lock::to_millis;
 
 pub(super) const WEEKDAYS: [&str; 7] = [

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
-use super::values::positive_duration;
+use crate::durations::positive_duration;
 
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Store")]

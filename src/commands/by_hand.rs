@@ -12,7 +12,7 @@ use super::claim::Claim;
 use super::nested::enclosing_lease;
 use super::refusal::Refused;
 use super::session::Session;
-use crate::cli::{AcquireArgs, AcquireExtras, ReleaseArgs, RenewArgs};
+use crate::cli::{AcquireOptions, ReleaseArgs, RenewArgs};
 use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lease::obtain::give_back_unused;
@@ -27,19 +27,15 @@ const FINISHED: End = End::Finished { succeeded: true };
 
 /// Takes a lock and prints its owner id. If the id cannot be written, nobody
 /// could ever release the lock, so it is released at once.
-pub(super) fn acquire(
-    mut session: Session,
-    args: &AcquireArgs,
-    extras: &AcquireExtras,
-) -> Result<Exit, Error> {
+pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exit, Error> {
     let console = session.console;
-    let mut claim = Claim::new(&args.lock, Kind::Acquire).shared_if(extras.shared);
-    let process = extras.while_pid.map(keeper::watch).transpose()?;
+    let mut claim = Claim::new(&args.lock, Kind::Acquire).shared_if(args.shared);
+    let process = args.while_pid.map(keeper::watch).transpose()?;
     let settings = session.settings()?;
     let mut claimant = config::claimant(&[], claim.note.clone());
     // Fork first: the check for an enclosing lease may leave a thread behind.
     let keeper = process
-        .map(|process| Keeper::fork(process, &claim, &mut claimant, extras, settings, console))
+        .map(|process| Keeper::fork(process, &claim, &mut claimant, args, settings, console))
         .transpose()?;
     if let Err(refused) = enclosing_lease(&claim, false, Some(settings), &config::outer_leases()?) {
         return Ok(refused.print(console));
@@ -106,7 +102,7 @@ pub(super) fn acquire(
     Ok(status.into())
 }
 
-fn print_owner(args: &AcquireArgs, grant: &Grant, left: Duration) -> Result<(), Error> {
+fn print_owner(args: &AcquireOptions, grant: &Grant, left: Duration) -> Result<(), Error> {
     let text = if args.json {
         output::json(&AcquiredReport {
             key: &grant.key,

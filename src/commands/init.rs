@@ -3,17 +3,13 @@
 use anyhow::Error;
 
 use super::session::Session;
-use crate::cli::{InitArgs, InitExtras};
+use crate::cli::InitOptions;
 use crate::config::ConfigError;
 use crate::exit::Exit;
 use crate::output;
 use crate::store::{self, Feature, Initialized, Requirement};
 
-pub(super) fn init(
-    mut session: Session,
-    args: &InitArgs,
-    extras: &InitExtras,
-) -> Result<Exit, Error> {
+pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Error> {
     if args.print_sql {
         // Prefer the schema of the configured store, if it has tables.
         let own = session.settings_if_any()?;
@@ -26,7 +22,7 @@ pub(super) fn init(
         output::print(&schema)?;
         return Ok(Exit::SUCCESS);
     }
-    if extras.trim_history {
+    if args.trim_history {
         let needs = [("--trim-history", Requirement::Feature(Feature::History))];
         if let Some(why) = store::refusal(&*session.settings()?.endpoint, &needs) {
             return Err(ConfigError::Usage(why).into());
@@ -40,7 +36,7 @@ pub(super) fn init(
         Initialized::Unchanged => "the tables are up to date",
         Initialized::Repaired => "the tables had run out of fencing tokens and were repaired",
     });
-    if extras.trim_history {
+    if args.trim_history {
         session.ask(|store| store.enable_trimming())?;
         let text = "from now on, runs delete history older than their host's history-keep \
                     (default: two years)";

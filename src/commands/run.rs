@@ -20,7 +20,7 @@ use self::spec::RunSpec;
 use super::nested::enclosing_lease;
 use super::refusal::{RefusalKind, Refused};
 use super::session::Session;
-use crate::cli::{RunArgs, RunExtras};
+use crate::cli::RunOptions;
 use crate::config;
 use crate::exit::Exit;
 use crate::job::child;
@@ -30,11 +30,11 @@ use crate::output::Console;
 use crate::system::clock;
 use crate::system::signals::Inherited;
 
-pub(super) fn run(mut session: Session, args: &RunArgs, extras: &RunExtras) -> Result<Exit, Error> {
+pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error> {
     let console = session.console;
     let outers = config::outer_leases()?;
     let settings = session.settings_if_any()?;
-    let spec = RunSpec::new(args, extras, settings);
+    let spec = RunSpec::new(args, settings);
     let (claim, epilogue) = (&spec.claim, &spec.epilogue);
 
     // Prepare. Fork first: the check for an enclosing lease may leave a thread behind.

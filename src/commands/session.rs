@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Error;
 
-use crate::cli::{Command, StoreArgs};
+use crate::cli::{Invocation, StoreArgs};
 use crate::config::{self, ConfigError, Settings, Sources};
 use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Query, Token};
 use crate::output::Console;
@@ -40,10 +40,10 @@ pub(super) const TOLERATED_OUTAGE: Duration = Duration::from_secs(60);
 const COUNTERS: u32 = 10_000;
 
 impl Session {
-    pub(super) fn new(command: &Command, sources: Sources) -> Self {
-        let mut session = Self::with(command.common().0, sources);
-        session.console.reviews_input = reviews_input(command);
-        session.need = need(command);
+    pub(super) fn new(invocation: &Invocation, sources: Sources) -> Self {
+        let mut session = Self::with(invocation.store(), sources);
+        session.console.reviews_input = reviews_input(invocation);
+        session.need = need(invocation);
         session
     }
 
@@ -188,33 +188,33 @@ impl Session {
     }
 }
 
-fn reviews_input(command: &Command) -> bool {
-    matches!(command, Command::Config(_) | Command::Doctor(_))
+fn reviews_input(invocation: &Invocation) -> bool {
+    matches!(invocation, Invocation::Config(_) | Invocation::Doctor(_))
 }
 
 /// Returns the store capability that the command requires, and the option that requires it.
-fn need(command: &Command) -> Option<(&'static str, Requirement)> {
+fn need(invocation: &Invocation) -> Option<(&'static str, Requirement)> {
     let history = Requirement::Feature(Feature::History);
-    Some(match command {
-        Command::Run(args) => ("--ttl", Requirement::Ttl(args.lock.ttl)),
-        Command::Acquire(args) => ("--ttl", Requirement::Ttl(args.lock.ttl)),
-        Command::Renew(args) => ("--ttl", Requirement::Ttl(args.ttl?)),
-        Command::Check(args) if args.print_sql => {
+    Some(match invocation {
+        Invocation::Run(args) => ("--ttl", Requirement::Ttl(args.lock.ttl)),
+        Invocation::Acquire(args) => ("--ttl", Requirement::Ttl(args.lock.ttl)),
+        Invocation::Renew(args) => ("--ttl", Requirement::Ttl(args.ttl?)),
+        Invocation::Check(args) if args.print_sql => {
             ("--print-sql", Requirement::Feature(Feature::Sql))
         }
-        Command::History(_) => ("'dblock history'", history),
-        Command::Status(args) if args.max_age.is_some() => ("--max-age", history),
-        Command::Status(args) if args.max_skips.is_some() => ("--max-skips", history),
+        Invocation::History(_) => ("'dblock history'", history),
+        Invocation::Status(args) if args.max_age.is_some() => ("--max-age", history),
+        Invocation::Status(args) if args.max_skips.is_some() => ("--max-skips", history),
         _ => return None,
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser as _;
+    use clap::FromArgMatches as _;
 
     use super::*;
-    use crate::cli::Cli;
+    use crate::cli;
 
     #[test]
     fn each_option_that_a_store_may_lack_is_named() {
@@ -227,8 +227,9 @@ mod tests {
             ("status k --check --max-age 1s", "--max-age", history),
         ] {
             let words = ["dblock"].into_iter().chain(line.split(' '));
-            let command = Cli::try_parse_from(words).expect(line).command;
-            assert_eq!(need(&command), Some((option, needed)), "{line}");
+            let matches = cli::command().try_get_matches_from(words).expect(line);
+            let invocation = Invocation::from_arg_matches(&matches).expect(line);
+            assert_eq!(need(&invocation), Some((option, needed)), "{line}");
         }
     }
 }

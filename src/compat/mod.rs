@@ -2,4 +2,5 @@
 //! frozen. They forward to the rest of dblock, which never imports them.
 
 pub(crate) mod calls;
+pub(crate) mod command_line;
 pub(crate) mod first_release;

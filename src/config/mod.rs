@@ -11,18 +11,20 @@
 //! | `postgres_options.rs` | those of PostgreSQL's |
 //! | `in_force.rs` | `dblock config show` |
 //! | `caller.rs` | this process, and its enclosing jobs |
-//! | `lints.rs` | advice about likely mistakes |
+//! | `lints.rs`, `command_lints.rs`, `key_lints.rs` | advice about likely mistakes in settings, command lines and keys |
 //! | `rotation.rs` | passwords that change between logins |
 //! | `secret.rs`, `masking.rs`, `access.rs` | hiding passwords, and file permissions |
 
 mod access;
 mod caller;
+mod command_lints;
 mod defaults;
 mod environment;
 mod file;
 #[cfg(test)]
 mod fuzz;
 mod in_force;
+mod key_lints;
 mod layer;
 mod lints;
 mod masking;
@@ -38,13 +40,14 @@ mod sources;
 pub(crate) use caller::{
     claimant, directory, is_recorded_exactly, outer_leases, surrounding_lease,
 };
+pub(crate) use command_lints::{command_line_lints, invisible_character};
 pub(crate) use defaults::with_defaults;
 pub(crate) use environment::{
     cron_tz, cron_zones, has_screen, has_url_variable, mail_to, search_path, state_directories,
     wants_colors,
 };
 pub(crate) use in_force::{InForce, in_force};
-pub(crate) use lints::{file_lints, invisible_character, lints};
+pub(crate) use lints::file_lints;
 pub(crate) use masking::without_passwords;
 pub(crate) use secret::protect;
 pub(crate) use settings::{HistoryKeep, Settings, credential_variables};

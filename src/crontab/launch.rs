@@ -8,7 +8,7 @@ use super::shell::Token;
 use super::steps::is_among;
 use super::table::Job;
 use super::variables::Variables;
-use crate::cli::{self, CrontabFormat as Format, RunArgs, StoreArgs};
+use crate::cli::{self, CrontabFormat as Format, RunOptions, StoreArgs};
 use crate::lock::Ttl;
 
 /// The beginnings of the variables from which dblock takes settings.
@@ -79,7 +79,7 @@ impl<'a> Launch<'a> {
             let start = ["dblock", "run", "--key=any"].map(str::to_owned);
             let words = start.into_iter().chain(options).chain(["job".to_owned()]);
             let matches = cli::command_for("run").try_get_matches_from(words).ok()?;
-            let args = RunArgs::from_arg_matches(matches.subcommand()?.1).ok()?;
+            let args = RunOptions::from_arg_matches(matches.subcommand()?.1).ok()?;
             (store, ttl) = (args.store, Some(args.lock.ttl));
         }
         Some(Self {

@@ -11,6 +11,7 @@ const LAYERS: &[&str] = &[
     "system",
     "fuzz",
     "exit",
+    "durations",
     "lock",
     "records",
     "schedule",
@@ -152,8 +153,12 @@ fn paths(code: &str) -> Vec<String> {
     found
 }
 
+fn layer(module: &str) -> &str {
+    module.split("::").nth(1).unwrap_or(module)
+}
+
 fn floor(module: &str) -> usize {
-    let layer = module.split("::").nth(1).unwrap_or(module);
+    let layer = layer(module);
     let floor = LAYERS.iter().position(|name| *name == layer);
     floor.unwrap_or_else(|| panic!("{layer} is not a layer: add it to this test's list"))
 }
@@ -164,6 +169,28 @@ fn layers_import_only_from_those_below_them() {
     assert!(imports.len() > 500, "only {} imports", imports.len());
     for (from, to) in imports {
         assert!(floor(&to) <= floor(&from), "{from} imports from {to}");
+    }
+}
+
+#[test]
+fn nothing_imports_the_frozen_shapes() {
+    for (from, to) in Modules::of_dblock().imports() {
+        if layer(&to) == "compat" {
+            assert_eq!(layer(&from), "compat", "{from} imports from {to}");
+        }
+    }
+}
+
+/// Looks at the paths as they are written, so that even a re-export of `cli` counts.
+#[test]
+fn the_library_and_the_stores_do_not_import_the_command_line() {
+    for (module, code) in Modules::of_dblock().0 {
+        if matches!(layer(&module), "client" | "store") {
+            for path in paths(&code) {
+                let names_cli = path.split("::").any(|name| name == "cli");
+                assert!(!names_cli, "{module} imports {path}");
+            }
+        }
     }
 }
 

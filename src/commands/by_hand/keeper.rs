@@ -22,7 +22,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::keeping::{Keeping, Orders};
-use crate::cli::AcquireExtras;
+use crate::cli::AcquireOptions;
 use crate::commands::claim::Claim;
 use crate::config::{self, ConfigError, Settings};
 use crate::lease::Timeline;
@@ -87,7 +87,7 @@ impl Keeper {
         process: Watched,
         claim: &Claim,
         claimant: &mut Claimant,
-        extras: &AcquireExtras,
+        args: &AcquireOptions,
         settings: &Settings,
         console: Console,
     ) -> Result<Self, Error> {
@@ -105,7 +105,7 @@ impl Keeper {
             },
             ttl: claim.ttl,
             claimant,
-            on_lost: extras.on_lost.as_deref(),
+            on_lost: args.on_lost.as_deref(),
             hidden: config::credential_variables(Some(settings)),
             console,
         };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use nix::unistd::getpgrp;
 
 use super::epilogue::Epilogue;
-use crate::cli::{LeftoversArg, RunArgs, RunExtras, Trigger};
+use crate::cli::{LeftoversArg, RunOptions, Trigger};
 use crate::commands::claim::Claim;
 use crate::config;
 use crate::job::child::JobSpec;
@@ -39,11 +39,7 @@ pub(super) struct RunSpec {
 }
 
 impl RunSpec {
-    pub(super) fn new(
-        args: &RunArgs,
-        extras: &RunExtras,
-        settings: Option<&config::Settings>,
-    ) -> Self {
+    pub(super) fn new(args: &RunOptions, settings: Option<&config::Settings>) -> Self {
         let need_own_lease = [
             args.timeout.map(|_| "--timeout"),
             args.kill_after.map(|_| "--kill-after"),
@@ -51,10 +47,10 @@ impl RunSpec {
             args.on_lost.as_ref().map(|_| "--on-lost"),
             args.on_failure.as_ref().map(|_| "--on-failure"),
         ];
-        let once = extras.once.then_some(Condition::Once);
+        let once = args.once.then_some(Condition::Once);
         let claim = Claim::new(&args.lock, Kind::Run)
-            .with_condition(once.or(extras.order.map(Condition::Order)))
-            .shared_if(extras.shared);
+            .with_condition(once.or(args.order.map(Condition::Order)))
+            .shared_if(args.shared);
         let line = Timeline::fitting(args.lock.ttl, args.kill_after);
         Self {
             claim,
@@ -65,7 +61,7 @@ impl RunSpec {
                 },
                 timeout: args.timeout,
                 kill_after: args.kill_after.unwrap_or(line.grace()),
-                runs_once: extras.once || args.every.is_some() || args.lock.once_per.is_some(),
+                runs_once: args.once || args.every.is_some() || args.lock.once_per.is_some(),
                 accepted: Accepted::new(&args.success_exit),
                 leftovers: match args.leftovers {
                     LeftoversArg::Wait => Leftovers::Wait,
@@ -93,8 +89,8 @@ impl RunSpec {
             accepts_other_statuses: !args.success_exit.is_empty(),
             every: args.every.clone(),
             tries: args.tries,
-            grace: extras.grace,
-            trigger: extras.trigger,
+            grace: args.grace,
+            trigger: args.trigger,
         }
     }
 

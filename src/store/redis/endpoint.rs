@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::health::RedisOptions;
 use super::server::RedisBackend;
+use crate::durations::duration;
 use crate::lock::Ttl;
 use crate::store::Field::{Database, Replicas, Settle, Socket, SslCa, SslCert, SslKey, SslMode};
 use crate::store::endpoint::Driver;
@@ -43,7 +44,8 @@ const SETTLE: Duration = Duration::from_secs(60);
 const QUORUM_LIMIT: Duration = Duration::from_secs(1);
 
 fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
-    let (server, options) = (Server::new(fields, &URL, false)?, options(fields)?);
+    let server = Server::new(fields, &URL, false)?;
+    let options = options(fields)?;
     let is_quorum = fields.is_on(Field::Quorum)?;
     if is_quorum && server.address.count() < 3 {
         let why = "two servers cannot outvote one: name three or five hosts";
@@ -66,7 +68,7 @@ fn options(fields: &Fields) -> Result<RedisOptions, UrlError> {
         let number = fields.filled(field).map_or(Ok(0), str::parse);
         number.map_err(|_| fields.wrong(field, &"not a number"))
     };
-    let settle = fields.get(Settle).map_or(Ok(SETTLE), crate::cli::duration);
+    let settle = fields.get(Settle).map_or(Ok(SETTLE), duration);
     Ok(RedisOptions {
         settle: settle.map_err(|_| fields.wrong(Settle, &"not a duration, such as 60s or 0s"))?,
         database: number(Database)?,

@@ -1,0 +1,30 @@
+//! Arguments of `alert`.
+
+use std::ffi::OsString;
+
+use clap::Args;
+
+use super::StoreArgs;
+
+#[derive(Debug, Args)]
+pub(crate) struct AlertArgs {
+    /// Give the message to this shell command instead: as text on standard input, and as JSON in $DBLOCK_JSON_FILE
+    #[arg(long, value_name = "CMD", value_parser = command_line)]
+    pub command: Option<OsString>,
+    /// Watch only keys that match; * matches any text, and ? any character
+    #[arg(long, value_name = "PATTERN")]
+    pub r#match: Option<String>,
+    /// Name of the receiver, which is told each change once; default: the command, or MAILTO, or the user
+    #[arg(long, value_name = "NAME")]
+    pub name: Option<String>,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+/// Refuses an empty command: it always succeeds, so every message would count as delivered.
+fn command_line(text: &str) -> Result<OsString, &'static str> {
+    if text.trim().is_empty() {
+        return Err("must not be empty");
+    }
+    Ok(text.into())
+}

@@ -1,0 +1,61 @@
+//! Arguments of `crontab`.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+
+use super::StoreArgs;
+
+#[derive(Debug, Args)]
+pub(crate) struct CrontabArgs {
+    /// The crontab; default: your own with --install, otherwise standard input
+    pub file: Option<PathBuf>,
+    /// Try the store, ask about each job, save a backup, replace the crontab and declare its jobs
+    #[arg(long, conflicts_with = "check")]
+    pub install: bool,
+    /// With --install, take the proposals without asking
+    #[arg(short, long, requires = "install", conflicts_with = "check")]
+    pub yes: bool,
+    /// Print the mistakes, and exit with 1 if there are any; mention what is doubtful
+    #[arg(long, conflicts_with_all = ["undo", "declare", "prefix"])]
+    pub check: bool,
+    /// With --check, count what it mentions as mistakes
+    #[arg(long, requires = "check", conflicts_with_all = ["install", "undo", "declare", "prefix"])]
+    pub strict: bool,
+    /// Take the jobs out again
+    #[arg(long, conflicts_with = "declare")]
+    pub undo: bool,
+    /// Also tell the store to expect the jobs, so that one which never starts is reported
+    #[arg(long)]
+    pub declare: bool,
+    /// Begin each new key with this, to keep two fleets on one store apart
+    #[arg(long, value_name = "TEXT", value_parser = prefix)]
+    pub prefix: Option<String>,
+    /// Kind of crontab; default: by its place and its lines
+    #[arg(long, value_name = "KIND", value_enum)]
+    pub format: Option<CrontabFormat>,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum CrontabFormat {
+    /// A user's, for Debian's cron or cronie
+    User,
+    /// With a user before each command, as in /etc/cron.d
+    System,
+    /// A user's, for the crond of busybox, as on Alpine
+    Busybox,
+}
+
+/// Returns the prefix with a separator at its end.
+fn prefix(text: &str) -> Result<String, &'static str> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:".contains(c);
+    let begins_well = text.starts_with(|c: char| c.is_ascii_alphanumeric());
+    if !begins_well || !text.chars().all(is_plain) || text.len() > 100 {
+        return Err("must begin with a letter or digit, and have at most 100 of those and -_./:");
+    }
+    let lacks_separator = text.ends_with(|c: char| c.is_ascii_alphanumeric());
+    let separator = if lacks_separator { "-" } else { "" };
+    Ok(format!("{text}{separator}"))
+}

@@ -1,0 +1,116 @@
+//! Arguments of `run`.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, ValueEnum};
+
+use super::every::every;
+use super::values::{exit_status, slots, up_to_a_year};
+use super::{LockArgs, StoreArgs};
+use crate::durations::{duration, positive_duration};
+use crate::schedule::Every;
+
+// Each option names its heading. Otherwise it would take that of the last flattened struct.
+#[derive(Debug, Args)]
+pub(crate) struct RunOptions {
+    #[command(flatten)]
+    pub lock: LockArgs,
+    /// Run the job once per due time, on whichever host is first; WHEN is five crontab fields in quotes, or an interval
+    ///
+    /// SUN#1 is the first Sunday of a month, and the day L its last. Most calendar events of
+    /// systemd work too.
+    #[arg(long, value_name = "WHEN", value_parser = every, help_heading = "Lock",
+        conflicts_with_all = ["once_per", "wait", "no_wait", "slots", "slot_by", "reentrant"])]
+    pub every: Option<Every>,
+    /// With --every, give up after N failed runs per due time; default: every host tries
+    #[arg(long, value_name = "N", value_parser = slots, help_heading = "Lock")]
+    pub tries: Option<u16>,
+    /// Exit statuses that count as a success besides 0, such as 1,24
+    #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = exit_status, help_heading = "Job")]
+    pub success_exit: Vec<u8>,
+    /// Time the job gets to exit before it is killed, unless the lease is lost sooner; default: a quarter of the TTL, at most 10s
+    #[arg(long, value_name = "D", value_parser = duration, help_heading = "Job")]
+    pub kill_after: Option<Duration>,
+    /// Stop the job if it takes longer than D, and exit with status 124
+    #[arg(long, value_name = "D", value_parser = positive_duration, help_heading = "Job")]
+    pub timeout: Option<Duration>,
+    /// What to do with processes left in the job's process group when its first process ends
+    #[arg(long, value_name = "HOW", value_enum, default_value_t = LeftoversArg::Wait, help_heading = "Job")]
+    pub leftovers: LeftoversArg,
+    /// If the enclosing job holds the key, run the command under that lease
+    #[arg(long, help_heading = "Job")]
+    pub reentrant: bool,
+    /// Run CMD with /bin/sh if the key is busy, for at most 10s
+    #[arg(long, value_name = "CMD", help_heading = "Job")]
+    pub on_busy: Option<OsString>,
+    /// Run CMD with /bin/sh after the lease was lost or revoked, for at most 10s
+    #[arg(long, value_name = "CMD", help_heading = "Job")]
+    pub on_lost: Option<OsString>,
+    /// Run CMD with /bin/sh after the job has failed or could not be run, for at most 10s
+    #[arg(long, value_name = "CMD", help_heading = "Job")]
+    pub on_failure: Option<OsString>,
+    /// If the job fails, keep the last 4 KiB of its output in the history, where other users can read it
+    #[arg(long, help_heading = "Job")]
+    pub keep_output: bool,
+    /// Buffer the job's output and print it only if the job fails
+    #[arg(long, help_heading = "Job")]
+    pub output_on_failure: bool,
+    /// Write a report about the run to FILE, as a JSON object
+    #[arg(long, value_name = "FILE", help_heading = "Job")]
+    pub report: Option<PathBuf>,
+    /// Keep dblock's credentials in the job's environment
+    #[arg(long, help_heading = "Job")]
+    pub pass_credentials: bool,
+    #[command(flatten)]
+    pub store: StoreArgs,
+    /// Command to run, and its arguments; dblock reads no options after it
+    #[arg(
+        required = true,
+        trailing_var_arg = true,
+        value_name = "COMMAND",
+        help_heading = "Job"
+    )]
+    pub command: Vec<OsString>,
+    /// Run the job until it has succeeded once under this key; others wait, and then exit with 0
+    #[arg(long, help_heading = "Lock", conflicts_with_all = [
+        "every", "once_per", "order", "shared", "slots", "slot_by", "busy_exit", "reentrant"])]
+    pub once: bool,
+    /// Do not run if a higher N has already started under this key, and exit with status 79
+    #[arg(long, value_name = "N", value_parser = order, help_heading = "Lock",
+        conflicts_with_all = ["every", "shared", "slots", "slot_by", "reentrant"])]
+    pub order: Option<u64>,
+    /// Hold the key together with other shared holders, but with nobody else
+    #[arg(long, help_heading = "Lock", conflicts_with_all = ["every", "once_per", "slots", "slot_by"])]
+    pub shared: bool,
+    /// With --every, how late a start may be; default: a quarter of the period, for crontab fields from 1m to 1h
+    #[arg(long, value_name = "D", value_parser = up_to_a_year, help_heading = "Lock")]
+    pub grace: Option<Duration>,
+    /// With --every, what has started this run; default: manual in a terminal, else scheduled
+    #[arg(long, value_name = "HOW", value_enum, help_heading = "Lock")]
+    pub trigger: Option<Trigger>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum LeftoversArg {
+    /// Keep the lock until they end
+    Wait,
+    /// Terminate them
+    Kill,
+    /// Release the lock and leave them running
+    Leave,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Trigger {
+    /// A person, who is told at once why the job does not run
+    Manual,
+    /// A scheduler, which hears only of problems
+    Scheduled,
+}
+
+fn order(text: &str) -> Result<u64, &'static str> {
+    text.parse()
+        .map_err(|_| "must be a whole number that rises with each build, such as its run number")
+}

@@ -1,0 +1,82 @@
+//! Runs a parsed command, and turns its error into a message and an exit status.
+
+use anyhow::Error;
+use clap::ArgMatches;
+
+use super::session::Session;
+use super::{
+    alert, block, by_hand, check, config_show, crontab, doctor, force_release, gc, history, init,
+    metrics, run, status,
+};
+use crate::cli::{self, Invocation, LogFormat, StoreArgs};
+use crate::config::{self, Sources};
+use crate::exit::{Exit, Status};
+use crate::health;
+use crate::lock::{Key, Owner};
+use crate::output::{self, Console, JsonLog};
+
+/// Runs a command. An error becomes a message of one line. `matches` has the values of the
+/// options as they were typed.
+pub(super) fn dispatch(invocation: &Invocation, matches: &ArgMatches, sources: Sources) -> Exit {
+    if let Some(store) = invocation.store() {
+        set_up_output(store, invocation.key());
+    }
+    let session = Session::new(invocation, sources);
+    let console = session.console;
+    if let Some(warning) = config::invisible_character(invocation) {
+        console.warn(&format_args!("warning: {warning}"));
+    }
+    for advice in config::command_line_lints(invocation, matches) {
+        console.advise(&advice);
+    }
+    let exit = execute(invocation, session).unwrap_or_else(|error| failed(&error));
+    if exit == Status::Config.into() {
+        console.print_withheld_advice();
+    }
+    exit
+}
+
+fn execute(invocation: &Invocation, session: Session) -> Result<Exit, Error> {
+    match invocation {
+        Invocation::Run(args) => run::run(session, args),
+        Invocation::Acquire(args) => by_hand::acquire(session, args),
+        Invocation::Renew(args) => by_hand::renew(session, args),
+        Invocation::Release(args) => by_hand::release(session, args),
+        Invocation::Check(args) => check::check(session, args),
+        Invocation::Status(args) => status::status(session, args),
+        Invocation::History(args) => history::history(session, args),
+        Invocation::Metrics(args) => metrics::metrics(session, args),
+        Invocation::ForceRelease(args) => force_release::force_release(session, args),
+        Invocation::Block(args) => block::block(session, args),
+        Invocation::Unblock(args) => block::unblock(session, args),
+        Invocation::Retire(args) => block::retire(session, args),
+        Invocation::Gc(args) => gc::gc(session, args),
+        Invocation::Init(args) => init::init(session, args),
+        Invocation::Doctor(args) => doctor::doctor(session, args),
+        Invocation::Config(args) => config_show::config(session, args),
+        Invocation::Completions(args) => printed(&cli::completions(args.shell)),
+        Invocation::Crontab(args) => crontab::crontab(session, args),
+        Invocation::Alert(args) => alert::alert(session, args),
+    }
+}
+
+fn set_up_output(store: &StoreArgs, key: Option<&Key>) {
+    health::diagnosis::suggest_with(store);
+    if store.log_format == LogFormat::Json {
+        output::log_as_json(JsonLog {
+            run: Owner::generate().to_string(),
+            key: key.cloned(),
+        });
+    }
+}
+
+fn printed(text: &str) -> Result<Exit, Error> {
+    output::print(text)?;
+    Ok(Exit::SUCCESS)
+}
+
+/// Prints an error, and returns its exit status.
+pub(super) fn failed(error: &Error) -> Exit {
+    Console::default().warn(&format_args!("{error:#}"));
+    Exit::of(error)
+}

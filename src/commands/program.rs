@@ -1,0 +1,50 @@
+//! The way from a command line to an exit status: parse it, add the defaults of the configuration
+//! file, and run the command.
+
+use std::ffi::OsString;
+use std::panic;
+
+use clap::FromArgMatches as _;
+
+use super::dispatch::{dispatch, failed};
+use super::usage;
+use crate::cli::{self, Invocation, StoreArgs};
+use crate::config::{self, Sources};
+use crate::exit::{Exit, Status};
+use crate::output::Console;
+use crate::system::signals;
+
+/// Runs a command line, and returns how the process should exit.
+pub fn run(args: impl IntoIterator<Item = OsString>) -> Exit {
+    signals::ignore_file_size_signal();
+    panic::set_hook(Box::new(|fault| {
+        Console::default().warn(&format_args!("internal error: {fault}"));
+    }));
+    let outcome = panic::catch_unwind(panic::AssertUnwindSafe(|| {
+        let args: Vec<OsString> = args.into_iter().collect();
+        config::protect(&args);
+        parse_and_run(&args).unwrap_or_else(|error| usage::explain(error, &args))
+    }));
+    outcome.unwrap_or(Status::Internal.into())
+}
+
+fn parse_and_run(args: &[OsString]) -> Result<Exit, clap::Error> {
+    let name = args.get(1).and_then(|name| name.to_str());
+    let mut definition = cli::command_for(name.unwrap_or_default());
+    let mut matches = definition.try_get_matches_from_mut(args)?;
+    let mut invocation = Invocation::from_arg_matches(&matches)?;
+    let sources = Sources::new(invocation.store().unwrap_or(&StoreArgs::default()));
+    if let Invocation::Run(_) | Invocation::Acquire(_) = invocation {
+        // The first result names the file and the key, which decide what the defaults are.
+        let with_defaults = |file| config::with_defaults(args, &matches, file, invocation.key());
+        match sources.file().and_then(with_defaults) {
+            Ok(Some(completed)) => {
+                matches = definition.try_get_matches_from_mut(completed)?;
+                invocation = Invocation::from_arg_matches(&matches)?;
+            }
+            Ok(None) => {}
+            Err(error) => return Ok(failed(&error.into())),
+        }
+    }
+    Ok(dispatch(&invocation, &matches, sources))
+}

@@ -1,0 +1,114 @@
+//! The answer to a command line that runs no command: help, or a usage error.
+
+use std::ffi::OsString;
+
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+
+use super::crontab::pass_through;
+use crate::exit::{Exit, Status};
+use crate::output::{self, Console};
+use crate::{cli, config};
+
+/// Prints the requested help, or one line about what is wrong with the command line.
+pub(super) fn explain(error: clap::Error, args: &[OsString]) -> Exit {
+    if args.iter().skip(1).eq(["help", "connection"]) {
+        return print_help(&cli::connection());
+    }
+    let asks_for_help = !error.use_stderr();
+    if asks_for_help {
+        // The examples are added only now, because that defines every command.
+        let help = cli::with_help(cli::command()).try_get_matches_from(args);
+        return print_help(&help.err().unwrap_or(error).to_string());
+    }
+    let command = subcommand(args);
+    if command.is_none() && error.kind() == ErrorKind::MissingSubcommand {
+        output::explain(&cli::first_steps());
+        return Status::Usage.into();
+    }
+    if command == Some("crontab") {
+        pass_through(args);
+    }
+    let line = in_one_line(&error, command);
+    Console::default().warn(&redacted(&config::without_passwords(&line)));
+    Status::Usage.into()
+}
+
+fn print_help(text: &str) -> Exit {
+    match output::print(text) {
+        Ok(()) => Status::Success.into(),
+        Err(_) => Status::Internal.into(),
+    }
+}
+
+/// Returns the subcommand of a command line, if it names one that exists.
+fn subcommand(args: &[OsString]) -> Option<&str> {
+    let mut words = args.iter().skip(1).filter_map(|word| word.to_str());
+    let name = words.find(|word| !word.starts_with('-'));
+    name.filter(|name| cli::command().find_subcommand(name).is_some())
+}
+
+/// Returns the first paragraph of clap's message, with a tip and a pointer to the help.
+fn in_one_line(error: &clap::Error, command: Option<&str>) -> String {
+    let text = error.to_string();
+    let paragraph = text.split("\n\n").next().unwrap_or_default();
+    let words = paragraph.trim_start_matches("error: ").split_whitespace();
+    let mistake = Vec::from_iter(words).join(" ");
+    let tip = cli::advice(error, command.unwrap_or_default()).or_else(|| suggestion(error));
+    let tip = tip.map_or(String::new(), |tip| format!(" ({tip})"));
+    match command {
+        Some(command) => format!("{mistake}{tip}; see 'dblock {command} --help'"),
+        None => format!("{mistake}{tip}; see 'dblock --help'"),
+    }
+}
+
+/// Returns clap's likeliest guess at what was meant.
+fn suggestion(error: &clap::Error) -> Option<String> {
+    let kinds = [
+        (ContextKind::SuggestedSubcommand, "subcommand"),
+        (ContextKind::SuggestedArg, "argument"),
+        (ContextKind::SuggestedValue, "value"),
+    ];
+    let similar = kinds.into_iter().find_map(|(kind, noun)| {
+        Some(match error.get(kind)? {
+            ContextValue::Strings(names) if names.len() > 1 => {
+                format!("some similar {noun}s exist: '{}'", names.join("', '"))
+            }
+            name => format!("a similar {noun} exists: '{name}'"),
+        })
+    });
+    similar.or_else(|| match error.get(ContextKind::Suggested)? {
+        // The tip about passing an option as a value would mislead: values are commands to run.
+        ContextValue::StyledStrs(tips) => {
+            let mut tips = tips.iter().map(ToString::to_string);
+            tips.find(|tip| !tip.contains("as a value"))
+        }
+        _ => None,
+    })
+}
+
+/// Masks the text between `://` and `@`: clap quotes unexpected arguments, and a misplaced
+/// URL may contain a password.
+fn redacted(line: &str) -> String {
+    if let Some((before, url)) = line.split_once("://")
+        && let Some(end @ 1..) = url.rfind('@')
+    {
+        return format!("{before}://***{}", &url[end..]);
+    }
+    line.to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn urls_in_the_wrong_place_lose_their_login() {
+        let line = "unexpected argument 'mysql://u:p w@x@h/d' found";
+        assert_eq!(
+            redacted(line),
+            "unexpected argument 'mysql://***@h/d' found"
+        );
+        assert_eq!(redacted("a sqlite:x"), "a sqlite:x");
+        assert_eq!(redacted("mysql://h/d"), "mysql://h/d");
+    }
+}
