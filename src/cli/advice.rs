@@ -28,13 +28,11 @@ pub fn advice(error: &clap::Error, command: &str) -> Option<String> {
         _ => "",
     };
     let lacks = |name: &str| match error.get(ContextKind::InvalidArg) {
-        Some(ContextValue::Strings(names)) => names.iter().any(|it| it.starts_with(name)),
+        Some(ContextValue::Strings(names)) => names.iter().any(|missing| missing.starts_with(name)),
         _ => false,
     };
-    let (argument, value) = (
-        text(ContextKind::InvalidArg),
-        text(ContextKind::InvalidValue),
-    );
+    let argument = text(ContextKind::InvalidArg);
+    let value = text(ContextKind::InvalidValue);
     let advice = match (error.kind(), command) {
         (ErrorKind::InvalidSubcommand, _) => {
             let word = text(ContextKind::InvalidSubcommand);

@@ -298,7 +298,9 @@ mod tests {
         let topic = connection();
         for command in with_help(crate::cli::command()).get_subcommands_mut() {
             let help = command.render_long_help().to_string() + &topic;
-            let options = command.get_arguments().filter(|it| !it.is_hide_set());
+            let options = command
+                .get_arguments()
+                .filter(|option| !option.is_hide_set());
             for name in options.filter_map(Arg::get_long) {
                 let name = format!("--{name}");
                 assert!(help.contains(&name), "{command} {name}");

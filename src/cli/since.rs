@@ -69,8 +69,9 @@ impl Since {
             _ if is_date => Self::On(day.parse().ok()?, time),
             _ => {
                 let mut names = (0..).zip(WEEKDAYS);
-                let found = names.find(|(_, name)| day.len() >= 3 && name.starts_with(day))?;
-                Self::Last(Some(found.0), time)
+                let (weekday, _) =
+                    names.find(|(_, name)| day.len() >= 3 && name.starts_with(day))?;
+                Self::Last(Some(weekday), time)
             }
         })
     }
@@ -85,7 +86,9 @@ impl Since {
             Self::On(day, time) => day.to_datetime(time),
             Self::DaysAgo(count, time) => days.nth(count)?.to_datetime(time),
             Self::Last(weekday, time) => days
-                .filter(|day| weekday.is_none_or(|it| it == day.weekday().to_monday_zero_offset()))
+                .filter(|day| {
+                    weekday.is_none_or(|wanted| wanted == day.weekday().to_monday_zero_offset())
+                })
                 .map(|day| day.to_datetime(time))
                 .find(|at| *at <= now.datetime())?,
         };

@@ -15,11 +15,13 @@ use super::session::Session;
 use crate::cli::{AcquireOptions, ReleaseArgs, RenewArgs};
 use crate::config;
 use crate::exit::{Exit, Status};
+use crate::lease::acquire::Granted;
+use crate::lease::events::Events;
 use crate::lease::obtain::give_back_unused;
 use crate::lock::{Entry, Grant, Holder, Key, Kind, Owner, State, Ttl, to_millis};
 use crate::output::{self, Console, rough};
 use crate::store::{End, Released, Renewed, Revive};
-use crate::system::clock;
+use crate::system::clock::{self, Tick};
 use crate::views::AcquiredReport;
 
 /// A manual release counts as a success.
@@ -46,7 +48,8 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
         claim.kind = Kind::Run;
         keeper.interrupt_when_process_ends()?;
     }
-    let (key, started) = (&claim.key, clock::now());
+    let key = &claim.key;
+    let started = clock::now();
     let obtained = claim.acquire_with_progress(
         claimant,
         None,
@@ -55,8 +58,8 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
         console,
         |_, _, _| None,
     )?;
-    let ended = keeper.as_ref().and_then(Keeper::process_ended);
-    let granted = match (obtained.answer, &ended) {
+    let process_ended = keeper.as_ref().and_then(Keeper::process_ended);
+    let granted = match (obtained.answer, &process_ended) {
         (Ok(granted), _) => granted,
         (Err(_), Some(why)) => {
             console.warn(&format_args!("{why}; no longer waiting for \"{key}\""));
@@ -65,41 +68,83 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
         (Err(refusal), None) => return Ok(Refused::of(refusal, &claim).print(console)),
     };
     events.forget(key, granted.former.clone());
-    let (grant, ttl) = (&granted.grant, claim.ttl.get());
-    let left = || ttl.saturating_sub(clock::now() - granted.sent);
-    let hand_over = |keeper: &Keeper| keeper.hand_over(&granted, started, left() / 4);
-    let (status, why) = if let Some(why) = ended {
-        (Status::Usage, why)
-    } else if left() <= ttl / 2 {
-        // The script must have time to use the id.
-        let why = "the database took too long to answer for this TTL";
-        (Status::Unavailable, why.to_owned())
-    } else if let Some(Err(why)) = keeper.as_ref().map(hand_over) {
-        let why = format!("cannot renew the lease in the background: {why}");
-        (Status::Internal, why)
-    } else if let Err(why) = print_owner(args, grant, left()) {
-        (
-            Status::Internal,
-            format!("cannot write the owner id: {why}"),
-        )
-    } else {
+    let lease = NewLease {
+        granted,
+        ttl: claim.ttl.get(),
+        started,
+    };
+    let delivered = match process_ended {
+        Some(why) => Err((Status::Usage, why)),
+        None => lease.deliver(keeper.as_ref(), args),
+    };
+    let Err((status, why)) = delivered else {
         events.dismiss_store();
-        console.info(&format!("\"{key}\" granted with token {}", grant.token));
+        let token = lease.granted.grant.token;
+        console.info(&format!("\"{key}\" granted with token {token}"));
         return Ok(Exit::SUCCESS);
     };
     if let Some(keeper) = keeper {
         keeper.kill();
     }
-    if give_back_unused(grant, &mut events, settings.connect_timeout) {
-        console.warn(&format_args!("{why}; \"{key}\" was released"));
-    } else {
-        let (left, owner) = (rough(left()), &grant.owner);
-        console.warn(&format_args!(
-            "{why}; \"{key}\" could not be released and expires in {left}, owner {owner}"
-        ));
-    }
+    let fate = lease.give_back(&mut events, settings.connect_timeout);
+    console.warn(&format_args!("{why}; \"{key}\" {fate}"));
     events.dismiss_store();
     Ok(status.into())
+}
+
+/// A lease that has been granted, and that the script does not know of yet.
+struct NewLease {
+    granted: Granted,
+    ttl: Duration,
+    /// When the lock was first asked for.
+    started: Tick,
+}
+
+impl NewLease {
+    fn time_left(&self) -> Duration {
+        self.ttl.saturating_sub(clock::now() - self.granted.sent)
+    }
+
+    /// Hands the lease to its keeper, if it has one, and prints the owner id. The error has the
+    /// exit status and the reason.
+    fn deliver(
+        &self,
+        keeper: Option<&Keeper>,
+        args: &AcquireOptions,
+    ) -> Result<(), (Status, String)> {
+        // The script must have time to use the id.
+        if self.time_left() <= self.ttl / 2 {
+            let why = "the database took too long to answer for this TTL";
+            return Err((Status::Unavailable, why.to_owned()));
+        }
+        if let Some(keeper) = keeper {
+            let handed_over = keeper.hand_over(&self.granted, self.started, self.time_left() / 4);
+            if let Err(why) = handed_over {
+                let why = format!("cannot renew the lease in the background: {why}");
+                return Err((Status::Internal, why));
+            }
+        }
+        print_owner(args, &self.granted.grant, self.time_left()).map_err(|why| {
+            (
+                Status::Internal,
+                format!("cannot write the owner id: {why}"),
+            )
+        })
+    }
+
+    /// Tries for up to `limit` to release the lease. Returns what has become of it, for a message.
+    fn give_back(&self, events: &mut Events, limit: Duration) -> String {
+        let grant = &self.granted.grant;
+        let is_released = give_back_unused(grant, events, limit);
+        if is_released {
+            return "was released".to_owned();
+        }
+        let left = rough(self.time_left());
+        format!(
+            "could not be released and expires in {left}, owner {}",
+            grant.owner
+        )
+    }
 }
 
 fn print_owner(args: &AcquireOptions, grant: &Grant, left: Duration) -> Result<(), Error> {

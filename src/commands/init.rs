@@ -11,15 +11,7 @@ use crate::store::{self, Feature, Initialized, Requirement};
 
 pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Error> {
     if args.print_sql {
-        // Prefer the schema of the configured store, if it has tables.
-        let own = session.settings_if_any()?;
-        let own = own.and_then(|settings| settings.endpoint.schema());
-        let any = || store::offers().into_iter().find_map(|store| store.schema);
-        let schema = own.or_else(|| any().map(str::to_owned)).ok_or_else(|| {
-            let needs = Feature::Sql.needs_one_of(&store::offers());
-            ConfigError::Usage(format!("--print-sql {needs}"))
-        })?;
-        output::print(&schema)?;
+        output::print(&schema(&mut session)?)?;
         return Ok(Exit::SUCCESS);
     }
     if args.trim_history {
@@ -43,4 +35,20 @@ pub(super) fn init(mut session: Session, args: &InitOptions) -> Result<Exit, Err
         session.console.warn(&text);
     }
     Ok(Exit::SUCCESS)
+}
+
+/// Returns the schema of the configured store if that has tables, or else of any store that has.
+fn schema(session: &mut Session) -> Result<String, ConfigError> {
+    let settings = session.settings_if_any()?;
+    if let Some(schema) = settings.and_then(|settings| settings.endpoint.schema()) {
+        return Ok(schema);
+    }
+    let offers = store::offers();
+    match offers.iter().find_map(|offer| offer.schema) {
+        Some(schema) => Ok(schema.to_owned()),
+        None => {
+            let needs = Feature::Sql.needs_one_of(&offers);
+            Err(ConfigError::Usage(format!("--print-sql {needs}")))
+        }
+    }
 }

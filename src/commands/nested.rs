@@ -4,10 +4,10 @@ use super::claim::Claim;
 use super::refusal::Refused;
 use crate::config::Settings;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
-use crate::job::nesting::{self, Outer};
-use crate::lock::{Kind, SHARED};
-use crate::store::Limits;
+use crate::job::nesting::{self, Candidate, Outer};
+use crate::lock::{Holder, Kind, SHARED};
 use crate::store::retry::retry_until;
+use crate::store::{Limits, StoreError};
 
 /// Returns the lease of the enclosing job that holds the claimed lock, if any does. Only a
 /// `reentrant` command may use it; any other is refused, because it would wait forever.
@@ -18,51 +18,93 @@ pub(super) fn enclosing_lease(
     outers: &[Outer],
 ) -> Result<Option<(LeaseFacts, LeaseFileLocation)>, Refused> {
     let candidates = nesting::candidates(outers, &claim.key);
-    let found = match settings {
-        _ if candidates.is_empty() => None,
-        Some(settings) => {
-            let limit = settings.connect_timeout;
-            let mut store = settings.endpoint.open(Limits::for_command(limit));
-            let rows = retry_until(limit, |_| store.holders(Some(&claim.key)))?;
-            let found = nesting::surrounding(&candidates, claim.slot, &rows);
-            found.map(|(candidate, row)| (candidate, row.slots, Some(row.clone())))
-        }
-        // No other store can be meant, so the lease files are trusted.
-        None => candidates.iter().find_map(|candidate| {
-            let record = candidate.proof.as_ref().ok()?;
-            let meant = claim.slot.is_none_or(|slot| slot == record.grant.slot);
-            meant.then_some((candidate, record.slots, None))
-        }),
-    };
-    let Some((candidate, slots, row)) = found else {
+    if candidates.is_empty() {
         return Ok(None);
-    };
-    let endless = "so waiting for it would never end";
-    if slots == SHARED && !claim.terms.is_shared() {
-        let why = format!(
-            "\"{}\" is shared by the enclosing job, {endless}",
-            claim.key
-        );
-        return Err(Refused::busy(claim, why, row.as_ref()));
     }
-    // An exclusive lease also covers a command that only needs a shared one.
-    if slots != claim.terms.slots && !(slots == 1 && claim.terms.is_shared()) {
-        let usage = format!("held with --slots {slots} by the enclosing job");
-        return Err(Refused::slots_differ(claim, &usage));
+    let held = match settings {
+        Some(settings) => held_in_store(&candidates, claim, settings)?,
+        // No other store can be meant, so the lease files are trusted.
+        None => held_by_lease_file(&candidates, claim),
+    };
+    held.map(|held| held.enter(claim, reentrant)).transpose()
+}
+
+/// The lease of an enclosing job on the claimed lock.
+struct EnclosingLease<'a> {
+    candidate: &'a Candidate,
+    slots: u16,
+    /// Its row, if a store was asked.
+    row: Option<Holder>,
+}
+
+fn held_in_store<'a>(
+    candidates: &'a [Candidate],
+    claim: &Claim,
+    settings: &Settings,
+) -> Result<Option<EnclosingLease<'a>>, StoreError> {
+    let limit = settings.connect_timeout;
+    let mut store = settings.endpoint.open(Limits::for_command(limit));
+    let rows = retry_until(limit, |_| store.holders(Some(&claim.key)))?;
+    let held = nesting::surrounding(candidates, claim.slot, &rows);
+    Ok(held.map(|(candidate, row)| EnclosingLease {
+        candidate,
+        slots: row.slots,
+        row: Some(row.clone()),
+    }))
+}
+
+fn held_by_lease_file<'a>(
+    candidates: &'a [Candidate],
+    claim: &Claim,
+) -> Option<EnclosingLease<'a>> {
+    candidates.iter().find_map(|candidate| {
+        let record = candidate.proof.as_ref().ok()?;
+        let has_claimed_slot = claim.slot.is_none_or(|slot| slot == record.grant.slot);
+        has_claimed_slot.then_some(EnclosingLease {
+            candidate,
+            slots: record.slots,
+            row: None,
+        })
+    })
+}
+
+impl EnclosingLease<'_> {
+    /// Returns what the command needs to run under this lease, or why it may not.
+    fn enter(
+        &self,
+        claim: &Claim,
+        reentrant: bool,
+    ) -> Result<(LeaseFacts, LeaseFileLocation), Refused> {
+        let key = &claim.key;
+        let busy = |why| Refused::busy(claim, why, self.row.as_ref());
+        let is_shared = self.slots == SHARED;
+        let wants_shared = claim.terms.is_shared();
+        if is_shared && !wants_shared {
+            return Err(busy(format!(
+                "\"{key}\" is shared by the enclosing job, so waiting for it would never end"
+            )));
+        }
+        // An exclusive lease also covers a command that only needs a shared one.
+        let covers_claim = self.slots == claim.terms.slots || (self.slots == 1 && wants_shared);
+        if !covers_claim {
+            let usage = format!("held with --slots {} by the enclosing job", self.slots);
+            return Err(Refused::slots_differ(claim, &usage));
+        }
+        // Behind a waiting writer, a second shared lease would wait for the first.
+        let endless = if is_shared {
+            "so waiting for it might never end"
+        } else {
+            "so waiting for it would never end"
+        };
+        let why = match (&self.candidate.proof, self.candidate.outer.place) {
+            (Ok(record), Some(place)) if reentrant => return Ok((record.clone(), place)),
+            (Err(why), _) if reentrant => format!("but dblock cannot verify this: {why}"),
+            // A script would get no lease that it could pass on.
+            _ if claim.kind == Kind::Acquire => endless.to_owned(),
+            _ => format!("{endless}; --reentrant runs the command under that lease"),
+        };
+        Err(busy(format!(
+            "\"{key}\" is held by the enclosing job, {why}"
+        )))
     }
-    // Behind a waiting writer, a second shared lease would wait for the first.
-    let endless = if slots == SHARED {
-        "so waiting for it might never end"
-    } else {
-        endless
-    };
-    let why = match (&candidate.proof, candidate.outer.place) {
-        (Ok(record), Some(place)) if reentrant => return Ok(Some((record.clone(), place))),
-        (Err(why), _) if reentrant => format!("but dblock cannot verify this: {why}"),
-        // A script would get no lease that it could pass on.
-        _ if claim.kind == Kind::Acquire => endless.to_owned(),
-        _ => format!("{endless}; --reentrant runs the command under that lease"),
-    };
-    let why = format!("\"{}\" is held by the enclosing job, {why}", claim.key);
-    Err(Refused::busy(claim, why, row.as_ref()))
 }

@@ -35,7 +35,9 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     let outers = config::outer_leases()?;
     let settings = session.settings_if_any()?;
     let spec = RunSpec::new(args, settings);
-    let (claim, epilogue) = (&spec.claim, &spec.epilogue);
+    let RunSpec {
+        claim, epilogue, ..
+    } = &spec;
 
     // Prepare. Fork first: the check for an enclosing lease may leave a thread behind.
     let helpers = settings.map(|_| fork_helpers(&spec)).transpose()?;
@@ -53,10 +55,14 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     let mut setup = Setup::prepare(&spec, settings, console, helpers, outers)?;
 
     // Acquire.
-    let (store, console, start) = (&settings.endpoint, setup.console, setup.due.take());
+    let store = &settings.endpoint;
+    let console = setup.console;
+    let due_at_start = setup.due.take();
     let started = clock::now();
     console.info(&format_args!("asking {store:?} for \"{}\"", claim.key));
-    let (claimant, events, due) = (setup.claimant.clone(), &mut setup.events, start.as_ref());
+    let claimant = setup.claimant.clone();
+    let events = &mut setup.events;
+    let due = due_at_start.as_ref();
     let mut outage = OutageAlarm::new(epilogue, due, started, console);
     let on_outage = |error: &_, length, events: &mut _| outage.observe(error, length, events);
     let obtained =
@@ -69,7 +75,8 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
         Ok(granted) => Runner::new(&spec, setup, granted, waited, &**store).run_job(),
         Err(refusal) => {
             setup.guard.dismiss();
-            let (due, is_reported) = (setup.due.as_ref(), outage.has_reported(&refusal));
+            let due = setup.due.as_ref();
+            let is_reported = outage.has_reported(&refusal);
             let mut refused = match due {
                 Some(due) => Refused::of_dropped(&refusal, claim, due, obtained.mismatch)
                     .unwrap_or_else(|| {

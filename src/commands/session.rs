@@ -16,10 +16,16 @@ use crate::store::{self, End, Feature, Limits, Released, Requirement, Store, Sto
 pub(super) struct Session {
     pub(super) console: Console,
     pub(super) sources: Sources,
+    /// What the store has to support, and the option that asks for it.
     need: Option<(&'static str, Requirement)>,
     settings: Option<Settings>,
-    /// The store, and how long to retry a call to it.
-    store: Option<(Box<dyn Store>, Duration)>,
+    store: Option<OpenStore>,
+}
+
+struct OpenStore {
+    store: Box<dyn Store>,
+    /// How long to retry a call.
+    retry_limit: Duration,
 }
 
 /// Returns the token of a key's last grant, from its rows and its history. Blocks do not count.
@@ -74,17 +80,7 @@ impl Session {
         if self.settings.is_none()
             && let Some(settings) = self.sources.settings()?
         {
-            for warning in &settings.warnings {
-                self.console.warn(&format_args!("warning: {warning}"));
-            }
-            for advice in &settings.advice {
-                self.console.advise(advice);
-            }
-            if self.console.reviews_input {
-                for advice in config::file_lints(self.sources.file()?) {
-                    self.console.advise(&advice);
-                }
-            }
+            self.print_doubts(&settings)?;
             if let Some(why) = store::refusal(&*settings.endpoint, self.need.as_slice()) {
                 return Err(ConfigError::Usage(why));
             }
@@ -93,19 +89,37 @@ impl Session {
         Ok(self.settings.as_ref())
     }
 
-    /// Returns the store, for calls that must not be retried.
-    pub(super) fn store(&mut self) -> Result<&mut dyn Store, Error> {
-        Ok(&mut *self.opened()?.0)
+    fn print_doubts(&self, settings: &Settings) -> Result<(), ConfigError> {
+        for warning in &settings.warnings {
+            self.console.warn(&format_args!("warning: {warning}"));
+        }
+        for advice in &settings.advice {
+            self.console.advise(advice);
+        }
+        if self.console.reviews_input {
+            for advice in config::file_lints(self.sources.file()?) {
+                self.console.advise(&advice);
+            }
+        }
+        Ok(())
     }
 
-    fn opened(&mut self) -> Result<&mut (Box<dyn Store>, Duration), Error> {
+    /// Returns the store, for calls that must not be retried.
+    pub(super) fn store(&mut self) -> Result<&mut dyn Store, Error> {
+        Ok(&mut *self.opened()?.store)
+    }
+
+    fn opened(&mut self) -> Result<&mut OpenStore, Error> {
         let opened = match self.store.take() {
             Some(opened) => opened,
             None => {
                 let settings = self.settings()?;
                 let mut limits = Limits::for_command(settings.connect_timeout);
                 limits.history = settings.history;
-                (settings.open(limits), settings.connect_timeout)
+                OpenStore {
+                    store: settings.open(limits),
+                    retry_limit: settings.connect_timeout,
+                }
             }
         };
         Ok(self.store.insert(opened))
@@ -113,7 +127,7 @@ impl Session {
 
     /// Returns a session that never retries, for callers that poll anyway.
     pub(super) fn without_retries(mut self) -> Result<Self, Error> {
-        self.opened()?.1 = Duration::ZERO;
+        self.opened()?.retry_limit = Duration::ZERO;
         Ok(self)
     }
 
@@ -130,8 +144,8 @@ impl Session {
         &mut self,
         mut call: impl FnMut(&mut dyn Store, bool) -> Result<T, StoreError>,
     ) -> Result<T, Error> {
-        let (store, limit) = self.opened()?;
-        let answer = retry::retry_until(*limit, |doubtful| call(&mut **store, doubtful));
+        let OpenStore { store, retry_limit } = self.opened()?;
+        let answer = retry::retry_until(*retry_limit, |doubtful| call(&mut **store, doubtful));
         Ok(answer?)
     }
 
@@ -145,7 +159,7 @@ impl Session {
     /// Returns the schedule state of a key, or of all keys. An overdue one includes any run in progress.
     pub(super) fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>, Error> {
         let mut schedules = self.ask(|store| store.logbooks(key))?;
-        for schedule in schedules.iter_mut().filter(|it| it.is_overdue()) {
+        for schedule in schedules.iter_mut().filter(|state| state.is_overdue()) {
             let rows = self.rows(schedule.key())?;
             schedule.running = rows.iter().find(|row| row.is_running()).map(|row| row.held);
         }
@@ -183,8 +197,14 @@ impl Session {
         end: End,
         entry: Option<&Entry>,
     ) -> Result<Released, Error> {
-        let (store, limit) = self.opened()?;
-        Ok(retry::give_back(&mut **store, grant, end, entry, *limit)?)
+        let OpenStore { store, retry_limit } = self.opened()?;
+        Ok(retry::give_back(
+            &mut **store,
+            grant,
+            end,
+            entry,
+            *retry_limit,
+        )?)
     }
 }
 

@@ -45,8 +45,10 @@ pub(crate) fn with_defaults(
     file: &ConfigFile,
     key: Option<&Key>,
 ) -> Result<Option<Vec<OsString>>, ConfigError> {
+    if file.sections.is_empty() {
+        return Ok(None);
+    }
     let (command, given) = match given.subcommand() {
-        _ if file.sections.is_empty() => return Ok(None),
         Some(("run", given)) => (&*RUN, given),
         Some(("acquire", given)) => (&*ACQUIRE, given),
         _ => return Ok(None),
@@ -58,7 +60,8 @@ pub(crate) fn with_defaults(
     }
     for option in command.get_arguments() {
         if given.value_source(option.get_id().as_str()) == Some(ValueSource::CommandLine) {
-            defaults.retain(|it| it.option != option && !conflict(command, it.option, option));
+            let overrides = |other| other == option || conflict(command, other, option);
+            defaults.retain(|default| !overrides(default.option));
         }
     }
     let arguments = defaults.into_iter().filter_map(|default| default.argument);

@@ -18,11 +18,11 @@ pub(crate) fn file_lints(file: &ConfigFile) -> Vec<String> {
     patterns.chain(entries.filter_map(entry)).collect()
 }
 
-pub(super) fn entry(
-    FileEntry {
+/// Checks one entry of the configuration file.
+pub(super) fn entry(entry: &FileEntry) -> Option<String> {
+    let FileEntry {
         name, text, origin, ..
-    }: &FileEntry,
-) -> Option<String> {
+    } = entry;
     duration(name, text).map(|advice| format!("{origin}: {name} = {advice}"))
 }
 
@@ -61,36 +61,52 @@ pub(super) fn url(url: &str) -> Option<&'static str> {
     let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
     let (authority, path) = place.split_once('/').unwrap_or((place, ""));
     let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
+    let parameters = parameters(query);
+    let last_values: HashMap<&str, &str> = parameters
+        .iter()
+        .map(|(name, value)| (name.as_str(), *value))
+        .collect();
+    let has_two_values = parameters
+        .iter()
+        .any(|(name, value)| last_values[name.as_str()] != *value);
+    let has_remote_host = !hosts.is_empty() && !hosts.split(',').all(is_local);
+    if is_repeated(login) {
+        Some(
+            "everything before the last '@' is one login: write the login once, as in //USER@a,b; a \
+             ',' that belongs to it is %2C",
+        )
+    } else if path.contains([',', ';', '@']) {
+        Some(
+            "everything after the first '/' is one path: write the path once, after the last host; \
+             a ',', ';' or '@' that belongs to it is %2C, %3B or %40",
+        )
+    } else if has_two_values && !last_values.contains_key("host") {
+        Some("a parameter has two values, and the last one counts: remove the other")
+    } else if has_remote_host && last_values.contains_key("socket") {
+        Some("it names both a host and a socket, and only the socket is used: remove one")
+    } else {
+        None
+    }
+}
+
+/// Returns the parameters of a query. Their names are in lower case and have no separators.
+fn parameters(query: &str) -> Vec<(String, &str)> {
+    let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
+    pairs
+        .map(|(name, value)| (name.to_ascii_lowercase().replace(['-', '_'], ""), value))
+        .collect()
+}
+
+/// Returns whether the login seems to be written before each host, as in `me@a,me@b`.
+fn is_repeated(login: &str) -> bool {
     let user = login.split(':').next().unwrap_or_default();
     let (_, after_first) = login.split_once('@').unwrap_or_default();
-    let pairs = || query.split('&').filter_map(|pair| pair.split_once('='));
-    let name = |written: &str| written.to_ascii_lowercase().replace(['-', '_'], "");
-    let last: HashMap<_, _> = pairs().map(|(key, value)| (name(key), value)).collect();
-    let is_local = |host: &str| {
-        ["localhost", "127.", "[::1]"]
-            .iter()
-            .any(|it| host.starts_with(it))
-    };
-    Some(
-        if user.contains(',') || after_first.contains(&format!(",{user}:")) {
-            "everything before the last '@' is one login: write the login once, as in //USER@a,b; a \
-         ',' that belongs to it is %2C"
-        } else if path.contains([',', ';', '@']) {
-            "everything after the first '/' is one path: write the path once, after the last host; \
-         a ',', ';' or '@' that belongs to it is %2C, %3B or %40"
-        } else if pairs().any(|(key, value)| last[&name(key)] != value)
-            && !last.contains_key("host")
-        {
-            "a parameter has two values, and the last one counts: remove the other"
-        } else if last.contains_key("socket")
-            && !hosts.is_empty()
-            && !hosts.split(',').all(is_local)
-        {
-            "it names both a host and a socket, and only the socket is used: remove one"
-        } else {
-            return None;
-        },
-    )
+    user.contains(',') || after_first.contains(&format!(",{user}:"))
+}
+
+fn is_local(host: &str) -> bool {
+    let prefixes = ["localhost", "127.", "[::1]"];
+    prefixes.iter().any(|prefix| host.starts_with(prefix))
 }
 
 /// Checks the path of a lock file. `config` is the configuration file, if that names it.
@@ -117,11 +133,17 @@ pub(super) fn lock_file(
         "the lock file '{text}' is taken literally, so each working directory has its own locks; \
          write an absolute path, or use --local"
     );
-    match path.is_relative() {
-        true if is_suspect && !path.exists() => Err(why),
-        true if is_suspect || (is_variable && !path.exists()) => Ok(Some(why)),
-        _ => Ok((text.contains('?') || text.trim_end() != text).then(|| {
-            "a '?' or a trailing space is part of the lock file's name; remove it for all jobs at once".to_owned()
-        })),
+    if path.is_relative() {
+        let is_new = !path.exists();
+        if is_suspect && is_new {
+            return Err(why);
+        }
+        if is_suspect || (is_variable && is_new) {
+            return Ok(Some(why));
+        }
     }
+    let has_odd_name = text.contains('?') || text.trim_end() != text;
+    let advice =
+        "a '?' or a trailing space is part of the lock file's name; remove it for all jobs at once";
+    Ok(has_odd_name.then(|| advice.to_owned()))
 }

@@ -38,14 +38,14 @@ pub(crate) struct Launch<'a> {
 impl<'a> Launch<'a> {
     /// Returns `None` if that is known only when cron runs the line.
     pub(super) fn of(job: &Job<'a>, locked: &Locked<'_>) -> Option<Self> {
-        if !simple_commands(locked.before).all(keeps_settings) || locked.program.has_substitution()
-        {
+        let may_change_settings = !simple_commands(locked.before).all(keeps_settings);
+        if may_change_settings || locked.program.has_substitution() {
             return None;
         }
         // After a `cd`, a relative path does not begin in the user's home.
         let has_moved = locked.before.iter().any(|word| word.text == "cd");
-        let is_lost = |path: &str| has_moved && !path.starts_with('/');
-        if locked.program.text.contains('/') && is_lost(&locked.program.text) {
+        let is_unknown_path = |path: &str| has_moved && !path.starts_with('/');
+        if locked.program.text.contains('/') && is_unknown_path(&locked.program.text) {
             return None;
         }
         let mut words = Vec::new();
@@ -55,13 +55,13 @@ impl<'a> Launch<'a> {
                 "url" => value.and_then(|url| url.strip_prefix("sqlite:")),
                 _ => value,
             };
-            if value.is_some_and(|it| it.contains(['$', '`'])) || path.is_some_and(is_lost) {
+            if value.is_some_and(needs_shell) || path.is_some_and(is_unknown_path) {
                 return None;
             }
             words.push(format!("--{}", option.name));
             words.extend(option.value.clone());
         }
-        let ttl = locked.value("ttl").filter(|ttl| !ttl.contains(['$', '`']));
+        let ttl = locked.value("ttl").filter(|ttl| !needs_shell(ttl));
         words.extend(ttl.map(|ttl| format!("--ttl={ttl}")));
         Self::with_options(job, &locked.program.text, words)
     }
@@ -73,14 +73,16 @@ impl<'a> Launch<'a> {
     }
 
     fn with_options(job: &Job<'a>, program: &str, options: Vec<String>) -> Option<Self> {
-        let (mut store, mut ttl) = (StoreArgs::default(), None);
+        let mut store = StoreArgs::default();
+        let mut ttl = None;
         // Most lines have none, and clap takes longer than all the rest.
         if !options.is_empty() {
             let start = ["dblock", "run", "--key=any"].map(str::to_owned);
             let words = start.into_iter().chain(options).chain(["job".to_owned()]);
             let matches = cli::command_for("run").try_get_matches_from(words).ok()?;
-            let args = RunOptions::from_arg_matches(matches.subcommand()?.1).ok()?;
-            (store, ttl) = (args.store, Some(args.lock.ttl));
+            let args = RunOptions::from_arg_matches(matches.subcommand_matches("run")?).ok()?;
+            store = args.store;
+            ttl = Some(args.lock.ttl);
         }
         Some(Self {
             user: job.user,
@@ -149,9 +151,14 @@ impl<'a> Launch<'a> {
         let settings = self.variables.starting_with("DBLOCK_").into_iter();
         let mut names = settings
             .filter(|(_, value)| !value.is_empty())
-            .map(|it| it.0);
+            .map(|(name, _)| name);
         names.find(|name| !is_replaced(name))
     }
+}
+
+/// Returns whether only the shell can tell what a value is.
+fn needs_shell(value: &str) -> bool {
+    value.contains(['$', '`'])
 }
 
 /// Returns whether a command before dblock leaves its user and its variables as they are.

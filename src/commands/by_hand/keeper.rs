@@ -142,7 +142,8 @@ impl Keeper {
     /// Returns a message if the process has ended.
     pub(super) fn process_ended(&self) -> Option<String> {
         let pid = self.process.pid();
-        (self.process.has_ended()).then(|| format!("process {pid} has ended"))
+        let has_ended = self.process.has_ended();
+        has_ended.then(|| format!("process {pid} has ended"))
     }
 
     /// Gives the keeper a lease that was first asked for at `started`, and waits up to `limit`
@@ -210,8 +211,15 @@ fn serve(
         let events = claim.open_store(settings, orders.plan.line.call_limit())?;
         // The handlers now absorb the signals, and a hook must not inherit them blocked.
         mask.thread_set_mask()?;
-        let (sent, waited) = (Tick::default() + lease.sent, lease.waited);
-        Ok(Keeping::new(orders, grant, sent, waited, door, events)?)
+        let sent = Tick::from_boot(lease.sent);
+        Ok(Keeping::new(
+            orders,
+            grant,
+            sent,
+            lease.waited,
+            door,
+            events,
+        )?)
     };
     let keeping = prepare().map_err(|error| format!("{error:#}"));
     channel.send(&keeping.as_ref().map(drop));

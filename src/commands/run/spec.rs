@@ -48,8 +48,9 @@ impl RunSpec {
             args.on_failure.as_ref().map(|_| "--on-failure"),
         ];
         let once = args.once.then_some(Condition::Once);
+        let order = args.order.map(Condition::Order);
         let claim = Claim::new(&args.lock, Kind::Run)
-            .with_condition(once.or(args.order.map(Condition::Order)))
+            .with_condition(once.or(order))
             .shared_if(args.shared);
         let line = Timeline::fitting(args.lock.ttl, args.kill_after);
         Self {
@@ -108,11 +109,14 @@ impl RunSpec {
     pub(super) fn due(&self, who: &Claimant, settings: &config::Settings) -> Option<Due> {
         let every = match self.every.clone()? {
             // Debian's cron passes CRON_TZ on without obeying it, so the start has to show the zone.
-            Every::Calendar(it) => Every::Calendar(it.without_zone(config::cron_tz().as_deref())),
+            Every::Calendar(calendar) => {
+                Every::Calendar(calendar.without_zone(config::cron_tz().as_deref()))
+            }
             interval => interval,
         };
         let mut due = Due::new(every, output::now());
-        (due.tries, due.grace) = (self.tries, self.grace);
+        due.tries = self.tries;
+        due.grace = self.grace;
         due.attended = match self.trigger {
             Some(trigger) => trigger == Trigger::Manual,
             None => output::is_attended(),

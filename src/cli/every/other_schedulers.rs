@@ -1,0 +1,51 @@
+//! Recognises the forms in which other schedulers write a schedule.
+
+use super::random_times::{earliest_times, is_random};
+use super::systemd;
+
+/// Returns another scheduler's form in dblock's, or an error that says what to write instead.
+/// Returns `None` if the text is no such form.
+pub(super) fn translate(text: &str) -> Option<Result<String, String>> {
+    let words = Vec::from_iter(text.split_whitespace());
+    let (first, rest) = words.split_first()?;
+    let rest = rest.join(" ");
+    if let Some(zone) = first.strip_prefix("TZ=").or(first.strip_prefix("CRON_TZ=")) {
+        let fields = translate(&rest).unwrap_or(Ok(rest));
+        return Some(fields.map(|fields| format!("CRON_TZ={zone} {fields}")));
+    }
+    if *first == "@every" {
+        return Some(Ok(rest));
+    }
+    match words.len() {
+        5 if words.iter().any(|word| is_random(word)) => Some(Err(advice_on_random_times(text))),
+        6 | 7 if !text.contains([';', ':']) => Some(Err(advice_on_extra_fields(&words))),
+        _ => systemd::translate(text.trim_start_matches("OnCalendar=")),
+    }
+}
+
+fn advice_on_random_times(fields: &str) -> String {
+    let form = if fields.contains('~') {
+        "cronie's ~"
+    } else {
+        "Jenkins' H"
+    };
+    match earliest_times(fields) {
+        Ok((earliest, spread)) => format!(
+            "{form} is a random time, and the hosts need the same one; write '{earliest}' and add \
+             --grace {}m",
+            spread.as_secs() / 60 + 5
+        ),
+        Err(why) => why,
+    }
+}
+
+/// Offers both readings of six or seven fields.
+fn advice_on_extra_fields(fields: &[&str]) -> String {
+    let without_seconds = fields[1..6].join(" ").replace('?', "*");
+    let without_year = fields[..5].join(" ").replace('?', "*");
+    format!(
+        "crontab has five fields; if the first is seconds, as in Quartz and Spring, write \
+         '{without_seconds}'; if the last is the year, as in AWS, write '{without_year}'; and check \
+         that 0 is Sunday"
+    )
+}
