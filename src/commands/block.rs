@@ -8,19 +8,19 @@ use super::session::Session;
 use crate::cli::{BlockArgs, KeyArgs, KeyOnlyArgs, RetireArgs};
 use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
-use crate::health::diagnosis::on_key;
 use crate::lock::{Key, Kind};
-use crate::output;
+use crate::output::{self, on_key};
 
 pub(super) fn block(mut session: Session, args: &BlockArgs) -> Result<Exit, Error> {
-    let (key, console) = (key(&args.key)?, session.console);
+    let key = key(&args.key)?;
+    let console = session.console;
     let claimant = config::claimant(&[], args.reason.clone());
     session.ask(|store| store.block(key, args.length, &claimant))?;
     // Like the rest of the message, this must not fail a block that stands.
-    let doubt = doubt(&mut session, key).unwrap_or_default();
+    let doubt = unknown_key_hint(&mut session, key).unwrap_or_default();
     let unblock = format!("'{}'", on_key("unblock", key));
     let until = args.length.map_or(unblock, output::after);
-    let others = others(&mut session, key);
+    let others = holders_and_waiters(&mut session, key);
     console.notice(&format_args!(
         "\"{key}\" is blocked until {until}{others}{doubt}"
     ));
@@ -28,23 +28,27 @@ pub(super) fn block(mut session: Session, args: &BlockArgs) -> Result<Exit, Erro
 }
 
 pub(super) fn unblock(mut session: Session, args: &KeyOnlyArgs) -> Result<Exit, Error> {
-    let (key, console) = (key(&args.key)?, session.console);
+    let key = key(&args.key)?;
+    let console = session.console;
     // An earlier attempt whose outcome is unknown may have removed the block.
-    if !session.ask_again(|store, doubtful| Ok(store.unblock(key)? || doubtful))? {
+    let was_blocked = session.ask_again(|store, doubtful| Ok(store.unblock(key)? || doubtful))?;
+    if !was_blocked {
         let hint = did_you_mean(&mut session, key);
         console.warn(&format_args!("\"{key}\" was not blocked{hint}"));
         return Ok(Status::NotHeld.into());
     }
-    let others = others(&mut session, key);
+    let others = holders_and_waiters(&mut session, key);
     console.notice(&format_args!("\"{key}\" is no longer blocked{others}"));
     Ok(Exit::SUCCESS)
 }
 
 pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Error> {
-    let (key, console) = (key(&args.key)?, session.console);
+    let key = key(&args.key)?;
+    let console = session.console;
     // An earlier attempt whose outcome is unknown may have removed the schedule.
     let was_known = session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
-    if let Some(advice) = session.store()?.take_connected().and_then(|it| it.advice) {
+    let connected = session.store()?.take_connected();
+    if let Some(advice) = connected.and_then(|connected| connected.advice) {
         console.warn(&format_args!("warning: {advice}"));
     }
     if !was_known {
@@ -67,7 +71,7 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
 }
 
 /// Points out a key that no job is known to use, which may be misspelled.
-fn doubt(session: &mut Session, key: &Key) -> Result<String, Error> {
+fn unknown_key_hint(session: &mut Session, key: &Key) -> Result<String, Error> {
     if !is_unknown(session, key)? {
         return Ok(String::new());
     }
@@ -81,7 +85,7 @@ fn doubt(session: &mut Session, key: &Key) -> Result<String, Error> {
 
 /// Describes a key's holders, which a block does not stop, and its waiters. Read errors are
 /// ignored, because the command itself has succeeded.
-fn others(session: &mut Session, key: &Key) -> String {
+fn holders_and_waiters(session: &mut Session, key: &Key) -> String {
     let mut holders = session.rows(key).unwrap_or_default();
     holders.retain(|row| row.state.is_live());
     let waiters = session.optional(|store| store.waiters(Some(key)));

@@ -15,7 +15,8 @@ use crate::views;
 
 pub(super) fn config(session: Session, args: &ConfigArgs) -> Result<Exit, Error> {
     let ConfigCommand::Show(args) = &args.command;
-    let (file, settings) = (session.sources.file()?, session.sources.settings()?);
+    let file = session.sources.file()?;
+    let settings = session.sources.settings()?;
     let advice = settings.iter().flat_map(|settings| settings.advice.clone());
     for advice in advice.chain(config::file_lints(file)) {
         session.console.advise(&advice);

@@ -17,7 +17,7 @@ pub(super) fn screen() -> Option<Screen> {
 pub(super) fn replace(path: &Path, text: &str) -> Result<(), ConfigError> {
     let path = &expand_home(path);
     let written = match fs::metadata(path) {
-        Ok(facts) if !facts.is_file() => fs::write(path, text),
+        Ok(metadata) if !metadata.is_file() => fs::write(path, text),
         Ok(_) => fs::canonicalize(path).and_then(|path| exchange(&path, text)),
         Err(_) => exchange(path, text),
     };

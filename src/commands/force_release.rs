@@ -3,20 +3,22 @@
 //! The lease of a running job is revoked, not deleted: its row stays until the holder has
 //! stopped or the lease has expired, so that nobody gets the key while the old job runs.
 
+mod effects;
+
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use anyhow::Error;
 
+use self::effects::{advice, danger, has_job, must_wait, question};
 use super::listing::{RowFilter, did_you_mean, each_row};
 use super::session::Session;
 use crate::cli::ForceReleaseArgs;
 use crate::config::{self, ConfigError};
 use crate::exit::{Exit, Status};
-use crate::health::diagnosis::on_key;
-use crate::lock::{Ending, Entry, Holder, Key, Kind, Revocation, State, Waiter, Who};
+use crate::lock::{Ending, Entry, Holder, Key, Revocation, State, Who};
 use crate::output::sentences::{at_host, identify, note, successor};
-use crate::output::{self, ProgressLine, plain, rough};
+use crate::output::{self, ProgressLine, on_key, plain, rough};
 use crate::store::{End, Released};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::{Interrupt, Sig};
@@ -25,16 +27,14 @@ use crate::system::signals::{Interrupt, Sig};
 const POLL_KEY: Duration = Duration::from_millis(100);
 const POLL_TABLE: Duration = Duration::from_secs(1);
 
-/// A wait that is long enough to suggest `--now`.
-const LONG: Duration = Duration::from_secs(60);
-
 pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Result<Exit, Error> {
     let console = session.console;
     if !args.yes && !output::can_ask() {
         let why = "there is no terminal to ask for confirmation: use --yes";
         return Err(ConfigError::Usage(why.to_owned()).into());
     }
-    let (mut blocks, mut rows) = (Vec::new(), Vec::new());
+    let mut blocks = Vec::new();
+    let mut rows = Vec::new();
     each_row(&mut session, &filter(args.key()), |row| match row.state {
         // A block is not a lease: 'dblock unblock' ends it.
         State::Blocked => blocks.push(row),
@@ -53,7 +53,8 @@ pub(super) fn force_release(mut session: Session, args: &ForceReleaseArgs) -> Re
             return Ok(Status::Usage.into());
         }
     }
-    let (by, reason) = (at_host(&config::claimant(&[], None)), args.reason.clone());
+    let by = at_host(&config::claimant(&[], None));
+    let reason = args.reason.clone();
     let eviction = Eviction {
         session,
         args,
@@ -75,19 +76,11 @@ fn filter(key: Option<&Key>) -> RowFilter {
 }
 
 fn is_target(args: &ForceReleaseArgs, row: &Holder) -> bool {
-    let (owner, host) = (args.owner.as_ref(), args.host.as_ref());
+    let owner = args.owner.as_ref();
+    let host = args.host.as_ref();
     args.slot.is_none_or(|slot| row.grant.slot == slot)
         && owner.is_none_or(|owner| row.grant.owner == *owner)
         && host.is_none_or(|host| row.claimant.host == *host)
-}
-
-fn has_job(row: &Holder) -> bool {
-    row.state.is_live() && row.kind == Kind::Run
-}
-
-/// Returns whether to wait for a row's holder to stop. Any other row is deleted at once.
-fn must_wait(row: &Holder, now: bool) -> bool {
-    !now && (has_job(row) || row.state == State::Revoked)
 }
 
 /// A forced release in progress.
@@ -115,17 +108,23 @@ impl Eviction<'_> {
             if must_wait(row, self.args.now) {
                 self.revoke(row)?;
                 stopping.push((row, None));
-            } else if !self.remove("removed", row)? {
+                continue;
+            }
+            let was_there = self.remove("removed", row)?;
+            if !was_there {
                 console.warn(&format!("{} has released it in the meantime", Who(row)));
             }
         }
         for (row, _) in &stopping {
-            if let Some(advice) = advice(row).filter(|_| self.args.yes) {
+            if self.args.yes
+                && let Some(advice) = advice(row)
+            {
                 console.notice(&advice);
             }
         }
         let first = &rows[0].grant.key;
-        let key = Some(first).filter(|_| rows.iter().all(|row| row.grant.key == *first));
+        let is_one_key = rows.iter().all(|row| row.grant.key == *first);
+        let key = is_one_key.then_some(first);
         let pause = if key.is_some() { POLL_KEY } else { POLL_TABLE };
         let interrupt = Interrupt::install().ok();
         while !stopping.is_empty() {
@@ -139,15 +138,18 @@ impl Eviction<'_> {
             let left = rough(stopping.iter().map(left).max().unwrap_or_default());
             let line = format!("free within {left}, waiting for {who} to stop");
             self.progress.update(&line);
-            match &interrupt {
-                Some(interrupt) if interrupt.wait(pause) => {
-                    self.progress.clear();
-                    let line = format!("the revocation stands: {who} will stop within {left}");
-                    console.warn(&line);
-                    return Ok(Exit::Signal(Sig::Int.number()));
+            let is_interrupted = match &interrupt {
+                Some(interrupt) => interrupt.wait(pause),
+                None => {
+                    clock::pause(pause);
+                    false
                 }
-                Some(_) => {}
-                None => clock::pause(pause),
+            };
+            if is_interrupted {
+                self.progress.clear();
+                let line = format!("the revocation stands: {who} will stop within {left}");
+                console.warn(&line);
+                return Ok(Exit::Signal(Sig::Int.number()));
             }
         }
         Ok(self.exit)
@@ -180,7 +182,10 @@ impl Eviction<'_> {
             if must_wait(row, self.args.now) && deadline.is_none_or(|at| now < at) {
                 self.revoke(row)?;
                 stopping.push((original, deadline));
-            } else if !self.remove("expired", original)? {
+                continue;
+            }
+            let was_there = self.remove("expired", original)?;
+            if !was_there {
                 // Its holder has released it since the poll.
                 self.report("stopped", original);
             }
@@ -205,7 +210,10 @@ impl Eviction<'_> {
             return Ok(false);
         }
         self.report(word, row);
-        if let Some(danger) = danger(row).filter(|_| self.args.now && self.args.yes) {
+        if self.args.now
+            && self.args.yes
+            && let Some(danger) = danger(row)
+        {
             self.session.console.warn(&danger);
         }
         Ok(true)
@@ -215,7 +223,8 @@ impl Eviction<'_> {
     fn report(&mut self, word: &str, row: &Holder) {
         self.progress.clear();
         self.exit = Exit::SUCCESS;
-        let (key, console) = (&row.grant.key, self.session.console);
+        let key = &row.grant.key;
+        let console = self.session.console;
         let is_brief = io::stdout().is_terminal() && !console.verbose;
         let mut line = match (is_brief, self.is_single) {
             (true, true) => word.to_owned(),
@@ -255,7 +264,8 @@ fn nothing_to_release(args: &ForceReleaseArgs, blocks: &[Holder]) -> String {
         } else {
             format!(" until {}", output::after(block.remaining))
         };
-        let (note, command) = (note(&block.claimant), on_key("unblock", key));
+        let note = note(&block.claimant);
+        let command = on_key("unblock", key);
         return format!(
             "\"{key}\" is not held but blocked{until}{note}: '{command}' lifts the block"
         );
@@ -267,65 +277,4 @@ fn nothing_to_release(args: &ForceReleaseArgs, blocks: &[Holder]) -> String {
         (None, None, None) => "free".to_owned(),
     };
     format!("\"{key}\" is {state}: nothing to release")
-}
-
-/// Returns the confirmation prompt, with the effect on each row. `waiters` are in order of arrival.
-fn question(rows: &[Holder], mut waiters: Vec<Waiter>, blocks: &[Holder], now: bool) -> String {
-    let mut lines = Vec::new();
-    for row in rows {
-        let (key, note) = (&row.grant.key, note(&row.claimant));
-        let state = match row.state {
-            State::Held | State::Revoked => format!("held for {}", rough(row.held)),
-            State::Expired => "expired".to_owned(),
-            _ => format!("ended, closed for another {}", rough(row.remaining)),
-        };
-        lines.push(format!("\"{key}\" of {}, {state}{note}", Who(row)));
-        let next = waiters.extract_if(.., |waiter| waiter.key == *key).next();
-        let next = successor(key, blocks, next.as_ref());
-        let (host, command, ttl) = (&row.claimant.host, &row.claimant.command, rough(row.ttl));
-        if must_wait(row, now) {
-            lines.push(match &row.revocation {
-                Some(revocation) => format!("  was already {revocation}"),
-                None => format!("  stops {command} on {host} (SIGTERM, then SIGKILL)"),
-            });
-            // A full TTL, because the holder may renew before the user answers.
-            lines.push(format!("  frees the key within {ttl}; {next}"));
-        } else {
-            if row.state.is_live() && row.kind == Kind::Acquire {
-                lines.push(format!(
-                    "  does not stop the script on {host} that holds it"
-                ));
-            }
-            lines.push(format!("  frees the key at once; {next}"));
-        }
-        lines.extend(if now { danger(row) } else { advice(row) });
-    }
-    let text: String = lines.iter().map(|line| plain(line) + "\n").collect();
-    match rows {
-        [row] => format!("{text}Release \"{}\"?", row.grant.key),
-        rows => format!("{text}Release these {} locks?", rows.len()),
-    }
-}
-
-/// Returns the warning against deleting the row of a running job.
-fn danger(row: &Holder) -> Option<String> {
-    let (host, left) = (&row.claimant.host, rough(row.remaining));
-    has_job(row).then_some(format!(
-        "warning: the job on {host} may keep running for up to {left}, at the same time as the \
-         next one"
-    ))
-}
-
-/// Suggests `--now` if a holder may be dead, or if finding that out would take long.
-fn advice(row: &Holder) -> Option<String> {
-    let (host, silent) = (&row.claimant.host, rough(row.silent()));
-    let condition = match row.state {
-        // A lease is renewed when a third of it has passed.
-        State::Held if row.silent() > row.ttl / 2 => {
-            format!("{host} has not renewed for {silent}; if it is dead")
-        }
-        _ if row.remaining > LONG => format!("if {host} is dead"),
-        _ => return None,
-    };
-    has_job(row).then(|| format!("{condition}, --now frees the key at once"))
 }

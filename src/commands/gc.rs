@@ -18,21 +18,24 @@ const PAUSE: Duration = Duration::from_millis(10);
 pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
     let settings = session.settings()?;
     let keep = args.keep.unwrap_or(settings.history_keep.for_gc());
-    let by_runs = settings.history_keep.for_runs();
+    let kept_by_runs = settings.history_keep.for_runs();
     let has_history = !settings.endpoint.offers().lacks.contains(&Feature::History);
-    if has_history && args.keep.is_none() && settings.history_keep == HistoryKeep::Ambiguous {
+    let lacks_unit = args.keep.is_none() && settings.history_keep == HistoryKeep::Ambiguous;
+    if has_history && lacks_unit {
         session.console.warn(
             &"warning: the history is kept, because history-keep has no unit; write 90d for days, \
               or 90s for seconds",
         );
-    } else if has_history && keep > by_runs {
+    } else if has_history && keep > kept_by_runs {
         session.console.advise(&format_args!(
             "if this store trims its history, runs delete entries after {}; to keep more, set \
              history-keep in the configuration file of every host",
-            output::rough(by_runs)
+            output::rough(kept_by_runs)
         ));
     }
-    let (mut closed, mut waiters, mut entries) = (0, 0, 0);
+    let mut closed = 0;
+    let mut waiters = 0;
+    let mut entries = 0;
     loop {
         let swept = session.ask(|store| store.sweep(keep))?;
         for row in &swept.expired {

@@ -1,8 +1,8 @@
 //! `dblock history`: past leases and how they ended. Read-only.
 
+mod footer;
 mod reader;
 
-use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::io::{self, ErrorKind};
 use std::time::Duration;
@@ -10,19 +10,19 @@ use std::time::Duration;
 use anyhow::{Context, Error};
 use jiff::ZonedDateTime;
 
+use self::footer::{CURRENT_ROWS_MAX, footer, is_shown};
 use self::reader::Matches;
 use super::destination::{replace, screen};
 use super::listing::{self, RowFilter};
 use super::session::Session;
 use crate::cli::{HistoryArgs, LanesArg, Since};
 use crate::exit::Exit;
-use crate::health::diagnosis::on_key;
-use crate::lock::{Ends, Entry, Grant, Holder, Key, Query, Skips, State, millis};
+use crate::lock::{Ends, Entry, Grant, Key, Query, Skips, millis};
 use crate::output::{self, JsonArray};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::Interrupt;
 use crate::views::history::{self as view, HistoryChart, HistoryTable};
-use crate::views::{Details, HistoryRow, Overview, SkipsRow};
+use crate::views::{Details, HistoryRow, SkipsRow};
 
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 /// How late an entry may become visible, because a commit can be delayed.
@@ -33,13 +33,8 @@ const ROOM: u32 = 5000;
 const MANY: u32 = 1_000_000;
 /// The default limit for `--html`, which makes a page of about 4 MB.
 const PAGE: u32 = 5000;
-const CURRENT_ROWS_MAX: usize = 10_000;
-const FOOTER_KEYS_MAX: usize = 5;
-/// With this many entries, the table suggests `--timeline`.
-const WORTH_DRAWING: u32 = 3;
 
 pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Error> {
-    let pictured = args.timeline.is_some() || args.html.is_some();
     // A duration is measured by the store's clock.
     let (since, from) = match args.since {
         None => (None, 0),
@@ -51,17 +46,11 @@ pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Erro
         host: args.host.clone(),
         since,
         ends: if args.failed { Ends::Failed } else { Ends::All },
-        limit: args.limit.unwrap_or(match args.since {
-            _ if args.html.is_some() => PAGE,
-            Some(_) if pictured || args.skips => MANY,
-            Some(_) => u32::MAX,
-            None if pictured => 1000,
-            None => 100,
-        }),
+        limit: args.limit.unwrap_or(default_limit(args)),
     };
     let done = if args.follow {
         follow(session, args, &query, from)
-    } else if pictured {
+    } else if is_drawn(args) {
         draw(session, args, &query, from)
     } else if args.skips {
         skips(session, args, &query, from)
@@ -70,62 +59,52 @@ pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Erro
     } else {
         table(session, args, &query, from)
     };
-    let is_unread = |error: &io::Error| error.kind() == ErrorKind::BrokenPipe;
+    // A reader that has gone away, as with `| head`, is not an error.
+    let is_broken_pipe = |error: &io::Error| error.kind() == ErrorKind::BrokenPipe;
     match done {
-        Err(error) if !error.downcast_ref().is_some_and(is_unread) => Err(error),
-        _ => Ok(Exit::SUCCESS),
+        Ok(()) => Ok(Exit::SUCCESS),
+        Err(error) if error.downcast_ref().is_some_and(is_broken_pipe) => Ok(Exit::SUCCESS),
+        Err(error) => Err(error),
+    }
+}
+
+fn is_drawn(args: &HistoryArgs) -> bool {
+    args.timeline.is_some() || args.html.is_some()
+}
+
+/// Returns how many entries to show without `--limit`.
+fn default_limit(args: &HistoryArgs) -> u32 {
+    if args.html.is_some() {
+        return PAGE;
+    }
+    match args.since {
+        Some(_) if is_drawn(args) || args.skips => MANY,
+        Some(_) => u32::MAX,
+        None if is_drawn(args) => 1000,
+        None => 100,
     }
 }
 
 fn table(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Result<(), Error> {
     let mut table = HistoryTable::new(screen());
-    let found = Matches::search(&mut session, query, from, ROOM, |page| table.measure(page))?;
-    found.each_page(&mut session, |session, entries| {
+    let matches = Matches::search(&mut session, query, from, ROOM, |page| table.measure(page))?;
+    matches.each_page(&mut session, |session, entries| {
         let quoted = if query.keys.is_empty() { &[] } else { entries };
         let page = table.page(entries, &outputs(session, quoted)?);
         Ok(output::deliver(&page)?)
     })?;
     output::deliver(table.end())?;
-    let (mut footer, keys) = if args.failed {
-        troubled_keys(&mut session, query)?
-    } else {
-        busy_keys(&mut session, query)?
-    };
-    if keys > FOOTER_KEYS_MAX {
-        footer += &format!("and {} more: see 'dblock status'\n", keys - FOOTER_KEYS_MAX);
-    }
-    if found.count == 0 {
-        footer += &unknown_keys(&mut session, query);
-    }
-    let suggests_chart = !args.failed && found.count >= WORTH_DRAWING && screen().is_some();
-    if suggests_chart && let [key] = &query.keys[..] {
-        let command = on_key("history", key);
-        footer += &format!("'{command} --timeline' shows this as a chart\n");
-    }
+    let footer = footer(&mut session, args, query, matches.count)?;
     if !footer.is_empty() {
         output::deliver(format!("\n{footer}"))?;
     }
     Ok(())
 }
 
-/// Returns a line for each named key that is unknown, and is near to one that is known.
-fn unknown_keys(session: &mut Session, query: &Query) -> String {
-    let line = |key: &Key| {
-        let near = listing::near_key(session, key)?;
-        Some(output::plain(&format!("{key}: never seen; did you mean {near}?")) + "\n")
-    };
-    query
-        .keys
-        .iter()
-        .take(FOOTER_KEYS_MAX)
-        .filter_map(line)
-        .collect()
-}
-
 fn json(mut session: Session, query: &Query, from: i64) -> Result<(), Error> {
     let mut array = JsonArray::default();
-    let found = Matches::search(&mut session, query, from, ROOM, |_| ())?;
-    found.each_page(&mut session, |session, entries| {
+    let matches = Matches::search(&mut session, query, from, ROOM, |_| ())?;
+    matches.each_page(&mut session, |session, entries| {
         let details = details(session, entries)?;
         let rows = entries
             .iter()
@@ -171,56 +150,6 @@ fn reach(query: &Query, from: i64) -> Option<Duration> {
         .or((from > 0).then(|| millis(output::now() - from)))
 }
 
-/// Returns whether a row is shown with the history. A row that a finished run has left behind
-/// matters only if the user names its key.
-fn is_shown(row: &Holder, Query { keys, host, .. }: &Query) -> bool {
-    let ended = matches!(row.state, State::Closing | State::Done);
-    (!ended || !keys.is_empty()) && host.iter().all(|host| *host == row.claimant.host)
-}
-
-/// Explains why nothing may have run lately. Returns lines for the first few keys, and the
-/// number of keys.
-fn busy_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Error> {
-    let mut seen = Overview::default();
-    listing::each_row(session, &RowFilter::of_keys(query.keys.clone()), |row| {
-        if is_shown(&row, query) && seen.rows.len() < CURRENT_ROWS_MAX {
-            seen.rows.push(row);
-        }
-    })?;
-    seen.rows.sort_by_key(|row| Reverse(row.held));
-    let busy = seen.rows.iter().map(|row| &row.grant.key);
-    let mut keys: Vec<&Key> = query.keys.iter().chain(busy).collect();
-    let mut unique = HashSet::new();
-    keys.retain(|key| unique.insert(*key));
-    let count = keys.len();
-    let listed = Vec::from_iter(keys.into_iter().take(FOOTER_KEYS_MAX).cloned());
-    // Skips and schedules are not kept by host.
-    if query.host.is_none() {
-        seen.schedules = session.schedules(None)?;
-        listing::read_runs(session, &listed, &mut seen)?;
-    }
-    seen.now = output::now();
-    let line = |key| Some(format!("{key}: {}\n", view::current_state(key, &seen)?));
-    Ok((listed.iter().filter_map(line).collect(), count))
-}
-
-/// Like [`busy_keys`], for the diagnoses of the keys that are named, busy or scheduled.
-fn troubled_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Error> {
-    let mut filter = RowFilter::of_keys(query.keys.clone());
-    filter.skips_former_keys = true;
-    let mut seen = listing::survey(session, &filter)?;
-    if let Some(host) = &query.host {
-        let rows = seen.rows.iter().filter(|row| row.claimant.host == *host);
-        let own: HashSet<&Key> = rows.map(|row| &row.grant.key).collect();
-        seen.diagnoses.retain(|key, _| own.contains(key));
-    }
-    let lines = seen.diagnoses.iter().map(|(key, diagnosis)| {
-        let key = output::plain(key.as_str());
-        format!("{key}: {diagnosis}\n  do now    {}\n", diagnosis.step)
-    });
-    Ok((lines.take(FOOTER_KEYS_MAX).collect(), seen.diagnoses.len()))
-}
-
 /// Prints the timeline, or writes the HTML page.
 fn draw(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Result<(), Error> {
     let entries = Matches::search(&mut session, query, from, u32::MAX, |_| ())?.entries;
@@ -230,31 +159,31 @@ fn draw(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> R
     } else {
         read_skips(&mut session, query, from)?
     };
-    let mut seen = listing::survey(&mut session, &RowFilter::of_keys(query.keys.clone()))?;
-    let mut rows = seen.rows.clone();
+    let mut overview = listing::survey(&mut session, &RowFilter::of_keys(query.keys.clone()))?;
+    let mut rows = overview.rows.clone();
     rows.retain(|row| is_shown(row, query));
     rows.truncate(CURRENT_ROWS_MAX);
     if query.host.is_some() {
         let ended = entries.iter().map(|entry| &entry.grant.key);
         let own: HashSet<&Key> = ended.chain(rows.iter().map(|row| &row.grant.key)).collect();
-        seen.diagnoses.retain(|key, _| own.contains(key));
+        overview.diagnoses.retain(|key, _| own.contains(key));
     }
     let grouping = args.timeline.unwrap_or(LanesArg::Key);
     // If the limit has cut off older entries, the chart starts after them.
-    let whole = (entries.len() as u64) < query.limit.into();
-    let since = reach(query, from).filter(|_| whole);
+    let is_whole = (entries.len() as u64) < query.limit.into();
+    let since = if is_whole { reach(query, from) } else { None };
     let now = output::now();
     let mut timeline = HistoryChart::new(&entries, &rows, &skips, grouping, now, since);
     // A due time belongs to no host.
     if grouping == LanesArg::Key && query.host.is_none() {
-        timeline.add_troubles(&seen);
+        timeline.add_troubles(&overview);
     }
     let outputs = session.optional(|store| store.outputs(&view::quoted(&timeline)))?;
     match &args.html {
-        None => output::print(&view::chart(&timeline, &seen, &outputs, screen()))?,
-        Some(path) => replace(path, &view::page(&timeline, &skips, &seen, &outputs))?,
+        None => output::print(&view::chart(&timeline, &overview, &outputs, screen()))?,
+        Some(path) => replace(path, &view::page(&timeline, &skips, &overview, &outputs))?,
     }
-    if !whole && args.limit.is_none() {
+    if !is_whole && args.limit.is_none() {
         session.console.warn(&format_args!(
             "only the last {} leases are shown; --limit shows more",
             query.limit
@@ -277,7 +206,7 @@ fn follow(session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Res
     let id = |entry: &Entry| entry.grant.clone();
     // Recent entries that the first query excludes must not show up as new.
     let recent = session.store()?.history(&since(polled))?;
-    let mut seen: HashSet<Grant> = recent.iter().map(id).collect();
+    let mut known: HashSet<Grant> = recent.iter().map(id).collect();
     let print = |session: &mut Session, entries: &[Entry]| -> Result<(), Error> {
         let quoted = if args.json { entries } else { &[] };
         // A database that has just gone away must not end the watch.
@@ -291,28 +220,29 @@ fn follow(session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Res
         }
         Ok(())
     };
-    let found = Matches::search(&mut session, query, from, ROOM, |page| {
+    let matches = Matches::search(&mut session, query, from, ROOM, |page| {
         // The latest come first, and only those can be found again.
-        if seen.len() < recent.len() + ROOM as usize {
-            seen.extend(page.iter().map(id));
+        if known.len() < recent.len() + ROOM as usize {
+            known.extend(page.iter().map(id));
         }
     })?;
-    found.each_page(&mut session, print)?;
-    let mut failing = false;
+    matches.each_page(&mut session, print)?;
+    let mut is_failing = false;
     while !interrupt.wait(FOLLOW_INTERVAL) {
         let poll = clock::now();
         match session.store()?.history(&since(polled)) {
             Ok(mut entries) => {
-                (polled, failing) = (poll, false);
-                let printed = std::mem::replace(&mut seen, entries.iter().map(id).collect());
+                polled = poll;
+                is_failing = false;
+                let printed = std::mem::replace(&mut known, entries.iter().map(id).collect());
                 entries.retain(|entry| !printed.contains(&entry.grant));
                 print(&mut session, &entries)?;
             }
             // Keep polling: the user wants to see the database come back.
-            Err(_) if failing => {}
+            Err(_) if is_failing => {}
             Err(error) => {
                 session.console.warn(&error);
-                failing = true;
+                is_failing = true;
             }
         }
     }

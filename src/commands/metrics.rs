@@ -13,7 +13,7 @@ use crate::store::StoreError;
 use crate::views::metrics::{NamedKey, render, render_outage};
 
 pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, Error> {
-    let (text, done) = match collect(&mut session, args) {
+    let (text, collected) = match collect(&mut session, args) {
         Ok(text) => (text, Ok(Exit::SUCCESS)),
         // The last good file would keep every alert quiet.
         Err(error) if error.is::<StoreError>() => (render_outage(output::now()), Err(error)),
@@ -23,33 +23,33 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
         None => output::print(&text).map_err(Error::from),
         Some(path) => replace(path, &text).map_err(Error::from),
     };
-    done.and_then(|exit| written.map(|()| exit))
+    collected.and_then(|exit| written.map(|()| exit))
 }
 
 fn collect(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {
     // A scrape must not grow with every key that was ever used.
     let mut filter = RowFilter::default();
     filter.skips_former_keys = true;
-    let mut seen = survey(session, &filter)?;
-    if let Some(gap) = &seen.gap {
+    let mut overview = survey(session, &filter)?;
+    if let Some(gap) = &overview.gap {
         // Missing series would resolve their alerts.
         return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());
     }
     let keys = args.keys.get();
-    read_runs(session, &keys, &mut seen)?;
-    seen.judge();
+    read_runs(session, &keys, &mut overview)?;
+    overview.judge();
     let mut named = Vec::new();
     for key in &keys {
         let mut last = |ends| {
-            let found = session.optional(|store| store.history(&Query::last(key, ends)));
-            found.map(|entries| entries.last()?.ended_at)
+            let entries = session.optional(|store| store.history(&Query::last(key, ends)));
+            entries.map(|entries| entries.last()?.ended_at)
         };
         named.push(NamedKey {
-            facts: seen.facts(key),
+            facts: overview.facts(key),
             last_end: last(Ends::All)?,
             last_success: last(Ends::Succeeded)?,
             skipped: session.skipped_in_a_row(key)?,
         });
     }
-    Ok(render(&seen, &named))
+    Ok(render(&overview, &named))
 }

@@ -45,7 +45,7 @@ pub(super) fn trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> 
         kind: Kind::Acquire,
         claimant: config::claimant(&[], Some("dblock doctor".to_owned())),
     };
-    let begun = clock::now();
+    let begun_at = clock::now();
     let grant = match store.acquire(&request)? {
         Acquired::Granted(grant) => grant,
         Acquired::Busy(rows) if rows.iter().any(Holder::is_settling) => return Ok(None),
@@ -53,18 +53,18 @@ pub(super) fn trial(store: &mut dyn Store) -> Result<Option<Trial>, StoreError> 
             return Err(unavailable("a key that nobody else uses is busy"));
         }
     };
-    let acquired = clock::now();
+    let acquired_at = clock::now();
     let renewed = store.renew(&grant, ttl, Revive::Refused);
-    let done = clock::now();
+    let renewed_at = clock::now();
     store.release(&grant, End::Dropped, None)?;
-    let released = clock::now();
+    let released_at = clock::now();
     if renewed? != Renewed::Extended {
         return Err(unavailable("a lease that was just granted is missing"));
     }
     Ok(Some(Trial {
-        acquire: acquired - begun,
-        renew: done - acquired,
-        release: released - done,
+        acquire: acquired_at - begun_at,
+        renew: renewed_at - acquired_at,
+        release: released_at - renewed_at,
     }))
 }
 

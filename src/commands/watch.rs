@@ -24,12 +24,12 @@ use crate::system::signals::{Interrupt, Relay, Sig};
 use crate::system::{clock, signals};
 use crate::views;
 use crate::views::status;
-use crate::views::watch::{ENTER, LEAVE, Snapshot, WatchView, changes, redrawn};
+use crate::views::watch::{ENTER, LEAVE, WatchContent, WatchView, changes, redrawn};
 
 /// Time between two snapshots.
 const EVERY: Duration = Duration::from_secs(1);
 /// How long an answer may wait to be drawn, in milliseconds.
-const TURN: u8 = 50;
+const REDRAW_DELAY: u8 = 50;
 /// Number of runs below a card.
 const RUNS: u32 = 50;
 
@@ -54,7 +54,7 @@ fn repeat(mut session: Session, filter: &RowFilter) -> Result<Exit, Error> {
     let mut last = String::new();
     loop {
         let mut text = String::new();
-        match listing::text(&mut session, filter) {
+        match listing::status_text(&mut session, filter) {
             Ok((fresh, _)) => last = fresh,
             Err(error) => text = format!("{error:#}\n"),
         }
@@ -63,9 +63,13 @@ fn repeat(mut session: Session, filter: &RowFilter) -> Result<Exit, Error> {
             text = redrawn(&text, screen);
         }
         match output::deliver(&text) {
-            Err(error) if error.kind() != ErrorKind::BrokenPipe => return Err(error.into()),
-            Ok(()) if !interrupt.wait(EVERY) => {}
-            _ => return Ok(Exit::SUCCESS),
+            Ok(()) => {}
+            Err(error) if error.kind() == ErrorKind::BrokenPipe => return Ok(Exit::SUCCESS),
+            Err(error) => return Err(error.into()),
+        }
+        let is_interrupted = interrupt.wait(EVERY);
+        if is_interrupted {
+            return Ok(Exit::SUCCESS);
         }
     }
 }
@@ -83,9 +87,11 @@ fn interact(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
             terminal = Some(FullScreen::enter().context("cannot use the terminal")?);
         }
         if let Some(terminal) = &mut terminal {
-            let presses = terminal.keyboard.presses()?;
-            if !presses.into_iter().all(|press| view.press(press)) {
-                break;
+            for press in terminal.keyboard.presses()? {
+                let goes_on = view.press(press);
+                if !goes_on {
+                    return Ok(Exit::SUCCESS);
+                }
             }
             poller.refresh(&mut view, screen)?;
             let frame = view.frame(screen, clock::now());
@@ -115,7 +121,7 @@ fn interact(session: Session, filter: &RowFilter) -> Result<Exit, Error> {
 fn wait(relay: &Relay, terminal: Option<&FullScreen>) -> nix::Result<()> {
     let mut fds = vec![PollFd::new(relay.as_fd(), PollFlags::POLLIN)];
     fds.extend(terminal.map(|terminal| PollFd::new(terminal.keyboard.as_fd(), PollFlags::POLLIN)));
-    match poll(&mut fds, TURN) {
+    match poll(&mut fds, REDRAW_DELAY) {
         Ok(_) | Err(Errno::EINTR) => Ok(()),
         Err(error) => Err(error),
     }
@@ -129,9 +135,12 @@ struct FullScreen {
 
 impl FullScreen {
     fn enter() -> io::Result<Self> {
-        let (keyboard, drawn) = (Keyboard::take()?, Vec::new());
+        let keyboard = Keyboard::take()?;
         output::deliver(ENTER)?;
-        Ok(Self { keyboard, drawn })
+        Ok(Self {
+            keyboard,
+            drawn: Vec::new(),
+        })
     }
 }
 
@@ -147,7 +156,7 @@ type Subject = (Option<Key>, Screen);
 /// A thread that reads the store, so that the keyboard works while the store hangs.
 struct Poller {
     requests: Sender<Subject>,
-    answers: Receiver<(Tick, Result<Snapshot, String>)>,
+    answers: Receiver<(Tick, Result<WatchContent, String>)>,
     asked: Option<Subject>,
     /// When to repeat the request; `None` while an answer is outstanding.
     again_at: Option<Tick>,
@@ -188,21 +197,26 @@ impl Poller {
         let is_new = self.asked.as_ref() != Some(&subject);
         if self.again_at.is_some_and(|at| is_new || clock::now() >= at) {
             self.requests.send(subject.clone())?;
-            (self.asked, self.again_at) = (Some(subject), None);
+            self.asked = Some(subject);
+            self.again_at = None;
         }
         Ok(())
     }
 }
 
-fn read(session: &mut Session, filter: &RowFilter, subject: Subject) -> Result<Snapshot, Error> {
+fn read(
+    session: &mut Session,
+    filter: &RowFilter,
+    subject: Subject,
+) -> Result<WatchContent, Error> {
     let (key, screen) = subject;
     let Some(key) = key else {
-        let seen = listing::survey(session, filter)?;
-        return Ok(Snapshot::List(status::lines(&seen, Some(screen))));
+        let overview = listing::survey(session, filter)?;
+        return Ok(WatchContent::List(status::lines(&overview, Some(screen))));
     };
-    let seen = listing::survey_with_output(session, &RowFilter::of_keys(vec![key.clone()]))?;
+    let overview = listing::survey_with_output(session, &RowFilter::of_keys(vec![key.clone()]))?;
     // The view wraps the card itself.
-    let mut text = status::card(&key, &seen, None, None);
+    let mut text = status::card(&key, &overview, None, None);
     let mut query = Query::last(&key, Ends::All);
     query.limit = RUNS;
     let mut runs = session.optional(|store| store.history(&query))?;
@@ -211,5 +225,5 @@ fn read(session: &mut Session, filter: &RowFilter, subject: Subject) -> Result<S
         text.push('\n');
         text += &views::history_table(&runs, Some(screen));
     }
-    Ok(Snapshot::Card(key, text))
+    Ok(WatchContent::Card(key, text))
 }

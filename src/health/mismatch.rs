@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::lock::{Holder, Key, millis, to_millis};
-use crate::output::text::{moment_in_zone, now, rough};
+use crate::output::text::{moment_in_zone, rough};
 use crate::schedule::{Due, Job, Mismatch, SkipReason};
 
 /// Returns what is wrong, and the next step.
@@ -11,17 +11,17 @@ pub(super) fn describe(mismatch: &Mismatch, now: i64) -> (String, String) {
     let at = |moment: &i64| moment_in_zone(*moment, now);
     match mismatch {
         Mismatch::Starts {
-            seen,
+            seen: starts,
             delay,
             are_late,
             offset,
         } => {
-            let times = Vec::from_iter(seen.iter().map(at)).join(", ");
+            let times = Vec::from_iter(starts.iter().map(at)).join(", ");
             let step = step_for_starts(*delay, *are_late, *offset);
             (format!("starts do not fit --every: {times}"), step)
         }
         Mismatch::Jobs(jobs) => {
-            let [ran, dropped] = jobs.each_ref().map(job);
+            let [ran, dropped] = jobs.each_ref().map(describe_job);
             let mut step = "give each job its own --key".to_owned();
             if jobs[0].schema != jobs[1].schema {
                 step += " or database: a schema in the URL separates no locks";
@@ -59,13 +59,16 @@ pub(super) fn describe(mismatch: &Mismatch, now: i64) -> (String, String) {
 }
 
 fn step_for_starts(delay: Duration, are_late: bool, offset: Option<i32>) -> String {
-    let mut steps = Vec::from_iter(offset.map(|seconds| {
-        let offset = utc(seconds);
-        format!("they would fit at {offset}: begin --every with CRON_TZ= and the scheduler's zone")
-    }));
+    let mut steps = Vec::new();
+    if let Some(offset) = offset.map(utc) {
+        steps.push(format!(
+            "they would fit at {offset}: begin --every with CRON_TZ= and the scheduler's zone"
+        ));
+    }
     // A start that is nearly a day late is rather an early one, or an extra one.
     let may_be_late = (60..20 * 3600).contains(&delay.as_secs());
-    if !(are_late && may_be_late) {
+    let is_only_late = are_late && may_be_late;
+    if !is_only_late {
         steps.push("make --every say what the scheduler does".to_owned());
     }
     if may_be_late {
@@ -82,9 +85,9 @@ pub(crate) fn dropped(
     skip_reason: &SkipReason,
     rows: &[Holder],
     mismatch: &Mismatch,
+    now: i64,
 ) -> String {
-    let now = now();
-    let served = match (skip_reason, rows.first()) {
+    let mut served = match (skip_reason, rows.first()) {
         (SkipReason::Done { host, ago, .. }, _) => {
             let ended = moment_in_zone(now.saturating_sub_unsigned(to_millis(*ago)), now);
             format!("{host} finished it at {ended}")
@@ -92,9 +95,10 @@ pub(crate) fn dropped(
         (_, Some(row)) => format!("{} is running it", row.claimant.host),
         (_, None) => "another host is running it".to_owned(),
     };
-    let due = due.calendar().map(|_| moment_in_zone(due.at, now));
-    let due = due.map(|at| format!("it was due at {at}, and "));
-    let served = due.unwrap_or_default() + &served;
+    if due.calendar().is_some() {
+        let due_at = moment_in_zone(due.at, now);
+        served = format!("it was due at {due_at}, and {served}");
+    }
     let (problem, step) = describe(mismatch, now);
     format!(
         "\"{key}\" did not run here: {served}; leave out --every to run it now. MISMATCH: \
@@ -102,14 +106,15 @@ pub(crate) fn dropped(
     )
 }
 
-fn job(job: &Job) -> String {
+fn describe_job(job: &Job) -> String {
     let schema = job.schema.as_ref().map(|name| format!(", schema {name}"));
     let schema = schema.unwrap_or_default();
     format!("{} (on {}{schema})", job.command, job.host)
 }
 
 fn utc(seconds: i32) -> String {
-    let (sign, minutes) = (if seconds < 0 { '-' } else { '+' }, seconds.abs() / 60);
+    let sign = if seconds < 0 { '-' } else { '+' };
+    let minutes = seconds.abs() / 60;
     format!("UTC{sign}{:02}:{:02}", minutes / 60, minutes % 60)
 }
 

@@ -1,8 +1,39 @@
 //! What is wrong with a key, how grave it is, and what to do about it. Pure: the commands read the
-//! facts from the store, and `views/` shows the results.
+//! facts from the store and the time from the clock, and `views/` shows the results.
+//!
+//! A new diagnosis needs a variant and its row in `trouble.rs`, and a rule in `rules.rs`.
 
+mod alerts;
+mod check;
+mod deadlock;
 pub(crate) mod diagnosis;
-mod mismatch;
+mod facts;
+pub(crate) mod mismatch;
+mod overview;
+mod past;
+mod recorded_command;
+mod rules;
+pub(crate) mod suggestions;
+mod trouble;
 
-pub(crate) use diagnosis::{Diagnosis, Trouble};
-pub(crate) use mismatch::dropped;
+pub(crate) use alerts::{Notice, PendingAlerts};
+pub(crate) use check::{CheckResult, Level, SuccessAge};
+pub(crate) use deadlock::Deadlock;
+pub(crate) use diagnosis::{Diagnosis, NextStep};
+pub(crate) use facts::Facts;
+pub(crate) use overview::Overview;
+pub(crate) use past::{Past, RUNS, Success};
+#[cfg(test)]
+pub(crate) use rules::tests;
+pub(crate) use trouble::{Gravity, Trouble};
+
+// FORWARD: crate::health::mismatch::dropped, with output::now() as its last argument
+pub(crate) fn dropped(
+    key: &crate::lock::Key,
+    due: &crate::schedule::Due,
+    skip_reason: &crate::schedule::SkipReason,
+    rows: &[crate::lock::Holder],
+    mismatch: &crate::schedule::Mismatch,
+) -> String {
+    mismatch::dropped(key, due, skip_reason, rows, mismatch, crate::output::now())
+}

@@ -2,8 +2,12 @@
 //! for durations, times and holders that all commands share.
 
 mod console;
+mod job_notes;
+mod json_text;
 pub(crate) mod screen;
 pub(crate) mod sentences;
+mod store_options;
+mod suggester;
 pub(crate) mod table;
 pub(crate) mod text;
 
@@ -11,6 +15,9 @@ pub(crate) use console::{
     Console, JsonLog, ProgressLine, ask, can_ask, deliver, explain, is_attended, log_as_json,
     paragraph, print,
 };
+pub(crate) use json_text::{JsonArray, json, json_line};
 pub(crate) use screen::Screen;
 pub(crate) use sentences::{held_by, identify, not_run, not_run_yet, skipped, waiting, why_ended};
-pub(crate) use text::{JsonArray, after, exactly, json, json_line, now, plain, rough, time_of_day};
+pub(crate) use store_options::{store_options, suggest_with};
+pub(crate) use suggester::{Suggester, on_key, run_line};
+pub(crate) use text::{after, exactly, now, plain, rough, time_of_day};

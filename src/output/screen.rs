@@ -17,7 +17,10 @@ pub(crate) struct Screen {
 impl Screen {
     /// Returns the terminal on standard output, if there is one.
     pub(crate) fn of_stdout(color: bool) -> Option<Self> {
-        let (width, height) = io::stdout().is_terminal().then(|| size(&io::stdout()))?;
+        if !io::stdout().is_terminal() {
+            return None;
+        }
+        let (width, height) = size(&io::stdout());
         Some(Self {
             width,
             height,
@@ -107,9 +110,11 @@ pub(crate) fn wrapped(line: &str, columns: usize, indent: usize) -> Vec<String> 
         return vec![line.to_owned()];
     }
     let margin = " ".repeat(indent.min(columns / 2));
-    let (mut lines, mut line) = (Vec::new(), String::new());
+    let mut lines = Vec::new();
+    let mut line = String::new();
     for word in bare.split_inclusive(' ') {
         let is_long = margin.len() + width(word.trim_end()) > columns;
+        // A word that fits on no line may break after any letter.
         for piece in word.split_inclusive(|_| is_long) {
             if piece != " " && width(&line) + width(piece.trim_end()) > columns {
                 lines.push(line.trim_end().to_owned());

@@ -102,7 +102,9 @@ pub(crate) fn held_by(key: &Key, holders: &[Holder]) -> String {
     let Some(row) = foremost(holders) else {
         return format!("\"{key}\" was held until a moment ago");
     };
-    let (who, note, slots) = (Who(row), note(&row.claimant), row.slots);
+    let who = Who(row);
+    let note = note(&row.claimant);
+    let slots = row.slots;
     let [held, left, silent] = [row.held, row.remaining, row.silent()].map(rough);
     let by = format!("for {held} by {who}");
     let health = match (row.state, row.kind) {
@@ -118,7 +120,7 @@ pub(crate) fn held_by(key: &Key, holders: &[Holder]) -> String {
             format!("goes to {who} once its shared holders have left")
         }
         State::Held if row.is_shared() => {
-            match holders.iter().filter(|it| it.is_shared()).count() {
+            match holders.iter().filter(|row| row.is_shared()).count() {
                 1 => format!("has been shared {by}, {health}"),
                 count => format!("has {count} shared holders, one {by}, {health}"),
             }
@@ -141,7 +143,8 @@ pub(crate) fn held_by(key: &Key, holders: &[Holder]) -> String {
 
 /// The short form of [`held_by`], for a sentence that already names the key.
 pub(crate) fn obstacle(row: &Holder) -> String {
-    let (host, held) = (&row.claimant.host, rough(row.held));
+    let host = &row.claimant.host;
+    let held = rough(row.held);
     match row.state {
         State::Held | State::Revoked => format!("held by {host} for {held}"),
         State::Expired => format!("the lease held by {host} has expired"),
@@ -162,8 +165,10 @@ pub(crate) fn waiting(key: &Key, holders: &[Holder], place: Option<Place>) -> St
 /// Names the next holder of a key, given the first waiter.
 pub(crate) fn successor(key: &Key, rows: &[Holder], next: Option<&Waiter>) -> String {
     let is_block = |row: &Holder| row.state == State::Blocked && row.grant.key == *key;
+    if rows.iter().any(is_block) {
+        return "the key stays blocked".to_owned();
+    }
     match next {
-        _ if rows.iter().any(is_block) => "the key stays blocked".to_owned(),
         Some(waiter) => format!("{} starts next", waiter.host),
         None => "nobody is waiting".to_owned(),
     }
@@ -171,7 +176,9 @@ pub(crate) fn successor(key: &Key, rows: &[Holder], next: Option<&Waiter>) -> St
 
 /// Describes a lease that is being removed, in enough detail to identify it later.
 pub(crate) fn identify(row: &Holder) -> String {
-    let (grant, held, note) = (&row.grant, rough(row.held), note(&row.claimant));
+    let grant = &row.grant;
+    let held = rough(row.held);
+    let note = note(&row.claimant);
     let mut text = format!("\"{}\" of {}, granted {held} ago", grant.key, Who(row));
     if !row.claimant.command.is_empty() {
         text += &format!(", running {}", row.claimant.command);

@@ -52,11 +52,13 @@ pub(crate) fn table<C: IntoIterator<Item = String>>(
     rows: impl IntoIterator<Item = (C, Tone)>,
     screen: Option<Screen>,
 ) -> String {
-    let (mut grid, mut tails) = (Vec::new(), Vec::new());
+    let mut grid = Vec::new();
+    let mut tails = Vec::new();
     for (cells, tone) in rows {
         let mut cells: Vec<_> = cells.into_iter().map(|cell| plain(&cell)).collect();
         let is_short = cells.len() < columns.len();
-        tails.push((cells.pop_if(|_| is_short), tone));
+        let tail = if is_short { cells.pop() } else { None };
+        tails.push((tail, tone));
         grid.push(cells);
     }
     let (shown, lines) = aligned(columns, &grid, screen);
@@ -94,11 +96,14 @@ fn aligned(
     grid: &[Vec<String>],
     screen: Option<Screen>,
 ) -> (Vec<usize>, Vec<String>) {
-    let (mut shown, mut needs) = (Vec::new(), Vec::new());
+    let mut shown = Vec::new();
+    let mut needs = Vec::new();
     for (index, column) in columns.iter().enumerate() {
         let cells = grid.iter().filter_map(|cells| cells.get(index));
         let widest = cells.map(|cell| width(cell)).max().unwrap_or(0);
-        shown.extend((widest > 0).then_some(index));
+        if widest > 0 {
+            shown.push(index);
+        }
         needs.push(widest.min(column.narrowest).max(width(&column.header)) + GAP);
     }
     // The last column needs no gap after it.
@@ -159,11 +164,10 @@ mod tests {
     }
 
     fn text(width: usize) -> String {
-        let (height, color) = (24, false);
         sample(Some(Screen {
             width,
-            height,
-            color,
+            height: 24,
+            color: false,
         }))
     }
 

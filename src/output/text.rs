@@ -1,13 +1,13 @@
-//! Formatting of texts, durations and times, for people and for JSON.
+//! Formatting of texts, durations and times.
 
 use std::fmt::Display;
 use std::time::Duration;
 
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
-use serde::Serialize;
 
 use crate::lock::to_millis;
+use crate::system::shell::quote;
 
 /// Formats a duration for people: its two largest units, down to seconds, or
 /// milliseconds if it is shorter.
@@ -114,7 +114,7 @@ pub(crate) fn plain(text: &str) -> String {
 
 /// Returns whether a character is invisible, such as those that change the direction
 /// of text, or unassigned.
-fn is_hidden(letter: char) -> bool {
+pub(super) fn is_hidden(letter: char) -> bool {
     if letter.is_ascii() || letter.is_whitespace() {
         return false;
     }
@@ -124,6 +124,18 @@ fn is_hidden(letter: char) -> bool {
     // belongs to the letter before it.
     let after_a_letter = String::from_iter(['a', letter]);
     FILLERS.contains(&letter) || after_a_letter.escape_debug().count() > 2
+}
+
+/// Quotes a text for a shell. If it is not safe to print, its bytes are spelled out for printf(1).
+pub(super) fn shell_word(text: &str) -> String {
+    if plain(text) == text {
+        return quote(text);
+    }
+    let bytes = text.bytes().map(|byte| match byte {
+        b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' => char::from(byte).to_string(),
+        _ => format!("\\{byte:03o}"),
+    });
+    format!("\"$(printf '{}')\"", String::from_iter(bytes))
 }
 
 /// Returns the current time of day, for people only.
@@ -136,77 +148,9 @@ pub(crate) fn now() -> i64 {
     Timestamp::now().as_millisecond()
 }
 
-/// Returns `value` as indented JSON with a final newline.
-pub(crate) fn json(value: &impl Serialize) -> serde_json::Result<String> {
-    serde_json::to_string_pretty(value).map(|text| visible(text) + "\n")
-}
-
-/// A JSON array that is written one element at a time, formatted like [`json`].
-#[derive(Debug, Default)]
-pub(crate) struct JsonArray {
-    begun: bool,
-}
-
-impl JsonArray {
-    /// Returns the text of the next element, with the separator before it.
-    pub(crate) fn element(&mut self, value: &impl Serialize) -> serde_json::Result<String> {
-        let before = if self.begun { "," } else { "[" };
-        self.begun = true;
-        // JSON strings never contain a raw newline.
-        let text = visible(serde_json::to_string_pretty(value)?).replace('\n', "\n  ");
-        Ok(format!("{before}\n  {text}"))
-    }
-
-    /// Returns the end of the array.
-    pub(crate) fn end(self) -> String {
-        String::from(if self.begun { "\n]\n" } else { "[]\n" })
-    }
-}
-
-/// Returns `value` as a single line of JSON.
-pub(crate) fn json_line(value: &impl Serialize) -> serde_json::Result<String> {
-    serde_json::to_string(value).map(|text| visible(text) + "\n")
-}
-
-/// Escapes the characters in a JSON text that [`plain`] would not print. The value
-/// stays the same.
-fn visible(json: String) -> String {
-    let is_shown = |letter: char| match letter {
-        '\n' => true,
-        '\u{2028}' | '\u{2029}' => false,
-        _ => !letter.is_control() && !is_hidden(letter),
-    };
-    if json.chars().all(is_shown) {
-        return json;
-    }
-    let mut text = String::with_capacity(json.len());
-    for letter in json.chars() {
-        if is_shown(letter) {
-            text.push(letter);
-            continue;
-        }
-        for unit in letter.encode_utf16(&mut [0; 2]) {
-            text.push_str(&format!("\\u{unit:04x}"));
-        }
-    }
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_array_in_parts_is_the_same_as_whole() {
-        for elements in [&[][..], &["a"], &["a\nb", "c"]] {
-            let rows: Vec<_> = elements.iter().map(|text| [text, "x"]).collect();
-            let mut array = JsonArray::default();
-            let parts = rows.iter().map(|row| array.element(row).expect("JSON"));
-            let mut text: String = parts.collect();
-            text += &array.end();
-            assert_eq!(text, json(&rows).expect("JSON"));
-        }
-    }
 
     #[test]
     fn invisible_characters_are_escaped() {
@@ -221,29 +165,6 @@ mod tests {
         ] {
             assert_eq!(plain(text), shown);
         }
-    }
-
-    #[test]
-    fn escaped_json_keeps_its_meaning() {
-        let value = ["a\u{9b}\u{202e}\u{7f}\u{e0041}é", "b\nc"];
-        for text in [
-            json(&value),
-            json_line(&value),
-            JsonArray::default().element(&value),
-        ] {
-            let text = text.expect("JSON");
-            assert!(
-                !text.contains(['\u{9b}', '\u{202e}', '\u{7f}', '\u{e0041}']),
-                "{text}"
-            );
-            assert!(
-                text.contains("\\u009b\\u202e\\u007f\\udb40\\udc41é"),
-                "{text}"
-            );
-        }
-        let text = json(&value).expect("JSON");
-        let read: Vec<String> = serde_json::from_str(&text).expect("JSON");
-        assert_eq!(read, value);
     }
 
     #[test]

@@ -1,15 +1,18 @@
-//! The message of `dblock alert`, as text and as JSON. Pure.
+//! The message of `dblock alert`, as text and as JSON.
 
-mod news;
+mod item;
 
 use serde::Serialize;
 
-pub(crate) use self::news::News;
-use self::news::{Change, Event};
+use self::item::{AlertEvent, AlertItem};
+use crate::health::PendingAlerts;
+// FORWARD: crate::health::PendingAlerts
+pub(crate) use crate::health::PendingAlerts as News;
 use crate::output::text::{moment_in_zone, now, plain};
 
-/// How many changes the text describes in full, and how many the subject names.
+/// How many items the text describes in full.
 const DESCRIBED: usize = 20;
+/// How many items the subject names.
 const NAMED: usize = 3;
 
 /// Scripts rely on its JSON fields.
@@ -18,7 +21,7 @@ pub(crate) struct Message {
     pub subject: String,
     pub text: String,
     host: String,
-    changes: Vec<Change>,
+    changes: Vec<AlertItem>,
 }
 
 impl Message {
@@ -27,39 +30,53 @@ impl Message {
         let since = moment_in_zone(since, now());
         let problem = format!("{host} cannot use the store, at least since {since}: {why}");
         let step = format!("run 'dblock doctor' on {host}; no job can run there");
-        Self::new(
-            host,
-            vec![Change::of_store(Event::StoreDown, &problem, Some(&step))],
-        )
+        let item = AlertItem::new(AlertEvent::StoreDown, &problem, Some(&step));
+        Self::new(host, vec![item])
     }
 
-    /// Returns the message with some news, if there is any. `away_since` is the beginning of an
-    /// outage that has ended.
-    pub(crate) fn of(host: &str, news: &News, away_since: Option<i64>) -> Option<Self> {
-        let back = away_since.map(|since| {
+    /// Returns the message with the pending alerts, or `None` if there is nothing to report.
+    /// `away_since` is the beginning of an outage that has ended.
+    pub(crate) fn of(host: &str, pending: &PendingAlerts, away_since: Option<i64>) -> Option<Self> {
+        let mut items = Vec::new();
+        if let Some(since) = away_since {
             let since = moment_in_zone(since, now());
             let text = format!("{host} can use the store again, which it could not since {since}");
-            Change::of_store(Event::StoreUp, &text, None)
-        });
-        let changes = Vec::from_iter(back.into_iter().chain(news.changes.iter().cloned()));
-        (!changes.is_empty()).then(|| Self::new(host, changes))
+            items.push(AlertItem::new(AlertEvent::StoreUp, &text, None));
+        }
+        for (key, notice) in &pending.notices {
+            items.push(AlertItem::of_notice(key, notice, pending.surveyed_at));
+        }
+        if items.is_empty() {
+            return None;
+        }
+        items.sort_by_key(|item| item.event);
+        Some(Self::new(host, items))
     }
 
-    fn new(host: &str, changes: Vec<Change>) -> Self {
-        let mut names = Vec::from_iter(changes.iter().take(NAMED).map(Change::title));
-        if let more @ 1.. = changes.len().saturating_sub(NAMED) {
-            names.push(format!("and {more} more"));
-        }
-        let (first, rest) = changes.split_at(changes.len().min(DESCRIBED));
-        let mut parts = Vec::from_iter(first.iter().map(|change| change.text.clone()));
-        if !rest.is_empty() {
-            parts.push(rest.iter().map(|change| change.title() + "\n").collect());
-        }
+    fn new(host: &str, items: Vec<AlertItem>) -> Self {
         Self {
-            subject: plain(&format!("dblock: {}", names.join(", "))),
-            text: parts.join("\n"),
+            subject: subject(&items),
+            text: body(&items),
             host: host.to_owned(),
-            changes,
+            changes: items,
         }
     }
+}
+
+fn subject(items: &[AlertItem]) -> String {
+    let mut names = Vec::from_iter(items.iter().take(NAMED).map(AlertItem::title));
+    if items.len() > NAMED {
+        names.push(format!("and {} more", items.len() - NAMED));
+    }
+    plain(&format!("dblock: {}", names.join(", ")))
+}
+
+/// Returns a paragraph for each of the first items, and a line for each of the others.
+fn body(items: &[AlertItem]) -> String {
+    let (described, others) = items.split_at(items.len().min(DESCRIBED));
+    let mut paragraphs = Vec::from_iter(described.iter().map(|item| item.text.clone()));
+    if !others.is_empty() {
+        paragraphs.push(others.iter().map(|item| item.title() + "\n").collect());
+    }
+    paragraphs.join("\n")
 }

@@ -143,7 +143,7 @@ impl<'a> HistoryRow<'a> {
             due: details
                 .contexts
                 .get(&entry.grant)
-                .and_then(|it| it.due.as_deref()),
+                .and_then(|context| context.due.as_deref()),
         }
     }
 }

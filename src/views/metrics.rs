@@ -7,9 +7,8 @@ use std::cmp::Reverse;
 use std::fmt::Display;
 use std::time::Duration;
 
-use super::status::Overview;
-use crate::health::diagnosis::{Facts, Trouble};
-use crate::lock::{Holder, Key};
+use crate::health::{Facts, Overview, Trouble};
+use crate::lock::{Grant, Holder, Key};
 use crate::output::text::plain;
 
 /// Maximum number of keys that become labels only because they are in trouble.
@@ -30,10 +29,10 @@ type Sample = (String, String);
 /// The name of a metric, its help text, and its series.
 type Metric = (&'static str, &'static str, Vec<Sample>);
 
-pub(crate) fn render(seen: &Overview, named: &[NamedKey<'_>]) -> String {
-    let mut metrics = health(true, seen.now);
-    metrics.extend(totals(seen, named));
-    metrics.extend(misses(seen, named));
+pub(crate) fn render(overview: &Overview, named: &[NamedKey<'_>]) -> String {
+    let mut metrics = liveness(true, overview.now);
+    metrics.extend(totals(overview, named));
+    metrics.extend(misses(overview, named));
     if !named.is_empty() {
         metrics.extend(by_key(named));
     }
@@ -42,7 +41,7 @@ pub(crate) fn render(seen: &Overview, named: &[NamedKey<'_>]) -> String {
 
 /// Returns all that can be said without the store.
 pub(crate) fn render_outage(now: i64) -> String {
-    text(health(false, now))
+    text(liveness(false, now))
 }
 
 fn text(metrics: Vec<Metric>) -> String {
@@ -62,7 +61,7 @@ fn text(metrics: Vec<Metric>) -> String {
     text
 }
 
-fn health(is_up: bool, now: i64) -> Vec<Metric> {
+fn liveness(is_up: bool, now: i64) -> Vec<Metric> {
     vec![
         (
             "dblock_up",
@@ -77,21 +76,26 @@ fn health(is_up: bool, now: i64) -> Vec<Metric> {
     ]
 }
 
+/// Returns the entries whose keys become labels: the first [`UNNAMED`], and those that are named.
+fn labelled<'a, T>(entries: Vec<(&'a Key, T)>, named: &[NamedKey<'_>]) -> Vec<(&'a Key, T)> {
+    let is_named = |key: &Key| named.iter().any(|named| named.facts.key == key);
+    let entries = entries.into_iter().enumerate();
+    let kept = entries.filter(|(place, (key, _))| *place < UNNAMED || is_named(key));
+    kept.map(|(_, entry)| entry).collect()
+}
+
 /// Returns the misses of the named keys, and of those that have missed last.
-fn misses(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
-    let schedules = seen.schedules.iter();
-    let mut all = Vec::from_iter(schedules.filter_map(|it| Some((it.key(), it.missed()?))));
-    all.sort_by_key(|(_, missed)| Reverse(missed.last));
-    let is_named = |key: &Key| named.iter().any(|one| one.facts.key == key);
-    let shown = (0..)
-        .zip(all)
-        .filter(|(place, (key, _))| *place < UNNAMED || is_named(key));
-    let (totals, times) = shown
-        .map(|(_, (key, missed))| {
-            let total = sample(&[("key", key)], missed.total);
-            (total, sample(&[("key", key)], timestamp(missed.last)))
-        })
-        .unzip();
+fn misses(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
+    let schedules = overview.schedules.iter();
+    let misses = schedules.filter_map(|schedule| Some((schedule.key(), schedule.missed()?)));
+    let mut misses = Vec::from_iter(misses);
+    misses.sort_by_key(|(_, missed)| Reverse(missed.last));
+    let mut totals = Vec::new();
+    let mut times = Vec::new();
+    for (key, missed) in labelled(misses, named) {
+        totals.push(sample(&[("key", key)], missed.total));
+        times.push(sample(&[("key", key)], timestamp(missed.last)));
+    }
     vec![
         (
             "dblock_missed_due_times_total",
@@ -106,19 +110,23 @@ fn misses(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
     ]
 }
 
-fn totals(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
+fn totals(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
     let total = |count: usize| vec![(String::new(), count.to_string())];
     let states = ["held", "revoked", "expired", "closing", "blocked"].map(|state| {
-        let rows = seen.rows.iter().filter(|row| row.state.as_str() == state);
+        let rows = overview
+            .rows
+            .iter()
+            .filter(|row| row.state.as_str() == state);
         sample(&[("state", &state)], rows.count())
     });
-    let overdue = seen.schedules.iter().filter(|it| it.is_overdue());
-    let kinds = Trouble::ALL.map(|kind| sample(&[("diagnosis", &kind)], seen.count(kind)));
-    let is_named = |key: &Key| named.iter().any(|one| one.facts.key == key);
-    let troubles = (0..)
-        .zip(seen.troubles())
-        .filter(|(place, (key, _))| *place < UNNAMED || is_named(key))
-        .map(|(_, (key, found))| sample(&[("key", key), ("diagnosis", &found.kind)], 1));
+    let overdue = overview
+        .schedules
+        .iter()
+        .filter(|schedule| schedule.is_overdue());
+    let kinds = Trouble::ALL.map(|kind| sample(&[("diagnosis", &kind)], overview.count(kind)));
+    let troubles = labelled(overview.troubles(), named).into_iter();
+    let troubles =
+        troubles.map(|(key, diagnosis)| sample(&[("key", key), ("diagnosis", &diagnosis.kind)], 1));
     vec![
         (
             "dblock_locks",
@@ -128,12 +136,12 @@ fn totals(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
         (
             "dblock_waiters",
             "Number of processes that wait for a key.",
-            total(seen.waiters.values().flatten().count()),
+            total(overview.waiters.values().flatten().count()),
         ),
         (
             "dblock_scheduled_keys",
             "Number of keys with --every.",
-            total(seen.schedules.len()),
+            total(overview.schedules.len()),
         ),
         (
             "dblock_overdue_keys",
@@ -155,13 +163,14 @@ fn totals(seen: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
 
 fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
     let keys = |value: fn(&NamedKey<'_>) -> Option<String>| {
-        let of = |one: &NamedKey<'_>| Some(sample(&[("key", one.facts.key)], value(one)?));
-        named.iter().filter_map(of).collect()
+        let sample_of = |key: &NamedKey<'_>| Some(sample(&[("key", key.facts.key)], value(key)?));
+        named.iter().filter_map(sample_of).collect()
     };
     let leases = |value: fn(&Holder) -> Duration| {
-        let rows = named.iter().flat_map(|one| one.facts.rows);
+        let rows = named.iter().flat_map(|key| key.facts.rows);
         let samples = rows.filter(|row| row.state.is_live()).map(|row| {
-            let (key, slot, host) = (&row.grant.key, &row.grant.slot, &row.claimant.host);
+            let Grant { key, slot, .. } = &row.grant;
+            let host = &row.claimant.host;
             let seconds = format!("{:.3}", value(row).as_secs_f64());
             sample(&[("key", key), ("slot", slot), ("host", host)], seconds)
         });
@@ -171,17 +180,17 @@ fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
         (
             "dblock_key_waiters",
             "Number of processes that wait for this key.",
-            keys(|one| Some(one.facts.waiters.len().to_string())),
+            keys(|key| Some(key.facts.waiters.len().to_string())),
         ),
         (
             "dblock_key_skips_in_a_row",
             "Number of attempts that found the key busy since it was last granted.",
-            keys(|one| Some(one.skipped.to_string())),
+            keys(|key| Some(key.skipped.to_string())),
         ),
         (
             "dblock_key_overdue",
             "1 if a job with --every has missed its time, else 0.",
-            keys(|one| Some(u8::from(one.facts.schedule?.is_overdue()).to_string())),
+            keys(|key| Some(u8::from(key.facts.schedule?.is_overdue()).to_string())),
         ),
         (
             "dblock_lease_held_seconds",
@@ -196,12 +205,12 @@ fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
         (
             "dblock_last_end_timestamp_seconds",
             "Time when the key's last lease ended.",
-            keys(|one| one.last_end.map(timestamp)),
+            keys(|key| key.last_end.map(timestamp)),
         ),
         (
             "dblock_last_success_timestamp_seconds",
             "Time when the key's last successful run ended.",
-            keys(|one| one.last_success.map(timestamp)),
+            keys(|key| key.last_success.map(timestamp)),
         ),
     ]
 }
@@ -222,7 +231,7 @@ fn sample(labels: &[(&str, &dyn Display)], value: impl Display) -> Sample {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::health::diagnosis::tests::overview_of;
+    use crate::health::tests::overview_of;
 
     #[test]
     fn labels_are_escaped() {
@@ -234,8 +243,8 @@ mod tests {
 
     #[test]
     fn without_keys_there_are_totals_only() {
-        let seen = overview_of(&["a", "b", "c"].map(|key| (key, "waiter")));
-        let text = render(&seen, &[]);
+        let overview = overview_of(&["a", "b", "c"].map(|key| (key, "waiter")));
+        let text = render(&overview, &[]);
         assert!(text.contains("dblock_locks{state=\"held\"} 0\n"), "{text}");
         assert!(text.contains("dblock_waiters 3\n"), "{text}");
     }

@@ -4,6 +4,7 @@
 
 pub(crate) mod alert;
 pub(crate) mod check;
+mod endings;
 pub(crate) mod history;
 mod json;
 pub(crate) mod metrics;
@@ -15,5 +16,7 @@ pub(crate) use history::history_table;
 pub(crate) use json::{
     AcquiredReport, Details, DueTimes, HistoryRow, RunReport, SkipsRow, StatusRow,
 };
-pub(crate) use status::Overview;
 pub(crate) use tables::{config_table, findings};
+
+// FORWARD: crate::health::Overview
+pub(crate) use crate::health::Overview;

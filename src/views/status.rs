@@ -1,116 +1,18 @@
-//! The data behind `dblock status`, and its views: a list, a card, JSON.
+//! The views of `dblock status`: a list, a card, JSON.
 
 mod card;
 mod json;
 mod list;
 mod locks;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-use std::sync::LazyLock;
-
 pub(crate) use self::card::{INDENT, card, headline, paragraph};
 pub(crate) use self::json::{Diagnosed, ScheduleRow};
-pub(crate) use self::list::{KeyedLine, lines, overview};
+pub(crate) use self::list::{KeyedLine, lines, list_text};
 pub(super) use self::locks::last_success;
-use crate::health::diagnosis::{Deadlock, Diagnosis, Facts, Past, Trouble, diagnose};
-use crate::lock::{Holder, Key, State, Waiter};
 use crate::schedule::ScheduleState;
 
-/// The state of some locks at one moment.
-#[derive(Debug, Default)]
-pub(crate) struct Overview {
-    /// The rows, sorted by key and slot.
-    pub rows: Vec<Holder>,
-    /// The schedules, sorted by key.
-    pub schedules: Vec<ScheduleState>,
-    /// Keys that the user named, but that have neither.
-    pub free: Vec<Key>,
-    /// Whether the user has asked for some of the locks only.
-    pub is_filtered: bool,
-    /// Keys that are held by a host that the filter leaves out.
-    pub held_elsewhere: HashSet<Key>,
-    /// The waiters, in order of arrival.
-    pub waiters: HashMap<Key, Vec<Waiter>>,
-    pub deadlocks: HashMap<Key, Deadlock>,
-    /// How many attempts gave up since the key was last granted.
-    pub skips: HashMap<Key, u64>,
-    pub pasts: BTreeMap<Key, Past>,
-    /// The last lines of a key's last run, if it failed.
-    pub outputs: HashMap<Key, String>,
-    /// The rows of `--once` and `--order`, if one key is shown.
-    pub marks: Vec<crate::records::Mark>,
-    /// Why waiters or the history could not be read.
-    pub gap: Option<String>,
-    pub diagnoses: BTreeMap<Key, Diagnosis>,
-    /// This host's time of day in milliseconds since 1970 UTC.
-    pub now: i64,
-}
-
-impl Overview {
-    /// Returns every key that has a row, a schedule or a history.
-    pub(crate) fn keys(&self) -> BTreeSet<&Key> {
-        let held = self.rows.iter().map(|row| &row.grant.key);
-        let scheduled = self.schedules.iter().map(ScheduleState::key);
-        held.chain(scheduled).chain(self.pasts.keys()).collect()
-    }
-
-    pub(crate) fn rows_of(&self, key: &Key) -> &[Holder] {
-        let rest = &self.rows[self.rows.partition_point(|row| row.grant.key < *key)..];
-        &rest[..rest.iter().take_while(|row| row.grant.key == *key).count()]
-    }
-
-    pub(crate) fn schedule_of(&self, key: &Key) -> Option<&ScheduleState> {
-        let schedules = &self.schedules;
-        let place = schedules.binary_search_by_key(&key, |schedule| schedule.key());
-        schedules.get(place.ok()?)
-    }
-
-    /// Returns whether the lock table has a row or a schedule of a key.
-    pub(crate) fn has(&self, key: &Key) -> bool {
-        !self.rows_of(key).is_empty() || self.schedule_of(key).is_some()
-    }
-
-    pub(crate) fn facts<'a>(&'a self, key: &'a Key) -> Facts<'a> {
-        static NO_PAST: LazyLock<Past> = LazyLock::new(Past::default);
-        Facts {
-            key,
-            rows: self.rows_of(key),
-            schedule: self.schedule_of(key),
-            past: self.pasts.get(key).unwrap_or(&NO_PAST),
-            waiters: self.waiters.get(key).map_or(&[], Vec::as_slice),
-            deadlock: self.deadlocks.get(key),
-            now: self.now,
-        }
-    }
-
-    /// Diagnoses every key.
-    pub(crate) fn judge(&mut self) {
-        let of = |key: &Key| diagnose(self.facts(key)).map(|found| (key.clone(), found));
-        self.diagnoses = self.keys().into_iter().filter_map(of).collect();
-    }
-
-    /// Returns the diagnoses, the most urgent first.
-    pub(crate) fn troubles(&self) -> Vec<(&Key, &Diagnosis)> {
-        let mut troubles: Vec<_> = self.diagnoses.iter().collect();
-        troubles.sort_by_key(|(_, diagnosis)| diagnosis.kind);
-        troubles
-    }
-
-    /// Returns the number of keys with this kind of trouble.
-    pub(super) fn count(&self, kind: Trouble) -> usize {
-        let diagnoses = self.diagnoses.values();
-        diagnoses.filter(|found| found.kind == kind).count()
-    }
-
-    /// Returns whether a key has no lease, so that its schedule is what matters.
-    fn is_idle(&self, key: &Key) -> bool {
-        let is_marker = |row: &Holder| matches!(row.state, State::Done | State::Blocked);
-        self.rows_of(key).iter().all(is_marker) && !self.held_elsewhere.contains(key)
-    }
-}
-
 /// Returns the state of a scheduled key that nobody holds.
-fn state(schedule: &ScheduleState) -> &'static str {
+fn idle_state(schedule: &ScheduleState) -> &'static str {
     if schedule.is_overdue() {
         "overdue"
     } else {

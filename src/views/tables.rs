@@ -1,12 +1,10 @@
-//! The tables of `doctor` and `config show`, and cells that other tables share. Pure.
+//! The tables of `doctor` and `config show`. Pure.
 
 use crate::config::InForce;
-use crate::lock::{Ending, Entry};
 use crate::output::plain;
 use crate::output::screen::{Screen, Tone, max_width, wrapped};
 use crate::output::table::{column, table};
 use crate::store::{Finding, JOBS, Severity};
-use crate::system::signals;
 
 /// Returns the table of `doctor`, worst findings last, and the advice for each problem.
 pub(crate) fn findings(findings: &[Finding], screen: Option<Screen>) -> String {
@@ -19,32 +17,47 @@ pub(crate) fn findings(findings: &[Finding], screen: Option<Screen>) -> String {
     let mut sorted: Vec<_> = findings.iter().collect();
     sorted.sort_by_key(|finding| finding.severity);
     // A single host does not have to be named.
-    let several = findings.windows(2).any(|two| two[0].host != two[1].host);
-    let (mut rows, mut advice) = (Vec::new(), String::new());
+    let has_several_hosts = findings.windows(2).any(|two| two[0].host != two[1].host);
+    let mut rows = Vec::new();
+    let mut advice = String::new();
     for finding in sorted {
-        let tone = match finding.severity {
-            Severity::Ok => Tone::Good,
-            Severity::Warning => Tone::Odd,
-            Severity::Failure => Tone::Bad,
-        };
-        let (result, check, why) = (finding.severity.as_str(), finding.check, &finding.why);
-        let host = if several { &finding.host } else { "" };
-        let seen = plain(&finding.seen);
-        if check != JOBS {
-            rows.push(([result, check, host, &seen].map(String::from), tone));
+        let host = if has_several_hosts { &finding.host } else { "" };
+        if finding.check != JOBS {
+            let tone = match finding.severity {
+                Severity::Ok => Tone::Good,
+                Severity::Warning => Tone::Odd,
+                Severity::Failure => Tone::Bad,
+            };
+            let cells = [
+                finding.severity.as_str(),
+                finding.check,
+                host,
+                &plain(&finding.seen),
+            ]
+            .map(String::from);
+            rows.push((cells, tone));
         }
         if finding.severity != Severity::Ok {
-            let at = if host.is_empty() { "" } else { " at " };
-            let remedy = Vec::from_iter(finding.remedy.lines().map(plain)).join("\n        ");
-            advice += &format!("\n{result}: {check}{at}{host}\n");
-            for line in [format!("  seen: {seen}"), format!("  why:  {why}")] {
-                advice += &(wrapped(&line, max_width(screen), 8).join("\n") + "\n");
-            }
-            // Not wrapped, because it may be a command to copy.
-            advice += &format!("  do:   {remedy}\n");
+            advice += &advice_for(finding, host, screen);
         }
     }
     table(&columns, rows, screen) + &advice
+}
+
+/// Returns the paragraph about a problem, after a blank line. `host` may be empty.
+fn advice_for(finding: &Finding, host: &str, screen: Option<Screen>) -> String {
+    let result = finding.severity.as_str();
+    let at = if host.is_empty() { "" } else { " at " };
+    let mut text = format!("\n{result}: {}{at}{host}\n", finding.check);
+    for line in [
+        format!("  seen: {}", plain(&finding.seen)),
+        format!("  why:  {}", finding.why),
+    ] {
+        text += &(wrapped(&line, max_width(screen), 8).join("\n") + "\n");
+    }
+    // The remedy is not wrapped, because it may be a command to copy.
+    let remedy = Vec::from_iter(finding.remedy.lines().map(plain)).join("\n        ");
+    text + &format!("  do:   {remedy}\n")
 }
 
 /// Returns the table of `config show`.
@@ -57,28 +70,4 @@ pub(crate) fn config_table(settings: &[InForce], screen: Option<Screen>) -> Stri
     let cells = |row: &InForce| [&row.name, &row.value, &row.from].map(String::clone);
     let rows = settings.iter().map(|row| (cells(row), Tone::Good));
     table(&columns, rows, screen)
-}
-
-/// Returns how a lease ended, in a word or two.
-pub(super) fn outcome(entry: &Entry) -> String {
-    match (entry.ending, entry.status, entry.signal) {
-        (Ending::Exited, Some(0), _) => "ok".to_owned(),
-        (_, Some(status), _) if entry.succeeded() => format!("ok ({status})"),
-        (Ending::Exited, Some(status), _) => format!("failed ({status})"),
-        (Ending::Signaled | Ending::Interrupted, _, Some(signal)) => {
-            format!("{} ({})", entry.ending.as_str(), signals::name(signal))
-        }
-        (ending, ..) => ending.as_str().to_owned(),
-    }
-}
-
-/// Returns why a lease ended, without the key, which is shown next to it. The reasons are stored
-/// sentences of all versions, so these phrases are part of their format.
-pub(super) fn reason(entry: &Entry) -> Option<String> {
-    let key = format!("\"{}\"", entry.grant.key);
-    let text = entry.reason.as_ref()?;
-    let text = text.replace(&format!(" under {key}"), "");
-    let text = text.replace(&format!(" on {key}"), "");
-    let bare = text.strip_prefix(&format!("{key} was "));
-    Some(bare.unwrap_or(&text).to_owned())
 }

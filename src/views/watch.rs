@@ -24,7 +24,7 @@ const PINNED: usize = 2;
 const CONTINUED: &str = "\x1b[m";
 
 /// The result of one poll of the store.
-pub(crate) enum Snapshot {
+pub(crate) enum WatchContent {
     List(Vec<KeyedLine>),
     Card(Key, String),
 }
@@ -58,13 +58,14 @@ impl WatchView {
     }
 
     /// Applies a snapshot requested at `at`. After a failure, the previous one stays.
-    pub(crate) fn update(&mut self, snapshot: Result<Snapshot, String>, at: Tick) {
+    pub(crate) fn update(&mut self, snapshot: Result<WatchContent, String>, at: Tick) {
         self.fault = None;
         match snapshot {
-            Ok(Snapshot::List(lines)) => self.list.update(lines, at),
-            Ok(Snapshot::Card(key, text)) => {
+            Ok(WatchContent::List(lines)) => self.list.update(lines, at),
+            Ok(WatchContent::Card(key, text)) => {
                 if let Some(card) = self.card.as_mut().filter(|card| card.key == key) {
-                    (card.text, card.read_at) = (text, Some(at));
+                    card.text = text;
+                    card.read_at = Some(at);
                 }
             }
             Err(fault) => self.fault = Some(plain(&fault)),
@@ -80,7 +81,10 @@ impl WatchView {
             (Backspace, _) if self.typing => list.edit(String::pop),
             (Enter | Right, _) if self.typing => self.typing = false,
             (Letter('q' | 'Q'), _) => return false,
-            (Letter('/'), _) => (self.card, self.typing) = (None, true),
+            (Letter('/'), _) => {
+                self.card = None;
+                self.typing = true;
+            }
             (Escape | Left | Backspace, Some(_)) => self.card = None,
             (Escape, None) if self.typing || !list.filter.is_empty() => {
                 self.typing = false;
@@ -170,7 +174,8 @@ fn moved(place: usize, press: Press, page: usize) -> usize {
 /// Returns the output that turns one frame into the next (ECMA-48: CUP, EL). Unchanged lines are
 /// not written again, so that the mouse can select a command.
 pub(crate) fn changes(before: &[String], after: &[String]) -> String {
-    let (mut text, mut rows) = (String::new(), 0..0);
+    let mut text = String::new();
+    let mut rows = 0..0;
     for lines in after.chunk_by(|_, next| next.starts_with(CONTINUED)) {
         rows = rows.end..rows.end + lines.len();
         if before.get(rows.clone()) != Some(lines) {
@@ -196,7 +201,9 @@ fn folded(line: &str, columns: usize) -> Vec<String> {
     if !line.get(INDENT..).is_some_and(is_command) {
         return wrapped(line, columns, INDENT);
     }
-    let (mut lines, mut last, mut used) = (Vec::new(), String::new(), 0);
+    let mut lines = Vec::new();
+    let mut last = String::new();
+    let mut used = 0;
     for letter in line.split_inclusive(|_| true) {
         if used + width(letter) > columns {
             lines.push(std::mem::replace(&mut last, CONTINUED.to_owned()));
@@ -237,8 +244,13 @@ impl List {
     /// screen that nobody touches has to stay where new trouble appears.
     fn update(&mut self, lines: Vec<KeyedLine>, at: Tick) {
         let before = self.selected;
-        let key = self.key(before).filter(|_| before > 0).cloned();
-        (self.lines, self.read_at) = (lines, Some(at));
+        let key = if before > 0 {
+            self.key(before).cloned()
+        } else {
+            None
+        };
+        self.lines = lines;
+        self.read_at = Some(at);
         self.apply_filter();
         let same = (0..self.rows.len()).filter(|row| self.key(*row) == key.as_ref());
         let nearest = same.min_by_key(|row| row.abs_diff(before));
@@ -257,13 +269,16 @@ impl List {
         let matches = |key: &Key| key.as_str().to_lowercase().contains(&filter);
         let is_match = |line: &KeyedLine| line.0.as_ref().is_some_and(matches);
         let same_table = |line: &KeyedLine, next: &KeyedLine| line.0.is_none() || next.0.is_some();
-        (self.shown, self.rows) = (Vec::new(), Vec::new());
+        self.shown.clear();
+        self.rows.clear();
         for (number, table) in self.lines.chunk_by(same_table).enumerate() {
             let stays = table.iter().any(is_match) || table.iter().all(|line| line.0.is_none());
             for (place, line) in table.iter().enumerate() {
-                let is_summary = (number, place) == (0, 0);
+                let is_summary = number == 0 && place == 0;
                 if line.0.as_ref().map_or(stays || is_summary, matches) {
-                    self.rows.extend(line.0.as_ref().map(|_| self.shown.len()));
+                    if line.0.is_some() {
+                        self.rows.push(self.shown.len());
+                    }
                     self.shown.push(line.clone());
                 }
             }
@@ -287,7 +302,8 @@ impl List {
         let mut places: Vec<usize> = (self.top..end).collect();
         if self.top > 0 && pinned > 0 {
             let header = (1..=places[1]).rfind(|place| self.shown[*place].0.is_none());
-            (places[0], places[1]) = (0, header.unwrap_or(places[1]));
+            places[0] = 0;
+            places[1] = header.unwrap_or(places[1]);
         }
         let text = |place: usize| {
             if Some(place) == selected {

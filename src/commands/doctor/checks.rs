@@ -72,7 +72,7 @@ const OFFSET: i64 = 1000;
 /// Compares a server's clock with this host's.
 pub(super) fn clock(offset: Offset, ttl: Ttl) -> Finding {
     let Offset { ahead, uncertainty } = offset;
-    let seen = format!(
+    let observed = format!(
         "the server's clock is {} ms {} this host's (± {uncertainty} ms)",
         ahead.abs(),
         if ahead < 0 { "behind" } else { "ahead of" },
@@ -81,13 +81,13 @@ pub(super) fn clock(offset: Offset, ttl: Ttl) -> Finding {
     if ahead.abs() - uncertainty > OFFSET.min(tenth) {
         Finding::warning(
             "clock",
-            seen,
+            observed,
             "leases are not affected, because only the server's clock counts; but jobs started by \
              this host's clock start early or late, and times in tables are off",
             "synchronize both hosts with the same time servers (chrony, ntpd)",
         )
     } else {
-        Finding::fine("clock", seen)
+        Finding::fine("clock", observed)
     }
 }
 
@@ -108,11 +108,11 @@ pub(super) fn clocks(offsets: &[Offset]) -> Option<Finding> {
 }
 
 /// Checks that the server is fast enough for this TTL.
-pub(super) fn latency(trial: Trial, ttl: Ttl, line: &Timeline) -> Finding {
+pub(super) fn latency(trial: Trial, ttl: Ttl, timeline: &Timeline) -> Finding {
     let millis = |length: Duration| format!("{:.1} ms", length.as_secs_f64() * 1000.0);
-    let limit = line.call_limit();
+    let limit = timeline.call_limit();
     let slowest = trial.acquire.max(trial.renew).max(trial.release);
-    let seen = format!(
+    let observed = format!(
         "acquired in {}, renewed in {}, released in {}; with a TTL of {} the limit per call is {}",
         millis(trial.acquire),
         millis(trial.renew),
@@ -123,19 +123,19 @@ pub(super) fn latency(trial: Trial, ttl: Ttl, line: &Timeline) -> Finding {
     let remedy = "use a longer --ttl: at least ten times the duration of a call";
     if slowest >= limit {
         let why = "a renewal that takes longer fails, and the job is stopped";
-        Finding::failure("latency", seen, why, remedy)
+        Finding::failure("latency", observed, why, remedy)
     } else if slowest * 2 >= limit {
         let why = "under load a renewal may exceed this limit, and the job is stopped";
-        Finding::warning("latency", seen, why, remedy)
+        Finding::warning("latency", observed, why, remedy)
     } else {
-        Finding::fine("latency", seen)
+        Finding::fine("latency", observed)
     }
 }
 
 /// Explains a slow trial. `failure` ends the sentence if the search for blockers failed.
 pub(super) fn slow_trial(blockers: &[String], failure: &str, has_tables: bool) -> Finding {
     let late = "if leases are not renewed in time, jobs are stopped";
-    let (seen, why, remedy) = match blockers {
+    let (observed, why, remedy) = match blockers {
         [] if !has_tables => (
             "the store answers slowly".to_owned(),
             late,
@@ -153,7 +153,7 @@ pub(super) fn slow_trial(blockers: &[String], failure: &str, has_tables: bool) -
              exclude dblock's tables from backups and migrations that lock them",
         ),
     };
-    Finding::failure("blocked", seen, why, remedy)
+    Finding::failure("blocked", observed, why, remedy)
 }
 
 pub(super) fn encryption(to: &str, encrypted: bool) -> Finding {
@@ -178,17 +178,17 @@ const LISTED: usize = 5;
 pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
     let why = "the locks work, but a job is not completing";
     let mut findings = Vec::new();
-    for (key, found) in troubles.iter().take(LISTED) {
-        let mut steps = vec![found.step.to_string()];
-        steps.extend(found.effect.clone());
-        let commands = found.further_commands();
+    for (key, diagnosis) in troubles.iter().take(LISTED) {
+        let mut steps = vec![diagnosis.step.to_string()];
+        steps.extend(diagnosis.effect.clone());
+        let commands = diagnosis.further_commands();
         steps.extend(commands.map(|(label, command)| format!("{label}: {command}")));
-        let seen = format!("{key}: {found}");
-        findings.push(Finding::warning(JOBS, seen, why, steps.join("\n")));
+        let observed = format!("{key}: {diagnosis}");
+        findings.push(Finding::warning(JOBS, observed, why, steps.join("\n")));
     }
     if troubles.len() > LISTED {
-        let seen = format!("{} more in trouble", troubles.len() - LISTED);
-        findings.push(Finding::warning(JOBS, seen, why, "dblock status"));
+        let observed = format!("{} more in trouble", troubles.len() - LISTED);
+        findings.push(Finding::warning(JOBS, observed, why, "dblock status"));
     }
     findings
 }
@@ -196,9 +196,9 @@ pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
 /// Completes the advice for missing tables: the account of a job is rarely allowed to
 /// create them.
 pub(super) fn name_the_administrator(finding: &mut Finding) {
-    if finding.remedy.starts_with("run 'dblock init'")
-        && (finding.seen.contains("tables are missing") || finding.seen.contains("does not exist"))
-    {
+    let lacks_tables =
+        finding.seen.contains("tables are missing") || finding.seen.contains("does not exist");
+    if lacks_tables && finding.remedy.starts_with("run 'dblock init'") {
         finding.remedy += "\nif this account may not create tables, ask an administrator\n\
                            to run the statements of 'dblock init --print-sql'";
     }
@@ -250,9 +250,9 @@ mod tests {
         assert_eq!(writers(&[]), None);
         assert_eq!(writers(&hosts(&["a"])), None);
         assert_eq!(writers(&hosts(&["a", "a"])), None);
-        let found = writers(&hosts(&["a", "b"])).expect("two servers");
-        assert_eq!(found.severity, Severity::Failure);
-        assert!(found.seen.contains("db1, db2"), "{}", found.seen);
+        let finding = writers(&hosts(&["a", "b"])).expect("two servers");
+        assert_eq!(finding.severity, Severity::Failure);
+        assert!(finding.seen.contains("db1, db2"), "{}", finding.seen);
     }
 
     #[test]

@@ -36,13 +36,20 @@ impl Matches {
         mut inspect: impl FnMut(&[Entry]),
     ) -> Result<Self, Error> {
         let mut query = query.clone();
-        let (mut entries, mut count, mut bounds) = (Vec::new(), 0, None);
+        let mut entries = Vec::new();
+        let mut count = 0;
+        let mut bounds = None;
         let mut rest = Some(Span { from, ..Span::ALL });
-        while let Some(span) = rest.filter(|_| query.limit > 0) {
+        while query.limit > 0
+            && let Some(span) = rest
+        {
             let page = session.ask(|store| store.history_page(&query, span))?;
             inspect(&page.entries);
             for entry in page.entries.into_iter().rev() {
-                bounds.get_or_insert((sort_key(&entry), sort_key(&entry))).0 = sort_key(&entry);
+                // The scan goes backwards, so each entry is the oldest so far.
+                let oldest = sort_key(&entry);
+                let newest = bounds.map_or(oldest, |(_, newest)| newest);
+                bounds = Some((oldest, newest));
                 query.limit = query.limit.saturating_sub(1);
                 count += 1;
                 entries.push(entry);
@@ -54,7 +61,8 @@ impl Matches {
         }
         entries.reverse();
         // From here on the bounds decide: `since` would move while a pager holds up the output.
-        (query.since, query.limit) = (None, u32::MAX);
+        query.since = None;
+        query.limit = u32::MAX;
         Ok(Self {
             query,
             entries,
@@ -69,8 +77,10 @@ impl Matches {
         session: &mut Session,
         mut each: impl FnMut(&mut Session, &[Entry]) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let Some((first, last)) = self.bounds.filter(|_| self.entries.is_empty()) else {
-            return each(session, &self.entries);
+        let (first, last) = match self.bounds {
+            // There were too many to keep, so they are read again.
+            Some(bounds) if self.entries.is_empty() => bounds,
+            _ => return each(session, &self.entries),
         };
         let mut rest = Some(Span {
             from: first.0,

@@ -5,19 +5,19 @@ use std::collections::HashMap;
 use jiff::{ToSpan, ZonedDateTime};
 
 use super::failures::Failures;
-use super::timeline::{HistoryChart, Lane, Mark};
-use crate::health::Trouble;
-use crate::health::diagnosis::Step;
+use super::timeline::{Glyph, HistoryChart, Lane};
+use crate::health::{NextStep, Overview};
 use crate::lock::{Grant, millis};
 use crate::output::screen::{Screen, Tone, max_width, shortened, width, without_colors, wrapped};
 use crate::output::text::{dated, zone, zoned};
 use crate::output::{plain, rough};
-use crate::views::Overview;
 
 /// Width without a terminal.
 const WIDTH: usize = 100;
-/// Minimum width of a lane, alone and next to the totals.
-const LANE_MIN: (usize, usize) = (20, 30);
+/// Minimum width of a lane.
+const LANE_MIN: usize = 20;
+/// The totals are left out if they would make a lane narrower than this.
+const LANE_MIN_WITH_TOTALS: usize = 30;
 const TOTALS: &str = "  RUNS   BAD  SKIP";
 /// Maximum number of diagnoses, and of keys with failures.
 const LISTED: usize = 5;
@@ -32,56 +32,65 @@ const DAY: i64 = 1440;
 /// Returns the list of problems and the chart. `outputs` are the last lines of failed jobs.
 pub(crate) fn chart(
     timeline: &HistoryChart<'_>,
-    seen: &Overview,
+    overview: &Overview,
     outputs: &HashMap<Grant, String>,
     screen: Option<Screen>,
 ) -> String {
-    let mut wrong = diagnoses(seen, outputs, screen);
+    let mut problems = diagnoses(overview, outputs, screen);
     let mut failures = Failures::of(timeline);
+    // A diagnosis that quotes the job's output has already reported its failures.
     failures.retain(|failures| {
-        let diagnosis = seen.diagnoses.get(&failures.last.grant.key);
-        diagnosis.is_none_or(|diagnosis| diagnosis.kind != Trouble::Failing)
+        let diagnosis = overview.diagnoses.get(&failures.last.grant.key);
+        diagnosis.is_none_or(|diagnosis| !diagnosis.kind.policy().quotes_output)
     });
     for Failures { last, sentence, .. } in failures.iter().take(LISTED) {
         let line = format!("{}: {sentence}", last.grant.key);
-        wrong += &item(Mark::Failed, &line, outputs.get(&last.grant), screen);
+        problems += &item(Glyph::Failed, &line, outputs.get(&last.grant), screen);
     }
-    wrong += &more(failures.len(), "dblock history --failed");
+    problems += &more(failures.len(), "dblock history --failed");
 
     let lanes = lanes(timeline, screen);
     // Includes the blank line and the next prompt.
-    let height = wrong.lines().count() + lanes.lines().count() + 2;
+    let height = problems.lines().count() + lanes.lines().count() + 2;
     match screen {
-        _ if wrong.is_empty() => lanes,
+        _ if problems.is_empty() => lanes,
         // When output scrolls, the reader sees its end first.
-        Some(screen) if height > screen.height => format!("{lanes}\n{wrong}"),
-        _ => format!("{wrong}\n{lanes}"),
+        Some(screen) if height > screen.height => format!("{lanes}\n{problems}"),
+        _ => format!("{problems}\n{lanes}"),
     }
 }
 
-fn diagnoses(seen: &Overview, outputs: &HashMap<Grant, String>, screen: Option<Screen>) -> String {
-    let step = |label: &str, step: &Step| {
-        let room = max_width(screen.filter(|_| matches!(step, Step::Sentence(_))));
+fn diagnoses(
+    overview: &Overview,
+    outputs: &HashMap<Grant, String>,
+    screen: Option<Screen>,
+) -> String {
+    let step = |label: &str, step: &NextStep| {
+        let room = match step {
+            NextStep::Sentence(_) => max_width(screen),
+            NextStep::Command(_) => usize::MAX,
+        };
         wrapped(&format!("  {label:8}{step}"), room, 10).join("\n") + "\n"
     };
     let mut text = String::new();
-    for (key, diagnosis) in seen.troubles().into_iter().take(LISTED) {
-        let is_quoted = |grant: &&Grant| diagnosis.kind == Trouble::Failing && grant.key == *key;
+    for (key, diagnosis) in overview.troubles().into_iter().take(LISTED) {
+        let quotes_output = diagnosis.kind.policy().quotes_output;
+        let is_quoted = |grant: &&Grant| quotes_output && grant.key == *key;
         let output = outputs.keys().find(is_quoted).map(|grant| &outputs[grant]);
-        let mark = Mark::of_trouble(diagnosis.kind);
-        text += &item(mark, &format!("{key}: {diagnosis}"), output, screen);
+        let glyph = Glyph::of_trouble(diagnosis.kind);
+        text += &item(glyph, &format!("{key}: {diagnosis}"), output, screen);
         text += &step("do now:", &diagnosis.step);
-        let effect = diagnosis.effect.clone().map(Step::Sentence);
+        let effect = diagnosis.effect.clone().map(NextStep::Sentence);
         text.extend(effect.map(|effect| step("", &effect)));
     }
-    text + &more(seen.diagnoses.len(), "dblock status")
+    text + &more(overview.diagnoses.len(), "dblock status")
 }
 
 /// Returns a list item, wrapped to the screen, with the end of a job's output below it.
-fn item(mark: Mark, line: &str, output: Option<&String>, screen: Option<Screen>) -> String {
+fn item(glyph: Glyph, line: &str, output: Option<&String>, screen: Option<Screen>) -> String {
     let room = max_width(screen).saturating_sub(2);
     let lines = wrapped(&plain(line), room, 2).join("\n  ");
-    let mut text = format!("{} {lines}\n", symbols(mark, 1, screen));
+    let mut text = format!("{} {lines}\n", symbols(glyph, 1, screen));
     let room = screen.map_or(WIDTH, |screen| screen.width);
     for line in last_lines(output, QUOTED_LINES) {
         text += &(shortened(&format!("  | {line}"), room) + "\n");
@@ -89,8 +98,8 @@ fn item(mark: Mark, line: &str, output: Option<&String>, screen: Option<Screen>)
     text
 }
 
-fn symbols(mark: Mark, count: usize, screen: Option<Screen>) -> String {
-    let style = mark.style();
+fn symbols(glyph: Glyph, count: usize, screen: Option<Screen>) -> String {
+    let style = glyph.style();
     style.tone.paint(&style.symbol.repeat(count), screen)
 }
 
@@ -116,11 +125,12 @@ fn lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
     let full = screen.map_or(WIDTH, |screen| screen.width);
     let margin = widest.min(full / 3) + 2;
     let room = full.saturating_sub(margin);
-    let has_totals = room >= LANE_MIN.1 + TOTALS.len();
+    let has_totals = room >= LANE_MIN_WITH_TOTALS + TOTALS.len();
     let totals = if has_totals { TOTALS } else { "" };
-    let columns = (room - totals.len()).max(LANE_MIN.0);
+    let columns = (room - totals.len()).max(LANE_MIN);
 
-    let (to, length) = (timeline.to, rough(millis(timeline.length())));
+    let to = timeline.to;
+    let length = rough(millis(timeline.length()));
     let end = format!("{} {} ({length})", dated(to), zone(to));
     let [labels, dates] = axis(timeline, columns);
     let axis: String = [dates, labels + totals]
@@ -132,17 +142,21 @@ fn lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
     let mut used = Vec::new();
     for (name, lane) in timeline.ordered() {
         let name = shortened(&plain(name), margin - 2);
-        let tone = lane.trouble.map_or(Tone::Good, |_| Tone::Bad);
+        let tone = if lane.trouble.is_some() {
+            Tone::Bad
+        } else {
+            Tone::Good
+        };
         let mut line = tone.paint_line(&name, screen) + &" ".repeat(margin - width(&name));
         for run in cells(timeline, lane, columns).chunk_by(PartialEq::eq) {
             used.extend(run[0]);
             line += &match run[0] {
-                Some(mark) => symbols(mark, run.len(), screen),
+                Some(glyph) => symbols(glyph, run.len(), screen),
                 None => " ".repeat(run.len()),
             };
         }
         if has_totals {
-            let bad = lane.count(Mark::Failed) + lane.count(Mark::Broken);
+            let bad = lane.count(Glyph::Failed) + lane.count(Glyph::Broken);
             line += &format!("{:>6}{bad:>6}{:>6}", lane.bars.len(), lane.skipped());
         }
         text.extend([line.trim_end(), "\n"]);
@@ -152,9 +166,11 @@ fn lanes(timeline: &HistoryChart<'_>, screen: Option<Screen>) -> String {
         text += &axis;
     }
     if !used.is_empty() {
-        let marks = Mark::BARS.into_iter().chain([Mark::Missed, Mark::Skipped]);
-        let entry = |mark| format!("{} {}", symbols(mark, 1, screen), mark.style().name);
-        let legend = Vec::from_iter(marks.filter(|mark| used.contains(mark)).map(entry));
+        let glyphs = Glyph::BARS
+            .into_iter()
+            .chain([Glyph::Missed, Glyph::Skipped]);
+        let entry = |glyph| format!("{} {}", symbols(glyph, 1, screen), glyph.style().name);
+        let legend = Vec::from_iter(glyphs.filter(|glyph| used.contains(glyph)).map(entry));
         text.extend(["\n", &joined(&legend, "   ", full)]);
     }
     text
@@ -166,19 +182,20 @@ fn joined(parts: &[String], separator: &str, room: usize) -> String {
     parts.join(if fits { separator } else { "\n" }) + "\n"
 }
 
-fn cells(timeline: &HistoryChart<'_>, lane: &Lane<'_>, columns: usize) -> Vec<Option<Mark>> {
+fn cells(timeline: &HistoryChart<'_>, lane: &Lane<'_>, columns: usize) -> Vec<Option<Glyph>> {
     let edge = |column: usize| {
         let offset = i128::from(timeline.length()) * column as i128 / columns as i128;
         // The last column includes the present moment.
         timeline.from + offset as i64 + i64::from(column == columns)
     };
-    let cell = |column| lane.mark_in(edge(column), edge(column + 1));
+    let cell = |column| lane.glyph_in(edge(column), edge(column + 1));
     (0..columns).map(cell).collect()
 }
 
 /// Returns the line with the weekdays or times, and the line with the dates.
 fn axis(timeline: &HistoryChart<'_>, columns: usize) -> [String; 2] {
-    let (mut labels, mut dates) = (String::new(), String::new());
+    let mut labels = String::new();
+    let mut dates = String::new();
     for AxisTick { at, label, date } in ticks(timeline, columns) {
         let offset = i128::from(at - timeline.from);
         let place = (offset * columns as i128 / i128::from(timeline.length())) as usize;
@@ -239,7 +256,7 @@ fn start_of_day(at: i64) -> Option<ZonedDateTime> {
 mod tests {
     use super::*;
     use crate::cli::LanesArg;
-    use crate::health::diagnosis::Diagnosis;
+    use crate::health::{Diagnosis, Trouble};
     use crate::lock::{Cause, Ending, Entry, HOUR, Key, Skips, Token};
     use crate::views::history::timeline::tests;
 
@@ -317,18 +334,20 @@ mod tests {
         let diagnosis = Diagnosis {
             kind: Trouble::Failing,
             headline: "again".to_owned(),
-            step: Step::Command("dblock run".to_owned()),
+            step: NextStep::Command("dblock run".to_owned()),
             effect: Some("on web-1".to_owned()),
-            then: None,
+            follow_up: None,
             retire: None,
         };
-        let mut seen = Overview::default();
-        seen.diagnoses.insert(runs[0].grant.key.clone(), diagnosis);
+        let mut overview = Overview::default();
+        overview
+            .diagnoses
+            .insert(runs[0].grant.key.clone(), diagnosis);
         let outputs = HashMap::from([(runs[0].grant.clone(), "why".to_owned())]);
-        let text = chart(&timeline, &seen, &outputs, None);
+        let text = chart(&timeline, &overview, &outputs, None);
         let start = "! k: FAILING: again\n  | why\n  do now: dblock run\n          on web-1\n\n";
         assert!(text.starts_with(start), "{text}");
-        let page = crate::views::history::page(&timeline, &[], &seen, &HashMap::new());
+        let page = crate::views::history::page(&timeline, &[], &overview, &HashMap::new());
         let first = page.split("<h2").nth(1).expect("a section");
         assert!(first.contains("<code>dblock run</code>"), "{first}");
     }

@@ -8,7 +8,7 @@ use crate::lock::{Ending, Entry, Key};
 use crate::output::plain;
 use crate::output::text::moment;
 use crate::system::signals;
-use crate::views::tables::outcome;
+use crate::views::endings::outcome;
 
 /// A summary of one key's failed leases.
 pub(super) struct Failures<'a> {
@@ -35,8 +35,10 @@ impl<'a> Failures<'a> {
     fn among(mut runs: Vec<&'a Entry>, now: i64) -> Option<Self> {
         runs.sort_by_key(|run| run.ended_at);
         let (bad, good): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.failed());
-        let (first, last) = (*bad.first()?, *bad.last()?);
-        let (since, how) = (moment(first.ended_at?, now), cause(last));
+        let first = *bad.first()?;
+        let last = *bad.last()?;
+        let since = moment(first.ended_at?, now);
+        let how = cause(last);
         let mut sentence = match bad.len() {
             1 => format!("failed {since} on {} ({how})", plain(&last.claimant.host)),
             count if bad.iter().all(|run| cause(run) == how) => {

@@ -2,15 +2,15 @@
 
 use std::collections::HashMap;
 
-use super::timeline::Mark;
+use super::timeline::Glyph;
+use crate::health::Overview;
 use crate::lock::{Cause, Claimant, Entry, Grant, Key, Kind, Skips, State};
 use crate::output::screen::{Screen, Tone, shortened, width};
 use crate::output::sentences::{at_host, note};
 use crate::output::table::{column, table};
 use crate::output::text::{local, moment, now, plain, rough};
-use crate::views::Overview;
+use crate::views::endings::{outcome, reason};
 use crate::views::status::{headline, last_success};
-use crate::views::tables::{outcome, reason};
 
 /// Returns the table of `history`.
 pub(crate) fn history_table(entries: &[Entry], screen: Option<Screen>) -> String {
@@ -68,7 +68,8 @@ impl HistoryTable {
         for entry in entries {
             for (column, cell) in self.cells(entry).iter().map(|cell| plain(cell)).enumerate() {
                 if width(&cell) > widths[column] {
-                    (widths[column], self.widest[column]) = (width(&cell), cell);
+                    widths[column] = width(&cell);
+                    self.widest[column] = cell;
                 }
             }
         }
@@ -87,21 +88,29 @@ impl HistoryTable {
             column("COMMAND", 16, 3),
             column("NOTE", 16, 4),
         ];
-        let row = |entry| (self.cells(entry), Mark::of(entry).style().tone);
+        let row = |entry| (self.cells(entry), Glyph::of(entry).style().tone);
         // This row only sets the widths.
         let ruler = [(self.widest.clone(), Tone::Good)];
         let rows = table(&columns, entries.iter().map(row).chain(ruler), self.screen);
         let mut rows = rows.split_inclusive('\n');
-        let header = rows.next().filter(|_| !self.begun && !entries.is_empty());
-        self.begun |= header.is_some();
-        let mut text = header.unwrap_or_default().to_owned();
+        let header = rows.next().unwrap_or_default();
+        let mut text = String::new();
+        if !self.begun && !entries.is_empty() {
+            text += header;
+            self.begun = true;
+        }
         let latest = entries
             .iter()
             .rfind(|entry| outputs.contains_key(&entry.grant));
         for (entry, row) in entries.iter().zip(rows) {
             text += row;
             if let Some(output) = outputs.get(&entry.grant) {
-                text += &Self::quote(output, self.screen.filter(|_| Some(entry) != latest));
+                let cut_to = if Some(entry) == latest {
+                    None
+                } else {
+                    self.screen
+                };
+                text += &Self::quote(output, cut_to);
             }
         }
         text
@@ -191,18 +200,18 @@ pub(super) fn remark(entry: &Entry) -> Option<String> {
 
 /// Describes what keeps a key busy now, and how many attempts were skipped since its
 /// last grant. Returns `None` if there is nothing to report.
-pub(crate) fn current_state(key: &Key, seen: &Overview) -> Option<String> {
-    let rows = seen.rows.iter().filter(|row| row.grant.key == *key);
+pub(crate) fn current_state(key: &Key, overview: &Overview) -> Option<String> {
+    let rows = overview.rows.iter().filter(|row| row.grant.key == *key);
     let more = rows.clone().count().saturating_sub(1);
-    let skipped = seen.skips.get(key).copied().unwrap_or(0);
+    let skipped = overview.skips.get(key).copied().unwrap_or(0);
     let mut text = match rows.max_by_key(|row| (row.state == State::Blocked, row.held)) {
-        Some(row) if row.state == State::Blocked => headline(row, seen) + &note(&row.claimant),
-        Some(row) => headline(row, seen),
+        Some(row) if row.state == State::Blocked => headline(row, overview) + &note(&row.claimant),
+        Some(row) => headline(row, overview),
         None => {
-            let mut schedules = seen.schedules.iter();
+            let mut schedules = overview.schedules.iter();
             let schedule = schedules.find(|schedule| schedule.key() == key);
             match schedule.filter(|schedule| schedule.is_overdue()) {
-                Some(schedule) => format!("overdue; {}", last_success(schedule, seen.now)),
+                Some(schedule) => format!("overdue; {}", last_success(schedule, overview.now)),
                 None if skipped == 0 => return None,
                 None => "free".to_owned(),
             }

@@ -9,15 +9,14 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use super::chart::{last_lines, ticks};
 use super::failures::Failures;
 use super::list::{cause_text, command, holder, remark};
-use super::timeline::{Bar, BarSource, HistoryChart, Lane, Mark, spread};
-use crate::health::diagnosis::Step;
+use super::timeline::{Bar, BarSource, Glyph, HistoryChart, Lane, spread};
+use crate::health::{NextStep, Overview};
 use crate::lock::{Grant, Skips, State, millis};
 use crate::output::screen::shortened;
 use crate::output::text::{dated, rfc3339, zone};
 use crate::output::{plain, rough};
-use crate::views::Overview;
+use crate::views::endings::{outcome, reason};
 use crate::views::status::headline;
-use crate::views::tables::{outcome, reason};
 
 const STYLE: &str = include_str!("page.css");
 /// The page must not load or execute anything, whatever its texts contain.
@@ -44,7 +43,7 @@ pub(crate) fn quoted(timeline: &HistoryChart<'_>) -> Vec<Grant> {
 pub(crate) fn page(
     timeline: &HistoryChart<'_>,
     skips: &[Skips],
-    seen: &Overview,
+    overview: &Overview,
     outputs: &HashMap<Grant, String>,
 ) -> String {
     let markup = html! {
@@ -71,7 +70,7 @@ pub(crate) fn page(
                     }
                 }
                 main {
-                    (right_now(seen))
+                    (right_now(overview))
                     (what_went_wrong(timeline, outputs))
                     @if timeline.lanes.is_empty() {
                         p { "Nothing is recorded." }
@@ -121,12 +120,12 @@ fn summary(timeline: &HistoryChart<'_>) -> Markup {
             tr {
                 th scope="row" { (plain(name)) }
                 td class="number" { (lane.bars.len()) }
-                @for mark in [Mark::Succeeded, Mark::Failed, Mark::Broken] {
-                    td class="number" { (lane.count(mark)) }
+                @for glyph in [Glyph::Succeeded, Glyph::Failed, Glyph::Broken] {
+                    td class="number" { (lane.count(glyph)) }
                 }
                 td class="number" { (lane.skipped()) }
                 // Only completed runs show how long a job takes.
-                @let completed = lane.bars.iter().filter(|bar| bar.mark < Mark::Held);
+                @let completed = lane.bars.iter().filter(|bar| bar.glyph < Glyph::Held);
                 @for length in spread(completed.filter_map(held)) { (time(length)) }
                 @let [median, _, longest] = spread(lane.bars.iter().filter_map(waited));
                 (time(median)) (time(longest))
@@ -202,7 +201,7 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
                             title={ "due at " (dated(*at)) ", but missed" } {}
                     }
                     @for bar in &lane.bars {
-                        a class={ "bar " (bar.mark.style().class) } tabindex="-1"
+                        a class={ "bar " (bar.glyph.style().class) } tabindex="-1"
                             href={ "#t" (bar.grant.token) } style=(place(bar.from, bar.to))
                             title=(tooltip(bar)) {}
                     }
@@ -215,18 +214,18 @@ fn lanes(timeline: &HistoryChart<'_>) -> Markup {
             }
         }
         ul class="legend" {
-            @for mark in Mark::BARS {
-                li { i { b class={ "bar " (mark.style().class) } {} } (mark.style().name) }
+            @for glyph in Glyph::BARS {
+                li { i { b class={ "bar " (glyph.style().class) } {} } (glyph.style().name) }
             }
-            @for mark in [Mark::Missed, Mark::Skipped] {
-                li { i { b class=(mark.style().class) {} } (mark.style().name) }
+            @for glyph in [Glyph::Missed, Glyph::Skipped] {
+                li { i { b class=(glyph.style().class) {} } (glyph.style().name) }
             }
         }
     }
 }
 
 fn alt_text(name: &str, lane: &Lane<'_>) -> String {
-    let leases = Mark::BARS.map(|mark| (mark.style().name, lane.count(mark)));
+    let leases = Glyph::BARS.map(|glyph| (glyph.style().name, lane.count(glyph)));
     let blocks = u64::from(lane.block.is_some());
     let missed = lane.missed.len() as u64;
     let others = [
@@ -242,9 +241,10 @@ fn tooltip(bar: &Bar<'_>) -> String {
     let how = match bar.source {
         BarSource::History(entry) => &outcome(entry),
         BarSource::Row(row) if row.state == State::Expired => row.state.as_str(),
-        BarSource::Row(_) => bar.mark.style().name,
+        BarSource::Row(_) => bar.glyph.style().name,
     };
-    let (who, length) = (holder(bar.kind, bar.claimant), brief(bar.length()));
+    let who = holder(bar.kind, bar.claimant);
+    let length = brief(bar.length());
     format!("{how}, {} for {length}, {who}", dated(bar.from))
 }
 
@@ -270,9 +270,11 @@ fn figure(
     verb: &str,
     measure: fn(&Bar<'_>) -> Option<Duration>,
 ) -> Option<Markup> {
-    let most = lane.bars.iter().filter_map(measure).max();
+    let most = lane.bars.iter().filter_map(measure).max()?;
     // A single lease has nothing to compare with.
-    let most = most.filter(|most| *most >= WORTH_A_CHART && lane.bars.len() > 1)?;
+    if lane.bars.len() < 2 || most < WORTH_A_CHART {
+        return None;
+    }
     let label = format!("{verb} for up to {}", brief(most));
     let stroke = |bar: &Bar<'_>| {
         let left = 2.0 + percent(timeline, bar.from) * 9.96;
@@ -286,10 +288,10 @@ fn figure(
             p class="faint" { (label) }
             svg class="times" viewBox="0 0 1000 100" preserveAspectRatio="none"
                 role="img" aria-label={ (name) ": " (label) } {
-                @for mark in Mark::BARS {
-                    @let bars = lane.bars.iter().filter(|bar| bar.mark == mark);
+                @for glyph in Glyph::BARS {
+                    @let bars = lane.bars.iter().filter(|bar| bar.glyph == glyph);
                     @let path = String::from_iter(bars.filter_map(stroke));
-                    @if !path.is_empty() { path class=(mark.style().class) d=(path) {} }
+                    @if !path.is_empty() { path class=(glyph.style().class) d=(path) {} }
                 }
             }
         }
@@ -297,17 +299,22 @@ fn figure(
 }
 
 /// Lists the keys in trouble with their next steps, and the blocks.
-fn right_now(seen: &Overview) -> Markup {
-    let mut blocks = Vec::from_iter(seen.rows.iter().filter(|row| row.state == State::Blocked));
-    blocks.retain(|row| !seen.diagnoses.contains_key(&row.grant.key));
+fn right_now(overview: &Overview) -> Markup {
+    let mut blocks = Vec::from_iter(
+        overview
+            .rows
+            .iter()
+            .filter(|row| row.state == State::Blocked),
+    );
+    blocks.retain(|row| !overview.diagnoses.contains_key(&row.grant.key));
     let more =
-        seen.diagnoses.len().saturating_sub(LIST_MAX) + blocks.len().saturating_sub(LIST_MAX);
+        overview.diagnoses.len().saturating_sub(LIST_MAX) + blocks.len().saturating_sub(LIST_MAX);
     html! {
         h2 { "Right now" }
-        @if seen.diagnoses.is_empty() { p { "No job needs attention." } }
+        @if overview.diagnoses.is_empty() { p { "No job needs attention." } }
         ul class="notes" {
-            @for (key, diagnosis) in seen.troubles().into_iter().take(LIST_MAX) {
-                @let class = Mark::of_trouble(diagnosis.kind).style().class;
+            @for (key, diagnosis) in overview.troubles().into_iter().take(LIST_MAX) {
+                @let class = Glyph::of_trouble(diagnosis.kind).style().class;
                 li class=(class) {
                     strong { (plain(key.as_str())) } " "
                     span class={ "outcome " (class) } { (diagnosis.kind) } " " (diagnosis.headline)
@@ -320,7 +327,7 @@ fn right_now(seen: &Overview) -> Markup {
             }
             @for row in blocks.iter().take(LIST_MAX) {
                 li class="blocked" {
-                    strong { (plain(row.grant.key.as_str())) } " " (cut(&headline(row, seen)))
+                    strong { (plain(row.grant.key.as_str())) } " " (cut(&headline(row, overview)))
                     @if let Some(reason) = &row.claimant.note { " (" (cut(reason)) ")" }
                 }
             }
@@ -330,10 +337,10 @@ fn right_now(seen: &Overview) -> Markup {
 }
 
 /// Sets a command apart from advice in words.
-fn step(step: &Step) -> Markup {
+fn step(step: &NextStep) -> Markup {
     match step {
-        Step::Command(command) => html! { code { (command) } },
-        Step::Sentence(sentence) => html! { (sentence) },
+        NextStep::Command(command) => html! { code { (command) } },
+        NextStep::Sentence(sentence) => html! { (sentence) },
     }
 }
 
@@ -344,7 +351,7 @@ fn what_went_wrong(timeline: &HistoryChart<'_>, outputs: &HashMap<Grant, String>
         @if all.is_empty() { p { "No failure is recorded." } }
         ul class="notes" {
             @for Failures { last, sentence, .. } in all.iter().take(LIST_MAX) {
-                li class=(Mark::of(last).style().class) {
+                li class=(Glyph::of(last).style().class) {
                     strong { (plain(last.grant.key.as_str())) } ": "
                     a href={ "#t" (last.grant.token) } { (sentence) }
                     @if let Some(reason) = reason(last) { p class="faint" { (cut(&reason)) } }
@@ -406,13 +413,13 @@ fn lease(bar: &Bar<'_>) -> Markup {
     html! {
         tr id={ "t" (bar.grant.token) } {
             th scope="row" { (plain(bar.grant.key.as_str())) }
-            td class={ "outcome " (bar.mark.style().class) } { (how) }
+            td class={ "outcome " (bar.glyph.style().class) } { (how) }
             td class="moment" { (moment(bar.from)) }
             td class="moment" { @if bar.entry().is_some() { (moment(bar.to)) } }
             td class="number" { (bar.grant.slot) }
             td class="holder" { (holder(bar.kind, bar.claimant)) }
             (time(waited(bar)))
-            (time(held(bar).or((bar.mark == Mark::Held).then(|| bar.length()))))
+            (time(held(bar).or((bar.glyph == Glyph::Held).then(|| bar.length()))))
             td { (cut(command(bar.kind, bar.claimant))) }
             td { (cut(&note.unwrap_or_default())) }
         }
@@ -442,15 +449,15 @@ mod tests {
             ..entry("a", "web-1", 0, to, Ending::Timeout)
         });
         let rows = vec![row("b", State::Blocked, 0)];
-        let seen = Overview {
+        let overview = Overview {
             rows,
             ..Overview::default()
         };
-        let timeline = HistoryChart::new(&runs, &seen.rows, &[], LanesArg::Key, HOUR, None);
+        let timeline = HistoryChart::new(&runs, &overview.rows, &[], LanesArg::Key, HOUR, None);
         let outputs = quoted(&timeline)
             .into_iter()
             .map(|grant| (grant, "<no> API\n".to_owned()));
-        page(&timeline, &[], &seen, &outputs.collect())
+        page(&timeline, &[], &overview, &outputs.collect())
     }
 
     #[test]

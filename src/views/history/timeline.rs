@@ -7,19 +7,18 @@ use std::iter::successors;
 use std::time::Duration;
 
 use crate::cli::LanesArg;
-use crate::health::Trouble;
+use crate::health::{Gravity, Overview, Trouble};
 use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, HOUR, Holder, Kind, Skips, State, to_millis,
 };
 use crate::output::screen::Tone;
-use crate::views::Overview;
 
 /// The most missed due times that are drawn across a lane.
 const MISSES_MAX: i64 = 300;
 
-/// A kind of event in a chart. Where several overlap, the greatest is drawn.
+/// What a cell or a bar of a chart shows. Where several overlap, the greatest is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Mark {
+pub(super) enum Glyph {
     Skipped,
     Blocked,
     Succeeded,
@@ -30,16 +29,16 @@ pub(super) enum Mark {
     Broken,
 }
 
-/// How a [`Mark`] is drawn in a terminal, styled in HTML, and named in a legend.
-pub(super) struct MarkStyle {
+/// How a [`Glyph`] is drawn in a terminal, styled in HTML, and named in a legend.
+pub(super) struct GlyphStyle {
     pub symbol: &'static str,
     pub tone: Tone,
     pub class: &'static str,
     pub name: &'static str,
 }
 
-impl Mark {
-    /// The marks that a [`Bar`] can have, in ascending order.
+impl Glyph {
+    /// The glyphs that a [`Bar`] can have, in ascending order.
     pub(super) const BARS: [Self; 6] = [
         Self::Blocked,
         Self::Succeeded,
@@ -59,13 +58,13 @@ impl Mark {
     }
 
     pub(super) fn of_trouble(trouble: Trouble) -> Self {
-        match trouble {
-            Trouble::Blocked => Self::Blocked,
-            _ => Self::Broken,
+        match trouble.policy().gravity {
+            Gravity::Deliberate => Self::Blocked,
+            Gravity::Fault | Gravity::Over => Self::Broken,
         }
     }
 
-    pub(super) fn style(self) -> MarkStyle {
+    pub(super) fn style(self) -> GlyphStyle {
         let (symbol, tone, class, name) = match self {
             Self::Skipped => (".", Tone::Faint, "skipped", "skipped, because it was busy"),
             Self::Blocked => ("=", Tone::Paused, "blocked", "blocked"),
@@ -76,7 +75,7 @@ impl Mark {
             Self::Failed => ("x", Tone::Odd, "failed", "failed"),
             Self::Broken => ("!", Tone::Bad, "broken", "lost, revoked or expired"),
         };
-        MarkStyle {
+        GlyphStyle {
             symbol,
             tone,
             class,
@@ -89,7 +88,7 @@ impl Mark {
 pub(super) struct Bar<'a> {
     pub from: i64,
     pub to: i64,
-    pub mark: Mark,
+    pub glyph: Glyph,
     pub grant: &'a Grant,
     pub kind: Kind,
     pub claimant: &'a Claimant,
@@ -107,7 +106,7 @@ impl<'a> Bar<'a> {
         Some(Self {
             from: entry.acquired_at.unwrap_or(to).min(to),
             to,
-            mark: Mark::of(entry),
+            glyph: Glyph::of(entry),
             grant: &entry.grant,
             kind: entry.kind,
             claimant: &entry.claimant,
@@ -119,22 +118,22 @@ impl<'a> Bar<'a> {
     fn of_row(row: &'a Holder, now: i64) -> Option<Self> {
         let from = row.acquired_at?;
         let after = |length| from.saturating_add_unsigned(length);
-        let (mark, to) = match row.state {
-            State::Held | State::Revoked => (Mark::Held, after(to_millis(row.held))),
-            State::Blocked => (Mark::Blocked, now),
+        let (glyph, to) = match row.state {
+            State::Held | State::Revoked => (Glyph::Held, after(to_millis(row.held))),
+            State::Blocked => (Glyph::Blocked, now),
             // Stores do not report when a lease expired, but `run` renews at a known pace.
             State::Expired => {
                 let ttl = to_millis(row.ttl);
                 let pace = if row.kind == Kind::Run { ttl / 3 } else { ttl };
                 let length = pace.saturating_mul(row.renewals).saturating_add(ttl);
-                (Mark::Broken, after(length).min(now))
+                (Glyph::Broken, after(length).min(now))
             }
             State::Closing | State::Done => return None,
         };
         Some(Self {
             from,
             to: to.max(from),
-            mark,
+            glyph,
             grant: &row.grant,
             kind: row.kind,
             claimant: &row.claimant,
@@ -169,24 +168,24 @@ pub(super) struct Lane<'a> {
 }
 
 impl Lane<'_> {
-    pub(super) fn count(&self, mark: Mark) -> u64 {
-        self.bars.iter().filter(|bar| bar.mark == mark).count() as u64
+    pub(super) fn count(&self, glyph: Glyph) -> u64 {
+        self.bars.iter().filter(|bar| bar.glyph == glyph).count() as u64
     }
 
     pub(super) fn skipped(&self) -> u64 {
         self.skips.iter().map(|skips| skips.count).sum()
     }
 
-    /// Returns the most important mark in `from..to`.
-    pub(super) fn mark_in(&self, from: i64, to: i64) -> Option<Mark> {
+    /// Returns the most important glyph in `from..to`.
+    pub(super) fn glyph_in(&self, from: i64, to: i64) -> Option<Glyph> {
         // A lease of zero length is visible, too.
         let overlaps = |bar: &&Bar<'_>| bar.from < to && (bar.to > from || bar.from >= from);
         let bars = self.bars.iter().chain(&self.block).filter(overlaps);
         let is_inside = |skips: &&Skips| skips.hour < to && skips.last_at >= from;
-        let skipped = self.skips.iter().any(is_inside).then_some(Mark::Skipped);
+        let skipped = self.skips.iter().any(is_inside).then_some(Glyph::Skipped);
         let is_missed = self.missed.iter().any(|at| (from..to).contains(at));
-        let missed = is_missed.then_some(Mark::Missed);
-        bars.map(|bar| bar.mark).chain(skipped).chain(missed).max()
+        let missed = is_missed.then_some(Glyph::Missed);
+        bars.map(|bar| bar.glyph).chain(skipped).chain(missed).max()
     }
 }
 
@@ -214,14 +213,15 @@ impl<'a> HistoryChart<'a> {
             .iter()
             .filter(|row| row.state.is_live() || !recorded.contains(&row.grant))
             .filter_map(|row| Bar::of_row(row, now))
-            .filter(|bar| bar.mark != Mark::Broken || Some(bar.to) >= since);
+            .filter(|bar| bar.glyph != Glyph::Broken || Some(bar.to) >= since);
         let mut lanes: BTreeMap<&str, Lane<'a>> = BTreeMap::new();
         for bar in entries.iter().filter_map(Bar::of_entry).chain(current) {
-            let (key, host) = (bar.grant.key.as_str(), &bar.claimant.host);
-            match (grouping, bar.mark) {
-                (LanesArg::Key, Mark::Blocked) => lanes.entry(key).or_default().block = Some(bar),
+            let key = bar.grant.key.as_str();
+            let host = &bar.claimant.host;
+            match (grouping, bar.glyph) {
+                (LanesArg::Key, Glyph::Blocked) => lanes.entry(key).or_default().block = Some(bar),
                 (LanesArg::Key, _) => lanes.entry(key).or_default().bars.push(bar),
-                (LanesArg::Host, Mark::Blocked) => {}
+                (LanesArg::Host, Glyph::Blocked) => {}
                 (LanesArg::Host, _) => lanes.entry(host).or_default().bars.push(bar),
             }
         }
@@ -231,20 +231,23 @@ impl<'a> HistoryChart<'a> {
         let to = skips().map(|skips| skips.last_at).fold(to, i64::max);
         let first = bars().map(|bar| bar.from).min();
         let from = since.or(first).unwrap_or(to.saturating_sub(HOUR));
-        for hour in skips().filter(|hour| grouping == LanesArg::Key && hour.last_at >= from) {
-            lanes.entry(hour.key.as_str()).or_default().skips.push(hour);
+        if grouping == LanesArg::Key {
+            for hour in skips().filter(|hour| hour.last_at >= from) {
+                lanes.entry(hour.key.as_str()).or_default().skips.push(hour);
+            }
         }
         Self { from, to, lanes }
     }
 
     /// Adds the diagnoses and the missed due times to the lanes of keys.
-    pub(crate) fn add_troubles(&mut self, seen: &'a Overview) {
+    pub(crate) fn add_troubles(&mut self, overview: &'a Overview) {
         let step = self.length() / MISSES_MAX;
-        for schedule in &seen.schedules {
+        for schedule in &overview.schedules {
             for (first, last) in schedule.gaps() {
-                let first = match first {
-                    _ if first >= self.from => first,
-                    _ => schedule.next_due(self.from),
+                let first = if first >= self.from {
+                    first
+                } else {
+                    schedule.next_due(self.from)
                 };
                 let times = successors(Some(first), |at| Some(schedule.next_due(at + step)));
                 let times = Vec::from_iter(times.take_while(|at| *at <= last.min(self.to)));
@@ -254,7 +257,7 @@ impl<'a> HistoryChart<'a> {
                 }
             }
         }
-        for (key, diagnosis) in &seen.diagnoses {
+        for (key, diagnosis) in &overview.diagnoses {
             self.lanes.entry(key.as_str()).or_default().trouble = Some(diagnosis.kind);
         }
     }
@@ -345,15 +348,15 @@ pub(super) mod tests {
         let bars = |entries: &[Entry], grouping, since| {
             let timeline = HistoryChart::new(entries, &rows, &[], grouping, HOUR, since);
             let bars = timeline.bars();
-            bars.map(|bar| (bar.mark, bar.to)).collect::<Vec<_>>()
+            bars.map(|bar| (bar.glyph, bar.to)).collect::<Vec<_>>()
         };
         for grouping in [LanesArg::Key, LanesArg::Host] {
-            assert_eq!(bars(&[], grouping, None), [(Mark::Broken, 630_000)]);
+            assert_eq!(bars(&[], grouping, None), [(Glyph::Broken, 630_000)]);
         }
         assert_eq!(bars(&[], LanesArg::Key, Some(Duration::from_secs(60))), []);
         let mut lost = entry("a", "web-3", 0, 5, Ending::Lost);
         lost.grant = rows[0].grant.clone();
-        assert_eq!(bars(&[lost], LanesArg::Key, None), [(Mark::Broken, 5)]);
+        assert_eq!(bars(&[lost], LanesArg::Key, None), [(Glyph::Broken, 5)]);
     }
 
     #[test]
@@ -361,7 +364,7 @@ pub(super) mod tests {
         let rows = [row("a", State::Blocked, 0)];
         let lanes = |grouping| HistoryChart::new(&[], &rows, &[], grouping, HOUR, None).lanes;
         let lane = &lanes(LanesArg::Key)["a"];
-        assert_eq!(lane.mark_in(HOUR - 1, HOUR), Some(Mark::Blocked));
+        assert_eq!(lane.glyph_in(HOUR - 1, HOUR), Some(Glyph::Blocked));
         assert!(lane.bars.is_empty() && lanes(LanesArg::Host).is_empty());
     }
 
@@ -433,22 +436,22 @@ pub(super) mod tests {
         ];
         let timeline = HistoryChart::new(&entries, &[], &[], LanesArg::Key, 1000, None);
         let lane = &timeline.lanes["a"];
-        for (from, to, mark) in [
+        for (from, to, glyph) in [
             (0, 100, None),
-            (0, 101, Some(Mark::Succeeded)),
-            (199, 210, Some(Mark::Succeeded)),
+            (0, 101, Some(Glyph::Succeeded)),
+            (199, 210, Some(Glyph::Succeeded)),
             (200, 250, None),
-            (200, 251, Some(Mark::Broken)),
-            (250, 300, Some(Mark::Broken)),
+            (200, 251, Some(Glyph::Broken)),
+            (250, 300, Some(Glyph::Broken)),
             (251, 300, None),
-            (100, 400, Some(Mark::Broken)),
-            (390, 500, Some(Mark::ByHand)),
+            (100, 400, Some(Glyph::Broken)),
+            (390, 500, Some(Glyph::ByHand)),
             (400, 500, None),
         ] {
-            assert_eq!(lane.mark_in(from, to), mark, "{from}..{to}");
+            assert_eq!(lane.glyph_in(from, to), glyph, "{from}..{to}");
         }
-        for (number, mark) in Mark::BARS.into_iter().enumerate() {
-            assert!(Mark::BARS[..number].iter().all(|less| *less < mark));
+        for (number, glyph) in Glyph::BARS.into_iter().enumerate() {
+            assert!(Glyph::BARS[..number].iter().all(|less| *less < glyph));
         }
     }
 

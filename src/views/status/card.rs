@@ -1,13 +1,14 @@
 //! The card, or detail view, of a key: its holders, waiters, runs and diagnosis.
 
-use super::Overview;
-use crate::health::diagnosis::{Diagnosis, Facts, Step, Trouble, on_key};
-use crate::lock::{Holder, Key, Kind, SHARED, State};
+use crate::health::suggestions::way_to_free;
+use crate::health::{Diagnosis, Facts, NextStep, Overview};
+use crate::lock::{Entry, Holder, Key, Kind, SHARED, State};
 use crate::output::screen::{Screen, Tone, max_width, shortened, wrapped};
-use crate::output::sentences::{at_host, end_of, frequency, missed_times, successor};
+use crate::output::sentences::{at_host, end_of, frequency, missed_times};
 use crate::output::text::{moment_in_zone, plain, rough};
 use crate::records::{Mark, MarkKind};
-use crate::views::tables::{outcome, reason};
+use crate::schedule::ScheduleState;
+use crate::views::endings::{outcome, reason};
 
 /// The column in which values start.
 pub(crate) const INDENT: usize = 12;
@@ -18,56 +19,56 @@ const LAST_LINES: usize = 10;
 /// Returns the full card. `similar` is the suggestion for a key that was never seen.
 pub(crate) fn card(
     key: &Key,
-    seen: &Overview,
+    overview: &Overview,
     similar: Option<&str>,
     screen: Option<Screen>,
 ) -> String {
-    let (facts, diagnosis) = (seen.facts(key), seen.diagnoses.get(key));
+    let facts = overview.facts(key);
+    let diagnosis = overview.diagnoses.get(key);
     let mut card = Card::new(key, diagnosis, screen);
-    let is_known = seen.keys().contains(key) || !seen.marks.is_empty() || seen.gap.is_some();
-    match similar {
-        _ if !facts.rows.is_empty() => {}
-        _ if diagnosis.is_some() => card.add("lock", "free"),
-        _ if is_known => card.line(&format!("{key}: free")),
-        Some(similar) => card.line(&format!("{key}: never seen; did you mean {similar}?")),
-        None => card.line(&format!("{key}: never seen")),
+    let is_known =
+        overview.keys().contains(key) || !overview.marks.is_empty() || overview.gap.is_some();
+    if facts.rows.is_empty() {
+        if diagnosis.is_some() {
+            card.add("lock", "free");
+        } else if is_known {
+            card.line(&format!("{key}: free"));
+        } else if let Some(similar) = similar {
+            card.line(&format!("{key}: never seen; did you mean {similar}?"));
+        } else {
+            card.line(&format!("{key}: never seen"));
+        }
     }
     for row in facts.rows {
-        card.lock(row, seen);
+        card.lock(row, overview);
     }
-    card.queue(facts, seen.skips.get(key));
-    card.runs(facts, seen.outputs.get(key));
-    for row in &seen.marks {
-        card.mark(row, seen.now);
+    card.queue(facts, overview.skips.get(key));
+    card.runs(facts, overview.outputs.get(key));
+    for mark in &overview.marks {
+        card.mark(mark, overview.now);
     }
-    if let Some(gap) = &seen.gap {
+    if let Some(gap) = &overview.gap {
         card.add("not shown", gap);
     }
-    let next = successor(key, &[], facts.waiters.first());
-    let way_out = facts.rows.iter().find_map(|row| match row.state {
-        State::Held => Some(facts.force_release(row)),
-        State::Blocked => Some((on_key("unblock", key), next.clone())),
-        State::Expired | State::Revoked | State::Closing | State::Done => None,
-    });
     if let Some(diagnosis) = diagnosis {
         card.steps(diagnosis);
-    } else if let Some((command, effect)) = way_out {
-        card.verbatim("to end it", &command);
-        card.add("", &effect);
+    } else if let Some(remedy) = way_to_free(facts) {
+        card.verbatim("to end it", &remedy.command);
+        card.add("", &remedy.effect);
     }
     card.text
 }
 
 /// Returns each diagnosis with its steps, after a blank line.
-pub(super) fn short_cards(seen: &Overview, screen: Option<Screen>) -> String {
-    let cards = seen.troubles().into_iter().map(|(key, diagnosis)| {
-        let output = seen.outputs.get(key);
+pub(super) fn short_cards(overview: &Overview, screen: Option<Screen>) -> String {
+    let cards = overview.troubles().into_iter().map(|(key, diagnosis)| {
+        let output = overview.output_for(key, diagnosis);
         format!("\n{}", paragraph(key, diagnosis, output, screen))
     });
     cards.collect()
 }
 
-/// Returns a diagnosis with its steps, and with the last line of a job that is failing.
+/// Returns a diagnosis with its steps, and with the last line of the job's `output`.
 pub(crate) fn paragraph(
     key: &Key,
     diagnosis: &Diagnosis,
@@ -75,7 +76,7 @@ pub(crate) fn paragraph(
     screen: Option<Screen>,
 ) -> String {
     let mut card = Card::new(key, Some(diagnosis), screen);
-    if let (Trouble::Failing, Some(output)) = (diagnosis.kind, output)
+    if let Some(output) = output
         && let Some(line) = output.trim_end().lines().last()
     {
         let room = max_width(screen).saturating_sub(INDENT);
@@ -121,8 +122,8 @@ impl Card {
 
     fn steps(&mut self, diagnosis: &Diagnosis) {
         match &diagnosis.step {
-            Step::Command(command) => self.verbatim("do now", command),
-            Step::Sentence(sentence) => self.add("do now", sentence),
+            NextStep::Command(command) => self.verbatim("do now", command),
+            NextStep::Sentence(sentence) => self.add("do now", sentence),
         }
         if let Some(effect) = &diagnosis.effect {
             self.add("", effect);
@@ -132,23 +133,27 @@ impl Card {
         }
     }
 
-    fn lock(&mut self, row: &Holder, seen: &Overview) {
-        let (key, headline) = (&row.grant.key, headline(row, seen));
+    fn lock(&mut self, row: &Holder, overview: &Overview) {
+        let key = &row.grant.key;
+        let headline = headline(row, overview);
         let slot = match row.slots {
             0 | 1 => String::new(),
             SHARED => " (shared)".to_owned(),
             slots => format!(" (slot {} of {slots})", row.grant.slot + 1),
         };
-        if !seen.diagnoses.contains_key(key) {
+        if !overview.diagnoses.contains_key(key) {
             self.line(&format!("{key}{slot}: {headline}"));
-        } else if let Some(at) = row.acquired_at.filter(|_| row.state.is_live()) {
-            let since = moment_in_zone(at, seen.now);
+        } else if row.state.is_live()
+            && let Some(at) = row.acquired_at
+        {
+            let since = moment_in_zone(at, overview.now);
             self.add("holder", &format!("{} since {since}{slot}", holder(row)));
         } else {
             self.add("lock", &format!("{headline}{slot}"));
         }
         if row.state.is_live() {
-            let (ago, left) = (rough(row.silent()), rough(row.remaining));
+            let ago = rough(row.silent());
+            let left = rough(row.remaining);
             let times = format!("{ago} ago; the lease has {left} left");
             match row.renewals {
                 0 => self.add("alive", &format!("granted {times}")),
@@ -182,8 +187,14 @@ impl Card {
     /// Adds the waiters and the number of skipped attempts.
     fn queue(&mut self, facts: Facts<'_>, skipped: Option<&u64>) {
         let first = facts.waiters.iter().take(3);
-        let names =
-            first.map(|one| format!("{}@{} for {}", one.user, one.host, rough(one.waiting)));
+        let names = first.map(|waiter| {
+            format!(
+                "{}@{} for {}",
+                waiter.user,
+                waiter.host,
+                rough(waiter.waiting)
+            )
+        });
         let names = Vec::from_iter(names).join(", ");
         match facts.waiters.len() {
             0 => {}
@@ -199,41 +210,60 @@ impl Card {
 
     /// Adds the last run if it failed, the last success, and the next due time.
     fn runs(&mut self, facts: Facts<'_>, output: Option<&String>) {
-        let when = |at| moment_in_zone(at, facts.now);
-        if let Some(entry) = facts.past.last.as_ref().filter(|last| !last.succeeded()) {
-            let at = entry.ended_at.map_or("at an unknown time".to_owned(), when);
-            let (how, host, took) = (outcome(entry), &entry.claimant.host, rough(entry.held));
-            self.add("last run", &format!("{how}: {at} on {host}, after {took}"));
-            if let Some(reason) = reason(entry) {
-                self.add("", &reason);
-            }
-            let lines: Vec<_> = output.iter().flat_map(|text| text.lines()).collect();
-            let earlier = lines.len().saturating_sub(LAST_LINES);
-            if earlier > 0 {
-                let history = on_key("history", facts.key);
-                self.add("", &format!("{earlier} more not shown: {history}"));
-            }
-            for line in &lines[earlier..] {
-                self.verbatim("", &format!("| {line}"));
-            }
+        if let Some(run) = &facts.past.last
+            && !run.succeeded()
+        {
+            self.failed_run(facts, run, output);
         }
         if let Some(run) = facts.success() {
-            let mut text = format!("{} on {}", when(run.at), run.host);
-            text.extend(run.took.map(|took| format!(", after {}", rough(took))));
+            let mut text = format!("{} on {}", moment_in_zone(run.at, facts.now), run.host);
+            if let Some(took) = run.took {
+                text += &format!(", after {}", rough(took));
+            }
             self.add("last ok", &text);
         }
         if let Some(schedule) = facts.schedule {
-            let (at, every) = (
-                moment_in_zone(schedule.due_at(), schedule.now),
-                frequency(schedule),
-            );
-            match schedule.late() {
-                Some(late) => self.add("due", &format!("{every}; overdue for {}", rough(late))),
-                None => self.add("due", &format!("{at}, {every}")),
-            }
-            if let Some(missed) = schedule.missed() {
-                self.add("missed", &missed_times(missed, facts.now));
-            }
+            self.due_times(schedule, facts.now);
+        }
+    }
+
+    /// Adds how a run ended, and the end of its output.
+    fn failed_run(&mut self, facts: Facts<'_>, run: &Entry, output: Option<&String>) {
+        let at = match run.ended_at {
+            Some(at) => moment_in_zone(at, facts.now),
+            None => "at an unknown time".to_owned(),
+        };
+        let how = outcome(run);
+        let host = &run.claimant.host;
+        let took = rough(run.held);
+        self.add("last run", &format!("{how}: {at} on {host}, after {took}"));
+        if let Some(reason) = reason(run) {
+            self.add("", &reason);
+        }
+        let lines: Vec<_> = output.iter().flat_map(|text| text.lines()).collect();
+        let earlier = lines.len().saturating_sub(LAST_LINES);
+        if earlier > 0 {
+            let history = facts.suggester.on_key("history", facts.key);
+            self.add("", &format!("{earlier} more not shown: {history}"));
+        }
+        for line in &lines[earlier..] {
+            self.verbatim("", &format!("| {line}"));
+        }
+    }
+
+    /// Adds the next due time, and the last ones that were missed.
+    fn due_times(&mut self, schedule: &ScheduleState, now: i64) {
+        let every = frequency(schedule);
+        let due = match schedule.late() {
+            Some(late) => format!("{every}; overdue for {}", rough(late)),
+            None => format!(
+                "{}, {every}",
+                moment_in_zone(schedule.due_at(), schedule.now)
+            ),
+        };
+        self.add("due", &due);
+        if let Some(missed) = schedule.missed() {
+            self.add("missed", &missed_times(missed, now));
         }
     }
 }
@@ -248,9 +278,11 @@ fn holder(row: &Holder) -> String {
 }
 
 /// Describes a row in one sentence, without its key.
-pub(crate) fn headline(row: &Holder, seen: &Overview) -> String {
-    let facts = seen.facts(&row.grant.key);
-    let (who, held, end) = (holder(row), rough(row.held), end_of(row, seen.now));
+pub(crate) fn headline(row: &Holder, overview: &Overview) -> String {
+    let facts = overview.facts(&row.grant.key);
+    let who = holder(row);
+    let held = rough(row.held);
+    let end = end_of(row, overview.now);
     match row.state {
         State::Held | State::Revoked => match facts.usual().map(rough) {
             Some(usual) => format!("held for {held} by {who}; it usually takes {usual}"),

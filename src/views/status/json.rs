@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 
-use super::state;
-use crate::health::diagnosis::Diagnosis;
+use super::idle_state;
+use crate::health::Diagnosis;
 use crate::lock::{Key, to_millis};
 use crate::output::text::rfc3339;
 use crate::schedule::ScheduleState;
@@ -19,12 +19,12 @@ pub(crate) struct Diagnosed<'a, T> {
 }
 
 impl<'a, T> Diagnosed<'a, T> {
-    pub(crate) fn new(row: T, found: Option<&'a Diagnosis>) -> Self {
+    pub(crate) fn new(row: T, diagnosis: Option<&'a Diagnosis>) -> Self {
         Self {
             row,
-            diagnosis: found.map(|found| found.kind.to_string()),
-            problem: found.map(|found| &*found.headline),
-            next_step: found.map(Diagnosis::advice),
+            diagnosis: diagnosis.map(|diagnosis| diagnosis.kind.to_string()),
+            problem: diagnosis.map(|diagnosis| &*diagnosis.headline),
+            next_step: diagnosis.map(Diagnosis::advice),
         }
     }
 }
@@ -74,7 +74,7 @@ impl<'a> ScheduleRow<'a> {
         let ended_at = now.saturating_sub_unsigned(to_millis(schedule.age()));
         Self {
             key: schedule.key(),
-            state: state(schedule),
+            state: idle_state(schedule),
             host,
             every_ms: to_millis(schedule.interval()),
             last_success_at: host.and(rfc3339(ended_at)),

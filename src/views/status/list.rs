@@ -1,15 +1,14 @@
 //! The list of `dblock status`. A terminal gets one screen: keys in trouble, then busy keys,
 //! then idle ones. A pipe gets every lock in one table.
 
-use super::Overview;
 use super::card::short_cards;
 use super::locks::{self, LockLine};
-use crate::health::diagnosis::{Diagnosis, Trouble};
+use crate::health::{Diagnosis, Overview, Trouble};
 use crate::lock::Key;
 use crate::output::screen::{Screen, Tone, max_width, shortened, width, without_colors};
 use crate::output::table::{WHOLE, column, table};
 use crate::output::text::{moment, plain, rough};
-use crate::views::tables::outcome;
+use crate::views::endings::outcome;
 
 /// A line without its newline, and the key that it is about.
 pub(crate) type KeyedLine = (Option<Key>, String);
@@ -21,91 +20,95 @@ const FRAME: usize = 5;
 const HEAD: usize = 2;
 
 /// Returns the text of `status`. With `all` it may be longer than the screen.
-pub(crate) fn overview(seen: &Overview, screen: Option<Screen>, all: bool) -> String {
+pub(crate) fn list_text(overview: &Overview, screen: Option<Screen>, all: bool) -> String {
     let Some(terminal) = screen else {
-        return piped(seen, all);
+        return piped(overview, all);
     };
-    let mut sections = Sections::of(seen, all);
+    let mut sections = Sections::of(overview, all);
     let mut text = sections.summary(screen);
-    let reserved = FRAME + 2 * usize::from(seen.gap.is_some());
+    let reserved = FRAME + 2 * usize::from(overview.gap.is_some());
     let mut room = terminal.height.saturating_sub(reserved);
     // Diagnoses come with their steps if all of them fit, and as a table otherwise.
-    let cards = short_cards(seen, screen);
-    let height = |line| width(line).div_ceil(terminal.width).max(1);
-    let height: usize = without_colors(&cards).lines().map(height).sum();
+    let cards = short_cards(overview, screen);
+    let wrapped_height = |line| width(line).div_ceil(terminal.width).max(1);
+    let height: usize = without_colors(&cards).lines().map(wrapped_height).sum();
     if all || height <= room {
         text += &cards;
         room = room.saturating_sub(height);
         sections.troubles.clear();
     }
-    let footer = (!all).then(|| sections.fold(room));
+    let footer = if all {
+        String::new()
+    } else {
+        sections.fold(room)
+    };
     let tables = sections.tables(screen).into_iter();
     text.extend(tables.map(|(_, line)| line + "\n"));
-    match footer {
-        Some(footer) if !footer.is_empty() => format!("{text}\n{footer}"),
-        _ => text,
+    if !footer.is_empty() {
+        text += &format!("\n{footer}");
     }
+    text
 }
 
 /// Returns the complete list, with one line for each key in trouble.
-pub(crate) fn lines(seen: &Overview, screen: Option<Screen>) -> Vec<KeyedLine> {
-    let sections = Sections::of(seen, false);
+pub(crate) fn lines(overview: &Overview, screen: Option<Screen>) -> Vec<KeyedLine> {
+    let sections = Sections::of(overview, false);
     let summary = sections.summary(screen);
     let summary = summary.lines().map(|line| (None, line.to_owned()));
     summary.chain(sections.tables(screen)).collect()
 }
 
-fn piped(seen: &Overview, all: bool) -> String {
-    let locks = locks::of(seen);
-    let table = locks::table(&locks, seen, None);
-    let mut text = match (locks::counts(&locks), trouble_summary(seen)) {
-        _ if locks.is_empty() => format!("{}\n", nothing(seen)),
+fn piped(overview: &Overview, all: bool) -> String {
+    let locks = locks::of(overview);
+    let table = locks::table(&locks, overview, None);
+    let mut text = match (locks::counts(&locks), trouble_summary(overview)) {
+        _ if locks.is_empty() => format!("{}\n", nothing(overview)),
         (counts, _) if counts.is_empty() => table,
         (counts, None) => format!("{counts}.\n{table}"),
         (counts, Some(trouble)) => format!("{counts}. {trouble}.\n{table}"),
     };
-    let former: Vec<_> = former_keys(seen).collect();
+    let former: Vec<_> = former_keys(overview).collect();
     if all && !former.is_empty() {
-        text += &format!("\n{}", idle_table(&former, seen, None));
+        text += &format!("\n{}", idle_table(&former, overview, None));
     }
-    text += &short_cards(seen, None);
-    text.extend(gap(seen).map(|line| line + "\n"));
+    text += &short_cards(overview, None);
+    text.extend(gap(overview).map(|line| line + "\n"));
     text
 }
 
 /// Returns the healthy keys that appear only in the history.
-fn former_keys(seen: &Overview) -> impl Iterator<Item = &Key> {
-    seen.pasts.iter().filter_map(|(key, past)| {
+fn former_keys(overview: &Overview) -> impl Iterator<Item = &Key> {
+    overview.pasts.iter().filter_map(|(key, past)| {
         let has_run = past.last.is_some() || past.success.is_some();
-        let is_listed = seen.has(key) || seen.free.contains(key);
-        let is_well = !seen.diagnoses.contains_key(key);
-        (has_run && !is_listed && is_well && seen.is_idle(key)).then_some(key)
+        let is_listed = overview.has(key) || overview.free.contains(key);
+        let is_well = !overview.diagnoses.contains_key(key);
+        (has_run && !is_listed && is_well && overview.is_idle(key)).then_some(key)
     })
 }
 
-fn nothing(seen: &Overview) -> &'static str {
-    if seen.is_filtered {
+fn nothing(overview: &Overview) -> &'static str {
+    if overview.is_filtered {
         "no lock matches the filter"
     } else {
         "no locks are held"
     }
 }
 
-fn trouble_summary(seen: &Overview) -> Option<String> {
-    match seen.diagnoses.len() {
+fn trouble_summary(overview: &Overview) -> Option<String> {
+    match overview.diagnoses.len() {
         0 => None,
         1 => Some("1 job needs attention".to_owned()),
         count => Some(format!("{count} jobs need attention")),
     }
 }
 
-fn gap(seen: &Overview) -> Option<String> {
-    Some(plain(&format!("not shown: {}", seen.gap.as_ref()?)))
+fn gap(overview: &Overview) -> Option<String> {
+    Some(plain(&format!("not shown: {}", overview.gap.as_ref()?)))
 }
 
 /// The keys on a screen, from top to bottom.
 struct Sections<'a> {
-    seen: &'a Overview,
+    overview: &'a Overview,
     troubles: Vec<(&'a Key, &'a Diagnosis)>,
     busy: Vec<LockLine<'a>>,
     /// Scheduled keys first.
@@ -114,40 +117,46 @@ struct Sections<'a> {
 
 impl<'a> Sections<'a> {
     /// With `all`, the locks of keys in trouble are listed as well as their diagnoses.
-    fn of(seen: &'a Overview, all: bool) -> Self {
-        let lines = locks::of(seen).into_iter();
+    fn of(overview: &'a Overview, all: bool) -> Self {
+        let lines = locks::of(overview).into_iter();
         let (idle, mut busy): (Vec<_>, Vec<_>) = lines.partition(|line| line.schedule.is_some());
-        busy.retain(|line| all || !line.trouble);
-        let idle = idle.iter().filter(|line| !line.trouble);
+        busy.retain(|line| all || !line.is_in_trouble);
+        let idle = idle.iter().filter(|line| !line.is_in_trouble);
         Self {
-            seen,
-            troubles: seen.troubles(),
+            overview,
+            troubles: overview.troubles(),
             busy,
-            idle: idle.map(|line| line.key).chain(former_keys(seen)).collect(),
+            idle: idle
+                .map(|line| line.key)
+                .chain(former_keys(overview))
+                .collect(),
         }
     }
 
     fn summary(&self, screen: Option<Screen>) -> String {
-        let (seen, most) = (self.seen, max_width(screen));
+        let overview = self.overview;
+        let most = max_width(screen);
         let kinds = Trouble::ALL.into_iter().filter_map(|kind| {
-            let count = seen.count(kind);
+            let count = overview.count(kind);
             (count > 0).then(|| format!("{count} {kind}"))
         });
-        let verdict = match (trouble_summary(seen), seen.schedules.len()) {
+        let verdict = match (trouble_summary(overview), overview.schedules.len()) {
             (Some(total), _) => Some(format!("{total}: {}.", Vec::from_iter(kinds).join(", "))),
-            (None, 0) if self.busy.is_empty() => Some(nothing(seen).to_owned()),
+            (None, 0) if self.busy.is_empty() => Some(nothing(overview).to_owned()),
             (None, 0) => None,
             (None, 1) => Some("1 job is on time.".to_owned()),
             (None, count) => Some(format!("All {count} jobs are on time.")),
         };
         let counts = locks::counts(&self.busy);
-        let counts = (self.troubles.is_empty() && !counts.is_empty()).then(|| counts + ".");
-        let sentences: Vec<_> = verdict.into_iter().chain(counts).collect();
+        let mut sentences = Vec::from_iter(verdict);
+        if self.troubles.is_empty() && !counts.is_empty() {
+            sentences.push(counts + ".");
+        }
         let mut text = shortened(&sentences.join(" "), most);
-        if self.troubles.is_empty() && !seen.schedules.is_empty() {
+        if self.troubles.is_empty() && !overview.schedules.is_empty() {
             text = Tone::Good.paint(&text, screen);
         }
-        text.extend(gap(seen).map(|line| format!("\n{}", shortened(&line, most))));
+        text.extend(gap(overview).map(|line| format!("\n{}", shortened(&line, most))));
         text + "\n"
     }
 
@@ -169,7 +178,7 @@ impl<'a> Sections<'a> {
             text += "What to do: dblock status KEY\n";
         }
         let busy = keep(&mut self.busy, &mut room);
-        if !self.seen.diagnoses.is_empty() {
+        if !self.overview.diagnoses.is_empty() {
             room = 0;
         }
         let idle = keep(&mut self.idle, &mut room);
@@ -179,11 +188,14 @@ impl<'a> Sections<'a> {
         }
         if !idle.is_empty() {
             rest.push(format!("{} idle", idle.len()));
-            if idle.iter().all(|key| self.seen.schedule_of(key).is_some()) {
+            if idle
+                .iter()
+                .all(|key| self.overview.schedule_of(key).is_some())
+            {
                 rest.push("all on time".to_owned());
             }
         }
-        match (rest.join(", "), self.seen.is_filtered) {
+        match (rest.join(", "), self.overview.is_filtered) {
             (rest, _) if rest.is_empty() => text,
             (rest, true) => format!("{text}Also {rest}: add --all\n"),
             (rest, false) => format!("{text}Also {rest}: dblock status --all\n"),
@@ -195,8 +207,8 @@ impl<'a> Sections<'a> {
         let busy = self.busy.iter().map(|line| line.key).collect();
         let tables: [(&Vec<&Key>, String); 3] = [
             (&troubled, trouble_table(&self.troubles, screen)),
-            (&busy, locks::table(&self.busy, self.seen, screen)),
-            (&self.idle, idle_table(&self.idle, self.seen, screen)),
+            (&busy, locks::table(&self.busy, self.overview, screen)),
+            (&self.idle, idle_table(&self.idle, self.overview, screen)),
         ];
         let mut lines = Vec::new();
         for (keys, table) in tables.iter().filter(|(keys, _)| !keys.is_empty()) {
@@ -214,31 +226,38 @@ fn trouble_table(troubles: &[(&Key, &Diagnosis)], screen: Option<Screen>) -> Str
         column("TROUBLE", WHOLE, 0).painted(),
         column("WHY", 16, 1),
     ];
-    let rows = troubles.iter().map(|(key, found)| {
-        let (kind, why) = (found.kind.to_string(), found.headline.clone());
-        ([key.to_string(), kind, why], Tone::Bad)
+    let rows = troubles.iter().map(|(key, diagnosis)| {
+        let cells = [
+            key.to_string(),
+            diagnosis.kind.to_string(),
+            diagnosis.headline.clone(),
+        ];
+        (cells, Tone::Bad)
     });
     table(&columns, rows, screen)
 }
 
-fn idle_table(keys: &[&Key], seen: &Overview, screen: Option<Screen>) -> String {
+fn idle_table(keys: &[&Key], overview: &Overview, screen: Option<Screen>) -> String {
     let columns = [
         column("KEY", WHOLE, 0),
-        column("LAST OK", WHOLE, 0).in_zone(seen.now),
+        column("LAST OK", WHOLE, 0).in_zone(overview.now),
         column("HOST", WHOLE, 3),
         column("TOOK", WHOLE, 4),
         column("NEXT DUE", WHOLE, 1),
         column("LAST RUN", WHOLE, 2),
     ];
     let rows = keys.iter().map(|key| {
-        let facts = seen.facts(key);
-        let (run, last) = (facts.success(), facts.past.last.as_deref());
+        let facts = overview.facts(key);
+        let run = facts.success();
+        let last = facts.past.last.as_deref();
         let cells = [
             Some(key.to_string()),
-            run.as_ref().map(|run| moment(run.at, seen.now)),
+            run.as_ref().map(|run| moment(run.at, overview.now)),
             run.as_ref().map(|run| run.host.clone()),
             run.and_then(|run| run.took).map(rough),
-            facts.schedule.map(|it| moment(it.due_at(), seen.now)),
+            facts
+                .schedule
+                .map(|schedule| moment(schedule.due_at(), overview.now)),
             last.filter(|last| !last.succeeded()).map(outcome),
         ];
         (cells.map(Option::unwrap_or_default), Tone::Good)

@@ -3,7 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::{Overview, state};
+use super::idle_state;
+use crate::health::Overview;
 use crate::lock::{Holder, Key, Kind, SHARED, State};
 use crate::output::screen::{Screen, Tone};
 use crate::output::sentences::{at_host, end_of, frequency};
@@ -17,7 +18,7 @@ pub(super) struct LockLine<'a> {
     state: &'static str,
     rows: Vec<&'a Holder>,
     pub schedule: Option<&'a ScheduleState>,
-    pub trouble: bool,
+    pub is_in_trouble: bool,
 }
 
 /// The words for states, the strongest obstacle first.
@@ -33,19 +34,24 @@ fn word(state: State) -> &'static str {
 }
 
 /// Returns all lines, those in trouble first.
-pub(super) fn of(seen: &Overview) -> Vec<LockLine<'_>> {
+pub(super) fn of(overview: &Overview) -> Vec<LockLine<'_>> {
     let new = |key, state, rows, schedule| LockLine {
         key,
         state,
         rows,
         schedule,
-        trouble: seen.diagnoses.contains_key(key),
+        is_in_trouble: overview.diagnoses.contains_key(key),
     };
     let mut lines = Vec::new();
-    for key in seen.keys() {
-        let schedule = seen.schedule_of(key).filter(|_| seen.is_idle(key));
+    for key in overview.keys() {
+        // While a key has a lease, that matters more than its schedule.
+        let schedule = if overview.is_idle(key) {
+            overview.schedule_of(key)
+        } else {
+            None
+        };
         let mut states: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for row in seen.rows_of(key) {
+        for row in overview.rows_of(key) {
             if row.state != State::Done || schedule.is_none() {
                 states.entry(word(row.state)).or_default().push(row);
             }
@@ -54,10 +60,17 @@ pub(super) fn of(seen: &Overview) -> Vec<LockLine<'_>> {
             rows.sort_by_key(|row| Reverse(row.held));
             lines.push(new(key, state, rows, None));
         }
-        lines.extend(schedule.map(|own| new(key, state(own), vec![], schedule)));
+        if let Some(schedule) = schedule {
+            lines.push(new(key, idle_state(schedule), vec![], Some(schedule)));
+        }
     }
-    lines.extend(seen.free.iter().map(|key| new(key, "free", vec![], None)));
-    lines.sort_by_key(|line| !line.trouble);
+    lines.extend(
+        overview
+            .free
+            .iter()
+            .map(|key| new(key, "free", vec![], None)),
+    );
+    lines.sort_by_key(|line| !line.is_in_trouble);
     lines
 }
 
@@ -71,7 +84,7 @@ pub(super) fn counts(lines: &[LockLine<'_>]) -> String {
     counts.collect::<Vec<_>>().join(", ")
 }
 
-pub(super) fn table(lines: &[LockLine<'_>], seen: &Overview, screen: Option<Screen>) -> String {
+pub(super) fn table(lines: &[LockLine<'_>], overview: &Overview, screen: Option<Screen>) -> String {
     let columns = [
         column("", 1, 0),
         column("KEY", WHOLE, 0),
@@ -86,15 +99,19 @@ pub(super) fn table(lines: &[LockLine<'_>], seen: &Overview, screen: Option<Scre
         column("NOTE", 24, 5),
     ];
     let rows = lines.iter().map(|line| {
-        let mark = if line.trouble { "!" } else { "" };
-        let tone = if line.trouble { Tone::Bad } else { Tone::Good };
+        let mark = if line.is_in_trouble { "!" } else { "" };
+        let tone = if line.is_in_trouble {
+            Tone::Bad
+        } else {
+            Tone::Good
+        };
         let name = match line.rows.first().map_or(0, |row| row.slots) {
             0 | 1 => line.key.to_string(),
             SHARED => format!("{} ({} shared)", line.key, line.rows.len()),
             slots => format!("{} {}/{slots}", line.key, line.rows.len()),
         };
         let cells = [mark.to_owned(), name, line.state.to_owned()];
-        (cells.into_iter().chain(details(line, seen)), tone)
+        (cells.into_iter().chain(details(line, overview)), tone)
     });
     table::table(&columns, rows, screen)
 }
@@ -110,16 +127,17 @@ pub(crate) fn last_success(schedule: &ScheduleState, now: i64) -> String {
 }
 
 /// Returns the cells after the state. Without a holder, the last one takes the rest of the line.
-fn details(line: &LockLine<'_>, seen: &Overview) -> Vec<String> {
+fn details(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
     if let Some(schedule) = line.schedule {
         let age = schedule.late().unwrap_or(schedule.age());
-        return vec![rough(age), last_success(schedule, seen.now)];
+        return vec![rough(age), last_success(schedule, overview.now)];
     }
     let [row, others @ ..] = &line.rows[..] else {
         return vec![String::new()];
     };
-    let (who, note) = (at_host(&row.claimant), row.claimant.note.clone());
-    let until = |why| vec![format!("until {}, {why}", end_of(row, seen.now))];
+    let who = at_host(&row.claimant);
+    let note = row.claimant.note.clone();
+    let until = |why| vec![format!("until {}, {why}", end_of(row, overview.now))];
     let silence = line.rows.iter().map(|row| row.silent()).max();
     let alive = match row.state {
         State::Blocked if row.has_no_end() => return vec![note.unwrap_or(format!("by {who}"))],
@@ -133,11 +151,11 @@ fn details(line: &LockLine<'_>, seen: &Overview) -> Vec<String> {
         0 => who,
         more => format!("{who} +{more}"),
     };
-    let facts = seen.facts(line.key);
+    let facts = overview.facts(line.key);
     let count = |count: u64| (count > 0).then(|| count.to_string());
     let optional = [
         count(facts.waiters.len() as u64),
-        seen.skips.get(line.key).copied().and_then(count),
+        overview.skips.get(line.key).copied().and_then(count),
         facts.usual().map(rough),
         (row.kind == Kind::Run).then(|| row.claimant.command.clone()),
         // A revocation matters more than the holder's note.

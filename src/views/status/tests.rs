@@ -1,6 +1,7 @@
 use super::*;
-use crate::health::diagnosis::tests::dated;
-use crate::health::diagnosis::tests::overview_of;
+use crate::health::Overview;
+use crate::health::tests::{dated, overview_of};
+use crate::lock::Key;
 use crate::output::Screen;
 
 const STUCK: &str = "daily, ok 3d, held 2d, waiter";
@@ -31,7 +32,7 @@ fn fleet(groups: &[(usize, &str)]) -> Overview {
 
 #[test]
 fn trouble_comes_first_and_healthy_keys_are_folded() {
-    let seen = fleet(&[(41, WELL), (1, "hand 7s"), (1, STUCK)]);
+    let overview = fleet(&[(41, WELL), (1, "hand 7s"), (1, STUCK)]);
     let expected = "1 job needs attention: 1 STUCK.
 
 job-42: STUCK. Held for 2d by deploy@web-2, usually 50m
@@ -43,17 +44,17 @@ job-41  held   7s   manual  deploy@web-2
 
 Also 41 idle, all on time: dblock status --all
 ";
-    assert_eq!(overview(&seen, screen(80), false), expected);
+    assert_eq!(list_text(&overview, screen(80), false), expected);
     for whole in [
-        overview(&seen, screen(80), true),
-        overview(&seen, None, false),
+        list_text(&overview, screen(80), true),
+        list_text(&overview, None, false),
     ] {
         assert!(
             (0..43).all(|n| whole.contains(&format!("job-{n} "))),
             "{whole}"
         );
     }
-    let keyed = lines(&seen, screen(80))
+    let keyed = lines(&overview, screen(80))
         .into_iter()
         .filter_map(|(key, line)| Some((key?, line)));
     assert_eq!(
@@ -66,7 +67,7 @@ Also 41 idle, all on time: dblock status --all
 
 #[test]
 fn a_healthy_morning_says_so() {
-    let text = overview(&fleet(&[(34, WELL)]), screen(80), false);
+    let text = list_text(&fleet(&[(34, WELL)]), screen(80), false);
     assert!(text.starts_with("All 34 jobs are on time.\n"), "{text}");
     assert_eq!(text.matches("web-2  50m").count(), 17, "{text}");
     assert!(
@@ -79,8 +80,8 @@ fn a_healthy_morning_says_so() {
 fn any_number_of_keys_fits_on_one_screen() {
     for stuck in [0, 1, 4, 5, 17, 43] {
         for others in [0, 3, 30] {
-            let seen = fleet(&[(stuck, STUCK), (others, "held 1m"), (others, WELL)]);
-            let text = overview(&seen, screen(60), false);
+            let overview = fleet(&[(stuck, STUCK), (others, "held 1m"), (others, WELL)]);
+            let text = list_text(&overview, screen(60), false);
             assert!(text.lines().count() < 24, "{text}");
             assert!(
                 text.lines().all(|line| line.chars().count() <= 60),
@@ -94,8 +95,8 @@ fn any_number_of_keys_fits_on_one_screen() {
 #[test]
 fn names_stay_whole_while_other_columns_can_go() {
     let key = "a-key-of-thirty-six-characters-long!";
-    let seen = overview_of(&[(key, "ok 3d, ok 2d, ok 1d, held 10m, waiter")]);
-    let text = overview(&seen, screen(80), false);
+    let overview = overview_of(&[(key, "ok 3d, ok 2d, ok 1d, held 10m, waiter")]);
+    let text = list_text(&overview, screen(80), false);
     assert!(
         text.contains(key) && text.contains("deploy@web-2"),
         "{text}"
@@ -104,9 +105,12 @@ fn names_stay_whole_while_other_columns_can_go() {
 }
 
 fn card_of(story: &str) -> String {
-    let (key, mut seen) = (Key::from_store("k".into()), overview_of(&[("k", story)]));
-    seen.outputs.insert(key.clone(), "one\n\x1b[2Jtwo".into());
-    card(&key, &seen, None, None)
+    let key = Key::from_store("k".into());
+    let mut overview = overview_of(&[("k", story)]);
+    overview
+        .outputs
+        .insert(key.clone(), "one\n\x1b[2Jtwo".into());
+    card(&key, &overview, None, None)
 }
 
 #[test]
@@ -138,7 +142,7 @@ fn a_card_answers_what_people_ask() {
 
 #[test]
 fn a_narrow_screen_never_cuts_a_command() {
-    let text = overview(&fleet(&[(1, "ok 1d, expired 1h")]), screen(30), false);
+    let text = list_text(&fleet(&[(1, "ok 1d, expired 1h")]), screen(30), false);
     assert!(
         text.contains(" dblock run --key job-0 -- ./job.sh\n"),
         "{text}"

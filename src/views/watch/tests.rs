@@ -16,14 +16,14 @@ fn key(name: &str) -> Key {
 }
 
 /// Returns a list in which the lines that begin with a capital have no key.
-fn list(text: &str) -> Snapshot {
+fn list(text: &str) -> WatchContent {
     let line = |text: &str| {
         (
             text.starts_with(char::is_lowercase).then(|| key(text)),
             text.to_owned(),
         )
     };
-    Snapshot::List(text.split(' ').map(line).collect())
+    WatchContent::List(text.split(' ').map(line).collect())
 }
 
 fn view_of(text: &str) -> WatchView {
@@ -98,9 +98,9 @@ fn a_card_scrolls_and_ignores_the_late_answer_about_another_key() {
     let mut view = view_of("a b");
     after(&mut view, "\r\x1b[Dj\x1b[C");
     let text: String = (1..=30).map(|number| format!("{number}\n")).collect();
-    view.update(Ok(Snapshot::Card(key("a"), text.clone())), at(0));
+    view.update(Ok(WatchContent::Card(key("a"), text.clone())), at(0));
     assert_eq!(after(&mut view, "")[0], "b");
-    view.update(Ok(Snapshot::Card(key("b"), text)), at(0));
+    view.update(Ok(WatchContent::Card(key("b"), text)), at(0));
     assert!(after(&mut view, "")[23].starts_with("7 more below"));
     assert_eq!(after(&mut view, "G")[22], "30");
     assert_eq!(after(&mut view, "k")[22], "29");
@@ -148,7 +148,7 @@ fn a_long_command_is_written_in_one_piece() {
     let command = format!("dblock run --key a -- job{}", " --flag".repeat(20));
     let mut view = WatchView::new(Some(key("a")));
     let text = format!("  do now    {command}\nnext");
-    view.update(Ok(Snapshot::Card(key("a"), text)), at(0));
+    view.update(Ok(WatchContent::Card(key("a"), text)), at(0));
     let written = changes(&[], &view.frame(SCREEN, at(0))).replace(CONTINUED, "");
     assert!(
         written.contains(&format!("{command}\x1b[4H\x1b[Knext")),

@@ -16,15 +16,14 @@ impl Deadlock {
     /// get another one.
     pub(crate) fn find(rows: &[Holder], waiters: &HashMap<Key, Vec<Waiter>>) -> HashMap<Key, Self> {
         let is_awaited = |row: &&Holder| {
-            row.is_running()
-                && (row.slots == 1 || row.is_shared())
-                && waiters.contains_key(&row.grant.key)
+            let excludes_waiters = row.slots == 1 || row.is_shared();
+            row.is_running() && excludes_waiters && waiters.contains_key(&row.grant.key)
         };
         let mut waits = Vec::new();
         for holder in rows.iter().filter(is_awaited) {
-            let is_own = |waiter: &&Waiter| waiter.id.is_inside(&holder.grant.owner);
-            let own = waiters.values().flatten().filter(is_own);
-            waits.extend(own.map(|waiter| Self {
+            let is_nested = |waiter: &&Waiter| waiter.id.is_inside(&holder.grant.owner);
+            let nested = waiters.values().flatten().filter(is_nested);
+            waits.extend(nested.map(|waiter| Self {
                 holder: holder.clone(),
                 awaits: waiter.key.clone(),
             }));
@@ -35,12 +34,17 @@ impl Deadlock {
             .collect()
     }
 
+    /// Returns whether following the waits from the awaited key leads back to the holder's key.
     fn closes_a_cycle(&self, waits: &[Self]) -> bool {
-        let (mut reached, mut next) = (HashSet::new(), vec![&self.awaits]);
-        while let Some(key) = next.pop() {
-            let of_key = waits.iter().filter(|wait| wait.holder.grant.key == *key);
-            let awaited = of_key.map(|wait| &wait.awaits);
-            next.extend(awaited.filter(|key| reached.insert(*key)));
+        let mut reached = HashSet::new();
+        let mut to_visit = vec![&self.awaits];
+        while let Some(key) = to_visit.pop() {
+            for wait in waits.iter().filter(|wait| wait.holder.grant.key == *key) {
+                let is_new = reached.insert(&wait.awaits);
+                if is_new {
+                    to_visit.push(&wait.awaits);
+                }
+            }
         }
         reached.contains(&self.holder.grant.key)
     }

@@ -39,6 +39,18 @@ pub(crate) struct Past {
 }
 
 impl Past {
+    /// The past of a key without a history.
+    pub(super) const NONE: &Self = &Self {
+        last: None,
+        directory: None,
+        success: None,
+        usual: None,
+        failures: 0,
+        failing_since: None,
+        refused_at: None,
+        has_slots: false,
+    };
+
     /// Sums up the last entries of a key and its last successes, both oldest first.
     pub(crate) fn of(entries: &[Entry], successes: &[Entry]) -> Self {
         let runs = entries.iter().rev().filter(|entry| entry.kind == Kind::Run);

@@ -1,14 +1,9 @@
 use super::*;
-use crate::lock::Entry;
-use crate::lock::Grant;
-use crate::lock::Now;
-use crate::lock::Owner;
-use crate::lock::Token;
+use crate::health::{Overview, Past};
 use crate::lock::rules::Rows;
-use crate::schedule::Due;
-use crate::schedule::Every;
-use crate::schedule::state;
-use crate::views::Overview;
+use crate::lock::{Claimant, Grant, Key, Now, Owner, Token, Waiter};
+use crate::output::text::moment_in_zone;
+use crate::schedule::{Due, Every, state};
 
 /// 08:00 UTC.
 const NOW: i64 = 1_800_000_000_000;
@@ -67,22 +62,25 @@ fn waiter(key: &str) -> Waiter {
 /// first. Runs take 50 minutes. `daily` and `cron` give the later ones a schedule, `unnoted`
 /// keeps them out of the schedule state as earlier versions do, and `no-history` forgets the earlier ones.
 pub(crate) fn overview_of(stories: &[(&str, &str)]) -> Overview {
-    let mut seen = Overview {
+    let mut overview = Overview {
         now: NOW,
         ..Overview::default()
     };
     let mut stories = stories.to_vec();
     stories.sort_unstable();
     for (name, story) in stories {
-        tell(&mut seen, name, story);
+        add_story(&mut overview, name, story);
     }
-    seen.judge();
-    seen
+    overview.judge();
+    overview
 }
 
-fn tell(seen: &mut Overview, name: &str, story: &str) {
+fn add_story(overview: &mut Overview, name: &str, story: &str) {
     let key = Key::from_store(name.into());
-    let (mut every, mut noted, mut entries, mut refused_at) = (None, Rows::new(), Vec::new(), None);
+    let mut every = None;
+    let mut noted = Rows::new();
+    let mut entries = Vec::new();
+    let mut refused_at = None;
     let now = |day| Now { clock: day, day };
     for (token, event) in (1..).zip(story.split(", ")) {
         let (event, age) = event.split_once(' ').unwrap_or((event, "0s"));
@@ -94,22 +92,22 @@ fn tell(seen: &mut Overview, name: &str, story: &str) {
             "unnoted" => every = None,
             "no-history" => entries.clear(),
             "refused" => refused_at = Some(ago(age)),
-            "waiter" => seen.waiters.extend([(key.clone(), vec![waiter(name)])]),
-            "held" => seen.rows.push(new(State::Held, 24)),
-            "slot" => seen.rows.push(Holder {
+            "waiter" => overview.waiters.extend([(key.clone(), vec![waiter(name)])]),
+            "held" => overview.rows.push(new(State::Held, 24)),
+            "slot" => overview.rows.push(Holder {
                 slots: 3,
                 ..new(State::Held, 24)
             }),
-            "hand" => seen.rows.push(Holder {
+            "hand" => overview.rows.push(Holder {
                 kind: Kind::Acquire,
                 ..new(State::Held, 1)
             }),
-            "silent" => seen.rows.push(new(State::Held, 9)),
-            "revoked" => seen.rows.push(new(State::Revoked, 24)),
-            "expired" => seen.rows.push(new(State::Expired, 0)),
-            "closing" => seen.rows.push(new(State::Closing, 60)),
-            "done" => seen.rows.push(new(State::Done, 60)),
-            "blocked" => seen.rows.push(new(State::Blocked, 1 << 40)),
+            "silent" => overview.rows.push(new(State::Held, 9)),
+            "revoked" => overview.rows.push(new(State::Revoked, 24)),
+            "expired" => overview.rows.push(new(State::Expired, 0)),
+            "closing" => overview.rows.push(new(State::Closing, 60)),
+            "done" => overview.rows.push(new(State::Done, 60)),
+            "blocked" => overview.rows.push(new(State::Blocked, 1 << 40)),
             run => {
                 let (ending, status) = match run {
                     "ok" => (Ending::Exited, Some(0)),
@@ -119,8 +117,10 @@ fn tell(seen: &mut Overview, name: &str, story: &str) {
                     _ => panic!("unknown event {run}"),
                 };
                 let mut entry = Entry::reported_by_others(&new(State::Held, 0), ending, None);
-                (entry.status, entry.held) = (status, seconds(3000));
-                (entry.grant.token, entry.ended_at) = (Token(token), Some(ago(age)));
+                entry.status = status;
+                entry.held = seconds(3000);
+                entry.grant.token = Token(token);
+                entry.ended_at = Some(ago(age));
                 if let Some(every) = every.clone() {
                     state::note_run(
                         &mut noted,
@@ -134,19 +134,19 @@ fn tell(seen: &mut Overview, name: &str, story: &str) {
         }
     }
     if let Some(mut schedule) = ScheduleState::of(&noted, now(NOW)) {
-        schedule.running = seen
+        schedule.running = overview
             .rows_of(&key)
             .iter()
             .find(|row| row.is_running())
             .map(|row| row.held);
-        seen.schedules.push(schedule);
+        overview.schedules.push(schedule);
     }
     let successes: Vec<_> = entries
         .iter()
         .filter(|entry| entry.succeeded())
         .cloned()
         .collect();
-    seen.pasts.insert(
+    overview.pasts.insert(
         key,
         Past {
             refused_at,
@@ -233,9 +233,9 @@ fn each_trouble_has_its_word_and_its_step() {
             wait: the lease expires in 9s unless it is renewed";
     let lines: Vec<_> = table.lines().map(str::trim).collect();
     for case in lines.chunks(3) {
-        let found = diagnosis_of(case[0]).expect(case[0]);
-        assert_eq!(found.to_string(), dated(case[1]), "{}", case[0]);
-        assert_eq!(found.advice(), case[2], "{}", case[0]);
+        let diagnosis = diagnosis_of(case[0]).expect(case[0]);
+        assert_eq!(diagnosis.to_string(), dated(case[1]), "{}", case[0]);
+        assert_eq!(diagnosis.advice(), case[2], "{}", case[0]);
     }
 }
 
@@ -269,37 +269,4 @@ fn an_overdue_job_has_a_diagnosis_whatever_else_is_true() {
             assert!(diagnosis_of(&story).is_some(), "{story}");
         }
     }
-}
-
-#[test]
-fn only_exact_commands_are_offered() {
-    let key = |text: &str| Key::from_store(text.into());
-    let again = |name, job, owner| typed::run_again(&key(name), job, owner, "/a b");
-    let own = Owner::generate();
-    let of_0_2_1 = Owner::from_store("7ea5e000-0000-8000-8000-000000000201".into());
-    for job in [
-        "",
-        "rm -r /srv/cache…",
-        "load 'mysql://u:***@db/x'",
-        "cat 'a\u{fffd}'",
-        "cat 'a\u{202e}'",
-        "true; reboot",
-        "echo $(id)",
-        "sh -c 'rm -r ${CACHE}/old'",
-    ] {
-        assert_eq!(again("k", job, &own), None, "{job}");
-    }
-    // An earlier version may have recorded a newline as a space.
-    let script = r"sh -c 'cd /srv && echo it'\''s'";
-    assert_eq!(again("k", script, &of_0_2_1), None);
-    assert!(again("k", script, &own).is_some_and(|line| line.ends_with(script)));
-    let line = again("-a b", "find -name '*.log' ''", &of_0_2_1);
-    assert_eq!(
-        line.as_deref(),
-        Some("cd '/a b' && dblock run --key='-a b' -- find -name '*.log' ''")
-    );
-    assert_eq!(
-        on_key("force-release", &key("--now")),
-        "dblock force-release --key=--now"
-    );
 }

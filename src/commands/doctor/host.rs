@@ -1,0 +1,182 @@
+//! Examines one host of the store, and tests it with a lease of dblock's own.
+
+use std::sync::mpsc::RecvTimeoutError;
+use std::time::Duration;
+
+use anyhow::{Context, Error};
+
+use super::checks::{self, Offset};
+use crate::commands::probe::in_background;
+use crate::commands::trial::{trial, unavailable};
+use crate::lease::Timeline;
+use crate::lock::Ttl;
+use crate::output;
+use crate::store::{CLUSTER, Endpoint, Finding, Limits, Severity, Store, StoreError, WRITABLE};
+
+/// How many times to read a clock. The fastest reading is the most exact.
+const READINGS: u32 = 5;
+
+/// A trial that takes longer than this may be blocked by another session.
+const SUSPICIOUS: Duration = Duration::from_millis(500);
+
+/// What the doctor has learned about one host.
+#[derive(Default)]
+pub(super) struct HostFindings {
+    pub(super) findings: Vec<Finding>,
+    pub(super) offset: Option<Offset>,
+    /// The host and its cluster, if it accepts writes.
+    pub(super) writer: Option<(String, String)>,
+}
+
+impl HostFindings {
+    pub(super) fn is_writable(&self) -> bool {
+        let mut findings = self.findings.iter();
+        !findings.any(|finding| {
+            [WRITABLE, CLUSTER].contains(&finding.check) && finding.severity == Severity::Failure
+        })
+    }
+
+    /// If another host is writable, a replica is fine and an isolated node is only a warning.
+    pub(super) fn allow_standby(&mut self) {
+        for finding in &mut self.findings {
+            if finding.check == WRITABLE {
+                finding.severity = Severity::Ok;
+                finding.why = "";
+                finding.remedy = "".into();
+            } else if finding.check == CLUSTER {
+                finding.severity = finding.severity.min(Severity::Warning);
+            }
+        }
+    }
+}
+
+/// Examines one host. Returns an error only if it cannot be reached.
+pub(super) fn visit(
+    name: &str,
+    endpoint: &dyn Endpoint,
+    limits: Limits,
+    ttl: Ttl,
+    timeline: &Timeline,
+) -> Result<HostFindings, Error> {
+    let mut store = endpoint.open(limits);
+    let mut host = HostFindings::default();
+    let mut is_usable = true;
+    match examine(&mut *store, ttl, &mut host) {
+        Ok(()) => {}
+        Err(error @ (StoreError::Denied(_) | StoreError::Schema(_))) => {
+            host.findings.push(Finding::failure(
+                "login",
+                error.to_string(),
+                "no lock can be acquired",
+                advice(
+                    endpoint,
+                    "check the account with 'dblock config show'; if it lacks its privileges, an \
+                 administrator has to run the statements of 'dblock init --print-sql'",
+                    "check the URL and the account with 'dblock config show'",
+                ),
+            ));
+            is_usable = false;
+        }
+        // For example, a backup has locked the tables. The trial will identify it.
+        Err(error) if error.may_pass() && !host.findings.is_empty() => {
+            host.findings.push(Finding::warning(
+                "examination",
+                error.to_string(),
+                "some checks could not be made",
+                "see the other findings, and run the doctor again",
+            ));
+        }
+        Err(error) => return Err(error.into()),
+    }
+    if is_usable && host.is_writable() {
+        let cluster = store.cluster_id().unwrap_or_default();
+        host.writer = cluster.map(|cluster| (name.to_owned(), cluster));
+        host.findings
+            .extend(watched_trial(endpoint, limits, ttl, timeline)?);
+    }
+    for finding in &mut host.findings {
+        name.clone_into(&mut finding.host);
+    }
+    Ok(host)
+}
+
+/// Returns the advice for a server with tables and privileges, or that for any other store.
+fn advice(endpoint: &dyn Endpoint, sql: &'static str, other: &'static str) -> &'static str {
+    endpoint.offers().schema.map_or(other, |_| sql)
+}
+
+fn examine(store: &mut dyn Store, ttl: Ttl, host: &mut HostFindings) -> Result<(), StoreError> {
+    let mut offsets = Vec::new();
+    // One extra, because the first reading includes the login.
+    for _ in 0..=READINGS {
+        let before = output::now();
+        let time = match store.time() {
+            Ok(Some(time)) => time,
+            Ok(None) => break,
+            // A node that has lost its cluster answers only questions about itself.
+            Err(StoreError::Unavailable(_) | StoreError::Transient(_)) => break,
+            Err(error) => return Err(error),
+        };
+        offsets.push(Offset::between(before, time, output::now()));
+    }
+    if let Some(connected) = store.take_connected() {
+        let finding = checks::encryption(&connected.to, connected.encrypted);
+        host.findings.push(finding);
+    }
+    host.offset = offsets.into_iter().min_by_key(|offset| offset.uncertainty);
+    let clock = host.offset.map(|offset| checks::clock(offset, ttl));
+    host.findings.extend(clock);
+    host.findings.extend(store.examine()?);
+    Ok(())
+}
+
+/// Runs the trial. While it is slow, a second connection looks for a blocking session.
+fn watched_trial(
+    endpoint: &dyn Endpoint,
+    limits: Limits,
+    ttl: Ttl,
+    timeline: &Timeline,
+) -> Result<Vec<Finding>, Error> {
+    let result = in_background(endpoint.open(limits), trial).context("cannot start a thread")?;
+    let mut watcher = endpoint.open(limits);
+    let mut is_slow = false;
+    let mut blockers = Vec::new();
+    let mut failure = String::new();
+    // The store limits each call of the trial.
+    let outcome = loop {
+        match result.recv_timeout(SUSPICIOUS) {
+            Err(RecvTimeoutError::Timeout) => is_slow = true,
+            ended => break ended.unwrap_or_else(|_| Err(unavailable("the thread died"))),
+        }
+        if blockers.is_empty() {
+            match watcher.blockers() {
+                Ok(sessions) => blockers = sessions,
+                Err(error) => failure = format!(": {error}"),
+            }
+        }
+    };
+    let has_tables = endpoint.offers().schema.is_some();
+    let slow = is_slow.then(|| checks::slow_trial(&blockers, &failure, has_tables));
+    let mut findings = Vec::from_iter(slow);
+    match outcome {
+        Ok(Some(trial)) => findings.push(checks::latency(trial, ttl, timeline)),
+        Ok(None) => findings.push(Finding::warning(
+            "trial",
+            "the server has just started or may have lost data, and grants no lease yet",
+            "jobs wait until the leases that it may not know have expired",
+            "run the doctor again in a minute",
+        )),
+        Err(error) => findings.push(Finding::failure(
+            "trial",
+            error.to_string(),
+            "a lease could not be acquired, renewed and released",
+            advice(
+                endpoint,
+                "see the other findings;\n\
+                 'dblock init --print-sql' prints the tables and the privileges",
+                "see the other findings; docs/stores.md says what the store needs",
+            ),
+        )),
+    }
+    Ok(findings)
+}

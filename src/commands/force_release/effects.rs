@@ -1,0 +1,89 @@
+//! What a forced release will do to each row, and how to tell the user beforehand. Pure.
+
+use std::time::Duration;
+
+use crate::lock::{Claimant, Holder, Kind, State, Waiter, Who};
+use crate::output::sentences::{note, successor};
+use crate::output::{plain, rough};
+
+/// A wait that is long enough to suggest `--now`.
+const LONG: Duration = Duration::from_secs(60);
+
+pub(super) fn has_job(row: &Holder) -> bool {
+    row.state.is_live() && row.kind == Kind::Run
+}
+
+/// Returns whether to wait for a row's holder to stop. Any other row is deleted at once.
+pub(super) fn must_wait(row: &Holder, now: bool) -> bool {
+    !now && (has_job(row) || row.state == State::Revoked)
+}
+
+/// Returns the confirmation prompt, with the effect on each row. `waiters` are in order of arrival.
+pub(super) fn question(
+    rows: &[Holder],
+    mut waiters: Vec<Waiter>,
+    blocks: &[Holder],
+    now: bool,
+) -> String {
+    let mut lines = Vec::new();
+    for row in rows {
+        let key = &row.grant.key;
+        let note = note(&row.claimant);
+        let state = match row.state {
+            State::Held | State::Revoked => format!("held for {}", rough(row.held)),
+            State::Expired => "expired".to_owned(),
+            _ => format!("ended, closed for another {}", rough(row.remaining)),
+        };
+        lines.push(format!("\"{key}\" of {}, {state}{note}", Who(row)));
+        let next = waiters.extract_if(.., |waiter| waiter.key == *key).next();
+        let next = successor(key, blocks, next.as_ref());
+        let Claimant { host, command, .. } = &row.claimant;
+        let ttl = rough(row.ttl);
+        if must_wait(row, now) {
+            lines.push(match &row.revocation {
+                Some(revocation) => format!("  was already {revocation}"),
+                None => format!("  stops {command} on {host} (SIGTERM, then SIGKILL)"),
+            });
+            // A full TTL, because the holder may renew before the user answers.
+            lines.push(format!("  frees the key within {ttl}; {next}"));
+        } else {
+            if row.state.is_live() && row.kind == Kind::Acquire {
+                lines.push(format!(
+                    "  does not stop the script on {host} that holds it"
+                ));
+            }
+            lines.push(format!("  frees the key at once; {next}"));
+        }
+        lines.extend(if now { danger(row) } else { advice(row) });
+    }
+    let text: String = lines.iter().map(|line| plain(line) + "\n").collect();
+    match rows {
+        [row] => format!("{text}Release \"{}\"?", row.grant.key),
+        rows => format!("{text}Release these {} locks?", rows.len()),
+    }
+}
+
+/// Returns the warning against deleting the row of a running job.
+pub(super) fn danger(row: &Holder) -> Option<String> {
+    let host = &row.claimant.host;
+    let left = rough(row.remaining);
+    has_job(row).then_some(format!(
+        "warning: the job on {host} may keep running for up to {left}, at the same time as the \
+         next one"
+    ))
+}
+
+/// Suggests `--now` if a holder may be dead, or if finding that out would take long.
+pub(super) fn advice(row: &Holder) -> Option<String> {
+    let host = &row.claimant.host;
+    let silent = rough(row.silent());
+    let condition = match row.state {
+        // A lease is renewed when a third of it has passed.
+        State::Held if row.silent() > row.ttl / 2 => {
+            format!("{host} has not renewed for {silent}; if it is dead")
+        }
+        _ if row.remaining > LONG => format!("if {host} is dead"),
+        _ => return None,
+    };
+    has_job(row).then(|| format!("{condition}, --now frees the key at once"))
+}

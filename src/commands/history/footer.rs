@@ -1,0 +1,123 @@
+//! The lines below the table of `dblock history`: what is going on with the keys right now.
+
+use std::cmp::Reverse;
+use std::collections::HashSet;
+
+use anyhow::Error;
+
+use crate::cli::HistoryArgs;
+use crate::commands::destination::screen;
+use crate::commands::listing::{self, RowFilter};
+use crate::commands::session::Session;
+use crate::health::Overview;
+use crate::lock::{Holder, Key, Query, State};
+use crate::output::{self, on_key};
+use crate::views::history as view;
+
+/// The most rows of the lock table that are shown with the history.
+pub(super) const CURRENT_ROWS_MAX: usize = 10_000;
+const FOOTER_KEYS_MAX: usize = 5;
+/// With this many entries, the table suggests `--timeline`.
+const WORTH_DRAWING: u32 = 3;
+
+/// Returns the footer of a table with `count` entries. It may be empty.
+pub(super) fn footer(
+    session: &mut Session,
+    args: &HistoryArgs,
+    query: &Query,
+    count: u32,
+) -> Result<String, Error> {
+    let (mut footer, keys) = if args.failed {
+        troubled_keys(session, query)?
+    } else {
+        busy_keys(session, query)?
+    };
+    if keys > FOOTER_KEYS_MAX {
+        footer += &format!("and {} more: see 'dblock status'\n", keys - FOOTER_KEYS_MAX);
+    }
+    if count == 0 {
+        footer += &unknown_keys(session, query);
+    }
+    let suggests_chart = !args.failed && count >= WORTH_DRAWING && screen().is_some();
+    if suggests_chart && let [key] = &query.keys[..] {
+        let command = on_key("history", key);
+        footer += &format!("'{command} --timeline' shows this as a chart\n");
+    }
+    Ok(footer)
+}
+
+/// Returns a line for each named key that is unknown, and is near to one that is known.
+fn unknown_keys(session: &mut Session, query: &Query) -> String {
+    let line = |key: &Key| {
+        let near = listing::near_key(session, key)?;
+        Some(output::plain(&format!("{key}: never seen; did you mean {near}?")) + "\n")
+    };
+    query
+        .keys
+        .iter()
+        .take(FOOTER_KEYS_MAX)
+        .filter_map(line)
+        .collect()
+}
+
+/// Returns whether a row is shown with the history. A row that a finished run has left behind
+/// matters only if the user names its key.
+pub(super) fn is_shown(row: &Holder, query: &Query) -> bool {
+    let has_ended = matches!(row.state, State::Closing | State::Done);
+    if has_ended && query.keys.is_empty() {
+        return false;
+    }
+    query
+        .host
+        .as_ref()
+        .is_none_or(|host| *host == row.claimant.host)
+}
+
+/// Explains why nothing may have run lately. Returns lines for the first few keys, and the
+/// number of keys.
+fn busy_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Error> {
+    let mut overview = Overview::default();
+    listing::each_row(session, &RowFilter::of_keys(query.keys.clone()), |row| {
+        if is_shown(&row, query) && overview.rows.len() < CURRENT_ROWS_MAX {
+            overview.rows.push(row);
+        }
+    })?;
+    overview.rows.sort_by_key(|row| Reverse(row.held));
+    let busy = overview.rows.iter().map(|row| &row.grant.key);
+    let mut keys: Vec<&Key> = query.keys.iter().chain(busy).collect();
+    let mut unique = HashSet::new();
+    keys.retain(|key| unique.insert(*key));
+    let count = keys.len();
+    let listed = Vec::from_iter(keys.into_iter().take(FOOTER_KEYS_MAX).cloned());
+    // Skips and schedules are not kept by host.
+    if query.host.is_none() {
+        overview.schedules = session.schedules(None)?;
+        listing::read_runs(session, &listed, &mut overview)?;
+    }
+    overview.now = output::now();
+    let line = |key| Some(format!("{key}: {}\n", view::current_state(key, &overview)?));
+    Ok((listed.iter().filter_map(line).collect(), count))
+}
+
+/// Like [`busy_keys`], for the diagnoses of the keys that are named, busy or scheduled.
+fn troubled_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Error> {
+    let mut filter = RowFilter::of_keys(query.keys.clone());
+    filter.skips_former_keys = true;
+    let mut overview = listing::survey(session, &filter)?;
+    if let Some(host) = &query.host {
+        let rows = overview
+            .rows
+            .iter()
+            .filter(|row| row.claimant.host == *host);
+        let own: HashSet<&Key> = rows.map(|row| &row.grant.key).collect();
+        overview.diagnoses.retain(|key, _| own.contains(key));
+    }
+    let lines = overview.diagnoses.iter().map(|(key, diagnosis)| {
+        let key = output::plain(key.as_str());
+        format!("{key}: {diagnosis}\n  do now    {}\n", diagnosis.step)
+    });
+    Ok((
+        lines.take(FOOTER_KEYS_MAX).collect(),
+        overview.diagnoses.len(),
+    ))
+}

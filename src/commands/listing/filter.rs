@@ -1,0 +1,130 @@
+//! Which keys and rows a command shows.
+
+use wildmatch::WildMatch;
+
+use crate::cli::StatusArgs;
+use crate::health::{Overview, Past};
+use crate::lock::{Holder, Key, State};
+use crate::schedule::ScheduleState;
+
+/// The selection of rows to show.
+#[derive(Clone, Default)]
+pub(in crate::commands) struct RowFilter {
+    /// Sorted and unique. Empty means all keys.
+    pub(in crate::commands) keys: Vec<Key>,
+    pattern: Option<WildMatch>,
+    host: Option<String>,
+    expired: bool,
+    /// Whether the list may be longer than the screen.
+    pub(super) all: bool,
+    /// Whether to leave out keys that appear only in the history, unless they are named.
+    pub(in crate::commands) skips_former_keys: bool,
+}
+
+impl RowFilter {
+    pub(in crate::commands) fn of(args: &StatusArgs) -> Self {
+        Self {
+            keys: args.keys.get(),
+            pattern: args.r#match.as_deref().map(WildMatch::new),
+            host: args.host.clone(),
+            expired: args.expired,
+            all: args.all,
+            // They raise no alarm, and may be so many that a monitoring system would give up.
+            skips_former_keys: args.check || args.expired,
+        }
+    }
+
+    /// Returns the filter for these keys, or for all if there are none.
+    pub(in crate::commands) fn of_keys(keys: Vec<Key>) -> Self {
+        Self {
+            keys,
+            ..Self::default()
+        }
+    }
+
+    pub(in crate::commands) fn matching(pattern: Option<&str>) -> Self {
+        Self {
+            pattern: pattern.map(WildMatch::new),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn shows_key(&self, key: &Key) -> bool {
+        let is_named = self.keys.is_empty() || self.keys.contains(key);
+        let matches = |pattern: &WildMatch| pattern.matches(key.as_str());
+        is_named && self.pattern.as_ref().is_none_or(matches)
+    }
+
+    fn shows_host(&self, host: Option<&str>) -> bool {
+        self.host.is_none() || self.host.as_deref() == host
+    }
+
+    pub(super) fn shows(&self, row: &Holder) -> bool {
+        self.shows_key(&row.grant.key)
+            && self.shows_host(Some(&row.claimant.host))
+            && (!self.expired || row.state == State::Expired)
+    }
+
+    pub(super) fn shows_schedule(&self, schedule: &ScheduleState) -> bool {
+        self.shows_key(schedule.key()) && self.shows_host(schedule.last_host()) && !self.expired
+    }
+
+    fn shows_past(&self, past: &Past) -> bool {
+        let of_last_run = past.last.as_ref().map(|run| run.claimant.host.as_str());
+        let of_last_success = past.success.as_ref().map(|run| run.host.as_str());
+        !self.expired && self.shows_host(of_last_run.or(of_last_success))
+    }
+
+    /// Applies `--host` and `--expired` to keys that were judged by all of their rows.
+    pub(super) fn narrow(&self, overview: &mut Overview) {
+        let live = overview.rows.iter().filter(|row| row.state.is_live());
+        let hidden = live.filter(|row| !self.shows(row));
+        overview.held_elsewhere = hidden.map(|row| row.grant.key.clone()).collect();
+        overview.rows.retain(|row| self.shows(row));
+        overview
+            .schedules
+            .retain(|schedule| self.shows_schedule(schedule));
+
+        let mut pasts = std::mem::take(&mut overview.pasts);
+        pasts.retain(|key, past| overview.has(key) || self.shows_past(past));
+        let mut diagnoses = std::mem::take(&mut overview.diagnoses);
+        diagnoses.retain(|key, _| overview.has(key) || pasts.contains_key(key));
+        overview.pasts = pasts;
+        overview.diagnoses = diagnoses;
+        overview.is_filtered = true;
+    }
+
+    /// Returns this filter without `--host` and `--expired`, so that it shows all rows of its keys.
+    pub(super) fn with_all_rows(&self) -> Self {
+        Self {
+            host: None,
+            expired: false,
+            ..self.clone()
+        }
+    }
+
+    pub(super) fn has_pattern(&self) -> bool {
+        self.pattern.is_some()
+    }
+
+    pub(super) fn only_key(&self) -> Option<&Key> {
+        match &self.keys[..] {
+            [key] => Some(key),
+            _ => None,
+        }
+    }
+
+    /// Returns the key whose card is shown instead of a list.
+    pub(in crate::commands) fn card_key(&self) -> Option<&Key> {
+        if self.hides_rows() {
+            None
+        } else {
+            self.only_key()
+        }
+    }
+
+    /// Returns whether `--host` or `--expired` may hide some rows of a selected key.
+    pub(super) fn hides_rows(&self) -> bool {
+        self.host.is_some() || self.expired
+    }
+}

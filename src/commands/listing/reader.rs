@@ -1,0 +1,120 @@
+//! Reads an overview of the selected keys, with all that their diagnoses need.
+
+use std::collections::HashMap;
+
+use anyhow::Error;
+
+use super::filter::RowFilter;
+use super::rows::{each_row, waiters};
+use super::runs::{read_runs, read_runs_of_all_keys};
+use crate::commands::session::Session;
+use crate::health::{Deadlock, Overview};
+use crate::lock::Key;
+use crate::output::{self, Suggester};
+
+/// Number of failed jobs whose output is read.
+const OUTPUTS: usize = 100;
+
+/// Reads the state of the selected keys, and diagnoses each of them.
+pub(in crate::commands) fn survey(
+    session: &mut Session,
+    filter: &RowFilter,
+) -> Result<Overview, Error> {
+    let mut overview = Overview {
+        now: output::now(),
+        suggester: Suggester::current(),
+        is_filtered: filter.has_pattern(),
+        ..Overview::default()
+    };
+    read_lock_table(session, filter, &mut overview)?;
+    // The locks and the alarm do not depend on the other tables.
+    if let Err(error) = read_other_tables(session, filter, &mut overview) {
+        overview.gap = Some(format!("earlier runs ({error:#})"));
+    }
+    overview.judge();
+    if filter.hides_rows() {
+        filter.narrow(&mut overview);
+    } else {
+        let free = filter.keys.iter().filter(|key| !overview.has(key));
+        overview.free = free.cloned().collect();
+    }
+    Ok(overview)
+}
+
+/// Like [`survey`], with the output of jobs whose last run failed. Keys in trouble come first.
+pub(in crate::commands) fn survey_with_output(
+    session: &mut Session,
+    filter: &RowFilter,
+) -> Result<Overview, Error> {
+    let mut overview = survey(session, filter)?;
+    let failed = overview.pasts.values().filter(|past| past.failures > 0);
+    let runs = failed.filter_map(|past| past.last.as_ref());
+    let mut grants: Vec<_> = runs.map(|run| run.grant.clone()).collect();
+    grants.sort_by_key(|grant| !overview.diagnoses.contains_key(&grant.key));
+    grants.truncate(OUTPUTS);
+    if !grants.is_empty() && overview.gap.is_none() {
+        let outputs = session.optional(|store| store.outputs(&grants))?;
+        let outputs = outputs.into_iter();
+        overview.outputs = outputs.map(|(grant, text)| (grant.key, text)).collect();
+    }
+    Ok(overview)
+}
+
+/// Adds the rows and the schedules. A key is judged by all of its rows, even those that are not shown.
+fn read_lock_table(
+    session: &mut Session,
+    filter: &RowFilter,
+    overview: &mut Overview,
+) -> Result<(), Error> {
+    each_row(session, &filter.with_all_rows(), |row| {
+        overview.rows.push(row)
+    })?;
+    // A server may sort by other rules.
+    overview
+        .rows
+        .sort_unstable_by(|a, b| (&a.grant.key, a.grant.slot).cmp(&(&b.grant.key, b.grant.slot)));
+    let mut schedules = session.ask(|store| store.logbooks(filter.only_key()))?;
+    schedules.retain(|schedule| filter.shows_key(schedule.key()));
+    schedules.sort_unstable_by(|a, b| a.key().cmp(b.key()));
+    for schedule in &mut schedules {
+        let mut rows = overview.rows_of(schedule.key()).iter();
+        schedule.running = rows.find(|row| row.is_running()).map(|row| row.held);
+    }
+    overview.schedules = schedules;
+    Ok(())
+}
+
+/// Adds the waiters, the earlier runs and the skips.
+fn read_other_tables(
+    session: &mut Session,
+    filter: &RowFilter,
+    overview: &mut Overview,
+) -> Result<(), Error> {
+    overview.waiters = waiters(session, filter)?;
+    if !overview.waiters.is_empty() {
+        overview.deadlocks = deadlocks(session, filter, overview)?;
+    }
+    if filter.keys.is_empty() {
+        read_runs_of_all_keys(session, filter, overview)
+    } else {
+        read_runs(session, &filter.keys, overview)
+    }
+}
+
+/// Finds the runs that wait for each other, among all keys.
+fn deadlocks(
+    session: &mut Session,
+    filter: &RowFilter,
+    overview: &Overview,
+) -> Result<HashMap<Key, Deadlock>, Error> {
+    let has_all_keys = filter.keys.is_empty() && !filter.has_pattern();
+    if has_all_keys {
+        return Ok(Deadlock::find(&overview.rows, &overview.waiters));
+    }
+    let waiters = waiters(session, &RowFilter::default())?;
+    let mut rows = Vec::new();
+    for key in waiters.keys() {
+        rows.extend(session.rows(key)?);
+    }
+    Ok(Deadlock::find(&rows, &waiters))
+}

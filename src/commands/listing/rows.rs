@@ -1,0 +1,82 @@
+//! Reads the rows, the waiters and the schedules that a filter selects.
+
+use std::collections::HashMap;
+
+use anyhow::Error;
+
+use super::filter::RowFilter;
+use crate::commands::session::Session;
+use crate::lock::{Holder, Key, Waiter};
+use crate::schedule::ScheduleState;
+
+/// Number of rows in memory at a time.
+const PAGE: u32 = 1000;
+
+/// Passes the selected rows to `each`, a page at a time. Returns whether every named key is held.
+pub(in crate::commands) fn each_page(
+    session: &mut Session,
+    filter: &RowFilter,
+    mut each: impl FnMut(Vec<Holder>) -> Result<(), Error>,
+) -> Result<bool, Error> {
+    let mut all_held = true;
+    for key in &filter.keys {
+        let mut rows = session.rows(key)?;
+        all_held &= rows.iter().any(|row| row.state.is_live());
+        rows.retain(|row| filter.shows(row));
+        each(rows)?;
+    }
+    if !filter.keys.is_empty() {
+        return Ok(all_held);
+    }
+    let mut after = None;
+    loop {
+        let mut page = session.ask(|store| store.page(after.as_ref(), PAGE))?;
+        page.rows
+            .retain(|row| filter.shows(row) && !row.is_intent());
+        each(page.rows)?;
+        after = page.next;
+        if after.is_none() {
+            return Ok(all_held);
+        }
+    }
+}
+
+/// Like [`each_page`], a row at a time.
+pub(in crate::commands) fn each_row(
+    session: &mut Session,
+    filter: &RowFilter,
+    mut each: impl FnMut(Holder),
+) -> Result<bool, Error> {
+    each_page(session, filter, |rows| {
+        rows.into_iter().for_each(&mut each);
+        Ok(())
+    })
+}
+
+/// Returns the waiters of the named keys, or of all keys, in order of arrival.
+pub(in crate::commands) fn waiters(
+    session: &mut Session,
+    filter: &RowFilter,
+) -> Result<HashMap<Key, Vec<Waiter>>, Error> {
+    let mut waiters: HashMap<Key, Vec<Waiter>> = HashMap::new();
+    let keys = match filter.keys.as_slice() {
+        [] => vec![None],
+        keys => keys.iter().map(Some).collect(),
+    };
+    for key in keys {
+        for waiter in session.optional(|store| store.waiters(key))? {
+            waiters.entry(waiter.key.clone()).or_default().push(waiter);
+        }
+    }
+    Ok(waiters)
+}
+
+/// Returns the schedules of the selected keys.
+pub(in crate::commands) fn schedules(
+    session: &mut Session,
+    filter: &RowFilter,
+) -> Result<Vec<ScheduleState>, Error> {
+    let mut schedules = session.schedules(filter.only_key())?;
+    schedules.retain(|schedule| filter.shows_schedule(schedule));
+    Ok(schedules)
+}

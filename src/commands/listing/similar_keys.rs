@@ -1,0 +1,75 @@
+//! Finds the key that the user may have meant.
+
+use std::collections::BTreeSet;
+
+use anyhow::Error;
+
+use super::filter::RowFilter;
+use super::rows::each_row;
+use crate::commands::session::Session;
+use crate::crontab;
+use crate::lock::{Ends, Key, Kind, Query};
+use crate::schedule::ScheduleState;
+
+/// The [`likeness`] above which a key is suggested.
+const SIMILAR: f64 = 0.8;
+
+/// Returns a scheduled or recently used key with a similar name.
+pub(in crate::commands) fn similar(
+    session: &mut Session,
+    key: &Key,
+) -> Result<Option<String>, Error> {
+    let recent = Query {
+        limit: 10_000,
+        ..Query::default()
+    };
+    let ended = session.optional(|store| store.history(&recent))?;
+    let mut keys: BTreeSet<Key> = ended.into_iter().map(|entry| entry.grant.key).collect();
+    each_row(session, &RowFilter::default(), |row| {
+        keys.insert(row.grant.key);
+    })?;
+    let schedules = session.ask(|store| store.logbooks(None))?;
+    keys.extend(schedules.iter().map(ScheduleState::key).cloned());
+    keys.remove(key);
+    let rated = keys
+        .iter()
+        .map(|other| (likeness(key.as_str(), other.as_str()), other));
+    let best = rated.max_by(|one, other| one.0.total_cmp(&other.0));
+    let best = best.filter(|(likeness, _)| *likeness > SIMILAR);
+    Ok(best.map(|(_, key)| key.to_string()))
+}
+
+/// Returns a number from 0 to 1. People leave out the checksum of a generated key, and its prefix.
+fn likeness(typed: &str, key: &str) -> f64 {
+    let name = crontab::without_checksum(key);
+    let prefix = name.strip_suffix(typed);
+    let has_checksum = name != key;
+    let is_last_part = prefix.is_some_and(|prefix| prefix.ends_with(['-', '_', '.', '/', ':']));
+    if has_checksum && is_last_part {
+        return 0.99;
+    }
+    strsim::jaro_winkler(typed, key).max(strsim::jaro_winkler(typed, name))
+}
+
+/// Returns whether the store knows of no job with this key.
+pub(in crate::commands) fn is_unknown(session: &mut Session, key: &Key) -> Result<bool, Error> {
+    let last = Query::last(key, Ends::All);
+    Ok(session.rows(key)?.iter().all(|row| row.kind == Kind::Block)
+        && session.ask(|store| store.logbooks(Some(key)))?.is_empty()
+        && session.optional(|store| store.history(&last))?.is_empty())
+}
+
+/// Returns a similar key for one that is unknown. This is only a hint, so an error yields none.
+pub(in crate::commands) fn near_key(session: &mut Session, key: &Key) -> Option<String> {
+    if is_unknown(session, key).ok()? {
+        similar(session, key).ok()?
+    } else {
+        None
+    }
+}
+
+/// Returns the end of a message that names the [`near_key`], or an empty text.
+pub(in crate::commands) fn did_you_mean(session: &mut Session, key: &Key) -> String {
+    let near = near_key(session, key);
+    near.map_or(String::new(), |near| format!("; did you mean {near}?"))
+}

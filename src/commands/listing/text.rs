@@ -1,0 +1,32 @@
+//! The text of `dblock status`, which `--watch` repeats: the card of one key, or the list.
+
+use anyhow::Error;
+
+use super::filter::RowFilter;
+use super::reader::survey_with_output;
+use super::similar_keys::similar;
+use crate::commands::destination::screen;
+use crate::commands::session::Session;
+use crate::records::Mark;
+use crate::views::status;
+
+/// Returns the text of `status`, and whether every named key is held.
+pub(in crate::commands) fn status_text(
+    session: &mut Session,
+    filter: &RowFilter,
+) -> Result<(String, bool), Error> {
+    let mut overview = survey_with_output(session, filter)?;
+    if let Some(key) = filter.card_key() {
+        overview.marks = Mark::latest(session.optional(|store| store.marks(key))?);
+    }
+    let is_new = overview.keys().is_empty() && overview.marks.is_empty() && overview.gap.is_none();
+    let text = match filter.card_key() {
+        Some(key) if is_new => {
+            status::card(key, &overview, similar(session, key)?.as_deref(), screen())
+        }
+        Some(key) => status::card(key, &overview, None, screen()),
+        None => status::list_text(&overview, screen(), filter.all || !filter.keys.is_empty()),
+    };
+    let is_held = |key| overview.held_elsewhere.contains(key) || overview.facts(key).is_held();
+    Ok((text, filter.keys.iter().all(is_held)))
+}

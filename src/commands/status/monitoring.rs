@@ -1,0 +1,94 @@
+//! `dblock status --check`: a monitoring plug-in.
+
+use std::time::Duration;
+
+use anyhow::Error;
+
+use crate::cli::StatusArgs;
+use crate::commands::listing::{self, RowFilter};
+use crate::commands::session::Session;
+use crate::config;
+use crate::exit::Exit;
+use crate::health::{CheckResult, Level, SuccessAge};
+use crate::lock::{Ends, Key, Query, State, foremost};
+use crate::output::{self, sentences};
+use crate::views;
+
+/// Errors become UNKNOWN on standard output, because that is all a monitoring system reads.
+pub(super) fn check(
+    session: Session,
+    args: &StatusArgs,
+    filter: &RowFilter,
+) -> Result<Exit, Error> {
+    let result = judge(session, args, filter)
+        .unwrap_or_else(|error| CheckResult::unknown(format!("{error:#}")));
+    if args.store.quiet && result.level() == Level::Ok {
+        return Ok(Exit::SUCCESS);
+    }
+    output::print(&views::check::line(&result))?;
+    Ok(Exit::after_alarm(result.level()))
+}
+
+fn judge(
+    mut session: Session,
+    args: &StatusArgs,
+    filter: &RowFilter,
+) -> Result<CheckResult, Error> {
+    let mut result = CheckResult::default();
+    let overview = listing::survey(&mut session, filter)?;
+    result.add_rows(&overview, args.max_held);
+    if let Some(max_age) = args.max_age {
+        for key in &filter.keys {
+            let last = last_success(&mut session, key, max_age)?;
+            let obstacle = match last {
+                SuccessAge::Recent(_) => None,
+                SuccessAge::OlderThan(..) | SuccessAge::Never => obstacle(&mut session, key)?,
+            };
+            result.add_success(key, last, obstacle, overview.diagnoses.get(key));
+        }
+    } else {
+        result.add_troubles(&overview, own_key(filter).as_ref());
+    }
+    if let Some(limit) = args.max_skips {
+        for key in &filter.keys {
+            result.add_skips(key, session.skipped_in_a_row(key)?, limit);
+        }
+    }
+    Ok(result)
+}
+
+/// Returns the key that this check runs under, unless the user has named keys. A check that runs as
+/// a scheduled job fails with each alarm, and would then keep reporting itself.
+fn own_key(filter: &RowFilter) -> Option<Key> {
+    if !filter.keys.is_empty() {
+        return None;
+    }
+    let (key, _owner) = config::surrounding_lease().ok()?;
+    Some(key)
+}
+
+fn last_success(session: &mut Session, key: &Key, max_age: Duration) -> Result<SuccessAge, Error> {
+    let mut query = Query::last(key, Ends::Succeeded);
+    query.since = Some(max_age);
+    if let Some(run) = session.ask(|store| store.history(&query))?.first() {
+        return Ok(SuccessAge::Recent(run.ended_at));
+    }
+    query.since = None;
+    Ok(match session.ask(|store| store.history(&query))?.first() {
+        Some(run) => SuccessAge::OlderThan(max_age, run.ended_at),
+        None => SuccessAge::Never,
+    })
+}
+
+/// Describes what keeps a job from running, if anything does.
+fn obstacle(session: &mut Session, key: &Key) -> Result<Option<String>, Error> {
+    let mut rows = session.rows(key)?;
+    rows.retain(|row| row.state != State::Done);
+    let Some(text) = foremost(&rows).map(sentences::obstacle) else {
+        return Ok(None);
+    };
+    Ok(Some(match session.skipped_in_a_row(key)? {
+        0 => text,
+        skipped => format!("{text}, {skipped} skipped"),
+    }))
+}

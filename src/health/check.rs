@@ -1,0 +1,161 @@
+//! The judgement of `status --check`: which findings raise an alarm, and at what level.
+
+use std::time::Duration;
+
+use super::diagnosis::Diagnosis;
+use super::facts::Facts;
+use super::overview::Overview;
+use super::trouble::Gravity;
+use crate::lock::{Key, State, Who};
+use crate::output::sentences::frequency;
+use crate::output::text::{local, rough};
+
+/// The severity of a finding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Level {
+    Ok,
+    Warning,
+    Critical,
+    /// The check itself failed.
+    Unknown,
+}
+
+/// A key's last success as `--max-age` sees it, with its end in milliseconds since 1970 UTC.
+pub(crate) enum SuccessAge {
+    Recent(Option<i64>),
+    OlderThan(Duration, Option<i64>),
+    Never,
+}
+
+/// The findings of one check, each with its level.
+#[derive(Debug, Default)]
+pub(crate) struct CheckResult {
+    findings: Vec<(Level, String)>,
+    /// The number of leases in force.
+    pub held: u64,
+    /// The number of leases that have expired.
+    pub expired: u64,
+    /// The number of overdue jobs.
+    pub overdue: u64,
+}
+
+impl CheckResult {
+    /// Returns the result of a check that failed.
+    pub(crate) fn unknown(why: String) -> Self {
+        let mut result = Self::default();
+        result.add(Level::Unknown, why, None);
+        result
+    }
+
+    fn add(&mut self, level: Level, mut text: String, diagnosis: Option<&Diagnosis>) {
+        if let Some(diagnosis) = diagnosis {
+            text += &format!(": {}, {}", diagnosis.kind, diagnosis.headline);
+            // The line cannot contain a bar, and replacing it would change the command.
+            let advice = diagnosis.advice();
+            if !advice.contains('|') {
+                text += &format!(", do now: {advice}");
+            }
+        }
+        self.findings.push((level, text));
+    }
+
+    /// Warns of leases that have expired, or have been held for longer than `max_held`.
+    pub(crate) fn add_rows(&mut self, overview: &Overview, max_held: Option<Duration>) {
+        for row in &overview.rows {
+            let key = &row.grant.key;
+            let who = Who(row);
+            let is_held_too_long = max_held.is_some_and(|most| row.held > most);
+            self.held += u64::from(row.state.is_live());
+            if row.state == State::Expired {
+                self.expired += 1;
+                let text = format!("\"{key}\" of {who} expired and was never released");
+                self.add(Level::Warning, text, overview.diagnoses.get(key));
+            } else if row.state.is_live() && is_held_too_long {
+                let held = rough(row.held);
+                let text = format!("\"{key}\" has been held by {who} for {held}");
+                self.add(Level::Warning, text, overview.diagnoses.get(key));
+            }
+        }
+    }
+
+    /// Raises the alarm for overdue jobs, and mentions other trouble.
+    pub(crate) fn add_troubles(&mut self, overview: &Overview, except: Option<&Key>) {
+        for (key, diagnosis) in overview.troubles() {
+            if Some(key) != except {
+                self.add_trouble(overview.facts(key), diagnosis);
+            }
+        }
+    }
+
+    /// The level depends on the schedule and not on the kind of trouble: an overdue job is
+    /// critical whatever keeps it from running.
+    fn add_trouble(&mut self, facts: Facts<'_>, diagnosis: &Diagnosis) {
+        let key = facts.key;
+        if let Some(schedule) = facts.schedule
+            && schedule.is_overdue()
+        {
+            self.overdue += 1;
+            let ago = rough(schedule.age());
+            let every = frequency(schedule);
+            let text = format!("\"{key}\" has not succeeded for {ago}, due {every}");
+            self.add(Level::Critical, text, Some(diagnosis));
+        } else if facts.has_confirmed_mismatch() {
+            self.add(Level::Warning, format!("\"{key}\""), Some(diagnosis));
+        } else {
+            let text = match diagnosis.kind.policy().gravity {
+                Gravity::Fault | Gravity::Deliberate => format!("no alarm yet for \"{key}\""),
+                Gravity::Over => format!("\"{key}\""),
+            };
+            self.add(Level::Ok, text, Some(diagnosis));
+        }
+    }
+
+    /// Judges a key's last success. `obstacle` stands in for a missing diagnosis.
+    pub(crate) fn add_success(
+        &mut self,
+        key: &Key,
+        last: SuccessAge,
+        obstacle: Option<String>,
+        diagnosis: Option<&Diagnosis>,
+    ) {
+        let mut text = match last {
+            SuccessAge::Recent(at) => {
+                let text = format!("\"{key}\" last succeeded {}", local(at));
+                return self.add(Level::Ok, text, diagnosis);
+            }
+            SuccessAge::OlderThan(max_age, at) => {
+                let max_age = rough(max_age);
+                let at = local(at);
+                format!("\"{key}\" has not succeeded in the last {max_age}, last success {at}")
+            }
+            SuccessAge::Never => format!("\"{key}\" has no successful run on record"),
+        };
+        if diagnosis.is_none()
+            && let Some(obstacle) = obstacle
+        {
+            text += &format!(": {obstacle}");
+        }
+        self.add(Level::Critical, text, diagnosis);
+    }
+
+    /// Warns if at least `limit` attempts in a row gave up on a key.
+    pub(crate) fn add_skips(&mut self, key: &Key, in_a_row: u64, limit: u64) {
+        if in_a_row >= limit {
+            let text = format!("\"{key}\" was skipped {in_a_row} times in a row");
+            self.add(Level::Warning, text, None);
+        }
+    }
+
+    /// Returns the worst level.
+    pub(crate) fn level(&self) -> Level {
+        let levels = self.findings.iter().map(|(level, _)| *level);
+        levels.max().unwrap_or(Level::Ok)
+    }
+
+    /// Returns the findings that have the worst level.
+    pub(crate) fn worst_findings(&self) -> Vec<&str> {
+        let worst = self.level();
+        let findings = self.findings.iter().filter(|(level, _)| *level == worst);
+        findings.map(|(_, text)| text.as_str()).collect()
+    }
+}

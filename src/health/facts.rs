@@ -1,0 +1,93 @@
+//! Everything that is known about one key, and the questions that several rules ask of it.
+
+use std::time::Duration;
+
+use super::deadlock::Deadlock;
+use super::past::{Past, Success};
+use crate::lock::{Claimant, Holder, Key, State, Waiter};
+use crate::output::Suggester;
+use crate::output::text::moment_in_zone;
+use crate::schedule::ScheduleState;
+
+/// Everything known about a key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Facts<'a> {
+    pub key: &'a Key,
+    pub rows: &'a [Holder],
+    pub schedule: Option<&'a ScheduleState>,
+    /// Empty without a history.
+    pub past: &'a Past,
+    pub waiters: &'a [Waiter],
+    pub deadlock: Option<&'a Deadlock>,
+    pub suggester: Suggester,
+    /// Milliseconds since 1970 UTC.
+    pub now: i64,
+}
+
+impl Facts<'_> {
+    /// Returns how long the job usually takes.
+    pub(crate) fn usual(&self) -> Option<Duration> {
+        self.past.usual.or_else(|| self.schedule?.took())
+    }
+
+    /// Returns the last success. A schedule state also covers hosts that write no history.
+    pub(crate) fn success(&self) -> Option<Success> {
+        let in_history = self.past.success.as_ref();
+        let in_schedule = self.schedule.and_then(|schedule| {
+            Some(Success {
+                at: schedule.since(),
+                host: schedule.last_host()?.to_owned(),
+                took: in_history.and_then(|run| run.took).or(schedule.took()),
+            })
+        });
+        in_schedule.or_else(|| in_history.cloned())
+    }
+
+    /// Returns whether a lease on the key is in force.
+    pub(crate) fn is_held(&self) -> bool {
+        self.rows.iter().any(|row| row.state.is_live())
+    }
+
+    pub(super) fn is_overdue(&self) -> bool {
+        self.schedule.is_some_and(ScheduleState::is_overdue)
+    }
+
+    /// Returns whether the key has a mismatch that is current or has recurred.
+    pub(super) fn has_confirmed_mismatch(&self) -> bool {
+        self.schedule.and_then(ScheduleState::mismatch).is_some()
+    }
+
+    /// Returns the row that has been held longest, among those that pass a test.
+    pub(super) fn oldest_row(&self, test: impl Fn(&Holder) -> bool) -> Option<&Holder> {
+        let rows = self.rows.iter().filter(|row| test(row));
+        rows.max_by_key(|row| row.held)
+    }
+
+    /// Returns a row that would turn a new run away.
+    pub(super) fn obstacle(&self) -> Option<&Holder> {
+        self.oldest_row(|row| !matches!(row.state, State::Done | State::Expired))
+    }
+
+    /// Returns who started the last run in the history.
+    pub(super) fn last_runner(&self) -> Option<&Claimant> {
+        self.past.last.as_ref().map(|entry| &entry.claimant)
+    }
+
+    /// Returns the end of the last run in the history, if it failed and the schedule state knows
+    /// of no later success.
+    pub(super) fn recorded_failure(&self) -> Option<i64> {
+        if self.past.failures == 0 {
+            return None;
+        }
+        let failed_at = self.past.last.as_ref()?.ended_at?;
+        let has_recovered = self.schedule.is_some_and(|schedule| {
+            schedule.last_host().is_some() && schedule.since() >= failed_at
+        });
+        if has_recovered { None } else { Some(failed_at) }
+    }
+
+    /// Formats a moment for a sentence.
+    pub(super) fn time(&self, moment: i64) -> String {
+        moment_in_zone(moment, self.now)
+    }
+}

@@ -1,0 +1,97 @@
+//! Decides whether a command in the store is exactly the one that ran. Only such a command may be
+//! offered for pasting into a shell.
+
+use crate::lock::Owner;
+use crate::system::shell::{self, quote};
+
+/// From this version on, a run records its directory only if its recorded command repeats it.
+const VOUCHES_FOR_COMMANDS: [u8; 3] = [0, 2, 2];
+
+/// Returns whether a recorded command would repeat its job. `owner` is that of a run that has
+/// recorded its directory.
+pub(super) fn is_repeatable(job: &str, owner: &Owner) -> bool {
+    if is_exact(job) {
+        return true;
+    }
+    let version = owner.dblock_version();
+    let is_vouched_for = version.is_some_and(|version| version >= VOUCHES_FOR_COMMANDS);
+    is_vouched_for && is_quoted_by_dblock(job) && !reads_variable(job)
+}
+
+/// Returns whether a script has a variable that its crontab may have set. In another environment,
+/// `rm -r $DIRECTORY/*` would be another command.
+fn reads_variable(job: &str) -> bool {
+    let ends_name = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
+    job.split('$').skip(1).any(|rest| {
+        let name = rest.trim_start_matches('{').split(ends_name).next();
+        !["", "HOME", "RANDOM"].contains(&name.unwrap_or_default())
+    })
+}
+
+/// Returns a short name for a job, for use in a sentence.
+pub(super) fn short_name(job: &str) -> &str {
+    let is_short = job.len() <= 30 && is_exact(job);
+    if is_short { job } else { "the job" }
+}
+
+/// Returns whether a recorded command is certainly the one that ran, to judge by its text. Recording
+/// turns newlines into spaces, so no word with a space can be trusted.
+fn is_exact(job: &str) -> bool {
+    is_quoted_by_dblock(job) && shell::words(job).iter().all(|word| !word.contains(' '))
+}
+
+/// Returns whether a recorded command is whole. Recording truncates it, and drops passwords and
+/// invalid UTF-8. A command that dblock would have quoted differently comes from another program.
+fn is_quoted_by_dblock(job: &str) -> bool {
+    let words = shell::words(job).into_iter().map(|word| quote(&word));
+    !job.contains(['…', '\u{fffd}'])
+        && !job.contains("***")
+        && Vec::from_iter(words).join(" ") == job
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::lock::Key;
+    use crate::output::Suggester;
+
+    #[test]
+    fn only_exact_commands_are_offered() {
+        let key = |text: &str| Key::from_store(text.into());
+        let suggester = Suggester::default();
+        let again = |name, job, owner| {
+            if is_repeatable(job, owner) {
+                suggester.run_line(&key(name), job, "/a b")
+            } else {
+                None
+            }
+        };
+        let own = Owner::generate();
+        let of_0_2_1 = Owner::from_store("7ea5e000-0000-8000-8000-000000000201".into());
+        for job in [
+            "",
+            "rm -r /srv/cache…",
+            "load 'mysql://u:***@db/x'",
+            "cat 'a\u{fffd}'",
+            "cat 'a\u{202e}'",
+            "true; reboot",
+            "echo $(id)",
+            "sh -c 'rm -r ${CACHE}/old'",
+        ] {
+            assert_eq!(again("k", job, &own), None, "{job}");
+        }
+        // An earlier version may have recorded a newline as a space.
+        let script = r"sh -c 'cd /srv && echo it'\''s'";
+        assert_eq!(again("k", script, &of_0_2_1), None);
+        assert!(again("k", script, &own).is_some_and(|line| line.ends_with(script)));
+        let line = again("-a b", "find -name '*.log' ''", &of_0_2_1);
+        assert_eq!(
+            line.as_deref(),
+            Some("cd '/a b' && dblock run --key='-a b' -- find -name '*.log' ''")
+        );
+        assert_eq!(
+            suggester.on_key("force-release", &key("--now")),
+            "dblock force-release --key=--now"
+        );
+    }
+}

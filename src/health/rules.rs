@@ -1,0 +1,289 @@
+//! The rules that diagnose a key. Every command that reports trouble takes its wording from
+//! [`diagnose`].
+
+use std::time::Duration;
+
+use super::deadlock::Deadlock;
+use super::diagnosis::Diagnosis;
+use super::facts::Facts;
+use super::mismatch;
+use super::past::RUNS;
+use super::suggestions::{self, Rerun};
+use super::trouble::Trouble;
+use crate::lock::{Ending, Entry, Holder, Kind, State, millis};
+use crate::output::sentences::{at_host, missed_times, note, obstacle};
+use crate::output::text::rough;
+use crate::schedule::state::is_usual;
+use crate::schedule::{Mismatch, Missed, ScheduleState};
+use crate::system::signals;
+
+/// How long past trouble is listed: missed due times, and the failures of a job without a
+/// schedule, which may no longer be wanted.
+const REMEMBERED: Duration = Duration::from_secs(7 * 86_400);
+
+/// The first rule that applies gives the diagnosis, so current obstacles come before past failures.
+const RULES: &[fn(Facts<'_>) -> Option<Diagnosis>] = &[
+    silent_holder,
+    deadlocked,
+    stuck,
+    blocked,
+    expired,
+    confirmed_mismatch,
+    not_tried,
+    failing,
+    late,
+    missed,
+    occasional_mismatch,
+];
+
+/// Diagnoses a key. Returns `None` if it is healthy, which an overdue job never is.
+pub(super) fn diagnose(facts: Facts<'_>) -> Option<Diagnosis> {
+    RULES.iter().find_map(|rule| rule(facts))
+}
+
+/// A run still holds its lease, but has stopped renewing it.
+fn silent_holder(facts: Facts<'_>) -> Option<Diagnosis> {
+    let is_held_by_run = |row: &Holder| row.state == State::Held && row.kind == Kind::Run;
+    let row = facts.oldest_row(|row| is_held_by_run(row) && !row.is_running())?;
+    let who = at_host(&row.claimant);
+    let headline = format!("no renewal from {who} for {}", rough(row.silent()));
+    let left = rough(row.remaining);
+    let step = format!("wait: the lease expires in {left} unless it is renewed");
+    Some(Diagnosis::new(Trouble::Late, &headline, &step))
+}
+
+fn deadlocked(facts: Facts<'_>) -> Option<Diagnosis> {
+    let Deadlock { holder, awaits } = facts.deadlock?;
+    let headline = format!(
+        "deadlock with \"{awaits}\": the job of {} waits for that key",
+        at_host(&holder.claimant)
+    );
+    let release = suggestions::force_release(facts, holder);
+    let effect = format!("{}; one key of a deadlock is enough", release.effect);
+    Some(Diagnosis::of_command(Trouble::Stuck, &headline, &release.command).with_effect(&effect))
+}
+
+/// A run takes much longer than usual.
+fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
+    let row = facts.oldest_row(Holder::is_running)?;
+    let usual = facts.usual();
+    // Without a schedule or earlier runs, it may be a service that never ends.
+    let has_to_end = usual.is_some() || facts.is_overdue();
+    if !has_to_end || is_usual(row.held, usual) {
+        return None;
+    }
+    let mut headline = format!("held for {} by {}", rough(row.held), at_host(&row.claimant));
+    if let Some(usual) = usual {
+        headline += &format!(", usually {}", rough(usual));
+    }
+    let release = suggestions::force_release(facts, row);
+    let diagnosis = Diagnosis::of_command(Trouble::Stuck, &headline, &release.command);
+    Some(diagnosis.with_effect(&release.effect))
+}
+
+/// A job is overdue while a person blocks or holds its key.
+fn blocked(facts: Facts<'_>) -> Option<Diagnosis> {
+    let is_held_by_hand = |row: &Holder| row.state == State::Held && row.kind == Kind::Acquire;
+    let row = facts.oldest_row(|row| row.state == State::Blocked || is_held_by_hand(row))?;
+    let late = rough(facts.schedule?.late()?);
+    let (how, command) = if row.state == State::Blocked {
+        ("blocked", facts.suggester.on_key("unblock", facts.key))
+    } else {
+        let release = suggestions::force_release(facts, row);
+        ("held with 'dblock acquire'", release.command)
+    };
+    let held = rough(row.held);
+    let note = note(&row.claimant);
+    let headline = format!("overdue for {late}, {how} for {held}{note}");
+    let step = format!("ask {} whether the job may run", at_host(&row.claimant));
+    Some(Diagnosis::new(Trouble::Blocked, &headline, &step).followed_by("if so", command))
+}
+
+/// A lease has expired, and its row is still there.
+fn expired(facts: Facts<'_>) -> Option<Diagnosis> {
+    let row = facts.oldest_row(|row| row.state == State::Expired)?;
+    let who = at_host(&row.claimant);
+    let ago = rough(row.held);
+    if row.kind != Kind::Run {
+        let headline = format!("taken with 'dblock acquire' {ago} ago, and never released");
+        let step = format!("ask {who} whether the work was finished");
+        return Some(Diagnosis::new(Trouble::HostDied, &headline, &step));
+    }
+    let headline = format!("started {ago} ago by {who}, then went silent");
+    let rerun = Rerun::on_another_host(&row.claimant);
+    Some(rerun.diagnosis(facts, Trouble::HostDied, &headline))
+}
+
+/// A mismatch is current or has recurred. A failed run takes priority over it.
+fn confirmed_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
+    let schedule = facts.schedule?;
+    if schedule.failed_at().is_some() {
+        return None;
+    }
+    Some(describe_mismatch(&schedule.mismatch()?, facts.now))
+}
+
+/// A mismatch has happened only once, or not at the last due times.
+fn occasional_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
+    Some(describe_mismatch(&facts.schedule?.incident()?, facts.now))
+}
+
+fn describe_mismatch(mismatch: &Mismatch, now: i64) -> Diagnosis {
+    let (headline, step) = mismatch::describe(mismatch, now);
+    Diagnosis::new(Trouble::Mismatch, &headline, &step)
+}
+
+/// A job is overdue, and no host has asked for its key since it was last due.
+fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
+    let schedule = facts.schedule.filter(|schedule| schedule.is_overdue())?;
+    let is_in_use = facts.obstacle().is_some() || !facts.waiters.is_empty();
+    if is_in_use {
+        return None;
+    }
+    let tried_at = last_attempt(facts, schedule);
+    let was_tried_since_due = tried_at.is_some_and(|at| !schedule.was_due_after(at));
+    if was_tried_since_due {
+        return None;
+    }
+    // A start that does not reach the store leaves no trace.
+    let since = facts.time(tried_at.unwrap_or(schedule.since()));
+    let headline = format!("no host has tried since {since}, or none has reached the store");
+    let step = match last_host(facts, schedule) {
+        Some(host) => format!("check that cron is running on {host}, which ran it last"),
+        None => "check that cron is running on its hosts".to_owned(),
+    };
+    let mut diagnosis = Diagnosis::new(Trouble::NotTried, &headline, &step);
+    if schedule.was_started_late() {
+        diagnosis = diagnosis.with_effect("if it always starts late, add --grace");
+    }
+    if let Some(who) = facts.last_runner()
+        && let Some(command) = suggestions::rerun_command(facts, who)
+    {
+        diagnosis = diagnosis.followed_by("run it", command);
+    }
+    diagnosis.retire = Some(facts.suggester.on_key("retire", facts.key));
+    Some(diagnosis)
+}
+
+/// Returns when a host last tried to run the job without success: it started, failed, or found
+/// the key busy.
+fn last_attempt(facts: Facts<'_>, schedule: &ScheduleState) -> Option<i64> {
+    let has_never_succeeded = schedule.last_host().is_none();
+    let started_at = schedule.last_start().map(|(_host, at)| at);
+    let started_at = started_at.filter(|at| *at > schedule.since() || has_never_succeeded);
+    let refused_at = facts.past.refused_at.filter(|at| *at > schedule.since());
+    let failed_at = schedule.failed_at().max(facts.recorded_failure());
+    failed_at.max(refused_at).max(started_at)
+}
+
+/// Returns the host that ran the job last, with or without success.
+fn last_host<'a>(facts: Facts<'a>, schedule: &'a ScheduleState) -> Option<&'a str> {
+    let in_history = facts.past.last.as_ref().map(|run| &*run.claimant.host);
+    let (of_failure, _status) = schedule.failure();
+    in_history.or(of_failure).or(schedule.last_host())
+}
+
+/// The last run has failed. The history has the details, but not every host writes one.
+fn failing(facts: Facts<'_>) -> Option<Diagnosis> {
+    match (facts.recorded_failure(), &facts.past.last) {
+        (Some(failed_at), Some(run)) => failing_by_history(facts, run, failed_at),
+        _ => failing_by_schedule(facts),
+    }
+}
+
+fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: i64) -> Option<Diagnosis> {
+    if !failure_matters(facts, run, failed_at) {
+        return None;
+    }
+    let who = &run.claimant;
+    if run.ending == Ending::Expired {
+        let start = facts.time(run.acquired_at.unwrap_or(failed_at));
+        let headline = format!("started at {start} by {}, then went silent", at_host(who));
+        let rerun = Rerun::on_another_host(who);
+        return Some(rerun.diagnosis(facts, Trouble::HostDied, &headline));
+    }
+    let how = match (run.ending, run.status, run.signal) {
+        (Ending::Exited, Some(status), _) => format!("exit {status}"),
+        (Ending::Signaled, _, Some(signal)) => signals::name(signal),
+        (ending, ..) => ending.as_str().to_owned(),
+    };
+    let host = &who.host;
+    let since = facts.time(facts.past.failing_since.unwrap_or(failed_at));
+    let headline = match facts.past.failures {
+        1 => format!("the last run failed at {since} on {host} ({how})"),
+        RUNS.. => format!("failed {RUNS} times or more, last on {host} ({how})"),
+        count => format!("failed {count} times since {since}, last on {host} ({how})"),
+    };
+    Some(Rerun::after_a_fix(Some(who)).diagnosis(facts, Trouble::Failing, &headline))
+}
+
+/// Returns whether a failed run still needs attention.
+fn failure_matters(facts: Facts<'_>, failed_run: &Entry, failed_at: i64) -> bool {
+    let is_scheduled = facts.schedule.is_some();
+    let is_old = millis(facts.now.saturating_sub(failed_at)) > REMEMBERED;
+    if is_old && !is_scheduled {
+        return false;
+    }
+    let is_repeated = facts.past.failures > 1;
+    match facts.oldest_row(Holder::is_running) {
+        // A run that has long outlived the failed ones has got past their fault.
+        Some(running) => is_repeated && is_usual(running.held, Some(failed_run.held)),
+        None => is_repeated || is_scheduled,
+    }
+}
+
+fn failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
+    if facts.rows.iter().any(Holder::is_running) {
+        return None;
+    }
+    let schedule = facts.schedule?;
+    let failed_at = facts.time(schedule.failed_at()?);
+    let mut headline = format!("the last run failed at {failed_at}");
+    let (host, status) = schedule.failure();
+    if let Some(host) = host {
+        headline += &format!(" on {host}");
+    }
+    if let Some(status) = status {
+        headline += &format!(" (exit {status})");
+    }
+    Some(Rerun::after_a_fix(None).diagnosis(facts, Trouble::Failing, &headline))
+}
+
+/// A job is overdue, and none of the earlier rules explains it.
+fn late(facts: Facts<'_>) -> Option<Diagnosis> {
+    let schedule = facts.schedule?;
+    let mut headline = format!("overdue for {}", rough(schedule.late()?));
+    if let Some(row) = facts.obstacle() {
+        headline += &format!(", {}", obstacle(row));
+    } else if let Some(at) = facts.past.refused_at {
+        headline += &format!(", the key was busy at {}", facts.time(at));
+    } else if let Some((host, at)) = schedule.last_start()
+        && at >= schedule.due_at()
+    {
+        headline += &format!(", {host} started it at {} without a result", facts.time(at));
+    }
+    let rerun = Rerun::as_before(facts.last_runner());
+    Some(rerun.diagnosis(facts, Trouble::Late, &headline))
+}
+
+/// A job runs again, and nobody has been told of the due times that it has missed lately.
+fn missed(facts: Facts<'_>) -> Option<Diagnosis> {
+    let schedule = facts.schedule?;
+    let missed = schedule.missed()?;
+    if missed.told {
+        return None;
+    }
+    let age = millis(schedule.now.saturating_sub(missed.last));
+    let is_recent = age <= REMEMBERED.max(schedule.interval() * 2);
+    is_recent.then(|| describe_misses(missed, facts.now))
+}
+
+pub(super) fn describe_misses(missed: Missed, now: i64) -> Diagnosis {
+    let times = missed_times(missed, now);
+    let headline = format!("it runs again, but had no success {times}");
+    let step = "check whether that work has to be made up for";
+    Diagnosis::new(Trouble::Missed, &headline, step)
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

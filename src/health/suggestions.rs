@@ -1,0 +1,133 @@
+//! The remedies that a diagnosis suggests: to end a lease, or to run a job again.
+
+use super::diagnosis::Diagnosis;
+use super::facts::Facts;
+use super::recorded_command;
+use super::trouble::Trouble;
+use crate::lock::{Claimant, Holder, Kind, State};
+use crate::output::sentences::{at_host, successor};
+use crate::output::text::rough;
+
+/// A command that frees a key, and what it will do.
+pub(crate) struct Remedy {
+    pub command: String,
+    pub effect: String,
+}
+
+/// Returns the command that ends the first lease or block of a key, if it has one in force.
+pub(crate) fn way_to_free(facts: Facts<'_>) -> Option<Remedy> {
+    facts.rows.iter().find_map(|row| match row.state {
+        State::Held => Some(force_release(facts, row)),
+        State::Blocked => Some(Remedy {
+            command: facts.suggester.on_key("unblock", facts.key),
+            effect: successor(facts.key, &[], facts.waiters.first()),
+        }),
+        State::Expired | State::Revoked | State::Closing | State::Done => None,
+    })
+}
+
+/// Returns the command that ends one lease.
+pub(super) fn force_release(facts: Facts<'_>, row: &Holder) -> Remedy {
+    let mut command = facts.suggester.on_key("force-release", facts.key);
+    let next = successor(facts.key, facts.rows, facts.waiters.first());
+    let shared = facts.rows.iter().filter(|row| row.is_shared()).count();
+    if shared > 1 {
+        // The key becomes free only when all of them have left.
+        let effect = format!("ends all {shared} shared leases; {next}");
+        return Remedy { command, effect };
+    }
+    if row.slots > 1 && !row.is_shared() {
+        command += &format!(" --slot {}", row.grant.slot);
+    }
+    let job = recorded_command::short_name(&row.claimant.command);
+    let effect = match row.kind {
+        Kind::Run => format!("stops {job} on {}; {next}", row.claimant.host),
+        Kind::Acquire | Kind::Block => format!("frees it at once; {next}"),
+    };
+    Remedy { command, effect }
+}
+
+/// Returns the command that repeats the last run, if `who` had the same command and it is safe
+/// to offer.
+pub(super) fn rerun_command(facts: Facts<'_>, who: &Claimant) -> Option<String> {
+    // The history does not record `--slots`, and a run with another number would turn all
+    // others away.
+    let has_slots = facts.past.has_slots || facts.rows.iter().any(|row| row.slots > 1);
+    let last = facts.past.last.as_ref()?;
+    if has_slots || last.claimant.command != who.command {
+        return None;
+    }
+    let directory = facts.past.directory.as_deref()?;
+    if !recorded_command::is_repeatable(&who.command, &last.grant.owner) {
+        return None;
+    }
+    facts.suggester.run_line(facts.key, &who.command, directory)
+}
+
+/// The advice to run a job again.
+pub(super) struct Rerun<'a> {
+    /// Whose run to repeat, if that is known.
+    who: Option<&'a Claimant>,
+    /// Where and when to run it.
+    circumstances: Vec<String>,
+}
+
+impl<'a> Rerun<'a> {
+    /// As the same user on the same host.
+    pub(super) fn as_before(who: Option<&'a Claimant>) -> Self {
+        let place = who.map(|who| format!("as {} on {}", who.user, who.host));
+        let circumstances = Vec::from_iter(place);
+        Self { who, circumstances }
+    }
+
+    /// As before, but not until the cause of a failure is fixed.
+    pub(super) fn after_a_fix(who: Option<&'a Claimant>) -> Self {
+        let mut rerun = Self::as_before(who);
+        let time = "once the cause is fixed".to_owned();
+        rerun.circumstances.push(time);
+        rerun
+    }
+
+    /// As the same user, whose host may be dead.
+    pub(super) fn on_another_host(who: &'a Claimant) -> Self {
+        Self {
+            who: Some(who),
+            circumstances: vec![format!("as {} on a host that is up", who.user)],
+        }
+    }
+
+    /// Returns a diagnosis with this advice, or with the reason why a new run has to wait.
+    pub(super) fn diagnosis(&self, facts: Facts<'_>, kind: Trouble, headline: &str) -> Diagnosis {
+        if let Some(step) = step_while_busy(facts) {
+            return Diagnosis::new(kind, headline, &step);
+        }
+        let command = self.who.and_then(|who| rerun_command(facts, who));
+        let diagnosis = match (command, facts.schedule) {
+            (Some(command), _) => Diagnosis::of_command(kind, headline, &command),
+            (None, Some(_)) => Diagnosis::new(kind, headline, "run its crontab line by hand"),
+            (None, None) => Diagnosis::new(kind, headline, "start the job again"),
+        };
+        if self.circumstances.is_empty() {
+            diagnosis
+        } else {
+            diagnosis.with_effect(&self.circumstances.join(", "))
+        }
+    }
+}
+
+/// Returns what to do instead of a new run, if somebody else has the key or is next in line.
+fn step_while_busy(facts: Facts<'_>) -> Option<String> {
+    if let Some(row) = facts.obstacle() {
+        let host = &row.claimant.host;
+        let left = rough(row.remaining);
+        return Some(match (row.state, row.kind) {
+            (State::Closing, _) => format!("wait: the key reopens in {left}"),
+            (State::Revoked, _) => format!("wait: {host} must stop within {left}"),
+            (_, Kind::Run) => format!("wait: {host} is running it now"),
+            _ => format!("ask {}, who holds the key", at_host(&row.claimant)),
+        });
+    }
+    let waiter = facts.waiters.first()?;
+    let next = successor(facts.key, facts.rows, Some(waiter));
+    Some(format!("wait: {next}"))
+}

@@ -1,0 +1,130 @@
+//! Writes one message to standard error, as text or as JSON, without ever blocking for long.
+
+use std::fmt::Display;
+use std::io::{self, Write};
+use std::os::fd::AsFd;
+use std::sync::OnceLock;
+
+use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use serde::Serialize;
+
+use crate::lock::Key;
+use crate::output::json_text::json_line;
+use crate::output::text::{plain, time_of_day};
+
+/// Longest line, in bytes including its end. If poll(2) reports a pipe as writable,
+/// it takes this much at once, without blocking (pipe(7), PIPE_BUF).
+const LINE_MAX: usize = 4000;
+/// How long to wait for a slow reader, in milliseconds. A slower one misses the line,
+/// because a log must not delay a renewal.
+const SLOW_READER: u8 = 50;
+
+/// The fields that all JSON log lines share.
+#[derive(Debug)]
+pub(crate) struct JsonLog {
+    /// Identifies this process in all of its lines.
+    pub run: String,
+    pub key: Option<Key>,
+}
+
+/// Set at startup if the user wants JSON. Global, because the panic handler needs it.
+static JSON_LOG: OnceLock<JsonLog> = OnceLock::new();
+
+/// Writes all further lines as JSON objects.
+pub(crate) fn log_as_json(log: JsonLog) {
+    JSON_LOG.get_or_init(|| log);
+}
+
+pub(super) fn is_json() -> bool {
+    JSON_LOG.get().is_some()
+}
+
+/// A line as a JSON object.
+#[derive(Serialize)]
+struct JsonLine<'a> {
+    time: String,
+    level: &'a str,
+    run: &'a str,
+    pid: u32,
+    key: Option<&'a Key>,
+    message: &'a str,
+}
+
+impl JsonLine<'_> {
+    /// Returns the line, with the message cut to fit.
+    fn text(mut self) -> Option<String> {
+        loop {
+            let line = json_line(&self).ok()?;
+            if line.len() <= LINE_MAX || self.message.is_empty() {
+                return Some(line);
+            }
+            self.message = up_to(self.message, self.message.len() / 2);
+        }
+    }
+}
+
+/// Returns the beginning of a text, at most `limit` bytes.
+fn up_to(text: &str, limit: usize) -> &str {
+    let end = (0..=limit.min(text.len())).rfind(|end| text.is_char_boundary(*end));
+    &text[..end.unwrap_or(0)]
+}
+
+pub(super) fn write_line(level: &str, line: &dyn Display) {
+    let message = plain(&line.to_string());
+    let text = JSON_LOG.get().and_then(|log| {
+        let line = JsonLine {
+            time: time_of_day(),
+            level,
+            run: &log.run,
+            pid: std::process::id(),
+            key: log.key.as_ref(),
+            message: &message,
+        };
+        line.text()
+    });
+    let text = text.unwrap_or_else(|| {
+        let line = format!("dblock: {message}");
+        up_to(&line, LINE_MAX).to_owned() + "\n"
+    });
+    // A closed or broken stderr must not change anything else.
+    if is_stderr_ready() {
+        io::stderr().write_all(text.as_bytes()).ok();
+    }
+}
+
+fn is_stderr_ready() -> bool {
+    let stderr = io::stderr();
+    let mut fds = [PollFd::new(stderr.as_fd(), PollFlags::POLLOUT)];
+    loop {
+        match poll(&mut fds, PollTimeout::from(SLOW_READER)) {
+            Ok(0) => return false,
+            // SIGCHLD does not mean that the reader is slow.
+            Err(Errno::EINTR) => {}
+            // A descriptor that poll(2) rejects, such as a closed one, does not block.
+            Ok(_) | Err(_) => return true,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_json_line_fits_and_is_whole() {
+        let message = "\"é\"".repeat(4000);
+        let line = JsonLine {
+            time: time_of_day(),
+            level: "warning",
+            run: "a run",
+            pid: 1,
+            key: None,
+            message: &message,
+        };
+        let text = line.text().expect("a line");
+        assert!(text.len() <= LINE_MAX && text.len() > LINE_MAX / 4);
+        let value: serde_json::Value = serde_json::from_str(&text).expect("JSON");
+        assert!(message.starts_with(value["message"].as_str().expect("a text")));
+    }
+}

@@ -1,0 +1,75 @@
+//! The messages about a running job: its renewals, the loss of its lease, and its processes.
+
+use std::time::Duration;
+
+use super::console::Console;
+use super::text::{exactly, rough};
+use crate::job::supervisor::{Naming, Note};
+use crate::lock::Key;
+
+impl Console {
+    /// Reports the remaining processes of a job.
+    pub(crate) fn survivors(self, key: &Key, why: Naming, pids: &[i32]) {
+        if pids.is_empty() {
+            return;
+        }
+        let pids: Vec<String> = pids.iter().map(ToString::to_string).collect();
+        let pids = pids.join(", ");
+        match why {
+            Naming::Leftovers => self.warn(&format_args!(
+                "the job has ended, but some of its processes are still running and hold \
+                 \"{key}\": pid {pids}"
+            )),
+            Naming::Unkillable => self.warn(&format_args!(
+                "warning: processes of the job under \"{key}\" cannot be killed: pid {pids}"
+            )),
+        }
+    }
+
+    /// Prints a note of the supervisor.
+    pub(crate) fn note(self, key: &Key, note: &Note) {
+        let is_warning = match note {
+            Note::Renewed(_) | Note::RenewalFailed(_) | Note::Stopping(_) => false,
+            // Trouble that may be transient is not worth an email.
+            Note::RenewalsFailing(..) | Note::Recovered => !self.mailed,
+            Note::Killing | Note::LostBefore | Note::NotReleased(..) => true,
+        };
+        let line = sentence(key, note);
+        if is_warning {
+            self.warn(&line);
+        } else {
+            self.info(&line);
+        }
+    }
+}
+
+fn sentence(key: &Key, note: &Note) -> String {
+    match note {
+        Note::Renewed(took) => format!("\"{key}\" renewed in {}", exactly(*took)),
+        Note::RenewalFailed(why) => format!("renewing \"{key}\" failed: {why}"),
+        Note::RenewalsFailing(why, left) => format!(
+            "cannot renew \"{key}\", still trying; the job will be stopped in {}: {why}",
+            rough(*left)
+        ),
+        Note::Recovered => format!("renewing \"{key}\" works again"),
+        Note::Stopping(loss) => format!("\"{key}\" is lost ({loss}), stopping the job"),
+        Note::Killing => {
+            format!(
+                "the job under \"{key}\" did not end in time after SIGTERM, killing it; \
+                     --kill-after gives it longer"
+            )
+        }
+        Note::LostBefore => format!(
+            "warning: \"{key}\" was already lost when the job ended; another job may have run \
+                 at the same time"
+        ),
+        Note::NotReleased(why, Duration::ZERO) => format!(
+            "warning: \"{key}\" could not be released before it expired, so another host may \
+                 repeat the job: {why}"
+        ),
+        Note::NotReleased(why, left) => format!(
+            "warning: \"{key}\" could not be released and expires in {}: {why}",
+            rough(*left)
+        ),
+    }
+}

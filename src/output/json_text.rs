@@ -1,0 +1,101 @@
+//! JSON as dblock prints it: with escapes for the characters that are not safe on a terminal.
+
+use serde::Serialize;
+
+use super::text::is_hidden;
+
+/// Returns `value` as indented JSON with a final newline.
+pub(crate) fn json(value: &impl Serialize) -> serde_json::Result<String> {
+    serde_json::to_string_pretty(value).map(|text| visible(text) + "\n")
+}
+
+/// A JSON array that is written one element at a time, formatted like [`json`].
+#[derive(Debug, Default)]
+pub(crate) struct JsonArray {
+    begun: bool,
+}
+
+impl JsonArray {
+    /// Returns the text of the next element, with the separator before it.
+    pub(crate) fn element(&mut self, value: &impl Serialize) -> serde_json::Result<String> {
+        let before = if self.begun { "," } else { "[" };
+        self.begun = true;
+        // JSON strings never contain a raw newline.
+        let text = visible(serde_json::to_string_pretty(value)?).replace('\n', "\n  ");
+        Ok(format!("{before}\n  {text}"))
+    }
+
+    /// Returns the end of the array.
+    pub(crate) fn end(self) -> String {
+        String::from(if self.begun { "\n]\n" } else { "[]\n" })
+    }
+}
+
+/// Returns `value` as a single line of JSON.
+pub(crate) fn json_line(value: &impl Serialize) -> serde_json::Result<String> {
+    serde_json::to_string(value).map(|text| visible(text) + "\n")
+}
+
+/// Escapes the characters in a JSON text that [`plain`](super::text::plain) would not print. The value
+/// stays the same.
+fn visible(json: String) -> String {
+    let is_shown = |letter: char| match letter {
+        '\n' => true,
+        '\u{2028}' | '\u{2029}' => false,
+        _ => !letter.is_control() && !is_hidden(letter),
+    };
+    if json.chars().all(is_shown) {
+        return json;
+    }
+    let mut text = String::with_capacity(json.len());
+    for letter in json.chars() {
+        if is_shown(letter) {
+            text.push(letter);
+            continue;
+        }
+        for unit in letter.encode_utf16(&mut [0; 2]) {
+            text.push_str(&format!("\\u{unit:04x}"));
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_array_in_parts_is_the_same_as_whole() {
+        for elements in [&[][..], &["a"], &["a\nb", "c"]] {
+            let rows: Vec<_> = elements.iter().map(|text| [text, "x"]).collect();
+            let mut array = JsonArray::default();
+            let parts = rows.iter().map(|row| array.element(row).expect("JSON"));
+            let mut text: String = parts.collect();
+            text += &array.end();
+            assert_eq!(text, json(&rows).expect("JSON"));
+        }
+    }
+
+    #[test]
+    fn escaped_json_keeps_its_meaning() {
+        let value = ["a\u{9b}\u{202e}\u{7f}\u{e0041}é", "b\nc"];
+        for text in [
+            json(&value),
+            json_line(&value),
+            JsonArray::default().element(&value),
+        ] {
+            let text = text.expect("JSON");
+            assert!(
+                !text.contains(['\u{9b}', '\u{202e}', '\u{7f}', '\u{e0041}']),
+                "{text}"
+            );
+            assert!(
+                text.contains("\\u009b\\u202e\\u007f\\udb40\\udc41é"),
+                "{text}"
+            );
+        }
+        let text = json(&value).expect("JSON");
+        let read: Vec<String> = serde_json::from_str(&text).expect("JSON");
+        assert_eq!(read, value);
+    }
+}

@@ -1,0 +1,125 @@
+//! One item of an alert: its object in the JSON, and its paragraph in the text.
+
+use serde::Serialize;
+
+use crate::health::{Diagnosis, Notice, Success};
+use crate::lock::Key;
+use crate::output::text::{moment_in_zone, plain};
+use crate::views::status::paragraph;
+
+/// The kinds of item, the most urgent first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum AlertEvent {
+    StoreDown,
+    StoreUp,
+    Trouble,
+    Reminder,
+    Recovered,
+    Missed,
+}
+
+/// Scripts rely on its JSON fields.
+#[derive(Debug, Serialize)]
+pub(super) struct AlertItem {
+    pub(super) event: AlertEvent,
+    key: Option<Key>,
+    diagnosis: Option<String>,
+    /// One line.
+    summary: String,
+    next_step: Option<String>,
+    /// The last lines of a failed job.
+    output: Option<String>,
+    /// Its paragraph in the message.
+    #[serde(skip)]
+    pub(super) text: String,
+}
+
+impl AlertItem {
+    /// Returns an item that is about no key.
+    pub(super) fn new(event: AlertEvent, summary: &str, step: Option<&str>) -> Self {
+        let summary = plain(summary);
+        let step = step.map(plain);
+        let mut text = format!("{summary}\n");
+        if let Some(step) = &step {
+            text += &format!("  do now    {step}\n");
+        }
+        Self {
+            event,
+            key: None,
+            diagnosis: None,
+            summary,
+            next_step: step,
+            output: None,
+            text,
+        }
+    }
+
+    /// `now` is this host's time of day.
+    pub(super) fn of_notice(key: &Key, notice: &Notice, now: i64) -> Self {
+        match notice {
+            Notice::Trouble { diagnosis, output } => {
+                Self::of_diagnosis(AlertEvent::Trouble, key, diagnosis, output.as_ref())
+            }
+            Notice::Reminder { diagnosis, output } => {
+                let item =
+                    Self::of_diagnosis(AlertEvent::Reminder, key, diagnosis, output.as_ref());
+                let text = format!("Reminder: {}", item.text);
+                Self { text, ..item }
+            }
+            Notice::Recovered { from, success } => {
+                Self::of_recovery(key, from, success.as_ref(), now)
+            }
+            Notice::Missed(diagnosis) => {
+                Self::of_diagnosis(AlertEvent::Missed, key, diagnosis, None)
+            }
+        }
+    }
+
+    fn of_diagnosis(
+        event: AlertEvent,
+        key: &Key,
+        diagnosis: &Diagnosis,
+        output: Option<&String>,
+    ) -> Self {
+        Self {
+            event,
+            key: Some(key.clone()),
+            diagnosis: Some(diagnosis.kind.to_string()),
+            summary: plain(&format!("{key}: {diagnosis}")),
+            next_step: Some(diagnosis.advice()),
+            output: output.cloned(),
+            text: paragraph(key, diagnosis, output, None),
+        }
+    }
+
+    fn of_recovery(key: &Key, trouble: &str, success: Option<&Success>, now: i64) -> Self {
+        let how = match success {
+            Some(run) => {
+                let at = moment_in_zone(run.at, now);
+                format!("It succeeded at {at} on {}", run.host)
+            }
+            None => "It no longer needs attention".to_owned(),
+        };
+        let summary = format!("{key}: RECOVERED from {trouble}. {how}");
+        Self {
+            key: Some(key.clone()),
+            diagnosis: Some(trouble.to_owned()),
+            ..Self::new(AlertEvent::Recovered, &summary, None)
+        }
+    }
+
+    /// Returns a few words for a subject or a list.
+    pub(super) fn title(&self) -> String {
+        let what = match (self.event, &self.diagnosis) {
+            (AlertEvent::StoreDown, _) => "the store is down",
+            (AlertEvent::StoreUp, _) => "the store is back",
+            (AlertEvent::Recovered, _) | (_, None) => "RECOVERED",
+            (_, Some(diagnosis)) => diagnosis,
+        };
+        match &self.key {
+            Some(key) => plain(&format!("{key} {what}")),
+            None => plain(what),
+        }
+    }
+}

@@ -1,0 +1,28 @@
+//! The words for how and why a lease ended, which the tables, cards and charts share.
+
+use crate::lock::{Ending, Entry};
+use crate::system::signals;
+
+/// Returns how a lease ended, in a word or two.
+pub(super) fn outcome(entry: &Entry) -> String {
+    match (entry.ending, entry.status, entry.signal) {
+        (Ending::Exited, Some(0), _) => "ok".to_owned(),
+        (_, Some(status), _) if entry.succeeded() => format!("ok ({status})"),
+        (Ending::Exited, Some(status), _) => format!("failed ({status})"),
+        (Ending::Signaled | Ending::Interrupted, _, Some(signal)) => {
+            format!("{} ({})", entry.ending.as_str(), signals::name(signal))
+        }
+        (ending, ..) => ending.as_str().to_owned(),
+    }
+}
+
+/// Returns why a lease ended, without the key, which is shown next to it. The reasons are stored
+/// sentences of all versions, so these phrases are part of their format.
+pub(super) fn reason(entry: &Entry) -> Option<String> {
+    let key = format!("\"{}\"", entry.grant.key);
+    let text = entry.reason.as_ref()?;
+    let text = text.replace(&format!(" under {key}"), "");
+    let text = text.replace(&format!(" on {key}"), "");
+    let bare = text.strip_prefix(&format!("{key} was "));
+    Some(bare.unwrap_or(&text).to_owned())
+}
