@@ -5,25 +5,22 @@ use std::collections::BTreeMap;
 use super::command::in_background;
 use super::comments::{DIRECTIVE, SKIP};
 use super::convert::convert;
-use super::host::Host;
-use super::proposals::Proposal;
+use super::host::CronHost;
+use super::job_line::JobLine;
+use super::note::LineNote;
+use super::proposals::{OneHost, Proposal};
 use super::remedies::Placement;
-use super::table::{Job, Note, Table};
-use super::wrapper::Options;
+use super::table::Table;
+use super::wrapper::ConvertOptions;
 use crate::system::shell::quote;
 
 /// The answers about some jobs, by line.
 #[derive(Default)]
-pub(crate) struct Answers(BTreeMap<usize, Answer>);
+pub(crate) struct Answers(BTreeMap<usize, JobAnswer>);
 
-enum Answer {
+enum JobAnswer {
     Skip,
-    Lock {
-        key: String,
-        /// Each after a space.
-        options: String,
-        in_background: bool,
-    },
+    Lock(OneHost),
 }
 
 /// The crontab that some answers lead to.
@@ -42,36 +39,22 @@ impl Draft {
 
 impl Answers {
     /// Returns the answers that take these proposals.
-    pub(crate) fn to(proposals: &[Proposal]) -> Self {
-        let answer = |proposal: &Proposal| match proposal.placement {
-            // Until a person has looked at it, --check has to go on mentioning its doubt.
-            Placement::OneHost if !proposal.is_new && !proposal.is_answered => None,
-            Placement::OneHost => proposal.for_one_host.clone().map(|how| Answer::Lock {
-                key: how.key,
-                options: how.options,
-                in_background: how.in_background,
-            }),
-            Placement::EveryHost | Placement::Unchanged => {
-                proposal.can_be_marked.then_some(Answer::Skip)
+    pub(crate) fn from_proposals(proposals: &[Proposal]) -> Self {
+        let mut answers = BTreeMap::new();
+        for proposal in proposals {
+            if let Some(answer) = JobAnswer::from_proposal(proposal) {
+                answers.insert(proposal.line, answer);
             }
-        };
-        let answers = proposals
-            .iter()
-            .filter_map(|it| Some((it.line, answer(it)?)));
-        Self(answers.collect())
+        }
+        Self(answers)
     }
 
     /// Gives another key to the job on a line, whose comment must not name one.
-    pub(crate) fn set_key(&mut self, line: usize, new_key: &str) {
-        if let Some(Answer::Lock { key, .. }) = self.0.get_mut(&line) {
-            new_key.clone_into(key);
+    pub(crate) fn set_key(&mut self, line: usize, key: &str) {
+        if let Some(JobAnswer::Lock(lock)) = self.0.get_mut(&line) {
+            key.clone_into(&mut lock.key);
         } else {
-            let answer = Answer::Lock {
-                key: new_key.to_owned(),
-                options: String::new(),
-                in_background: false,
-            };
-            self.0.insert(line, answer);
+            self.0.insert(line, JobAnswer::Lock(OneHost::with_key(key)));
         }
     }
 
@@ -79,18 +62,15 @@ impl Answers {
     pub(crate) fn apply(
         &self,
         table: &Table<'_>,
-        options: &Options<'_>,
-        host: &dyn Host,
-    ) -> Result<Draft, Note> {
+        options: &ConvertOptions<'_>,
+        host: &dyn CronHost,
+    ) -> Result<Draft, LineNote> {
         let mut draft = self.write_into(table);
         let edit = Table::read(&draft.text, Some(table.format), host)
             .and_then(|commented| convert(&commented, options, host));
         match edit {
             Ok(edit) => draft.text = edit.text,
-            Err(Note { line, text }) => {
-                let line = draft.original_line(line);
-                return Err(Note { line, text });
-            }
+            Err(note) => return Err(LineNote::new(draft.original_line(note.line), note.text)),
         }
         Ok(draft)
     }
@@ -109,13 +89,15 @@ impl Answers {
             if let Some(line) = job.directive_line {
                 lines[line - 1] = lines[line - 1].replacen(DIRECTIVE, &directive, 1);
             } else {
-                let line = first_line(job);
+                let line = line_for_comment(job);
                 lines[line - 1].insert_str(0, &format!("# {directive}\n"));
                 new_lines.push(line + new_lines.len());
             }
         }
         // Debian's cron refuses a crontab without a last line end.
-        if let Some(last) = lines.last_mut().filter(|last| !last.ends_with('\n')) {
+        if let Some(last) = lines.last_mut()
+            && !last.ends_with('\n')
+        {
             last.push('\n');
         }
         Draft {
@@ -127,20 +109,32 @@ impl Answers {
 
 /// Returns the line above which a comment for a job goes. A program finds its job directly below
 /// its marker, so nothing may come between them.
-fn first_line(job: &Job<'_>) -> usize {
+fn line_for_comment(job: &JobLine<'_>) -> usize {
     let marker = job.marker.filter(|marker| marker.is_of_one_job());
     marker.map_or(job.line, |marker| marker.line)
 }
 
-impl Answer {
+impl JobAnswer {
+    /// Returns `None` if there is nothing to record.
+    fn from_proposal(proposal: &Proposal) -> Option<Self> {
+        match proposal.placement {
+            // Until a person has looked at it, --check has to go on mentioning its doubt.
+            Placement::OneHost if !proposal.is_new && !proposal.is_answered => None,
+            Placement::OneHost => proposal.for_one_host.clone().map(Self::Lock),
+            Placement::EveryHost | Placement::Unchanged => {
+                proposal.can_be_marked.then_some(Self::Skip)
+            }
+        }
+    }
+
     fn text(&self) -> String {
         match self {
             Self::Skip => SKIP.to_owned(),
-            Self::Lock { key, options, .. } => format!("--key {}{options}", quote(key)),
+            Self::Lock(lock) => format!("--key {}{}", quote(&lock.key), lock.options),
         }
     }
 
     fn needs_background(&self) -> bool {
-        matches!(self, Self::Lock { in_background, .. } if *in_background)
+        matches!(self, Self::Lock(lock) if lock.in_background)
     }
 }

@@ -2,21 +2,26 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::host::{Host, StoreSetting};
+use super::arguments::{are_for_dblock, position_of_dblock, refusal};
+use super::directives::{NamedKeys, named_keys};
+use super::host::{CronHost, StoreSetting};
+use super::job_line::JobLine;
 use super::launch::Launch;
-use super::locked::{Locked, NamedKeys, are_for_dblock, named_keys, place_of_dblock, refusal};
-use super::scheduled::{Scheduled, scheduled};
-use super::steps::steps as steps_of;
-use super::table::{Job, Note, Table};
+use super::locked::Locked;
+use super::note::LineNote;
+use super::scheduled::{ScheduledLine, scheduled};
+use super::steps::steps;
+use super::table::Table;
 
 /// Returns the problems, in the order of their lines.
-pub(crate) fn check(table: &Table<'_>, host: &dyn Host) -> Vec<Note> {
+pub(crate) fn check(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     let mut problems = table.flaws.clone();
-    let (mut refused, named) = (HashSet::new(), named_keys(table));
+    let mut refused_lines = HashSet::new();
+    let named = named_keys(table);
     for job in &table.jobs {
         if let Some(why) = usage_error(job, &named, host) {
             problems.push(job.note(format!("dblock would exit with 64: {why}")));
-            refused.insert(job.line);
+            refused_lines.insert(job.line);
         }
         problems.extend(job.warning_of_cut());
         problems.extend(Locked::of(job).and_then(|locked| locked.warning_of_gap(job)));
@@ -24,7 +29,8 @@ pub(crate) fn check(table: &Table<'_>, host: &dyn Host) -> Vec<Note> {
     }
     match scheduled(table) {
         Ok(jobs) => {
-            problems.extend(drifts(&jobs).filter(|note| !refused.contains(&note.line)));
+            let mismatches = every_mismatches(&jobs).into_iter();
+            problems.extend(mismatches.filter(|note| !refused_lines.contains(&note.line)));
             problems.extend(shared_keys(&jobs));
         }
         Err(problem) => problems.push(problem),
@@ -34,33 +40,38 @@ pub(crate) fn check(table: &Table<'_>, host: &dyn Host) -> Vec<Note> {
 }
 
 /// Returns why dblock would refuse the arguments that a line gives it.
-fn usage_error(job: &Job<'_>, named: &NamedKeys, host: &dyn Host) -> Option<String> {
-    let locked = Locked::of(job);
-    // A conversion may have named dblock by a path with another name.
-    let converted = locked.as_ref().filter(|it| it.is_converted(job, named));
-    let program = converted.map_or("dblock", |locked| locked.program.file_name());
+fn usage_error(job: &JobLine<'_>, named: &NamedKeys, host: &dyn CronHost) -> Option<String> {
     // With bash's `<(…)`, the words of a command go on after a bracket.
     if job.command.contains("<(") || job.command.contains(">(") {
         return None;
     }
-    let mut steps = steps_of(&job.tokens);
-    // The job may be a second dblock.
-    steps.extend(locked.iter().flat_map(|locked| steps_of(locked.command)));
-    let mut calls = steps
+    let locked = Locked::of(job);
+    let dblock = match &locked {
+        // A conversion may have named dblock by a path with another name.
+        Some(locked) if locked.is_converted(job, named) => locked.program.file_name(),
+        _ => "dblock",
+    };
+    let mut all_steps = steps(&job.tokens);
+    if let Some(locked) = &locked {
+        // The job may be a second dblock.
+        all_steps.extend(steps(locked.command));
+    }
+    let mut calls = all_steps
         .iter()
-        .filter(|step| step.program() == program && are_for_dblock(&step.words[1..]));
+        .filter(|step| step.program() == dblock && are_for_dblock(&step.words[1..]));
     if let Some(why) = calls.find_map(|call| refusal(&call.words[1..])) {
         return Some(why);
     }
-    match host.store(&Launch::of(job, &locked?)?) {
+    let launch = Launch::of(job, &locked?)?;
+    match host.store(&launch) {
         StoreSetting::Refused(why) => Some(why),
         _ => None,
     }
 }
 
 /// Returns why a line's dblock would not start, or could not log in.
-fn cannot_start(job: &Job<'_>, host: &dyn Host) -> Option<Note> {
-    let program = &job.tokens[place_of_dblock(&job.tokens)?].text;
+fn cannot_start(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
+    let program = &job.tokens[position_of_dblock(&job.tokens)?].text;
     if !program.contains(['$', '~']) && !host.finds(program, job.path()) {
         let path = job.path();
         return Some(job.note(format!(
@@ -69,27 +80,34 @@ fn cannot_start(job: &Job<'_>, host: &dyn Host) -> Option<Note> {
     }
     let locked = Locked::of(job);
     let config = locked.as_ref().and_then(|locked| locked.value("config"));
-    let files = [
-        job.variable("DBLOCK_PASSWORD_FILE"),
-        config.or(job.variable("DBLOCK_CONFIG")),
-    ];
-    host.password_fault(job.user, files)
-        .map(|why| job.note(why))
+    let config = config.or(job.variable("DBLOCK_CONFIG"));
+    let password_file = job.variable("DBLOCK_PASSWORD_FILE");
+    let why = host.password_fault(job.user, password_file, config)?;
+    Some(job.note(why))
 }
 
-fn drifts<'a>(jobs: &'a [Vec<Scheduled<'_>>]) -> impl Iterator<Item = Note> + 'a {
-    jobs.iter().flat_map(|lines| {
-        lines.iter().filter_map(|line| {
-            let (right, given) = (line.drift(lines)?, line.locked.value("every")?);
-            let text = format!("--every '{given}' differs from the time fields; write '{right}'");
-            Some(line.job.note(text))
-        })
-    })
+/// Returns a note on each line whose `--every` does not fit the time fields of its job.
+fn every_mismatches(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
+    let mut problems = Vec::new();
+    for lines in jobs {
+        for line in lines {
+            if let Some(right) = line.corrected_every(lines)
+                && let Some(given) = line.locked.value("every")
+            {
+                let text =
+                    format!("--every '{given}' differs from the time fields; write '{right}'");
+                problems.push(line.job.note(text));
+            }
+        }
+    }
+    problems
 }
 
-fn shared_keys(jobs: &[Vec<Scheduled<'_>>]) -> Vec<Note> {
-    let (mut first_lines, mut problems) = (HashMap::new(), Vec::new());
-    for Scheduled { job, locked, .. } in jobs.iter().filter_map(|lines| lines.first()) {
+/// Returns a note on each job that has the key of an earlier one in the same store.
+fn shared_keys(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
+    let mut first_lines = HashMap::new();
+    let mut problems = Vec::new();
+    for ScheduledLine { job, locked, .. } in jobs.iter().filter_map(|lines| lines.first()) {
         // A key with a variable is known only when cron runs the line.
         let Some(key) = locked.value("key").filter(|key| !key.contains('$')) else {
             continue;

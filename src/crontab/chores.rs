@@ -3,8 +3,8 @@
 //! The list is closed, because deployments rely on the filter's output. A line that might do
 //! anything else beside such a command is no chore: left alone, that part would run on every host.
 
-use super::steps::{Step, is_among, steps};
-use super::table::Job;
+use super::job_line::JobLine;
+use super::steps::{ShellStep, is_among, steps};
 
 /// These are chores wherever they are installed.
 const ANYWHERE: &str = "certbot certbot-auto logrotate";
@@ -25,45 +25,55 @@ const IDLE: &str = ": [ [[ cd date echo exit export false set sleep test true um
 /// Programs that pass on the output of another.
 const FORWARDERS: &str = "grep logger mail tee ts";
 
-pub(super) fn is_chore(job: &Job<'_>) -> bool {
+pub(super) fn is_chore(job: &JobLine<'_>) -> bool {
     let steps = steps(&job.tokens);
+    if !steps.iter().any(is_chore_step) || substitutes_a_job(job.command) {
+        return false;
+    }
     // A server has to be told of new certificates and new logs.
     let needs_reload = steps.iter().any(|step| step.is_one_of(ANYWHERE));
-    let belongs = |(place, step): (usize, &Step)| {
-        let source = steps[..place].last().filter(|source| source.then == "|");
-        let handles_output = source.is_some_and(|source| !is_idle(source))
-            && (is_forwarder(step) || disposes_of_files(step));
-        is_chore_step(step) || is_idle(step) || handles_output || (needs_reload && is_reload(step))
-    };
-    steps.iter().any(is_chore_step)
-        && steps.iter().enumerate().all(belongs)
-        && !substitutes_a_job(job.command)
+    steps.iter().enumerate().all(|(index, step)| {
+        let previous = steps[..index].last();
+        is_chore_step(step)
+            || is_idle(step)
+            || previous.is_some_and(|previous| handles_output_of(step, previous))
+            || (needs_reload && is_reload(step))
+    })
 }
 
-pub(super) fn is_chore_step(step: &Step) -> bool {
+/// Returns whether a step only passes on what the previous one prints, or disposes of those files.
+fn handles_output_of(step: &ShellStep, previous: &ShellStep) -> bool {
+    let reads_its_output = previous.operator_after == "|" && !is_idle(previous);
+    reads_its_output && (is_forwarder(step) || disposes_of_files(step))
+}
+
+pub(super) fn is_chore_step(step: &ShellStep) -> bool {
     if step.is_one_of(ANYWHERE) {
         return true;
     }
+    if !step.is_of_system() {
+        return false;
+    }
     let arguments = Vec::from_iter(step.arguments());
-    step.is_of_system()
-        && match (step.program(), &arguments[..]) {
-            ("docker", [object, "prune", ..]) => is_among(DOCKER_OBJECTS, object),
-            ("invoke-rc.d", ["anacron", ..]) => true,
-            ("run-parts", [.., directory]) => {
-                directory.starts_with("/etc/cron.") || directory.starts_with("/etc/periodic/")
-            }
-            ("find", arguments) => tidies_own_files(arguments),
-            _ => step.is_one_of(OF_DISTRIBUTIONS) || is_within(step.script(), "/usr/lib/zfs-linux"),
+    match (step.program(), &arguments[..]) {
+        ("docker", [object, "prune", ..]) => is_among(DOCKER_OBJECTS, object),
+        ("invoke-rc.d", ["anacron", ..]) => true,
+        ("run-parts", [.., directory]) => {
+            directory.starts_with("/etc/cron.") || directory.starts_with("/etc/periodic/")
         }
+        ("find", arguments) => tidies_local_files(arguments),
+        _ => step.is_one_of(OF_DISTRIBUTIONS) || is_within(step.script(), "/usr/lib/zfs-linux"),
+    }
 }
 
-/// Judges the arguments of `find`.
-fn tidies_own_files(arguments: &[&str]) -> bool {
-    let is_start = |word: &&&str| !word.starts_with(['-', '(', '!']);
-    let starts = Vec::from_iter(arguments.iter().take_while(is_start));
-    let is_own = |path: &&&str| is_within(path, "/tmp") || is_within(path, "/var/log");
+/// Returns whether `find` with these arguments only tidies the host's logs and temporary files.
+fn tidies_local_files(arguments: &[&str]) -> bool {
+    let is_directory = |word: &&str| !word.starts_with(['-', '(', '!']);
+    let directories = Vec::from_iter(arguments.iter().copied().take_while(is_directory));
+    let is_local = |path: &&str| is_within(path, "/tmp") || is_within(path, "/var/log");
+    let stays_local = !directories.is_empty() && directories.iter().all(is_local);
     let starts_a_job = |pair: &[&str]| pair[0].starts_with("-exec") && !is_disposer(pair[1]);
-    !starts.is_empty() && starts.iter().all(is_own) && !arguments.windows(2).any(starts_a_job)
+    stays_local && !arguments.windows(2).any(starts_a_job)
 }
 
 fn is_disposer(program: &str) -> bool {
@@ -71,7 +81,7 @@ fn is_disposer(program: &str) -> bool {
     is_among(DISPOSERS, name.strip_prefix("/bin/").unwrap_or(name))
 }
 
-fn disposes_of_files(step: &Step) -> bool {
+fn disposes_of_files(step: &ShellStep) -> bool {
     step.program() == "xargs" && step.operands().next().is_some_and(is_disposer)
 }
 
@@ -80,24 +90,24 @@ pub(super) fn is_within(path: &str, directory: &str) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) && !path.contains("..")
 }
 
-pub(super) fn is_idle(step: &Step) -> bool {
+pub(super) fn is_idle(step: &ShellStep) -> bool {
     let arguments = Vec::from_iter(step.arguments());
     match (step.program(), &arguments[..]) {
         ("command", ["-v", _]) => true,
         // Debian and certbot's own instructions let Perl or Python sleep for a random time.
         (_, ["-c" | "-e", code]) if code.contains("sleep") => {
             let mut words = code.split(|letter: char| !letter.is_alphabetic());
-            words.all(|it| it.is_empty() || is_among("import int rand random sleep time", it))
+            words.all(|word| word.is_empty() || is_among("import int rand random sleep time", word))
         }
         _ => step.is_of_system() && step.is_one_of(IDLE),
     }
 }
 
-pub(super) fn is_forwarder(step: &Step) -> bool {
+pub(super) fn is_forwarder(step: &ShellStep) -> bool {
     step.is_of_system() && step.is_one_of(FORWARDERS)
 }
 
-pub(super) fn is_reload(step: &Step) -> bool {
+pub(super) fn is_reload(step: &ShellStep) -> bool {
     step.is_one_of("apache2ctl apachectl nginx service systemctl")
         && step
             .operands()

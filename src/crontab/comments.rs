@@ -15,7 +15,7 @@ pub(super) fn directive(comment: &str) -> Option<&str> {
 /// about dblock does not.
 pub(super) fn resembles_directive(comment: &str) -> bool {
     let text = comment.to_lowercase().replace([':', '#', '='], " ");
-    let is_near = |word, right, slips| strsim::damerau_levenshtein(word, right) <= slips;
+    let is_near = |word, right, typos| strsim::damerau_levenshtein(word, right) <= typos;
     match Vec::from_iter(text.split_whitespace())[..] {
         [name, word] if is_near(word, SKIP, 1) => is_near(name, "dblock", 2),
         [name, option, ..] if option.starts_with("--") => is_near(name, "dblock", 2),
@@ -72,14 +72,14 @@ pub(super) struct Markers {
 }
 
 impl Markers {
-    /// Takes note of a comment, which is given without its `#`.
+    /// Reads a comment, which is given without its `#`.
     pub(super) fn read(&mut self, line: usize, comment: &str) {
         let text = comment.trim_start_matches(['#', ' ', '\t']).to_lowercase();
         if let Some(Extent::Until(end)) = self.of_block.map(|marker| marker.extent)
             && text.starts_with(end)
         {
             self.of_block = None;
-        } else if let Some((program, extent)) = claim(&text) {
+        } else if let Some((program, extent)) = parse_marker(&text) {
             let marker = Some(Marker {
                 program,
                 line,
@@ -101,7 +101,8 @@ impl Markers {
     }
 }
 
-fn claim(comment: &str) -> Option<(&'static str, Extent)> {
+/// Returns the program that has written a comment in lower case, and which lines it claims.
+fn parse_marker(comment: &str) -> Option<(&'static str, Extent)> {
     let mut markers = MARKERS.into_iter();
     if let Some((_, program, extent)) = markers.find(|(start, ..)| comment.starts_with(start)) {
         return Some((program, extent));

@@ -2,18 +2,22 @@
 
 use std::collections::BTreeMap;
 
+use super::arguments::{position_of_dblock, refusal};
 use super::chores::is_chore;
 use super::command;
+use super::directives::{NamedKeys, named_keys, options_in_comment};
 use super::doubts::doubts;
-use super::host::Host;
-use super::keys::Keys;
-use super::locked::{self, Locked, directed, mentions_dblock, named_keys};
+use super::host::CronHost;
+use super::job_line::JobLine;
+use super::keys::{JobKey, Keys};
+use super::locked::{Locked, mentions_dblock};
+use super::note::LineNote;
 use super::remedies;
-use super::scheduled::{Scheduled, scheduled, times_of};
-use super::shell::{self, Token, quoted};
-use super::table::{Job, Note, Table};
+use super::scheduled::{ScheduledLine, scheduled, times_of};
+use super::shell::{self, ShellToken, quoted};
+use super::table::Table;
 use super::times;
-use super::wrapper::{Mode, Options, Wrapper};
+use super::wrapper::{ConvertOptions, Mode, Wrapper};
 
 /// The longest command that Debian's cron accepts, in bytes.
 const COMMAND_MAX: usize = 998;
@@ -23,21 +27,26 @@ const COMMAND_MAX: usize = 998;
 pub(crate) struct Edit {
     pub text: String,
     /// What was done, and what deserves a look.
-    pub notes: Vec<Note>,
+    pub notes: Vec<LineNote>,
     /// The warnings about keys that differ from those of version 0.2.1.
-    pub new_keys: Vec<Note>,
+    pub new_keys: Vec<LineNote>,
 }
 
 /// The new command of each line that changes.
 #[derive(Default)]
 struct Changes {
     commands: BTreeMap<usize, String>,
-    notes: Vec<Note>,
-    new_keys: Vec<Note>,
+    notes: Vec<LineNote>,
+    new_keys: Vec<LineNote>,
 }
 
 impl Changes {
-    fn set(&mut self, job: &Job<'_>, command: String, what: &str) -> Result<(), Note> {
+    fn note(&mut self, job: &JobLine<'_>, text: impl Into<String>) {
+        self.notes.push(job.note(text));
+    }
+
+    /// Gives a job another command. If that is a change, `summary` becomes a note about it.
+    fn set(&mut self, job: &JobLine<'_>, command: String, summary: &str) -> Result<(), LineNote> {
         let length = |command: &str| command.len() + job.tail.trim_end().len();
         if length(&command) > COMMAND_MAX && length(job.command) <= COMMAND_MAX {
             let why = "Debian's cron would refuse so long a command; move it into a script";
@@ -45,7 +54,7 @@ impl Changes {
         }
         if command != job.command {
             self.commands.insert(job.line, command);
-            self.notes.push(job.note(what));
+            self.note(job, summary);
         }
         Ok(())
     }
@@ -69,177 +78,220 @@ impl Changes {
 /// Returns the crontab with each job under the lock.
 pub(crate) fn convert(
     table: &Table<'_>,
-    options: &Options<'_>,
-    host: &dyn Host,
-) -> Result<Edit, Note> {
+    options: &ConvertOptions<'_>,
+    host: &dyn CronHost,
+) -> Result<Edit, LineNote> {
     let wrapped = wrap(table, options, host)?;
     // A second pass, because a new line may be one more time of a job that is already converted.
-    let again = Table::read(&wrapped.text, Some(table.format), host)?;
-    let mut edit = align(&again)?;
-    let is_new = |note: &Note| table.lines[note.line - 1] != again.lines[note.line - 1];
-    edit.notes.retain(|note| !is_new(note));
-    edit.notes.extend(wrapped.notes);
-    edit.new_keys = wrapped.new_keys;
-    edit.notes
-        .extend(table.flaws.iter().chain(&table.slips).cloned());
-    edit.notes.sort_by_key(|note| note.line);
-    Ok(edit)
+    let wrapped_table = Table::read(&wrapped.text, Some(table.format), host)?;
+    let aligned = align(&wrapped_table)?;
+
+    // A line that the first pass has changed already has its note.
+    let mut notes = aligned.notes;
+    notes.retain(|note| table.lines[note.line - 1] == wrapped_table.lines[note.line - 1]);
+    notes.extend(wrapped.notes);
+    notes.extend(table.flaws.iter().chain(&table.slips).cloned());
+    notes.sort_by_key(|note| note.line);
+    Ok(Edit {
+        text: aligned.text,
+        notes,
+        new_keys: wrapped.new_keys,
+    })
 }
 
-fn wrap(table: &Table<'_>, options: &Options<'_>, host: &dyn Host) -> Result<Edit, Note> {
-    let (mut changes, mut keys) = (Changes::default(), Keys::of(table));
+/// Puts each job under the lock that belongs there, and takes out those whose comment says so.
+fn wrap(
+    table: &Table<'_>,
+    options: &ConvertOptions<'_>,
+    host: &dyn CronHost,
+) -> Result<Edit, LineNote> {
+    let mut changes = Changes::default();
+    let mut keys = Keys::of(table);
     for job in &table.jobs {
         changes.notes.extend(job.warning_of_cut());
-        let locked = Locked::of(job);
         // That program would write the line again, and no comment can be put between its lines.
-        let is_claimed = job.marker.is_some() && options.mode != Mode::Filter;
+        let is_left_to_its_writer =
+            job.marker.is_some() && job.directive.is_none() && options.mode != Mode::Filter;
         if job.is_skipped() {
-            match locked.filter(|locked| locked.yields_to_skip(job, options.mode != Mode::Filter)) {
-                Some(locked) => {
-                    changes.set(job, unwrapped(job, &locked), "left to each host again")?
-                }
-                None => changes.notes.push(job.note("left to each host")),
-            }
+            skip_job(job, options.mode, &mut changes)?;
         } else if mentions_dblock(job) {
-            changes
-                .notes
-                .extend(locked.and_then(|it| it.warning_of_gap(job)));
-        } else if is_claimed && job.directive.is_none() {
-            changes.notes.push(job.note("left to each host"));
+            let warning = Locked::of(job).and_then(|locked| locked.warning_of_gap(job));
+            changes.notes.extend(warning);
+        } else if is_left_to_its_writer {
+            changes.note(job, "left to each host");
         } else if let Some(times) = times_of(job)? {
             let wrapper = Wrapper::new(job, &times, options, host);
             wrap_job(&wrapper, &mut keys, &mut changes)?;
         } else {
-            changes
-                .notes
-                .push(job.note("left to each host, because it has no due times"));
+            changes.note(job, "left to each host, because it has no due times");
         }
     }
     Ok(changes.apply(table))
 }
 
-fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Result<(), Note> {
+/// Leaves a job with `# dblock: skip` to each host.
+fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), LineNote> {
+    let loses_lock = |locked: &Locked<'_>| match mode {
+        Mode::Filter => locked.yields_to_skip(job),
+        Mode::Install { .. } => locked.yields_to_skip_in_install(job),
+    };
+    match Locked::of(job).filter(loses_lock) {
+        Some(locked) => changes.set(job, unwrapped(job, &locked), "left to each host again")?,
+        None => changes.note(job, "left to each host"),
+    }
+    Ok(())
+}
+
+fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Result<(), LineNote> {
     let Wrapper { job, host, .. } = *wrapper;
     // A chore takes its key too, so that the other lines get the keys that they always got.
-    let key = wrapper.key(keys)?;
+    let JobKey { key, former } = wrapper.key(keys)?;
     let is_undecided = wrapper.options.mode == Mode::Filter && job.directive.is_none();
-    if is_undecided && !keys.is_chosen(&key.key) && is_chore(job) {
-        changes.notes.push(job.note(format!(
+    if is_undecided && !keys.is_chosen(&key) && is_chore(job) {
+        let text = format!(
             "left to each host, because it serves only its own; to run it on one, put \
-             '# dblock: --key {}' above it",
-            key.key
-        )));
+             '# dblock: --key {key}' above it"
+        );
+        changes.note(job, text);
         return Ok(());
     }
-    changes.set(job, wrapper.command(&key.key), &format!("key {}", key.key))?;
-    changes.notes.extend(doubt(job, &wrapper.tokens[0], host));
-    let warning = |text| job.note(format!("warning: {text}"));
-    let new_key = key.former.map(|former| remedies::of_new_key(&former));
-    changes.new_keys.extend(new_key.map(warning));
-    if is_undecided {
-        let doubt = remedies::warning(&doubts(job, host), wrapper);
-        changes.notes.extend(doubt.map(warning));
+    changes.set(job, wrapper.command(&key), &format!("key {key}"))?;
+    changes
+        .notes
+        .extend(note_on_first_word(job, &wrapper.tokens[0], host));
+    if let Some(former) = former {
+        let warning = remedies::of_new_key(&former);
+        changes
+            .new_keys
+            .push(job.note(format!("warning: {warning}")));
+    }
+    if is_undecided && let Some(warning) = remedies::warning(&doubts(job, host), wrapper) {
+        changes.note(job, format!("warning: {warning}"));
     }
     Ok(())
 }
 
 /// Returns what deserves a look about the first word of a converted job.
-fn doubt(job: &Job<'_>, first: &Token, host: &dyn Host) -> Option<Note> {
+fn note_on_first_word(
+    job: &JobLine<'_>,
+    first: &ShellToken,
+    host: &dyn CronHost,
+) -> Option<LineNote> {
     if first.file_name() == "flock" {
         return Some(job.note("its flock stays, but keeps other jobs out on the same host only"));
     }
     // The crontab may be meant for another machine, which has other users.
-    let (name, next) = (&first.text, job.tokens.get(1)?);
+    let name = &first.text;
+    let second = job.tokens.get(1)?;
     let may_be_user = job.user.is_none()
         && !name.contains(['/', '=', '$'])
         && !command::is_built_in(name)
-        && next.text.starts_with(['/', '$']);
-    let text = format!("cron does not find {name} here; if that is a user, add --format system");
-    (may_be_user && !host.finds(name, job.path())).then(|| job.note(text))
+        && second.text.starts_with(['/', '$']);
+    if !may_be_user || host.finds(name, job.path()) {
+        return None;
+    }
+    Some(job.note(format!(
+        "cron does not find {name} here; if that is a user, add --format system"
+    )))
 }
 
 /// Makes the options of each line agree with its fields and its comment.
-fn align(table: &Table<'_>) -> Result<Edit, Note> {
-    let (mut changes, named) = (Changes::default(), named_keys(table));
+fn align(table: &Table<'_>) -> Result<Edit, LineNote> {
+    let mut changes = Changes::default();
+    let named = named_keys(table);
     for lines in scheduled(table)? {
         for line in &lines {
-            let Scheduled { job, locked, .. } = line;
-            let (mut wanted, mut what) = (
-                BTreeMap::new(),
-                "took its options from its comment".to_owned(),
-            );
-            if let Some(every) = line.drift(&lines) {
-                what = format!("--every is now '{every}'");
-                wanted.insert("every", format!("--every {}", quoted(&every)));
-            }
-            if let Some(grace) = times::grace(lines.iter().map(|line| &line.times))
-                && locked.option("grace").is_none()
-                && locked.is_converted(job, &named)
-            {
-                what = format!("--grace is now {grace}");
-                wanted.insert("grace", format!("--grace {grace}"));
-            }
-            wanted.extend(directed(job)?);
-            let command = with_options(job, locked, wanted);
-            if locked.is_converted(job, &named) || command != job.command {
-                verify(job, &command)?;
-            }
-            changes.set(job, command, &what)?;
+            align_line(line, &lines, &named, &mut changes)?;
         }
     }
     Ok(changes.apply(table))
 }
 
+fn align_line(
+    line: &ScheduledLine<'_>,
+    lines_of_job: &[ScheduledLine<'_>],
+    named: &NamedKeys,
+    changes: &mut Changes,
+) -> Result<(), LineNote> {
+    let ScheduledLine { job, locked, .. } = line;
+    let is_converted = locked.is_converted(job, named);
+    let mut wanted = BTreeMap::new();
+    let mut summary = "took its options from its comment".to_owned();
+    if let Some(every) = line.corrected_every(lines_of_job) {
+        summary = format!("--every is now '{every}'");
+        wanted.insert("every", format!("--every {}", quoted(&every)));
+    }
+    if let Some(grace) = times::grace(lines_of_job.iter().map(|line| &line.times))
+        && locked.option("grace").is_none()
+        && is_converted
+    {
+        summary = format!("--grace is now {grace}");
+        wanted.insert("grace", format!("--grace {grace}"));
+    }
+    wanted.extend(options_in_comment(job)?);
+    let command = with_options(job, locked, wanted);
+    if is_converted || command != job.command {
+        verify(job, &command)?;
+    }
+    changes.set(job, command, &summary)
+}
+
 /// Returns a job's command with some options replaced or added.
-fn with_options(job: &Job<'_>, locked: &Locked<'_>, mut wanted: BTreeMap<&str, String>) -> String {
-    let (mut command, mut done) = (String::new(), 0);
+fn with_options(
+    job: &JobLine<'_>,
+    locked: &Locked<'_>,
+    mut wanted: BTreeMap<&str, String>,
+) -> String {
+    let mut command = String::new();
+    let mut copied_up_to = 0;
     for option in &locked.options {
-        command += &job.command[done..option.span.start];
-        let written = wanted.remove(option.name);
-        command += written
-            .as_deref()
-            .unwrap_or(&job.command[option.span.clone()]);
-        done = option.span.end;
+        command += &job.command[copied_up_to..option.span.start];
+        match wanted.remove(option.name) {
+            Some(replacement) => command += &replacement,
+            None => command += &job.command[option.span.clone()],
+        }
+        copied_up_to = option.span.end;
     }
     command.extend(wanted.into_values().map(|option| format!(" {option}")));
-    command + &job.command[done..]
+    command + &job.command[copied_up_to..]
 }
 
 /// Fails if `dblock run` would refuse the options of a command.
-fn verify(job: &Job<'_>, command: &str) -> Result<(), Note> {
+fn verify(job: &JobLine<'_>, command: &str) -> Result<(), LineNote> {
     let tokens = shell::tokens(command).unwrap_or_default();
-    let start = locked::place_of_dblock(&tokens).map_or(tokens.len(), |at| at + 1);
-    let end = tokens
-        .iter()
-        .position(|it| it.text == "--")
-        .map_or(tokens.len(), |at| at + 2);
-    let words = tokens.get(start..end).unwrap_or_default();
-    let has_variable = words[..words.len().saturating_sub(1)]
-        .iter()
-        .any(|it| it.text.contains('$'));
-    match locked::refusal(words).filter(|_| !has_variable) {
+    // The arguments of dblock, up to and including the first word of the job.
+    let start = position_of_dblock(&tokens).map_or(tokens.len(), |at| at + 1);
+    let separator = tokens.iter().position(|token| token.text == "--");
+    let end = separator.map_or(tokens.len(), |at| at + 2);
+    let arguments = tokens.get(start..end).unwrap_or_default();
+
+    // A variable has a value only when cron runs the line.
+    let before_job = &arguments[..arguments.len().saturating_sub(1)];
+    if before_job.iter().any(|word| word.text.contains('$')) {
+        return Ok(());
+    }
+    match refusal(arguments) {
         Some(why) => Err(job.note(why)),
         None => Ok(()),
     }
 }
 
-fn unwrapped(job: &Job<'_>, locked: &Locked<'_>) -> String {
+fn unwrapped(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
     job.command[..locked.program.span.start].to_owned() + &command::original(job, locked.command)
 }
 
 /// Returns the crontab without what [`convert`] has added.
-pub(crate) fn undo(table: &Table<'_>) -> Result<Edit, Note> {
-    let (mut changes, named) = (Changes::default(), named_keys(table));
+pub(crate) fn undo(table: &Table<'_>) -> Result<Edit, LineNote> {
+    let mut changes = Changes::default();
+    let named = named_keys(table);
     for job in &table.jobs {
         match Locked::of(job) {
             Some(locked) if locked.is_converted(job, &named) => {
                 let key = locked.value("key").unwrap_or_default();
-                let what = format!("runs on each host again; its key was {key}");
-                changes.set(job, unwrapped(job, &locked), &what)?;
+                let summary = format!("runs on each host again; its key was {key}");
+                changes.set(job, unwrapped(job, &locked), &summary)?;
             }
-            Some(_) => changes
-                .notes
-                .push(job.note("left as it is, because it was written by hand")),
+            Some(_) => changes.note(job, "left as it is, because it was written by hand"),
             None => {}
         }
     }

@@ -4,22 +4,26 @@ use std::fmt;
 
 use super::command::date_test;
 use super::comments::Marker;
-use super::host::Host;
+use super::host::CronHost;
+use super::job_line::JobLine;
 use super::naming::has_date;
 use super::script::{Script, scripts};
-use super::steps::{Step, is_among, steps};
-use super::table::Job;
+use super::steps::{ShellStep, is_among, steps};
 use super::upkeep;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Doubt {
     /// It looks after this part of its host.
     Upkeep(&'static str),
+    /// Its command has the name of its host in it.
     NamesHost,
+    /// It runs only after a test, which some hosts may fail.
     OwnTest,
     /// It starts the tasks that are due in this very minute, and never catches up.
     Dispatcher,
+    /// A program writes its line.
     WrittenBy(Marker),
+    /// Its path changes with each deployment.
     DatedRelease,
     /// Its status is that of this filter.
     EndsIn(&'static str),
@@ -61,7 +65,7 @@ impl fmt::Display for Doubt {
 }
 
 /// Returns the doubts about a job that is not under the lock, the gravest first.
-pub(super) fn doubts(job: &Job<'_>, host: &dyn Host) -> Vec<Doubt> {
+pub(super) fn doubts(job: &JobLine<'_>, host: &dyn CronHost) -> Vec<Doubt> {
     let steps = steps(&job.tokens);
     let scripts = scripts(job, &steps, host);
     let subject = upkeep::subject(&steps).or_else(|| scripts.iter().find_map(Script::upkeep));
@@ -81,7 +85,7 @@ pub(super) fn doubts(job: &Job<'_>, host: &dyn Host) -> Vec<Doubt> {
     doubts.into_iter().flatten().collect()
 }
 
-fn names_host(job: &Job<'_>, host: &dyn Host) -> bool {
+fn names_host(job: &JobLine<'_>, host: &dyn CronHost) -> bool {
     const FORMS: [&str; 8] = [
         "$(hostname",
         "`hostname",
@@ -100,57 +104,61 @@ fn names_host(job: &Job<'_>, host: &dyn Host) -> bool {
         || job.command.split(is_separator).any(is_own_name)
 }
 
-fn has_own_test(job: &Job<'_>, steps: &[Step]) -> bool {
+fn has_own_test(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
     const TESTS: &str = "test [ [[ expr egrep fgrep grep mountpoint nc pgrep pidof ping which";
     const ROLES: &str = "is leader master primary";
-    let is_test = |step: &Step| {
+    let is_test = |step: &ShellStep| {
         let mut words = step.program().split(['-', '_', '.']);
         step.is_condition || step.is_one_of(TESTS) || words.any(|word| is_among(ROLES, word))
     };
-    let asks_date = |step: &Step| step.arguments().any(|word| word.contains("date "));
+    let asks_date = |step: &ShellStep| step.arguments().any(|word| word.contains("date "));
     // A test of the date is the same on each host. But on the other days it must not count as a
     // failure, and the conversion sees to that only for its usual form.
     let has_usual_form = date_test(&job.tokens).is_some();
-    let is_harmless =
-        |step: &Step| asks_date(step) && (has_usual_form || step.is_condition || step.then == "||");
+    let is_harmless = |step: &ShellStep| {
+        asks_date(step) && (has_usual_form || step.is_condition || step.operator_after == "||")
+    };
     let before_last = steps.split_last().map_or(steps, |(_, before)| before);
-    let mut tests = before_last.iter().filter(|it| it.decides() && is_test(it));
+    let mut tests = before_last
+        .iter()
+        .filter(|step| step.decides() && is_test(step));
     tests.any(|test| !is_harmless(test) && !precedes_only_true(test, steps))
 }
 
 /// Returns whether a test only has its status hidden, as in `job | grep x || true`.
-fn precedes_only_true(test: &Step, steps: &[Step]) -> bool {
+fn precedes_only_true(test: &ShellStep, steps: &[ShellStep]) -> bool {
     matches!(steps, [.., before, last] if std::ptr::eq(before, test) && last.is_one_of("true :"))
 }
 
-fn is_dispatcher(job: &Job<'_>, steps: &[Step]) -> bool {
+fn is_dispatcher(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
     // Laravel and Crunz, Magento, Yii, Symfony, TYPO3 and CodeIgniter.
     const TASKS: &str =
         "schedule:run cron:run schedule/run scheduler:execute scheduler:run tasks:run";
     // Scripts of these names are dispatchers if they run each minute.
     const SCRIPTS: &str = "cron.php cron.sh scheduler.php";
-    let is_minutely = ["* ", "*/1 "].iter().any(|it| job.fields.starts_with(it));
+    let is_minutely = ["* ", "*/1 "]
+        .iter()
+        .any(|minutes| job.fields.starts_with(minutes));
     let mut words = steps.iter().flat_map(|step| &step.words);
     words.any(|word| {
         is_among(TASKS, &word.text) || (is_minutely && is_among(SCRIPTS, word.file_name()))
     })
 }
 
-fn has_dated_release(job: &Job<'_>) -> bool {
-    let mut parts = job.command.split([' ', '\t']).flat_map(|word| {
-        // The last part of a path is a file, unless the job changes into it.
-        let is_release = word.contains("releases/");
-        let mut parts = word.rsplit('/');
-        if !is_release {
-            parts.next();
+fn has_dated_release(job: &JobLine<'_>) -> bool {
+    job.command.split([' ', '\t']).any(|word| {
+        let mut parts = word.split('/');
+        // The last part of a path is taken for a file, whose date does not matter. But a job may
+        // change into the directory of a release.
+        if !word.contains("releases/") {
+            parts.next_back();
         }
-        parts
-    });
-    parts.any(has_date)
+        parts.any(has_date)
+    })
 }
 
-fn final_filter(steps: &[Step]) -> Option<&'static str> {
-    let last = steps.last().filter(|last| last.then != "&")?;
+fn final_filter(steps: &[ShellStep]) -> Option<&'static str> {
+    let last = steps.last().filter(|last| last.operator_after != "&")?;
     let filters = ["grep", "egrep", "fgrep", "zgrep", "diff", "cmp"];
     filters.into_iter().find(|name| *name == last.program())
 }

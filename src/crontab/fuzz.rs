@@ -1,7 +1,7 @@
 //! Fuzzing of crontabs: a conversion is stable, and changes no other line.
 
-use super::tests::{Machine, OPTIONS, converted};
-use super::{Answers, Mode, Options, Table, check, propose, review, undo};
+use super::tests::{FakeHost, OPTIONS, converted};
+use super::{Answers, ConvertOptions, Mode, Table, check, propose, review, undo};
 use crate::fuzz;
 
 #[test]
@@ -14,11 +14,11 @@ fn crontabs() {
     ];
     let words = "%|\\%|#|&&|;|`|$(|)|${|~|=|-|@reboot|# dblock: skip\n|dblock run |CRON_TZ=UTC\n";
     fuzz::text(1500, &samples, words, |text| {
-        let Ok(table) = Table::read(text, None, &Machine) else {
+        let Ok(table) = Table::read(text, None, &FakeHost) else {
             return false;
         };
-        check(&table, &Machine);
-        review(&table, &Machine);
+        check(&table, &FakeHost);
+        review(&table, &FakeHost);
         undo(&table).ok();
         assert_answers_last(&table);
         let Ok(once) = converted(text, Some(table.format)) else {
@@ -33,20 +33,20 @@ fn crontabs() {
 
 /// Checks that a second `--install` asks nothing and changes nothing.
 fn assert_answers_last(table: &Table<'_>) {
-    let options = Options {
+    let options = ConvertOptions {
         mode: Mode::Install { reruns: false },
         ..OPTIONS
     };
     let install = |table: &Table<'_>| {
-        let proposals = propose(table, &options, &Machine).ok()?;
-        let draft = Answers::to(&proposals).apply(table, &options, &Machine);
-        Some((
-            proposals.iter().any(|it| it.is_open && it.is_new),
-            draft.ok()?.text,
-        ))
+        let proposals = propose(table, &options, &FakeHost).ok()?;
+        let draft = Answers::from_proposals(&proposals).apply(table, &options, &FakeHost);
+        let has_questions = proposals
+            .iter()
+            .any(|proposal| proposal.is_open && proposal.is_new);
+        Some((has_questions, draft.ok()?.text))
     };
     if let Some((_, once)) = install(table) {
-        let again = Table::read(&once, Some(table.format), &Machine).expect("its own output");
+        let again = Table::read(&once, Some(table.format), &FakeHost).expect("its own output");
         assert_eq!(install(&again), Some((false, once.clone())));
     }
 }

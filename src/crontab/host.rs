@@ -1,18 +1,24 @@
 //! What the conversion and the check need to know about the machine.
 
+use super::job_line::{DEFAULT_SHELL, JobLine};
 use super::launch::Launch;
-use super::table::{DEFAULT_SHELL, Job, Names};
+use super::table::NameLookup;
 
-pub(crate) trait Host: Names {
+pub(crate) trait CronHost: NameLookup {
     fn name(&self) -> &str;
 
     /// Returns the beginning of a text file that a line of this user names, who has this `PATH`.
     /// `None` is the user who asks.
     fn read_script(&self, file: &str, user: Option<&str>, path: &str) -> Option<String>;
 
-    /// Returns why a user cannot read the password file, given the variables `DBLOCK_PASSWORD_FILE`
-    /// and `DBLOCK_CONFIG`. `None` is the user who asks.
-    fn password_fault(&self, user: Option<&str>, files: [Option<&str>; 2]) -> Option<String>;
+    /// Returns why a user cannot read the password file, given the password file and the
+    /// configuration file that a line names. `None` is the user who asks.
+    fn password_fault(
+        &self,
+        user: Option<&str>,
+        password_file: Option<&str>,
+        config_file: Option<&str>,
+    ) -> Option<String>;
 
     /// Returns what a run would make of its settings. It connects to nothing.
     fn store(&self, launch: &Launch<'_>) -> StoreSetting;
@@ -35,7 +41,7 @@ pub(crate) enum StoreSetting {
 
 /// Returns the password of the crontab that dblock would take for its own, and keep from the job.
 /// Without the store's settings there is no telling, so then each one counts.
-pub(super) fn withheld_password<'a>(launch: &Launch<'a>, host: &dyn Host) -> Option<&'a str> {
+pub(super) fn withheld_password<'a>(launch: &Launch<'a>, host: &dyn CronHost) -> Option<&'a str> {
     let is_withheld = |name: &&str| match host.store(launch) {
         StoreSetting::Found { hidden, .. } => hidden.contains(name),
         StoreSetting::Missing | StoreSetting::Refused(_) | StoreSetting::Unknown => true,
@@ -72,27 +78,36 @@ const BASHISMS: [&str; 16] = [
     "source ",
 ];
 
-pub(super) fn need_of_shell(job: &Job<'_>, program: &str, host: &dyn Host) -> Option<NeedOfShell> {
+/// Returns why a program of a job needs the job's shell, if it does.
+pub(super) fn need_of_shell(
+    job: &JobLine<'_>,
+    program: &str,
+    host: &dyn CronHost,
+) -> Option<NeedOfShell> {
     let read = |file| host.read_script(file, job.user, job.path());
     // A shell runs a script that names no interpreter by itself. Without the shell, glibc falls
     // back on /bin/sh, and musl on nothing.
     let has_fallback = cfg!(target_env = "gnu");
-    if !(has_fallback && job.shell() == DEFAULT_SHELL)
-        && let Some(text) = read(program).filter(|text| !text.starts_with("#!"))
+    let falls_back_on_same_shell = has_fallback && job.shell() == DEFAULT_SHELL;
+    if !falls_back_on_same_shell
+        && let Some(text) = read(program)
+        && !text.starts_with("#!")
     {
         return Some(NeedOfShell {
             what: "a script without a '#!' line",
             is_certain: !has_fallback || BASHISMS.iter().any(|form| text.contains(form)),
         });
     }
-    let definitions = read(job.variable("BASH_ENV")?)?;
-    let defines_it = |line: &str| {
-        let line = line.trim_start();
-        let rest = line.trim_start_matches("function ").strip_prefix(program);
-        rest.is_some_and(|rest| rest.trim_start().starts_with(['(', '{']))
-    };
-    definitions.lines().any(defines_it).then_some(NeedOfShell {
+    let bash_env = read(job.variable("BASH_ENV")?)?;
+    let is_function = bash_env.lines().any(|line| defines_function(line, program));
+    is_function.then_some(NeedOfShell {
         what: "a function of BASH_ENV",
         is_certain: true,
     })
+}
+
+fn defines_function(line: &str, name: &str) -> bool {
+    let definition = line.trim_start().trim_start_matches("function ");
+    let after_name = definition.strip_prefix(name);
+    after_name.is_some_and(|rest| rest.trim_start().starts_with(['(', '{']))
 }

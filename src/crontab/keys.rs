@@ -4,10 +4,13 @@ use std::collections::{HashMap, HashSet};
 
 use crc32fast::Hasher;
 
-use super::locked::{Locked, named_key, named_keys};
+use super::directives::{named_key, named_keys};
+use super::job_line::JobLine;
+use super::locked::Locked;
 use super::naming;
-use super::shell::Token;
-use super::table::{Job, Note, Table};
+use super::note::LineNote;
+use super::shell::ShellToken;
+use super::table::Table;
 
 /// How many keys are tried for one job: many times the number of checksums.
 const TRIES: usize = 1 << 20;
@@ -15,6 +18,7 @@ const TRIES: usize = 1 << 20;
 /// The keys of a crontab's jobs.
 #[derive(Default)]
 pub(super) struct Keys {
+    /// The key for each [`fingerprint`].
     by_job: HashMap<String, String>,
     taken: HashSet<String>,
     /// The keys of the jobs that are converted or have a comment.
@@ -32,13 +36,16 @@ pub(super) struct JobKey {
 
 impl Keys {
     pub(super) fn of(table: &Table<'_>) -> Self {
-        let (mut keys, named) = (Self::default(), named_keys(table));
+        let mut keys = Self::default();
+        let named = named_keys(table);
         for job in &table.jobs {
-            if let Some(locked) = Locked::of(job).filter(|locked| locked.is_converted(job, &named))
+            if let Some(locked) = Locked::of(job)
+                && locked.is_converted(job, &named)
                 && let Some(key) = locked.value("key")
             {
                 let command = &job.command[locked.command[0].span.start..];
-                keys.by_job.insert(situation(job, command), key.to_owned());
+                keys.by_job
+                    .insert(fingerprint(job, command), key.to_owned());
                 keys.taken.insert(key.to_owned());
                 keys.chosen.insert(key.to_owned());
             }
@@ -46,18 +53,21 @@ impl Keys {
         keys
     }
 
+    /// Returns the key of a job. `tokens` are what runs under the lock, and `command` is how the
+    /// converted line has them.
     pub(super) fn key_for(
         &mut self,
-        job: &Job<'_>,
-        tokens: &[Token],
+        job: &JobLine<'_>,
+        tokens: &[ShellToken],
         command: &str,
         prefix: &str,
-    ) -> Result<JobKey, Note> {
-        let situation = situation(job, command);
-        if let Some(key) = self.by_job.get(&situation) {
+    ) -> Result<JobKey, LineNote> {
+        let fingerprint = fingerprint(job, command);
+        if let Some(key) = self.by_job.get(&fingerprint) {
             let key = key.clone();
             return Ok(JobKey { key, former: None });
         }
+        // The checksum of this text is part of the key, so no version may change it.
         let words = Vec::from_iter(tokens.iter().map(|token| job.written(token)));
         let identity = [job.user.unwrap_or_default(), &words.join(" "), job.input()].join("\n");
         let name = prefix.to_owned() + &naming::name_of(tokens);
@@ -67,16 +77,20 @@ impl Keys {
             ))
         })?;
         // Further lines of the job get the key that a comment names, too.
-        let named = named_key(job);
-        let former = naming::name_with_password(tokens).filter(|_| named.is_none());
-        let key = named.unwrap_or_else(|| naming::key(&name, checksum));
-        self.by_job.insert(situation, key.clone());
-        self.taken.insert(key.clone());
+        let job_key = match named_key(job) {
+            Some(key) => JobKey { key, former: None },
+            None => JobKey {
+                key: naming::key(&name, checksum),
+                former: naming::name_with_password(tokens)
+                    .map(|name| naming::key(&format!("{prefix}{name}"), checksum)),
+            },
+        };
+        self.by_job.insert(fingerprint, job_key.key.clone());
+        self.taken.insert(job_key.key.clone());
         if job.directive.is_some() {
-            self.chosen.insert(key.clone());
+            self.chosen.insert(job_key.key.clone());
         }
-        let former = former.map(|name| naming::key(&format!("{prefix}{name}"), checksum));
-        Ok(JobKey { key, former })
+        Ok(job_key)
     }
 
     /// Returns whether the user has put another line with this key under the lock.
@@ -106,7 +120,7 @@ impl Keys {
 }
 
 /// Returns all that decides what a line does. Lines that agree in it are one job.
-fn situation(job: &Job<'_>, command: &str) -> String {
+fn fingerprint(job: &JobLine<'_>, command: &str) -> String {
     let variables = job.variables.digest();
     format!("{:?}", (job.user, command, job.input(), variables))
 }

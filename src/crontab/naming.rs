@@ -5,7 +5,8 @@
 
 use super::command::main_commands;
 use super::passwords::piped_password;
-use super::shell::{Kind, Token};
+use super::shell::{ShellToken, TokenKind};
+use super::steps::is_among;
 
 /// Programs that start another one, which says more about the job.
 const LAUNCHERS: &str = "bash bundle chronic cronic dash env exec flock ionice java nice node nohup \
@@ -15,18 +16,20 @@ const NAME_MAX: usize = 40;
 const CHECKSUM_DIGITS: usize = 4;
 
 /// Returns a key without its checksum.
-pub(super) fn name_of(tokens: &[Token]) -> String {
+pub(super) fn name_of(tokens: &[ShellToken]) -> String {
     match piped_password(tokens) {
-        Some((_, reader)) if name_with_password(tokens).is_some() => name(reader),
-        _ => name(main_commands(tokens).next().unwrap_or(tokens)),
+        Some((_, reader)) if name_with_password(tokens).is_some() => name_of_command(reader),
+        _ => name_of_command(main_commands(tokens).next().unwrap_or(tokens)),
     }
 }
 
 /// Returns the name that version 0.2.1 gave to a job, if it has a word that the job pipes into
 /// another program as a password.
-pub(super) fn name_with_password(tokens: &[Token]) -> Option<String> {
+pub(super) fn name_with_password(tokens: &[ShellToken]) -> Option<String> {
     let (writer, _) = piped_password(tokens)?;
-    Some(name(writer)).filter(|name| name != writer[0].file_name())
+    let name = name_of_command(writer);
+    let has_argument = name != writer[0].file_name();
+    has_argument.then_some(name)
 }
 
 /// Returns a generated key. The checksum is that of all that tells the job from others.
@@ -56,42 +59,30 @@ pub(super) fn looks_generated(key: &str) -> bool {
 
 /// Returns the name in a generated key, and any other key as it is.
 pub(crate) fn without_checksum(key: &str) -> &str {
-    let is_checksum =
-        |text: &str| text.len() == CHECKSUM_DIGITS && text.bytes().all(|it| it.is_ascii_hexdigit());
+    let is_checksum = |text: &str| {
+        text.len() == CHECKSUM_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+    };
     match key.rsplit_once('-') {
         Some((name, checksum)) if is_checksum(checksum) => name,
         _ => key,
     }
 }
 
-fn name(command: &[Token]) -> String {
-    let words = Vec::from_iter(command.iter().take_while(|word| word.is_word()));
-    let program = (0..words.len()).find(|&at| {
-        let (word, before) = (words[at], &words[..at]);
-        let is_lock_file = before
-            .iter()
-            .rfind(|it| !is_option(it))
-            .is_some_and(|it| it.file_name() == "flock");
-        let is_verb = word.text == "run" && before.last().is_some_and(|it| is_launcher(it));
-        !(word.is_assignment() || is_option(word) || is_launcher(word) || is_lock_file || is_verb)
-    });
-    let Some((program, arguments)) = words[program.unwrap_or(0)..].split_first() else {
+/// Returns the name for a simple command: that of its program, and up to two of its arguments.
+fn name_of_command(command: &[ShellToken]) -> String {
+    let word_count = command.iter().take_while(|token| token.is_word()).count();
+    let words = &command[..word_count];
+    let start = (0..words.len()).find(|&at| !only_starts_program(&words[at], &words[..at]));
+    let Some((program, arguments)) = words[start.unwrap_or(0)..].split_first() else {
         return "job".to_owned();
     };
-    // What follows an option may be a password, and so may a path or a number.
-    let is_plain = |word: &&&Token| {
-        let is_name = |c: char| c.is_ascii_alphabetic() || "_-:".contains(c);
-        word.kind == Kind::Literal && !is_option(word) && word.text.chars().all(is_name)
-    };
-    let script = program.text.split(' ').next().unwrap_or_default();
-    let file = script.rsplit('/').next().unwrap_or_default();
-    // A longer ending is the last part of a module's name.
-    let stem = file
-        .rsplit_once('.')
-        .filter(|(_, ending)| ending.len() <= 4);
-    let stem = stem.map_or(file, |(stem, _)| stem);
-    let arguments = arguments.iter().take_while(is_plain).take(2);
-    let parts = [stem].into_iter().chain(arguments.map(|word| &*word.text));
+    let arguments = arguments
+        .iter()
+        .take_while(|word| is_safe_in_name(word))
+        .take(2);
+    let parts = [stem(&program.text)]
+        .into_iter()
+        .chain(arguments.map(|word| &*word.text));
     let parts = parts.flat_map(|part| part.split(|c: char| !c.is_ascii_alphanumeric() && c != '_'));
     let mut name = Vec::from_iter(parts.filter(|part| !part.is_empty())).join("-");
     name.truncate(NAME_MAX);
@@ -101,15 +92,44 @@ fn name(command: &[Token]) -> String {
     }
 }
 
-/// Returns whether a word is an option, or a number that belongs to one.
-fn is_option(word: &Token) -> bool {
-    let unit = word.text.trim_start_matches(|c: char| c.is_ascii_digit());
-    word.text.starts_with('-') || unit.len() < word.text.len() && unit.len() <= 1
+/// Returns whether a word is a variable, a launcher, or an argument of a launcher.
+fn only_starts_program(word: &ShellToken, before: &[ShellToken]) -> bool {
+    let previous_operand = before.iter().rfind(|earlier| !is_option(earlier));
+    let is_lock_file = previous_operand.is_some_and(|operand| operand.file_name() == "flock");
+    // As in `uv run` and `poetry run`.
+    let is_verb = word.text == "run" && before.last().is_some_and(is_launcher);
+    word.is_assignment() || is_option(word) || is_launcher(word) || is_lock_file || is_verb
 }
 
-fn is_launcher(word: &Token) -> bool {
+/// What follows an option may be a password, and so may a path or a number.
+fn is_safe_in_name(word: &ShellToken) -> bool {
+    let is_letter = |c: char| c.is_ascii_alphabetic() || "_-:".contains(c);
+    word.kind == TokenKind::Literal && !is_option(word) && word.text.chars().all(is_letter)
+}
+
+/// Returns the name of a program without its directory and its ending.
+fn stem(program: &str) -> &str {
+    // After `sh -c`, the word is a whole script.
+    let path = program.split(' ').next().unwrap_or_default();
+    let file = path.rsplit('/').next().unwrap_or_default();
+    match file.rsplit_once('.') {
+        // A longer ending is the last part of a module's name.
+        Some((stem, ending)) if ending.len() <= 4 => stem,
+        _ => file,
+    }
+}
+
+/// Returns whether a word is an option, or a number that belongs to one.
+fn is_option(word: &ShellToken) -> bool {
+    let unit = word.text.trim_start_matches(|c: char| c.is_ascii_digit());
+    let has_digits = unit.len() < word.text.len();
+    let is_number = has_digits && unit.len() <= 1;
+    word.text.starts_with('-') || is_number
+}
+
+fn is_launcher(word: &ShellToken) -> bool {
     let name = word
         .file_name()
         .trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
-    LAUNCHERS.split_whitespace().any(|known| known == name)
+    is_among(LAUNCHERS, name)
 }

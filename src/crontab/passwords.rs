@@ -1,8 +1,8 @@
 //! Finds a word that a job pipes into another program as a password.
 
 use super::command::main_commands;
-use super::shell::Token;
-use super::steps::{is_among, steps};
+use super::shell::ShellToken;
+use super::steps::{ShellStep, is_among, steps};
 
 /// The words in the name of an option that is about a password.
 const SECRETS: &str = "pass passin passout passphrase passwd password secret token";
@@ -11,7 +11,7 @@ const SECRETS: &str = "pass passin passout passphrase passwd password secret tok
 const INPUT: &str = "- stdin fd:0 /dev/stdin /dev/fd/0";
 
 /// Programs, and their options that read a password without saying so.
-const TERSE: [(&str, &str); 4] = [
+const IMPLICIT_OPTIONS: [(&str, &str); 4] = [
     ("passwd", "--stdin"),
     ("sshpass", "-d0"),
     ("mariadb mariadb-dump mysql mysqldump", "-p --password"),
@@ -20,9 +20,10 @@ const TERSE: [(&str, &str); 4] = [
 
 /// Returns the command that prints a password, if the job's work begins with one, and the command
 /// that reads it.
-pub(super) fn piped_password(tokens: &[Token]) -> Option<(&[Token], &[Token])> {
+pub(super) fn piped_password(tokens: &[ShellToken]) -> Option<(&[ShellToken], &[ShellToken])> {
     let mut commands = main_commands(tokens);
-    let (writer, reader) = (commands.next()?, commands.next()?);
+    let writer = commands.next()?;
+    let reader = commands.next()?;
     let end = writer.last()?.span.end;
     let operator = tokens.iter().find(|token| token.span.start >= end)?;
     let prints = is_among("echo printf yes", writer[0].file_name()) && writer.len() > 1;
@@ -30,7 +31,7 @@ pub(super) fn piped_password(tokens: &[Token]) -> Option<(&[Token], &[Token])> {
 }
 
 /// Returns a text that quotes a command, with `***` in place of a password that it pipes in.
-pub(super) fn without_piped_password(text: &str, command: &str, tokens: &[Token]) -> String {
+pub(super) fn without_piped_password(text: &str, command: &str, tokens: &[ShellToken]) -> String {
     let Some(([_, first, rest @ ..], _)) = piped_password(tokens) else {
         return text.to_owned();
     };
@@ -41,32 +42,43 @@ pub(super) fn without_piped_password(text: &str, command: &str, tokens: &[Token]
         .replace(&format!(" {words}"), " ***")
 }
 
-fn reads_password(command: &[Token]) -> bool {
+/// Returns whether a command reads a password from its standard input.
+fn reads_password(command: &[ShellToken]) -> bool {
+    if is_sudo_reading_input(command) {
+        return true;
+    }
+    let steps = steps(command);
+    steps
+        .first()
+        .is_some_and(|step| has_implicit_option(step) || has_explicit_option(step))
+}
+
+fn is_sudo_reading_input(command: &[ShellToken]) -> bool {
     let mut options = command[1..]
         .iter()
         .take_while(|word| word.text.starts_with('-'));
-    if command[0].file_name() == "sudo"
-        && options.any(|it| is_among("-S -kS -Sk --stdin", &it.text))
-    {
-        return true;
-    }
-    steps(command).first().is_some_and(|step| {
-        let words = Vec::from_iter(step.arguments());
-        let has_terse_option = |(programs, options): &(&str, &str)| {
-            step.is_one_of(programs) && words.iter().any(|word| is_among(options, word))
-        };
-        let says_so = |at: usize| {
-            let next = words.get(at + 1).copied().unwrap_or_default();
-            let (option, value) = words[at].split_once('=').unwrap_or((words[at], next));
-            names_password_and_input(option, value)
-        };
-        TERSE.iter().any(has_terse_option) || (0..words.len()).any(says_so)
+    command[0].file_name() == "sudo"
+        && options.any(|option| is_among("-S -kS -Sk --stdin", &option.text))
+}
+
+fn has_implicit_option(step: &ShellStep) -> bool {
+    IMPLICIT_OPTIONS.iter().any(|(programs, options)| {
+        step.is_one_of(programs) && step.arguments().any(|word| is_among(options, word))
+    })
+}
+
+fn has_explicit_option(step: &ShellStep) -> bool {
+    let words = Vec::from_iter(step.arguments());
+    words.iter().enumerate().any(|(at, word)| {
+        let next = words.get(at + 1).copied().unwrap_or_default();
+        let (option, value) = word.split_once('=').unwrap_or((word, next));
+        names_password_and_input(option, value)
     })
 }
 
 fn names_password_and_input(option: &str, value: &str) -> bool {
     let is_about_secret =
-        option == "--key-file" || option.split('-').any(|it| is_among(SECRETS, it));
+        option == "--key-file" || option.split('-').any(|part| is_among(SECRETS, part));
     let names_input = option.ends_with("-stdin")
         || is_among(INPUT, value)
         || (option.ends_with("-fd") && value == "0");

@@ -1,17 +1,20 @@
 //! What `--install` proposes for each job, and why.
 
 use super::comments::Marker;
+use super::directives::named_key;
 use super::doubts::{Doubt, doubts};
-use super::host::Host;
-use super::keys::Keys;
-use super::locked::{Locked, mentions_dblock, named_key};
+use super::host::CronHost;
+use super::job_line::JobLine;
+use super::keys::{JobKey, Keys};
+use super::locked::{Locked, mentions_dblock};
 use super::naming::looks_generated;
+use super::note::LineNote;
 use super::passwords::without_piped_password;
 use super::remedies::{self, Placement};
 use super::review::{Review, doubtful_conversions};
 use super::scheduled::times_of;
-use super::table::{Job, Note, Table};
-use super::wrapper::{Options, Wrapper};
+use super::table::Table;
+use super::wrapper::{ConvertOptions, Wrapper};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Proposal {
@@ -45,36 +48,50 @@ pub(super) struct OneHost {
     pub in_background: bool,
 }
 
+impl OneHost {
+    pub(super) fn with_key(key: &str) -> Self {
+        Self {
+            key: key.to_owned(),
+            options: String::new(),
+            in_background: false,
+        }
+    }
+}
+
 /// Returns a proposal for each job.
 pub(crate) fn propose(
     table: &Table<'_>,
-    options: &Options<'_>,
-    host: &dyn Host,
-) -> Result<Vec<Proposal>, Note> {
+    options: &ConvertOptions<'_>,
+    host: &dyn CronHost,
+) -> Result<Vec<Proposal>, LineNote> {
     let mut keys = Keys::of(table);
     let mut reviews = doubtful_conversions(table, host);
-    let mut propose = |job: &Job<'_>| {
+    let mut proposals = Vec::new();
+    for job in &table.jobs {
+        let review = reviews.remove(&job.line);
         let locked = Locked::of(job);
-        let loses_lock = locked
-            .as_ref()
-            .is_none_or(|it| it.yields_to_skip(job, true));
-        let (placement, reason) = if job.is_skipped() && loses_lock {
-            (Placement::EveryHost, "its comment says so")
-        } else if let Some((locked, review)) = locked.zip(reviews.remove(&job.line)) {
-            return Ok(for_converted_job(job, &locked, review));
-        } else if mentions_dblock(job) {
-            (Placement::Unchanged, "it already has dblock in it")
-        } else if let Some(times) = times_of(job)? {
-            return for_new_job(&Wrapper::new(job, &times, options, host), &mut keys);
-        } else {
-            (Placement::EveryHost, "it has no due times")
+        let skip_applies = match &locked {
+            Some(locked) => locked.yields_to_skip_in_install(job),
+            None => job.is_skipped(),
         };
-        Ok(settled(job, placement, reason))
-    };
-    table.jobs.iter().map(&mut propose).collect()
+        let proposal = if skip_applies {
+            settled(job, Placement::EveryHost, "its comment says so")
+        } else if let Some((locked, review)) = locked.zip(review) {
+            for_converted_job(job, &locked, review)
+        } else if mentions_dblock(job) {
+            settled(job, Placement::Unchanged, "it already has dblock in it")
+        } else if let Some(times) = times_of(job)? {
+            for_new_job(&Wrapper::new(job, &times, options, host), &mut keys)?
+        } else {
+            settled(job, Placement::EveryHost, "it has no due times")
+        };
+        proposals.push(proposal);
+    }
+    Ok(proposals)
 }
 
-fn settled(job: &Job<'_>, placement: Placement, reason: &str) -> Proposal {
+/// Returns a proposal that leaves nothing to ask.
+fn settled(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
     let line = [job.head, job.command].concat();
     Proposal {
         line: job.line,
@@ -93,27 +110,26 @@ fn settled(job: &Job<'_>, placement: Placement, reason: &str) -> Proposal {
 
 /// A job that is under the lock stays there unless the user says otherwise, because without the
 /// lock it would run on every host.
-fn for_converted_job(job: &Job<'_>, locked: &Locked<'_>, review: Review) -> Proposal {
+fn for_converted_job(job: &JobLine<'_>, locked: &Locked<'_>, review: Review) -> Proposal {
     let mut proposal = settled(job, Placement::OneHost, "it is already converted");
     if let Some(doubt @ (Doubt::Upkeep(_) | Doubt::NamesHost | Doubt::OwnTest)) = review.doubt
-        && locked.value("key").is_some_and(looks_generated)
+        && let Some(key) = locked.value("key")
+        && looks_generated(key)
         && job.marker.is_none()
     {
         proposal.reasons.push(format!("but {doubt}"));
-        (proposal.is_open, proposal.can_be_marked) = (true, true);
-        proposal.for_one_host = locked.value("key").map(|key| OneHost {
-            key: key.to_owned(),
-            options: String::new(),
-            in_background: false,
-        });
+        proposal.is_open = true;
+        proposal.can_be_marked = true;
+        proposal.for_one_host = Some(OneHost::with_key(key));
     } else {
         proposal.reasons.extend(review.texts);
     }
     proposal
 }
 
-fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, Note> {
-    let (job, key) = (wrapper.job, wrapper.key(keys)?);
+fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineNote> {
+    let job = wrapper.job;
+    let JobKey { key, former } = wrapper.key(keys)?;
     if job.directive.is_some() {
         return Ok(Proposal {
             is_new: true,
@@ -136,31 +152,34 @@ fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, Note>
     };
     if let Some(&gravest) = doubts.first() {
         proposal.placement = remedies::placement(gravest);
-        proposal.reasons = doubts.iter().map(Doubt::to_string).collect();
-        match proposal.placement {
-            Placement::EveryHost => {}
-            Placement::Unchanged => proposal.reasons.push(remedies::remedy(gravest)),
-            Placement::OneHost => {
-                let with_remedy = |doubt: &Doubt| [doubt.to_string(), remedies::remedy(*doubt)];
-                proposal.reasons = doubts.iter().flat_map(with_remedy).collect();
-            }
-        }
+        proposal.reasons = reasons(gravest, &doubts);
         // A comment would silence --check, which has to go on warning of such a script.
         let is_only_a_warning = matches!(gravest, Doubt::LooksForItself(_));
-        // Some hosts may get the line that is shown, and others this answer.
-        let is_shown = proposal.line_instead.is_some();
-        proposal.for_one_host = (!is_only_a_warning).then(|| OneHost {
-            key: if is_shown {
-                wrapper.fixed_key()
-            } else {
-                key.key
-            },
-            options: remedies::options(&doubts),
-            in_background: doubts.contains(&Doubt::Dispatcher),
-        });
+        if !is_only_a_warning {
+            // Some hosts may get the line that is shown, and others this answer.
+            let shows_line = proposal.line_instead.is_some();
+            proposal.for_one_host = Some(OneHost {
+                key: if shows_line { wrapper.fixed_key() } else { key },
+                options: remedies::options(&doubts),
+                in_background: doubts.contains(&Doubt::Dispatcher),
+            });
+        }
     }
-    if let Some(former) = key.former {
+    if let Some(former) = former {
         proposal.reasons.insert(0, remedies::of_new_key(&former));
     }
     Ok(proposal)
+}
+
+/// Returns the doubts as clauses, with the remedies that suit the proposal.
+fn reasons(gravest: Doubt, doubts: &[Doubt]) -> Vec<String> {
+    let descriptions = doubts.iter().map(Doubt::to_string);
+    match remedies::placement(gravest) {
+        Placement::EveryHost => descriptions.collect(),
+        Placement::Unchanged => descriptions.chain([remedies::remedy(gravest)]).collect(),
+        Placement::OneHost => {
+            let with_remedy = |doubt: &Doubt| [doubt.to_string(), remedies::remedy(*doubt)];
+            doubts.iter().flat_map(with_remedy).collect()
+        }
+    }
 }

@@ -5,61 +5,70 @@ use std::collections::{HashMap, HashSet};
 use super::chores::is_chore;
 use super::command::is_plain;
 use super::convert::undo;
+use super::directives::{named_keys, options_in_comment};
 use super::doubts::{Doubt, doubts};
-use super::host::{Host, NeedOfShell, StoreSetting, need_of_shell, withheld_password};
+use super::host::{CronHost, NeedOfShell, StoreSetting, need_of_shell, withheld_password};
+use super::job_line::JobLine;
 use super::launch::Launch;
-use super::locked::{Locked, directed, mentions_dblock, named_keys};
+use super::locked::{Locked, mentions_dblock};
+use super::note::LineNote;
 use super::scheduled::times_of;
-use super::table::{Job, Note, Table};
+use super::table::Table;
 use super::{naming, remedies};
 
 /// Returns the mentions, in the order of their lines.
-pub(crate) fn review(table: &Table<'_>, host: &dyn Host) -> Vec<Note> {
+pub(crate) fn review(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     let mut mentions = table.slips.clone();
     mentions.extend(missing_settings(table, host));
     for job in &table.jobs {
-        match directed(job) {
+        match options_in_comment(job) {
             Ok(_) => mentions.extend(without_lock(job)),
             Err(mistake) => mentions.push(mistake),
         }
     }
-    mentions.extend(
-        doubtful_conversions(table, host)
-            .into_iter()
-            .flat_map(|(line, review)| {
-                review
-                    .texts
-                    .into_iter()
-                    .map(move |text| Note { line, text })
-            }),
-    );
+    for (line, review) in doubtful_conversions(table, host) {
+        mentions.extend(
+            review
+                .texts
+                .into_iter()
+                .map(|text| LineNote::new(line, text)),
+        );
+    }
     mentions.sort_by_key(|note| note.line);
     mentions
 }
 
 /// Returns a note on the first line that would find no store, or would miss a setting. All others
 /// are likely to have the same cause.
-pub(crate) fn missing_settings(table: &Table<'_>, host: &dyn Host) -> Option<Note> {
+pub(crate) fn missing_settings(table: &Table<'_>, host: &dyn CronHost) -> Option<LineNote> {
     let mut tried = HashSet::new();
-    table.jobs.iter().find_map(|job| {
-        let launch = Launch::of(job, &Locked::of(job)?)?;
+    for job in &table.jobs {
+        let Some(launch) = Locked::of(job).and_then(|locked| Launch::of(job, &locked)) else {
+            continue;
+        };
         if let Some(name) = launch.lost_setting() {
             return Some(job.note(format!(
                 "BusyBox's crond does not pass {name} on; put the setting into \
                  /etc/dblock/config.toml"
             )));
         }
-        let text = "this host has no store for cron's jobs; name one in /etc/dblock/config.toml";
         let is_new = tried.insert(launch.identity(false));
-        (is_new && host.store(&launch) == StoreSetting::Missing).then(|| job.note(text))
-    })
+        if is_new && host.store(&launch) == StoreSetting::Missing {
+            let text =
+                "this host has no store for cron's jobs; name one in /etc/dblock/config.toml";
+            return Some(job.note(text));
+        }
+    }
+    None
 }
 
-fn without_lock(job: &Job<'_>) -> Option<Note> {
+fn without_lock(job: &JobLine<'_>) -> Option<LineNote> {
     let is_decided = job.is_skipped() || mentions_dblock(job);
     let has_due_times = matches!(times_of(job), Ok(Some(_)));
-    let is_chore = || job.directive.is_none() && is_chore(job);
-    if is_decided || !has_due_times || is_chore() {
+    if is_decided || !has_due_times {
+        return None;
+    }
+    if job.directive.is_none() && is_chore(job) {
         return None;
     }
     let remedy = match job.marker {
@@ -80,35 +89,56 @@ pub(super) struct Review {
 }
 
 /// Judges each converted job by its original line. Returns the reviews by line.
-pub(super) fn doubtful_conversions(table: &Table<'_>, host: &dyn Host) -> HashMap<usize, Review> {
-    let (text, named) = (undo(table).unwrap_or_default().text, named_keys(table));
-    let originals = Table::read(&text, Some(table.format), host).map(|table| table.jobs);
+pub(super) fn doubtful_conversions(
+    table: &Table<'_>,
+    host: &dyn CronHost,
+) -> HashMap<usize, Review> {
+    let named = named_keys(table);
+    let original_text = undo(table).unwrap_or_default().text;
     let mut reviews = HashMap::new();
-    for (job, original) in table.jobs.iter().zip(&originals.unwrap_or_default()) {
-        let Some(locked) = Locked::of(job).filter(|it| it.is_converted(job, &named)) else {
-            continue;
-        };
-        let mut texts = differences(job, &locked, host);
-        let password = naming::name_with_password(&original.tokens);
-        if password.is_some_and(|name| locked.value("key").is_some_and(|it| it.contains(&name))) {
-            texts.push("its key shows the password that it pipes in; give it another key".into());
+    let Ok(originals) = Table::read(&original_text, Some(table.format), host) else {
+        return reviews;
+    };
+    for (job, original) in table.jobs.iter().zip(&originals.jobs) {
+        if let Some(locked) = Locked::of(job)
+            && locked.is_converted(job, &named)
+        {
+            reviews.insert(job.line, review_conversion(job, &locked, original, host));
         }
-        let mut doubt = None;
-        if job.is_skipped() {
-            texts
-                .push("its comment says skip, but it is under the lock; remove one of them".into());
-        } else if job.directive.is_none() {
-            let is_open = |doubt: &Doubt| !is_remedied(*doubt, &locked);
-            doubt = doubts(original, host).into_iter().find(is_open);
-            texts.extend(doubt.map(|it| format!("{it}; {}", remedies::of_converted(it))));
-        }
-        reviews.insert(job.line, Review { texts, doubt });
     }
     reviews
 }
 
+fn review_conversion(
+    job: &JobLine<'_>,
+    locked: &Locked<'_>,
+    original: &JobLine<'_>,
+    host: &dyn CronHost,
+) -> Review {
+    let mut texts = differences(job, locked, host);
+    if let Some(name) = naming::name_with_password(&original.tokens)
+        && locked.value("key").is_some_and(|key| key.contains(&name))
+    {
+        texts.push("its key shows the password that it pipes in; give it another key".into());
+    }
+    if job.is_skipped() {
+        texts.push("its comment says skip, but it is under the lock; remove one of them".into());
+    }
+    // Any comment shows that a person has looked at the job.
+    if job.directive.is_some() {
+        return Review { texts, doubt: None };
+    }
+    let doubt = doubts(original, host)
+        .into_iter()
+        .find(|doubt| !is_remedied(*doubt, locked));
+    if let Some(doubt) = doubt {
+        texts.push(format!("{doubt}; {}", remedies::of_converted(doubt)));
+    }
+    Review { texts, doubt }
+}
+
 /// Returns in which ways a converted job is started differently than cron started it.
-fn differences(job: &Job<'_>, locked: &Locked<'_>, host: &dyn Host) -> Vec<String> {
+fn differences(job: &JobLine<'_>, locked: &Locked<'_>, host: &dyn CronHost) -> Vec<String> {
     let mut differences = Vec::new();
     if locked.option("pass-credentials").is_none()
         && let Some(launch) = Launch::of(job, locked)

@@ -4,30 +4,34 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use super::command::random_delay;
+use super::directives::{NamedKeys, named_key, named_keys};
+use super::job_line::JobLine;
 use super::launch::Launch;
-use super::locked::{Locked, named_key, named_keys};
-use super::table::{Job, Note, Table};
+use super::locked::Locked;
+use super::note::LineNote;
+use super::table::Table;
 use super::times::{self, Times};
 use crate::cli;
 use crate::lock::Key;
 use crate::schedule::Every;
 
-pub(super) fn times_of(job: &Job<'_>) -> Result<Option<Times>, Note> {
+pub(super) fn times_of(job: &JobLine<'_>) -> Result<Option<Times>, LineNote> {
     Times::of(job).map_err(|why| job.note(format!("in '{}': {why}", job.fields)))
 }
 
 /// A line with `--every`, and its own times.
-pub(super) struct Scheduled<'a> {
-    pub job: &'a Job<'a>,
+pub(super) struct ScheduledLine<'a> {
+    pub job: &'a JobLine<'a>,
     pub locked: Locked<'a>,
     pub times: Times,
 }
 
 /// Returns the lines of each job that has `--every`.
-pub(super) fn scheduled<'a>(table: &'a Table<'a>) -> Result<Vec<Vec<Scheduled<'a>>>, Note> {
-    let (mut jobs, mut places) = (Vec::<Vec<_>>::new(), HashMap::new());
+pub(super) fn scheduled<'a>(table: &'a Table<'a>) -> Result<Vec<Vec<ScheduledLine<'a>>>, LineNote> {
+    let mut jobs: Vec<Vec<ScheduledLine<'a>>> = Vec::new();
+    let mut index_by_identity = HashMap::new();
     for job in &table.jobs {
-        let locked = Locked::of(job).filter(|it| it.option("every").is_some());
+        let locked = Locked::of(job).filter(|locked| locked.option("every").is_some());
         let Some(locked) = locked else { continue };
         let Some(mut times) = times_of(job)? else {
             continue;
@@ -36,31 +40,39 @@ pub(super) fn scheduled<'a>(table: &'a Table<'a>) -> Result<Vec<Vec<Scheduled<'a
             times = times.delayed(delay.longest.min(cli::FOREVER));
         }
         let key = named_key(job).or(locked.value("key").map(str::to_owned));
-        let place = *places.entry((key, locked.identity())).or_insert(jobs.len());
-        jobs.resize_with(jobs.len().max(place + 1), Vec::new);
-        jobs[place].push(Scheduled { job, locked, times });
+        let identity = (key, locked.identity());
+        let index = *index_by_identity.entry(identity).or_insert(jobs.len());
+        if index == jobs.len() {
+            jobs.push(Vec::new());
+        }
+        jobs[index].push(ScheduledLine { job, locked, times });
     }
     Ok(jobs)
 }
 
-impl Scheduled<'_> {
+impl ScheduledLine<'_> {
     /// Returns the `--every` that the lines of its job call for, if it has another.
-    pub(super) fn drift(&self, lines: &[Self]) -> Option<String> {
-        let right = times::every(self.job, lines.iter().map(|line| &line.times));
-        let (given, grace) = (self.locked.value("every")?, self.locked.value("grace"));
-        let is_chosen = self
+    pub(super) fn corrected_every(&self, lines: &[Self]) -> Option<String> {
+        let given = self.locked.value("every")?;
+        let is_set_by_comment = self
             .job
             .directive
             .is_some_and(|text| text.contains("--every"));
         // A variable has a value only when cron runs the line.
         let is_known = !given.contains('$') && self.locked.is_unconditional();
-        (is_known && !is_chosen && given != right && !times::fits(&right, given, grace))
-            .then_some(right)
+        if is_set_by_comment || !is_known {
+            return None;
+        }
+        let right = times::every(self.job, lines.iter().map(|line| &line.times));
+        if given == right || times::fits(&right, given, self.locked.value("grace")) {
+            return None;
+        }
+        Some(right)
     }
 }
 
 /// A job that the store is to expect.
-pub(crate) struct Expected<'a> {
+pub(crate) struct ExpectedJob<'a> {
     pub key: Key,
     pub every: Every,
     pub grace: Option<Duration>,
@@ -74,31 +86,42 @@ pub(crate) struct Expected<'a> {
 }
 
 /// Returns the scheduled jobs of a crontab.
-pub(crate) fn expected<'a>(table: &'a Table<'a>) -> Result<Vec<Expected<'a>>, Note> {
+pub(crate) fn expected<'a>(table: &'a Table<'a>) -> Result<Vec<ExpectedJob<'a>>, LineNote> {
     let named = named_keys(table);
-    let of = |lines: &Vec<Scheduled<'a>>| {
-        let Scheduled { job, locked, .. } = lines.first()?;
-        let mut every = locked.value("every")?.to_owned();
-        if let Some(zone) = job
-            .variable("CRON_TZ")
-            .filter(|_| every.contains(['*', '@']) && !every.contains('='))
-        {
-            every = format!("CRON_TZ={zone} {every}");
-        }
-        Some(Expected {
-            key: Key::new(
-                locked
-                    .value("key")
-                    .filter(|key| !key.contains(['$', '`']))?,
-            )
-            .ok()?,
-            every: cli::every(&every).ok()?,
-            grace: locked.value("grace").and_then(|it| cli::duration(it).ok()),
-            lines: lines.iter().map(|line| line.job.line).collect(),
-            is_converted: locked.is_converted(job, &named),
-            is_named: lines.iter().any(|line| named_key(line.job).is_some()),
-            launch: Launch::of(job, locked),
-        })
-    };
-    Ok(scheduled(table)?.iter().filter_map(of).collect())
+    let jobs = scheduled(table)?;
+    Ok(jobs
+        .iter()
+        .filter_map(|lines| expected_job(lines, &named))
+        .collect())
+}
+
+/// Returns `None` if the job's key or schedule is invalid, or known only when cron runs the line.
+fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<ExpectedJob<'a>> {
+    let ScheduledLine { job, locked, .. } = lines.first()?;
+    let key = locked.value("key")?;
+    if key.contains(['$', '`']) {
+        return None;
+    }
+    let every = with_cron_zone(locked.value("every")?, job);
+    Some(ExpectedJob {
+        key: Key::new(key).ok()?,
+        every: cli::every(&every).ok()?,
+        grace: locked
+            .value("grace")
+            .and_then(|grace| cli::duration(grace).ok()),
+        lines: lines.iter().map(|line| line.job.line).collect(),
+        is_converted: locked.is_converted(job, named),
+        is_named: lines.iter().any(|line| named_key(line.job).is_some()),
+        launch: Launch::of(job, locked),
+    })
+}
+
+/// Puts the crontab's `CRON_TZ` before the value of `--every`, if that has time fields and no zone.
+fn with_cron_zone(every: &str, job: &JobLine<'_>) -> String {
+    let has_fields = every.contains(['*', '@']);
+    let has_zone = every.contains('=');
+    match job.variable("CRON_TZ") {
+        Some(zone) if has_fields && !has_zone => format!("CRON_TZ={zone} {every}"),
+        _ => every.to_owned(),
+    }
 }

@@ -1,8 +1,8 @@
 //! The scripts that a job starts, as far as this machine has them.
 
-use super::host::Host;
-use super::steps::{Step, steps};
-use super::table::Job;
+use super::host::CronHost;
+use super::job_line::JobLine;
+use super::steps::{ShellStep, steps};
 use super::{shell, upkeep};
 
 /// How scripts in the usual languages refer to their own name.
@@ -21,8 +21,9 @@ pub(super) struct Script {
     text: String,
 }
 
-pub(super) fn scripts(job: &Job<'_>, steps: &[Step], host: &dyn Host) -> Vec<Script> {
-    let (mut directory, mut scripts) = ("", Vec::new());
+pub(super) fn scripts(job: &JobLine<'_>, steps: &[ShellStep], host: &dyn CronHost) -> Vec<Script> {
+    let mut scripts = Vec::new();
+    let mut directory = "";
     for step in steps {
         if step.program() == "cd" {
             directory = step.operands().next().unwrap_or_default();
@@ -33,8 +34,9 @@ pub(super) fn scripts(job: &Job<'_>, steps: &[Step], host: &dyn Host) -> Vec<Scr
         };
         let name = path.rsplit('/').next().unwrap_or_default();
         let stem = name.split('.').next().unwrap_or_default().to_owned();
-        let text = host.read_script(&path, job.user, job.path());
-        scripts.extend(text.map(|text| Script { stem, text }));
+        if let Some(text) = host.read_script(&path, job.user, job.path()) {
+            scripts.push(Script { stem, text });
+        }
     }
     scripts
 }
@@ -57,17 +59,23 @@ impl Script {
         // The name may be in a variable, so it need not be on the line of the search.
         let uses_own_name = self.code().any(has_own_name);
         self.code().find_map(|line| {
-            let words = Vec::from_iter(line.split(|letter: char| !letter.is_alphanumeric()));
-            let program = if words.contains(&"pgrep") {
-                "pgrep"
-            } else if words.contains(&"ps") && line.contains('|') {
-                "ps"
-            } else {
-                return None;
-            };
+            let program = process_search(line)?;
             // `grep '[n]ightly'` is the usual way to keep grep from finding itself.
-            let names_it = line.replace(['[', ']'], "").contains(&self.stem);
-            (names_it || (uses_own_name && line.contains('$'))).then_some(program)
+            let names_script = line.replace(['[', ']'], "").contains(&self.stem);
+            let may_name_script = uses_own_name && line.contains('$');
+            (names_script || may_name_script).then_some(program)
         })
+    }
+}
+
+/// Returns the program with which a line of a script searches the processes.
+fn process_search(line: &str) -> Option<&'static str> {
+    let words = Vec::from_iter(line.split(|letter: char| !letter.is_alphanumeric()));
+    if words.contains(&"pgrep") {
+        Some("pgrep")
+    } else if words.contains(&"ps") && line.contains('|') {
+        Some("ps")
+    } else {
+        None
     }
 }

@@ -4,6 +4,9 @@ use std::iter::Peekable;
 use std::ops::Range;
 use std::str::CharIndices;
 
+// FORWARD: super::shell::ShellToken
+pub(super) type Token = ShellToken;
+
 /// Redirections and control operators, each before those that it begins with.
 const OPERATORS: [&str; 20] = [
     "&>>", "<<<", "&&", "||", "|&", "&>", ">>", ">&", ">|", "<<", "<&", "<>", ";;", ";", "|", "&",
@@ -14,15 +17,15 @@ const OPERATORS: [&str; 20] = [
 const DEPTH_MAX: usize = 50;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Token {
+pub(super) struct ShellToken {
     pub span: Range<usize>,
     /// A word without its quotes, or an operator without the number of its descriptor.
     pub text: String,
-    pub kind: Kind,
+    pub kind: TokenKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum TokenKind {
     /// A word that the shell passes on as it is.
     Literal,
     /// A word with a variable, a substitution, a pattern or a backslash.
@@ -31,13 +34,18 @@ pub(super) enum Kind {
     Control,
 }
 
-impl Token {
+impl ShellToken {
     pub(super) fn is_word(&self) -> bool {
-        matches!(self.kind, Kind::Literal | Kind::Expanded)
+        matches!(self.kind, TokenKind::Literal | TokenKind::Expanded)
     }
 
-    pub(super) fn is(&self, control: &[&str]) -> bool {
-        self.kind == Kind::Control && control.contains(&&*self.text)
+    pub(super) fn is_control(&self) -> bool {
+        self.kind == TokenKind::Control
+    }
+
+    /// Returns whether it is one of these control operators.
+    pub(super) fn is(&self, operators: &[&str]) -> bool {
+        self.is_control() && operators.contains(&&*self.text)
     }
 
     /// Returns the text after the last slash.
@@ -47,7 +55,7 @@ impl Token {
 
     /// Returns whether it may have a variable, a command or a list in braces, which the shell replaces.
     pub(super) fn has_substitution(&self) -> bool {
-        self.kind == Kind::Expanded && self.text.contains(['$', '`', '{'])
+        self.kind == TokenKind::Expanded && self.text.contains(['$', '`', '{'])
     }
 
     pub(super) fn is_assignment(&self) -> bool {
@@ -59,8 +67,9 @@ impl Token {
 }
 
 /// Returns the tokens before any comment, or `None` if a quotation or a substitution is not closed.
-pub(super) fn tokens(command: &str) -> Option<Vec<Token>> {
-    let (mut tokens, mut at) = (Vec::new(), 0);
+pub(super) fn tokens(command: &str) -> Option<Vec<ShellToken>> {
+    let mut tokens = Vec::new();
+    let mut at = 0;
     loop {
         let rest = command[at..].trim_start_matches([' ', '\t']);
         at = command.len() - rest.len();
@@ -70,35 +79,39 @@ pub(super) fn tokens(command: &str) -> Option<Vec<Token>> {
         let (length, text, kind) = operator(rest).or_else(|| word(rest))?;
         let span = at..at + length;
         at = span.end;
-        tokens.push(Token { span, text, kind });
+        tokens.push(ShellToken { span, text, kind });
     }
 }
 
-fn operator(text: &str) -> Option<(usize, String, Kind)> {
-    let rest = text.trim_start_matches(|c: char| c.is_ascii_digit());
-    let rest = if rest.starts_with(['<', '>']) {
-        rest
+/// Reads the operator at the beginning of a text. Returns its length, its text and its kind.
+fn operator(text: &str) -> Option<(usize, String, TokenKind)> {
+    // A redirection may begin with the number of a descriptor.
+    let after_digits = text.trim_start_matches(|c: char| c.is_ascii_digit());
+    let rest = if after_digits.starts_with(['<', '>']) {
+        after_digits
     } else {
         text
     };
-    let found = OPERATORS.into_iter().find(|it| rest.starts_with(it))?;
-    let kind = if found.contains(['<', '>']) {
-        Kind::Redirection
+    let operator = OPERATORS
+        .into_iter()
+        .find(|operator| rest.starts_with(operator))?;
+    let kind = if operator.contains(['<', '>']) {
+        TokenKind::Redirection
     } else {
-        Kind::Control
+        TokenKind::Control
     };
-    Some((
-        text.len() - rest.len() + found.len(),
-        found.to_owned(),
-        kind,
-    ))
+    let length = text.len() - rest.len() + operator.len();
+    Some((length, operator.to_owned(), kind))
 }
 
 type Letters<'a> = Peekable<CharIndices<'a>>;
 
-fn word(text: &str) -> Option<(usize, String, Kind)> {
+/// Reads the word at the beginning of a text. Returns its length, its value and its kind.
+fn word(text: &str) -> Option<(usize, String, TokenKind)> {
     let mut letters = text.char_indices().peekable();
-    let (mut value, mut kind, mut quote) = (String::new(), Kind::Literal, None);
+    let mut value = String::new();
+    let mut kind = TokenKind::Literal;
+    let mut quote = None;
     while let Some((at, letter)) = letters.next() {
         match (quote, letter) {
             (None, ' ' | '\t' | ';' | '&' | '|' | '<' | '>' | '(' | ')') => {
@@ -107,16 +120,17 @@ fn word(text: &str) -> Option<(usize, String, Kind)> {
             (None, '\'' | '"') => quote = Some(letter),
             (Some(open), _) if open == letter => quote = None,
             (None | Some('"'), '\\') => {
-                kind = Kind::Expanded;
+                kind = TokenKind::Expanded;
                 value.extend(letters.next().map(|(_, escaped)| escaped));
             }
             (None | Some('"'), '$' | '`') => {
-                kind = Kind::Expanded;
+                kind = TokenKind::Expanded;
                 skip_substitution(letter, &mut letters, 0)?;
-                value += &text[at..letters.peek().map_or(text.len(), |(end, _)| *end)];
+                let end = letters.peek().map_or(text.len(), |(end, _)| *end);
+                value += &text[at..end];
             }
             (None, '*' | '?' | '[' | '~' | '{') | (_, '\\') => {
-                kind = Kind::Expanded;
+                kind = TokenKind::Expanded;
                 value.push(letter);
             }
             _ => value.push(letter),
@@ -127,20 +141,26 @@ fn word(text: &str) -> Option<(usize, String, Kind)> {
 
 /// Skips what follows a `$` or a backtick, if that begins a substitution.
 fn skip_substitution(first: char, letters: &mut Letters<'_>, depth: usize) -> Option<()> {
-    match (
-        first,
-        letters.next_if(|(_, next)| first == '$' && "({".contains(*next)),
-    ) {
-        ('`', _) => skip_until('`', letters, depth),
-        (_, Some((_, '('))) => skip_until(')', letters, depth),
-        (_, Some(_)) => skip_until('}', letters, depth),
-        (_, None) => Some(()),
+    if first == '`' {
+        return skip_until('`', letters, depth);
+    }
+    let bracket = letters.next_if(|(_, next)| matches!(next, '(' | '{'));
+    match bracket {
+        Some((_, '(')) => skip_until(')', letters, depth),
+        Some(_) => skip_until('}', letters, depth),
+        None => Some(()),
     }
 }
 
+/// Skips past `end`, and past all that is nested before it. Returns `None` if `end` does not come.
 fn skip_until(end: char, letters: &mut Letters<'_>, depth: usize) -> Option<()> {
-    let depth = Some(depth + 1).filter(|depth| *depth <= DEPTH_MAX)?;
+    let depth = depth + 1;
+    if depth > DEPTH_MAX {
+        return None;
+    }
     loop {
+        // The order of the arms matters: within single quotes nothing is special, within backticks
+        // only a backslash, and within double quotes also a substitution.
         match (end, letters.next()?.1) {
             (_, letter) if letter == end => return Some(()),
             ('\'', _) => {}

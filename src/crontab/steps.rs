@@ -1,6 +1,6 @@
 //! The programs that a command starts, as far as its text shows them.
 
-use super::shell::{self, Kind, Token};
+use super::shell::{self, ShellToken, TokenKind};
 
 /// How deeply scripts within scripts are followed.
 const DEPTH_MAX: usize = 4;
@@ -16,13 +16,26 @@ struct Launcher {
 impl Launcher {
     fn takes_value(&self, option: &str) -> bool {
         let is_known = |option: &str| is_among(self.options_with_values, option);
+        let has_several_letters = !option.starts_with("--") && option.len() > 2;
         match option.chars().last() {
             // Of several letters after one dash, the last may have a value, unless the first has.
-            Some(last) if !option.starts_with("--") && option.len() > 2 => {
-                !option.get(..2).is_some_and(is_known) && is_known(&format!("-{last}"))
+            Some(last) if has_several_letters => {
+                let first_has_value = option.get(..2).is_some_and(is_known);
+                !first_has_value && is_known(&format!("-{last}"))
             }
             _ => is_known(option),
         }
+    }
+
+    /// Returns the command that follows the launcher's own options and operands.
+    fn command<'a>(&self, mut arguments: &'a [ShellToken]) -> &'a [ShellToken] {
+        while let Some(option) = arguments.first()
+            && option.text.starts_with('-')
+        {
+            let length = if self.takes_value(&option.text) { 2 } else { 1 };
+            arguments = arguments.get(length..).unwrap_or_default();
+        }
+        arguments.get(self.operands..).unwrap_or_default()
     }
 }
 
@@ -103,16 +116,16 @@ pub(super) fn is_among(list: &str, word: &str) -> bool {
 
 /// One program with its arguments.
 #[derive(Clone, Debug)]
-pub(super) struct Step {
+pub(super) struct ShellStep {
     /// The program and its arguments, without launchers, variables and redirections. Not empty.
-    pub words: Vec<Token>,
+    pub words: Vec<ShellToken>,
     /// Whether it follows `if`, `while` or the like.
     pub is_condition: bool,
     /// The control operator after it, or an empty text at the end of the command.
-    pub then: String,
+    pub operator_after: String,
 }
 
-impl Step {
+impl ShellStep {
     /// Returns the name of the program, without its directory.
     pub(super) fn program(&self) -> &str {
         self.words[0].file_name()
@@ -149,98 +162,103 @@ impl Step {
 
     /// Returns whether its status decides which command runs next.
     pub(super) fn decides(&self) -> bool {
-        self.is_condition || ["&&", "||"].contains(&&*self.then)
+        self.is_condition || ["&&", "||"].contains(&&*self.operator_after)
     }
 }
 
 /// Returns the steps of a command in their order, including those of `sh -c '…'`.
-pub(super) fn steps(tokens: &[Token]) -> Vec<Step> {
+pub(super) fn steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
     let mut steps = Vec::new();
     collect(tokens, 0, &mut steps);
     steps
 }
 
-fn collect(tokens: &[Token], depth: usize, steps: &mut Vec<Step>) {
-    for piece in tokens.split_inclusive(|token| token.kind == Kind::Control) {
+fn collect(tokens: &[ShellToken], depth: usize, steps: &mut Vec<ShellStep>) {
+    for piece in tokens.split_inclusive(ShellToken::is_control) {
         let words = without_redirections(piece);
-        let is_reserved =
-            |word: &&Token| is_among(CONDITIONAL, &word.text) || is_among(RESERVED, &word.text);
+        let is_reserved = |word: &&ShellToken| {
+            is_among(CONDITIONAL, &word.text) || is_among(RESERVED, &word.text)
+        };
         let (reserved, words) = words.split_at(words.iter().take_while(is_reserved).count());
         let words = without_launchers(words);
         match script_of(words) {
             Some(script) if depth < DEPTH_MAX => collect(&script, depth + 1, steps),
             _ if words.is_empty() => {}
-            _ => steps.push(Step {
+            _ => steps.push(ShellStep {
                 words: words.to_vec(),
-                is_condition: reserved.iter().any(|it| is_among(CONDITIONAL, &it.text)),
-                then: String::new(),
+                is_condition: reserved
+                    .iter()
+                    .any(|word| is_among(CONDITIONAL, &word.text)),
+                operator_after: String::new(),
             }),
         }
         // What follows a bracket follows the last step within it.
-        let operator = piece.last().filter(|last| last.kind == Kind::Control);
-        let operator = operator.filter(|operator| !operator.is(&["(", ")"]));
-        if let (Some(operator), Some(step)) = (operator, steps.last_mut()) {
-            step.then.clone_from(&operator.text);
+        if let Some(operator) = piece.last()
+            && operator.is_control()
+            && !operator.is(&["(", ")"])
+            && let Some(step) = steps.last_mut()
+        {
+            step.operator_after.clone_from(&operator.text);
         }
     }
 }
 
-fn without_redirections(command: &[Token]) -> Vec<Token> {
-    let (mut words, mut tokens) = (Vec::new(), command.iter());
+fn without_redirections(command: &[ShellToken]) -> Vec<ShellToken> {
+    let mut words = Vec::new();
+    let mut tokens = command.iter();
     while let Some(token) = tokens.next() {
         match token.kind {
-            Kind::Literal | Kind::Expanded => words.push(token.clone()),
-            Kind::Redirection => drop(tokens.next()),
-            Kind::Control => {}
+            TokenKind::Literal | TokenKind::Expanded => words.push(token.clone()),
+            TokenKind::Redirection => drop(tokens.next()),
+            TokenKind::Control => {}
         }
     }
     words
 }
 
-fn without_launchers(mut words: &[Token]) -> &[Token] {
-    while let Some((first, mut rest)) = words.split_first() {
-        let is_it = |launcher: &&Launcher| is_among(launcher.names, first.file_name());
-        if let Some(launcher) = LAUNCHERS.iter().find(is_it) {
-            if script_of(words).is_some() {
-                break;
-            }
-            while let Some(option) = rest.first().filter(|word| word.text.starts_with('-')) {
-                let has_value = launcher.takes_value(&option.text);
-                rest = rest.get(1 + usize::from(has_value)..).unwrap_or_default();
-            }
-            rest = rest.get(launcher.operands..).unwrap_or_default();
-        } else if !first.is_assignment() {
-            break;
-        }
-        words = rest;
+fn without_launchers(mut words: &[ShellToken]) -> &[ShellToken] {
+    while let Some((first, rest)) = words.split_first() {
+        let launcher = LAUNCHERS
+            .iter()
+            .find(|launcher| is_among(launcher.names, first.file_name()));
+        words = match launcher {
+            // In `flock FILE -c SCRIPT`, the launcher acts as a shell.
+            Some(_) if script_of(words).is_some() => break,
+            Some(launcher) => launcher.command(rest),
+            None if first.is_assignment() => rest,
+            None => break,
+        };
     }
     words
 }
 
 /// Returns the tokens of the script in `sh -c SCRIPT`.
-fn script_of(words: &[Token]) -> Option<Vec<Token>> {
+fn script_of(words: &[ShellToken]) -> Option<Vec<ShellToken>> {
     let [program, between @ .., option, script] = words else {
         return None;
     };
     let is_short_option = option.text.starts_with('-') && !option.text.starts_with("--");
+    let announces_script = is_short_option && option.text.ends_with('c');
+    if !is_among(SHELLS, program.file_name()) || !announces_script {
+        return None;
+    }
     // A further word begins another command, to which the `-c` belongs. Numbers are options' values.
-    let is_operand = |word: &&Token| {
+    let is_operand = |word: &&ShellToken| {
         !word
             .text
-            .starts_with(|it: char| it == '-' || it.is_ascii_digit())
+            .starts_with(|c: char| c == '-' || c.is_ascii_digit())
     };
-    let operands = between.iter().filter(is_operand).count();
-    let is_own_option = operands <= usize::from(is_among(WITH_OPERAND, program.file_name()));
-    let is_shell = is_among(SHELLS, program.file_name());
-    if !(is_shell && is_short_option && option.text.ends_with('c') && is_own_option) {
+    let own_operands = usize::from(is_among(WITH_OPERAND, program.file_name()));
+    if between.iter().filter(is_operand).count() > own_operands {
         return None;
     }
     let mut tokens = shell::tokens(&script.text)?;
     if script.has_substitution() {
         // The outer shell has replaced these, even between the inner one's quotes.
-        let is_replaced = |token: &&mut Token| token.is_word() && token.text.contains(['$', '`']);
+        let is_replaced =
+            |token: &&mut ShellToken| token.is_word() && token.text.contains(['$', '`']);
         for token in tokens.iter_mut().filter(is_replaced) {
-            token.kind = Kind::Expanded;
+            token.kind = TokenKind::Expanded;
         }
     }
     Some(tokens)
@@ -263,9 +281,11 @@ mod tests {
             ("stdbuf -oL timeout --signal KILL 5 job", "job"),
             (">log", ""),
         ] {
-            let found = steps(&shell::tokens(command).expect(command));
-            let found = found.iter().map(|it| it.program().to_owned() + &it.then);
-            assert_eq!(Vec::from_iter(found).join(" "), expected);
+            let steps = steps(&shell::tokens(command).expect(command));
+            let programs = steps
+                .iter()
+                .map(|step| step.program().to_owned() + &step.operator_after);
+            assert_eq!(Vec::from_iter(programs).join(" "), expected);
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::cli::CrontabFormat as Format;
 /// The host web-1, with the users `deploy` and `mail`, and with dblock and mail in /usr/bin. Its
 /// store is PostgreSQL without a password, unless a line has `--local`. Lines with `PATH=/bare`
 /// find none.
-pub(super) struct Machine;
+pub(super) struct FakeHost;
 
 const SCRIPTS: [(&str, &str); 7] = [
     ("/opt/bare", "echo ${BASH_VERSION}\n"),
@@ -27,18 +27,18 @@ const SCRIPTS: [(&str, &str); 7] = [
     ("/opt/weekly.sh", "#!/bin/sh\nsudo apt-get -y upgrade\n"),
 ];
 
-impl Names for Machine {
+impl NameLookup for FakeHost {
     fn has_user(&self, name: &str) -> bool {
         ["root", "deploy", "mail"].contains(&name)
     }
 
     fn finds(&self, program: &str, path: &str) -> bool {
-        let is_in_path = path.split(':').any(|it| it == "/usr/bin");
-        program == "/opt/dblock" || ["dblock", "mail"].contains(&program) && is_in_path
+        let is_in_path = path.split(':').any(|directory| directory == "/usr/bin");
+        program == "/opt/dblock" || (["dblock", "mail"].contains(&program) && is_in_path)
     }
 }
 
-impl Host for Machine {
+impl CronHost for FakeHost {
     fn name(&self) -> &str {
         "web-1.example"
     }
@@ -50,8 +50,13 @@ impl Host for Machine {
         Some((*text).to_owned())
     }
 
-    fn password_fault(&self, user: Option<&str>, files: [Option<&str>; 2]) -> Option<String> {
-        Some(format!("{} cannot read {}", user?, files[0]?))
+    fn password_fault(
+        &self,
+        user: Option<&str>,
+        file: Option<&str>,
+        _: Option<&str>,
+    ) -> Option<String> {
+        Some(format!("{} cannot read {}", user?, file?))
     }
 
     fn store(&self, launch: &Launch<'_>) -> StoreSetting {
@@ -72,7 +77,7 @@ impl Host for Machine {
     }
 }
 
-pub(super) const OPTIONS: Options<'_> = Options {
+pub(super) const OPTIONS: ConvertOptions<'_> = ConvertOptions {
     prefix: "",
     program: "/opt/dblock",
     store: "",
@@ -80,8 +85,8 @@ pub(super) const OPTIONS: Options<'_> = Options {
     mode: Mode::Filter,
 };
 
-pub(super) fn converted(text: &str, format: Option<Format>) -> Result<Edit, Note> {
-    convert(&Table::read(text, format, &Machine)?, &OPTIONS, &Machine)
+pub(super) fn converted(text: &str, format: Option<Format>) -> Result<Edit, LineNote> {
+    convert(&Table::read(text, format, &FakeHost)?, &OPTIONS, &FakeHost)
 }
 
 /// Splits a table with `=>` between its columns into crontabs and what is expected of each.
@@ -96,7 +101,7 @@ fn cases(table: &str) -> impl Iterator<Item = (String, &str)> {
 
 /// Checks that there is one note with these words, or without words that there is none.
 #[track_caller]
-fn assert_one_note(notes: &[Note], words: &str, text: &str) {
+fn assert_one_note(notes: &[LineNote], words: &str, text: &str) {
     match notes {
         [] if words.is_empty() => {}
         [one] if !words.is_empty() && one.text.contains(words) => {}
@@ -110,12 +115,15 @@ fn assert_one_note(notes: &[Note], words: &str, text: &str) {
 fn round_trip(text: &str, format: Option<Format>) -> String {
     let once = converted(text, format).expect(text).text;
     assert_eq!(converted(&once, format).expect(text).text, once);
-    let table = Table::read(&once, format, &Machine).expect(text);
+    let table = Table::read(&once, format, &FakeHost).expect(text);
     assert_eq!(undo(&table).expect(text).text, text);
-    let before = check(&Table::read(text, format, &Machine).expect(text), &Machine);
-    let after = check(&table, &Machine);
+    let before = check(
+        &Table::read(text, format, &FakeHost).expect(text),
+        &FakeHost,
+    );
+    let after = check(&table, &FakeHost);
     assert!(
-        after.iter().all(|it| before.contains(it)),
+        after.iter().all(|note| before.contains(note)),
         "{once}{after:?}"
     );
     let words = once.split(' ').map(|word| {
@@ -259,7 +267,9 @@ fn edits_of_a_converted_crontab_are_followed() {
 fn user_of_another_machine_is_pointed_out() {
     let doubts = |text| {
         let notes = converted(text, None).expect(text).notes;
-        notes.iter().any(|it| it.text.contains("--format system"))
+        notes
+            .iter()
+            .any(|note| note.text.contains("--format system"))
     };
     assert!(doubts("@daily ubuntu /opt/job\n"));
     assert!(!doubts("@daily cd /opt && ./job\n@daily mail $TO\n"));
@@ -332,7 +342,10 @@ fn check_finds_each_kind_of_mistake() {
         0 2 * * * RUN x\n@reboot RUN x               =>
         0 1 * * * dblock run -k k a\n0 2 * * * dblock run -k k b =>"#;
     for (text, words) in cases(table) {
-        let found = check(&Table::read(&text, None, &Machine).expect(&text), &Machine);
-        assert_one_note(&found, words, &text);
+        let problems = check(
+            &Table::read(&text, None, &FakeHost).expect(&text),
+            &FakeHost,
+        );
+        assert_one_note(&problems, words, &text);
     }
 }

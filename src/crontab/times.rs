@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::table::Job;
+use super::job_line::JobLine;
 use crate::cli::{self, CrontabFormat as Format};
 use crate::schedule::{Calendar, Every, default_grace};
 
@@ -19,7 +19,7 @@ pub(super) struct Times {
 
 impl Times {
     /// Returns `None` for a line that has no due times.
-    pub(super) fn of(job: &Job<'_>) -> Result<Option<Self>, String> {
+    pub(super) fn of(job: &JobLine<'_>) -> Result<Option<Self>, String> {
         let (mut fields, mut spread) = match &*job.fields {
             "@reboot" => return Ok(None),
             fields => cli::earliest_times(fields)?,
@@ -27,10 +27,11 @@ impl Times {
         if job.format == Format::Busybox {
             fields = as_busybox_reads(&fields);
         }
-        let minutes = job
-            .variable("RANDOM_DELAY")
-            .and_then(|it| it.parse::<u16>().ok());
-        spread += Duration::from_secs(60) * minutes.unwrap_or(0).into();
+        if let Some(delay) = job.variable("RANDOM_DELAY")
+            && let Ok(minutes) = delay.parse::<u16>()
+        {
+            spread += Duration::from_secs(60) * minutes.into();
+        }
         let calendar = match fields.parse::<Calendar>() {
             Err(why) if why == Calendar::NEVER => return Ok(None),
             calendar => calendar?,
@@ -60,7 +61,7 @@ fn as_busybox_reads(fields: &str) -> String {
 }
 
 /// Returns the value of `--every` for all lines of one job.
-pub(super) fn every<'a>(job: &Job<'_>, lines: impl IntoIterator<Item = &'a Times>) -> String {
+pub(super) fn every<'a>(job: &JobLine<'_>, lines: impl IntoIterator<Item = &'a Times>) -> String {
     let mut all = Vec::new();
     for times in lines {
         if !all.contains(&&*times.fields) {
@@ -76,7 +77,9 @@ pub(super) fn every<'a>(job: &Job<'_>, lines: impl IntoIterator<Item = &'a Times
 /// Returns the value of `--grace`, if any line may start late.
 pub(super) fn grace<'a>(lines: impl IntoIterator<Item = &'a Times>) -> Option<String> {
     let late = lines.into_iter().filter(|times| !times.spread.is_zero());
-    let longest = late.map(|it| it.spread + default_grace(it.period)).max()?;
+    let longest = late
+        .map(|times| times.spread + default_grace(times.period))
+        .max()?;
     Some(format!("{}m", longest.as_secs().div_ceil(60)))
 }
 
@@ -90,18 +93,31 @@ pub(super) fn fits(lines: &str, every: &str, grace: Option<&str>) -> bool {
         .unwrap_or_default();
     match cli::every(every) {
         Ok(Every::Calendar(due)) => {
-            // With a long grace, a line asks more often on purpose.
-            let asks_more_often = || grace >= due.gaps().0 / 2 && starts.includes(&due);
-            let is_same_zone = !lines.starts_with("CRON_TZ=")
-                || !every.starts_with("CRON_TZ=")
-                || starts.zone() == due.zone();
-            is_same_zone && (starts.includes(&due) && due.includes(&starts) || asks_more_often())
+            let both_name_a_zone = lines.starts_with("CRON_TZ=") && every.starts_with("CRON_TZ=");
+            let zones_differ = both_name_a_zone && starts.zone() != due.zone();
+            !zones_differ && fits_calendar(&starts, &due, grace)
         }
-        Ok(Every::Interval(length)) => {
-            let (shortest, longest) = starts.gaps();
-            (shortest > length / 2 || grace >= length / 2)
-                && longest <= length + grace.max(length / 4)
-        }
+        Ok(Every::Interval(length)) => fits_interval(&starts, length, grace),
         Err(_) => false,
     }
+}
+
+fn fits_calendar(starts: &Calendar, due: &Calendar, grace: Duration) -> bool {
+    if !starts.includes(due) {
+        return false;
+    }
+    if due.includes(starts) {
+        return true;
+    }
+    // With a long grace, a line asks more often on purpose.
+    let (shortest_gap, _) = due.gaps();
+    grace >= shortest_gap / 2
+}
+
+fn fits_interval(starts: &Calendar, length: Duration, grace: Duration) -> bool {
+    let (shortest_gap, longest_gap) = starts.gaps();
+    let has_long_grace = grace >= length / 2;
+    let starts_too_often = shortest_gap <= length / 2 && !has_long_grace;
+    let starts_too_rarely = longest_gap > length + grace.max(length / 4);
+    !starts_too_often && !starts_too_rarely
 }

@@ -1,19 +1,20 @@
 //! Writes the `dblock run … --` that goes before a job's command.
 
 use super::command::{self, random_delay};
-use super::host::{Host, StoreSetting, need_of_shell, withheld_password};
+use super::host::{CronHost, StoreSetting, need_of_shell, withheld_password};
+use super::job_line::JobLine;
 use super::keys::{JobKey, Keys};
 use super::launch::Launch;
 use super::naming;
+use super::note::LineNote;
 use super::passwords::without_piped_password;
-use super::shell::{self, Token, quoted};
-use super::table::{Job, Note};
+use super::shell::{self, ShellToken, quoted};
 use super::times::{self, Times};
 use crate::cli::CrontabFormat as Format;
 use crate::system::shell::quote;
 
 #[derive(Clone, Copy)]
-pub(crate) struct Options<'a> {
+pub(crate) struct ConvertOptions<'a> {
     /// The beginning of all generated keys.
     pub prefix: &'a str,
     /// The path of dblock, for a crontab in whose `PATH` it is not.
@@ -35,32 +36,32 @@ pub(crate) enum Mode {
 
 /// A job that is about to be put under the lock.
 pub(super) struct Wrapper<'a> {
-    pub job: &'a Job<'a>,
-    pub options: &'a Options<'a>,
-    pub host: &'a dyn Host,
+    pub job: &'a JobLine<'a>,
+    pub options: &'a ConvertOptions<'a>,
+    pub host: &'a dyn CronHost,
     /// What runs under the lock: the command without a random delay at its beginning.
-    pub tokens: &'a [Token],
+    pub tokens: &'a [ShellToken],
     times: &'a Times,
 }
 
 impl<'a> Wrapper<'a> {
     pub(super) fn new(
-        job: &'a Job<'a>,
+        job: &'a JobLine<'a>,
         times: &'a Times,
-        options: &'a Options<'a>,
-        host: &'a dyn Host,
+        options: &'a ConvertOptions<'a>,
+        host: &'a dyn CronHost,
     ) -> Self {
-        let delay = random_delay(&job.tokens).filter(|it| it.longest <= times.period / 2);
+        let delay = random_delay(&job.tokens).filter(|delay| delay.longest <= times.period / 2);
         Self {
             job,
             options,
             host,
-            tokens: &job.tokens[delay.map_or(0, |delay| delay.length)..],
+            tokens: &job.tokens[delay.map_or(0, |delay| delay.token_count)..],
             times,
         }
     }
 
-    pub(super) fn key(&self, keys: &mut Keys) -> Result<JobKey, Note> {
+    pub(super) fn key(&self, keys: &mut Keys) -> Result<JobKey, LineNote> {
         keys.key_for(
             self.job,
             self.tokens,
@@ -98,46 +99,46 @@ impl<'a> Wrapper<'a> {
         } else {
             self.locked_part()
         };
-        let (head, tail) = (job.head.trim_start(), job.tail.trim_end());
+        let head = job.head.trim_start();
+        let tail = job.tail.trim_end();
         let line = format!("{head}{start}{more_options} -- {command}{tail}");
         without_piped_password(&line, job.command, &job.tokens)
     }
 
+    /// Returns what follows the `--`.
     fn locked_part(&self) -> String {
-        let (job, tokens) = (self.job, self.tokens);
-        // Hosts with different commands for one key report a mismatch, so the filter changes its
-        // output only for a job that is known to go wrong.
-        let needs_shell = || {
-            let need = need_of_shell(job, &tokens[0].text, self.host);
-            need.is_some_and(|need| need.is_certain || self.options.mode != Mode::Filter)
-        };
-        if command::is_plain(job, tokens) && !needs_shell() {
+        let Self { job, tokens, .. } = *self;
+        if command::is_plain(job, tokens) && !self.needs_shell() {
             job.command[tokens[0].span.start..].to_owned()
         } else {
             command::through_shell(job, tokens)
         }
     }
 
+    fn needs_shell(&self) -> bool {
+        let need = need_of_shell(self.job, &self.tokens[0].text, self.host);
+        // Hosts with different commands for one key report a mismatch, so the filter changes its
+        // output only for a job that is known to go wrong.
+        need.is_some_and(|need| need.is_certain || self.options.mode != Mode::Filter)
+    }
+
     /// Returns dblock and its options.
     fn start(&self, key: &str) -> String {
         let job = self.job;
-        let is_found = self.host.finds("dblock", job.path());
-        let program = quote(if is_found {
+        let is_in_path = self.host.finds("dblock", job.path());
+        let program = quote(if is_in_path {
             "dblock"
         } else {
             self.options.program
         });
-        let (every, store) = (
-            quoted(&times::every(job, [self.times])),
-            self.store_options(),
-        );
+        let every = quoted(&times::every(job, [self.times]));
+        let store = self.store_options();
         let mut start = format!("{program} run --every {every} --key {}{store}", quote(key));
         if self.options.mode == (Mode::Install { reruns: false }) {
             start += " --tries 1";
         }
-        if self
-            .launch(&store)
-            .is_some_and(|it| withheld_password(&it, self.host).is_some())
+        if let Some(launch) = self.launch(&store)
+            && withheld_password(&launch, self.host).is_some()
         {
             start += " --pass-credentials";
         }
@@ -148,7 +149,7 @@ impl<'a> Wrapper<'a> {
     /// on, so if the line would find no store without them, options stand in for them.
     fn store_options(&self) -> String {
         let given = self.options.store.to_owned();
-        let setting = |options: &str| self.launch(options).map(|it| self.host.store(&it));
+        let setting = |options: &str| self.launch(options).map(|launch| self.host.store(&launch));
         if self.job.format != Format::Busybox || setting(&given) != Some(StoreSetting::Missing) {
             return given;
         }
@@ -156,8 +157,9 @@ impl<'a> Wrapper<'a> {
         let is_safe = |value: &&str| !value.contains('#') && !(self.options.has_password)(value);
         let mut options = given.clone();
         for (name, option) in [("DBLOCK_URL", "url"), ("DBLOCK_CONFIG", "config")] {
-            let value = self.job.variable(name).filter(is_safe);
-            options.extend(value.map(|value| format!(" --{option}={}", quote(value))));
+            if let Some(value) = self.job.variable(name).filter(is_safe) {
+                options += &format!(" --{option}={}", quote(value));
+            }
         }
         match setting(&options) {
             None | Some(StoreSetting::Refused(_)) => given,

@@ -26,15 +26,16 @@ use crate::system::{account, fork};
 
 /// An error on its way to the parent, with as much of its kind as the exit status needs.
 #[derive(Serialize, Deserialize)]
-enum Failure {
+enum ChildError {
     Unavailable(String),
     Settings(String),
     Internal(String),
 }
 
-impl From<Error> for Failure {
+impl From<Error> for ChildError {
     fn from(error: Error) -> Self {
-        let (exit, text) = (Exit::of(&error), format!("{error:#}"));
+        let exit = Exit::of(&error);
+        let text = format!("{error:#}");
         if exit == Status::Unavailable.into() {
             Self::Unavailable(text)
         } else if exit == Status::Internal.into() {
@@ -45,12 +46,12 @@ impl From<Error> for Failure {
     }
 }
 
-impl From<Failure> for Error {
-    fn from(failure: Failure) -> Self {
+impl From<ChildError> for Error {
+    fn from(failure: ChildError) -> Self {
         match failure {
-            Failure::Unavailable(text) => StoreError::Unreachable(text).into(),
-            Failure::Settings(text) => ConfigError::Config(text).into(),
-            Failure::Internal(text) => anyhow!(text),
+            ChildError::Unavailable(text) => StoreError::Unreachable(text).into(),
+            ChildError::Settings(text) => ConfigError::Config(text).into(),
+            ChildError::Internal(text) => anyhow!(text),
         }
     }
 }
@@ -66,26 +67,29 @@ pub(super) fn as_cron<T: Serialize + DeserializeOwned>(
     let (reader, writer) = io::pipe()?;
     let (child, mut reader) = fork::spawn(c"dblock", reader, move |mask| {
         mask.thread_set_mask()?;
-        let result = enter(launch, account).and_then(|()| {
+        let result = imitate_cron(launch, account).and_then(|()| {
             let mut session = Session::with(None, Sources::new(&launch.store));
             session.console = console;
             task(&mut session)
         });
-        let answer = serde_json::to_vec(&result.map_err(Failure::from))?;
+        let answer = serde_json::to_vec(&result.map_err(ChildError::from))?;
         io::Write::write_all(&mut &writer, &answer)
     })?;
     let mut answer = Vec::new();
     reader.read_to_end(&mut answer)?;
     fork::join(child);
-    let result: Result<T, Failure> =
+    let result: Result<T, ChildError> =
         serde_json::from_slice(&answer).context("the process that asks the store has died")?;
     Ok(result?)
 }
 
-fn enter(launch: &Launch<'_>, account: &Account) -> Result<(), Error> {
+/// Gives this process the session, user, directory and variables of a cron job.
+fn imitate_cron(launch: &Launch<'_>, account: &Account) -> Result<(), Error> {
     unistd::setsid()?;
     unistd::dup2_stdin(File::open("/dev/null")?)?;
-    if let Some(user) = account.user.as_ref().filter(|user| user.uid != geteuid()) {
+    if let Some(user) = &account.user
+        && user.uid != geteuid()
+    {
         become_user(user)?;
     }
     // After the change of the user, which resets it. Ctrl-C no longer reaches this session.

@@ -15,13 +15,15 @@ pub(super) fn check(
     input: &Input<'_>,
 ) -> Result<Exit, Error> {
     let machine = Machine::new(&args.store);
-    let (mut problems, mut mentions) = match input.table(args, &machine) {
-        Ok(table) => (
-            crontab::check(&table, &machine),
-            crontab::review(&table, &machine),
-        ),
-        Err(problem) => (vec![problem], Vec::new()),
-    };
+    let mut problems = Vec::new();
+    let mut mentions = Vec::new();
+    match input.table(args, &machine) {
+        Ok(table) => {
+            problems = crontab::check(&table, &machine);
+            mentions = crontab::review(&table, &machine);
+        }
+        Err(problem) => problems.push(problem),
+    }
     if args.strict {
         problems.append(&mut mentions);
         problems.sort_by_key(|note| note.line);

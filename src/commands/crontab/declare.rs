@@ -4,9 +4,9 @@ use anyhow::Error;
 
 use crate::commands::session::Session;
 use crate::config;
-use crate::crontab::{Conflict, Expected, Known, Others};
-use crate::health::diagnosis::on_key;
+use crate::crontab::{ExpectedJob, KeyConflict, StoredJob, StoredJobs};
 use crate::lock::Key;
+use crate::output::on_key;
 use crate::schedule::state::Declarer;
 use crate::schedule::{Every, ScheduleState, state};
 
@@ -17,10 +17,16 @@ pub(super) fn declarer(prefix: Option<&str>, name: &str) -> Declarer {
 }
 
 /// Returns the scheduled jobs in the store.
-pub(super) fn known(session: &mut Session, declarer: &Declarer) -> Result<Vec<Known>, Error> {
-    let summary = |schedule: &ScheduleState| Known {
+pub(super) fn stored_jobs(
+    session: &mut Session,
+    declarer: &Declarer,
+) -> Result<Vec<StoredJob>, Error> {
+    let summary = |schedule: &ScheduleState| StoredJob {
         key: schedule.key().as_str().to_owned(),
-        fields: schedule.calendar.as_ref().map(|it| it.fields().to_owned()),
+        fields: schedule
+            .calendar
+            .as_ref()
+            .map(|calendar| calendar.fields().to_owned()),
         crontab: schedule.declaring_crontab(),
         is_only_here: schedule.is_known_only_to(declarer),
     };
@@ -30,7 +36,7 @@ pub(super) fn known(session: &mut Session, declarer: &Declarer) -> Result<Vec<Kn
 
 pub(super) fn declare<'a>(
     session: &mut Session,
-    jobs: impl IntoIterator<Item = &'a Expected<'a>>,
+    jobs: impl IntoIterator<Item = &'a ExpectedJob<'a>>,
     declarer: &Declarer,
 ) -> Result<(), Error> {
     // The host's own zone: cron does not get this shell's TZ.
@@ -40,28 +46,29 @@ pub(super) fn declare<'a>(
             (Every::Calendar(calendar), Some(zone)) => Every::Calendar(calendar.or_in(zone)),
             (every, _) => every.clone(),
         };
-        let (key, grace) = (&job.key, job.grace);
+        let key = &job.key;
+        let grace = job.grace;
         let rule = |rows: &mut _, now| state::declare(rows, key, &every, grace, declarer, now);
         session.ask(|store| store.amend(key, &rule))?;
     }
     Ok(())
 }
 
-/// Returns what dblock has seen.
-pub(super) fn finding(conflict: &Conflict, key: &Key) -> String {
+/// Describes a conflict about this key.
+pub(super) fn finding(conflict: &KeyConflict, key: &Key) -> String {
     match conflict {
-        Conflict::Twin(twin) => format!(
+        KeyConflict::Twin(twin) => format!(
             "the store has \"{twin}\" with the same name and times; if that is the same job on \
              another host, it runs twice"
         ),
-        Conflict::Clash => format!(
+        KeyConflict::Clash => format!(
             "another crontab has declared \"{key}\" too; if these are two jobs, only one of them runs"
         ),
     }
 }
 
 /// Returns how to settle a conflict by hand. `crontab` is the name of this crontab.
-pub(super) fn remedy(conflict: &Conflict, job: &Expected<'_>, crontab: &str) -> String {
+pub(super) fn remedy(conflict: &KeyConflict, job: &ExpectedJob<'_>, crontab: &str) -> String {
     let key = other_key(conflict, &job.key, crontab);
     let how = if job.is_converted && !job.is_named {
         format!("put '# dblock: --key {key}' above the line and convert again")
@@ -69,16 +76,16 @@ pub(super) fn remedy(conflict: &Conflict, job: &Expected<'_>, crontab: &str) -> 
         format!("give it --key {key}")
     };
     match conflict {
-        Conflict::Twin(_) => format!("in that case make the commands equal, {how}"),
-        Conflict::Clash => format!("in that case {how}, on each host"),
+        KeyConflict::Twin(_) => format!("in that case make the commands equal, {how}"),
+        KeyConflict::Clash => format!("in that case {how}, on each host"),
     }
 }
 
 /// Returns the key that settles a conflict. It is the same on every host.
-pub(super) fn other_key(conflict: &Conflict, key: &Key, crontab: &str) -> String {
+pub(super) fn other_key(conflict: &KeyConflict, key: &Key, crontab: &str) -> String {
     match conflict {
-        Conflict::Twin(twin) => twin.clone(),
-        Conflict::Clash => {
+        KeyConflict::Twin(twin) => twin.clone(),
+        KeyConflict::Clash => {
             let name = crontab.trim_start_matches('/');
             let is_odd = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
             format!("{key}.{}", name.replace(is_odd, "-"))
@@ -88,9 +95,9 @@ pub(super) fn other_key(conflict: &Conflict, key: &Key, crontab: &str) -> String
 
 /// Returns a line about each job that the crontab had at an earlier declaration, and no longer has.
 /// Those in `conflicts` have been mentioned already.
-pub(super) fn gone(others: &Others<'_>, conflicts: &[Conflict]) -> Vec<String> {
-    let is_mentioned = |job: &&Known| conflicts.contains(&Conflict::Twin(job.key.clone()));
-    let describe = |job: &Known| {
+pub(super) fn gone(stored: &StoredJobs<'_>, conflicts: &[KeyConflict]) -> Vec<String> {
+    let is_mentioned = |job: &&StoredJob| conflicts.contains(&KeyConflict::Twin(job.key.clone()));
+    let describe = |job: &StoredJob| {
         let key = Key::from_store(job.key.clone());
         if job.is_only_here {
             let retire = on_key("retire", &key);
@@ -105,6 +112,6 @@ pub(super) fn gone(others: &Others<'_>, conflicts: &[Conflict]) -> Vec<String> {
             )
         }
     };
-    let gone = others.gone().into_iter().filter(|job| !is_mentioned(job));
+    let gone = stored.gone().into_iter().filter(|job| !is_mentioned(job));
     gone.map(describe).collect()
 }

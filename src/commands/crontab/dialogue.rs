@@ -77,23 +77,26 @@ impl Dialogue {
             self.show_line(proposal, &config::without_passwords(line));
         }
         if proposal.is_open {
-            let (one, every) = (("one", Placement::OneHost), ("every", Placement::EveryHost));
-            let (question, choices) = match proposal.placement {
-                Placement::OneHost => ("Run it on one host, or on every host?", [one, every]),
-                Placement::EveryHost => ("Run it on every host, or on one host?", [every, one]),
-                Placement::Unchanged if proposal.line_instead.is_some() => (
-                    "Leave it to every host, or take that line for one?",
-                    [("leave", Placement::Unchanged), one],
-                ),
-                Placement::Unchanged => (
-                    "Leave it to every host, or run it on one?",
-                    [("leave", Placement::Unchanged), one],
-                ),
-            };
-            proposal.placement = self.choose(&format!("  {question}"), choices)?;
+            proposal.placement = self.ask_placement(proposal)?;
             proposal.is_answered = self.asks;
         }
         Ok(())
+    }
+
+    fn ask_placement(self, proposal: &Proposal) -> Result<Placement, Error> {
+        let one = ("one", Placement::OneHost);
+        let every = ("every", Placement::EveryHost);
+        let leave = ("leave", Placement::Unchanged);
+        let (question, choices) = match proposal.placement {
+            Placement::OneHost => ("Run it on one host, or on every host?", [one, every]),
+            Placement::EveryHost => ("Run it on every host, or on one host?", [every, one]),
+            Placement::Unchanged if proposal.line_instead.is_some() => (
+                "Leave it to every host, or take that line for one?",
+                [leave, one],
+            ),
+            Placement::Unchanged => ("Leave it to every host, or run it on one?", [leave, one]),
+        };
+        self.choose(&format!("  {question}"), choices)
     }
 
     /// Shows the line to write in place of a job's. It is not wrapped, so that it can be copied.
@@ -141,7 +144,9 @@ impl Dialogue {
         if self.asks {
             self.gap();
         }
-        if self.choose("Install the new crontab?", [("yes", true), ("no", false)])? {
+        let is_confirmed =
+            self.choose("Install the new crontab?", [("yes", true), ("no", false)])?;
+        if is_confirmed {
             Ok(())
         } else {
             Err(not_confirmed())
@@ -154,9 +159,9 @@ impl Dialogue {
         question: &str,
         choices: [Choice<T>; 2],
     ) -> Result<T, Error> {
-        let [(proposed, proposal), (other, _)] = choices;
+        let [(proposed, proposed_value), (other, _)] = choices;
         if !self.asks {
-            return Ok(proposal);
+            return Ok(proposed_value);
         }
         let mut prompt = format!("{question} [{}/{other}] ", proposed.to_uppercase());
         loop {
@@ -180,14 +185,13 @@ fn not_confirmed() -> Error {
 
 /// Returns a clause as a sentence.
 fn sentence(clause: &str) -> String {
-    let mut letters = clause.chars();
-    let first = letters.next().map(|first| first.to_ascii_uppercase());
+    let mut sentence = format!("{clause}.");
     // These names are always written in lower case.
-    if ["dblock", "whenever"]
+    let begins_with_name = ["dblock", "whenever"]
         .iter()
-        .any(|name| clause.starts_with(name))
-    {
-        return format!("{clause}.");
+        .any(|name| clause.starts_with(name));
+    if !begins_with_name && let Some(first_letter) = sentence.get_mut(..1) {
+        first_letter.make_ascii_uppercase();
     }
-    first.into_iter().chain(letters).chain(['.']).collect()
+    sentence
 }

@@ -17,9 +17,9 @@ use super::options::{options, program};
 use crate::cli::{self, CrontabArgs};
 use crate::commands::session::Session;
 use crate::config::{self, ConfigError};
-use crate::crontab::{self, Conflict, Mode, Note, Others, Table};
+use crate::crontab::{self, KeyConflict, LineNote, Mode, StoredJobs, Table};
 use crate::exit::Exit;
-use crate::output;
+use crate::output::{self, Console};
 use crate::system::clock;
 
 /// How long a failing command waits for an input that it may not have been meant to get.
@@ -30,7 +30,8 @@ pub(super) fn filter(
     args: &CrontabArgs,
     file: Option<&Path>,
 ) -> Result<Exit, Error> {
-    let (mut source, mut bytes) = (open(file)?, Vec::new());
+    let mut source = open(file)?;
+    let mut bytes = Vec::new();
     let input = Input::read(file, &mut source, &mut bytes);
     let edit = AssertUnwindSafe(|| edit(&mut session, args, &input?));
     match panic::catch_unwind(edit).unwrap_or_else(|_| Err(anyhow!("internal error"))) {
@@ -47,19 +48,30 @@ pub(super) fn filter(
 
 /// Prints the input of a `dblock crontab` whose command line is wrong, for the same reason.
 pub(crate) fn pass_through(args: &[OsString]) {
-    let definition = cli::command();
-    let options = definition.find_subcommand("crontab").into_iter();
-    let options = options.flat_map(clap::Command::get_arguments);
-    let with_value = options.filter(|option| option.get_action().takes_values());
-    let with_value =
-        Vec::from_iter(with_value.filter_map(|it| Some(format!("--{}", it.get_long()?))));
-    let file = args.windows(2).skip(1).rfind(|pair| {
-        Path::new(&pair[1]).is_file() && !with_value.iter().any(|option| pair[0] == **option)
-    });
-    match file.and_then(|pair| fs::File::open(&pair[1]).ok()) {
+    match file_argument(args).and_then(|path| fs::File::open(path).ok()) {
         Some(mut file) => drop(io::copy(&mut file, &mut io::stdout())),
         None => pass_standard_input(),
     }
+}
+
+/// Returns the last argument that names a file and is not the value of an option.
+fn file_argument(args: &[OsString]) -> Option<&Path> {
+    let definition = cli::command();
+    let options = definition.find_subcommand("crontab").into_iter();
+    let options_with_value: Vec<String> = options
+        .flat_map(clap::Command::get_arguments)
+        .filter(|option| option.get_action().takes_values())
+        .filter_map(clap::Arg::get_long)
+        .map(|name| format!("--{name}"))
+        .collect();
+    for pair in args.windows(2).skip(1).rev() {
+        let path = Path::new(&pair[1]);
+        let is_value = options_with_value.iter().any(|option| pair[0] == **option);
+        if !is_value && path.is_file() {
+            return Some(path);
+        }
+    }
+    None
 }
 
 /// Copies standard input to standard output, unless nothing seems to come.
@@ -92,8 +104,9 @@ pub(super) fn open(file: Option<&Path>) -> Result<Box<dyn Read>, ConfigError> {
 }
 
 fn edit(session: &mut Session, args: &CrontabArgs, input: &Input<'_>) -> Result<Vec<u8>, Error> {
-    let (console, machine) = (session.console, Machine::new(&args.store));
-    let invalid = |note: Note| input.invalid(&note);
+    let console = session.console;
+    let machine = Machine::new(&args.store);
+    let invalid = |note: LineNote| input.invalid(&note);
     let table = input.table(args, &machine).map_err(invalid)?;
     let edit = if args.undo {
         crontab::undo(&table)
@@ -106,9 +119,11 @@ fn edit(session: &mut Session, args: &CrontabArgs, input: &Input<'_>) -> Result<
     let mut lines = Vec::from_iter(edit.notes.iter().map(|note| input.describe(note)));
     if args.declare {
         let edited = edited.as_ref().map_err(|note| input.invalid(note))?;
-        lines.extend(declaration(session, args, input, edited, &machine)?);
+        lines.extend(declare_jobs(session, args, input, edited, &machine)?);
     }
-    lines.iter().for_each(|line| console.notice(line));
+    for line in &lines {
+        console.notice(line);
+    }
     // Even with --quiet, because the job runs twice until all hosts have the new key.
     for note in &edit.new_keys {
         console.warn(&input.describe(note));
@@ -116,16 +131,7 @@ fn edit(session: &mut Session, args: &CrontabArgs, input: &Input<'_>) -> Result<
     if edit.text == input.text {
         console.notice(&"nothing to change");
     } else if !args.undo {
-        let has_store =
-            args.store.url.is_some() || args.store.local || input.text.contains("DBLOCK_URL");
-        if config::has_url_variable() && !has_store {
-            console.warn(&"warning: cron does not pass DBLOCK_URL on; put the url into /etc/dblock/config.toml");
-        } else if let Some(note) = edited
-            .ok()
-            .and_then(|it| crontab::missing_settings(&it, &machine))
-        {
-            console.notice(&format_args!("warning: {}", note.text));
-        }
+        warn_of_missing_store(console, args, input, edited.as_ref().ok(), &machine);
         console.notice(
             &"each job with a key runs on one host; '# dblock: skip' above one leaves it to all",
         );
@@ -133,8 +139,29 @@ fn edit(session: &mut Session, args: &CrontabArgs, input: &Input<'_>) -> Result<
     Ok(bytes)
 }
 
+/// Warns if the lines of a converted crontab would find no store when cron runs them.
+fn warn_of_missing_store(
+    console: Console,
+    args: &CrontabArgs,
+    input: &Input<'_>,
+    converted: Option<&Table<'_>>,
+    machine: &Machine,
+) {
+    let names_store =
+        args.store.url.is_some() || args.store.local || input.text.contains("DBLOCK_URL");
+    if config::has_url_variable() && !names_store {
+        console.warn(
+            &"warning: cron does not pass DBLOCK_URL on; put the url into /etc/dblock/config.toml",
+        );
+    } else if let Some(table) = converted
+        && let Some(note) = crontab::missing_settings(table, machine)
+    {
+        console.notice(&format_args!("warning: {}", note.text));
+    }
+}
+
 /// Declares the jobs of a converted crontab, and returns what to say about that.
-fn declaration(
+fn declare_jobs(
     session: &mut Session,
     args: &CrontabArgs,
     input: &Input<'_>,
@@ -144,27 +171,25 @@ fn declaration(
     let jobs = crontab::expected(table).map_err(|note| input.invalid(&note))?;
     let name = input.name(machine);
     let declarer = declare::declarer(args.prefix.as_deref(), &name);
-    let known = declare::known(session, &declarer)?;
+    let stored = declare::stored_jobs(session, &declarer)?;
     declare::declare(session, &jobs, &declarer)?;
 
-    let others = Others::new(&known, &jobs, declarer.crontab);
-    let (mut lines, mut conflicts) = (vec![format!("jobs declared: {}", jobs.len())], Vec::new());
+    let stored = StoredJobs::new(&stored, &jobs, declarer.crontab);
+    let mut lines = vec![format!("jobs declared: {}", jobs.len())];
+    let mut conflicts = Vec::new();
     for job in &jobs {
-        let Some(conflict) = others.conflict(job) else {
+        let Some(conflict) = stored.conflict(job) else {
             continue;
         };
         // A comment that names the key is the answer about its twins.
-        if conflict == Conflict::Clash || !job.is_named {
+        if conflict == KeyConflict::Clash || !job.is_named {
             let finding = declare::finding(&conflict, &job.key);
-            let text = format!(
-                "warning: {finding}; {}",
-                declare::remedy(&conflict, job, &name)
-            );
-            let line = job.lines[0];
-            lines.push(input.describe(&Note { line, text }));
+            let remedy = declare::remedy(&conflict, job, &name);
+            let note = LineNote::new(job.lines[0], format!("warning: {finding}; {remedy}"));
+            lines.push(input.describe(&note));
         }
         conflicts.push(conflict);
     }
-    lines.extend(declare::gone(&others, &conflicts));
+    lines.extend(declare::gone(&stored, &conflicts));
     Ok(lines)
 }

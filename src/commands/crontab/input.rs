@@ -8,7 +8,7 @@ use anyhow::{Context as _, Error};
 use super::machine::{self, Machine};
 use crate::cli::{CrontabArgs, CrontabFormat as Format};
 use crate::config::{self, ConfigError};
-use crate::crontab::{Names as _, Note, Table};
+use crate::crontab::{LineNote, NameLookup as _, Table};
 
 /// The largest crontab, in bytes.
 const SIZE_MAX: u64 = 4 << 20;
@@ -27,8 +27,11 @@ impl<'a> Input<'a> {
         source: impl Read,
         bytes: &mut Vec<u8>,
     ) -> Result<Self, Error> {
-        let size = source.take(SIZE_MAX + 1).read_to_end(bytes);
-        if size.context("cannot read the crontab")? as u64 > SIZE_MAX {
+        let size = source
+            .take(SIZE_MAX + 1)
+            .read_to_end(bytes)
+            .context("cannot read the crontab")?;
+        if size as u64 > SIZE_MAX {
             let why = format!("a crontab has at most {SIZE_MAX} bytes");
             return Err(ConfigError::Config(why).into());
         }
@@ -49,15 +52,21 @@ impl<'a> Input<'a> {
         bytes.context("save the crontab as UTF-8")
     }
 
-    pub(super) fn table(&self, args: &CrontabArgs, machine: &Machine) -> Result<Table<'_>, Note> {
+    pub(super) fn table(
+        &self,
+        args: &CrontabArgs,
+        machine: &Machine,
+    ) -> Result<Table<'_>, LineNote> {
         let is_of_a_user = self.file.is_none() || self.spool_user(machine).is_some();
         let format = if self.system_file().is_some() {
             Some(Format::System)
         } else if machine::has_busybox() {
             Some(Format::Busybox)
+        } else if is_of_a_user && args.install {
+            Some(Format::User)
         } else {
             // The filter goes on judging by the lines, because its output must not change.
-            (is_of_a_user && args.install).then_some(Format::User)
+            None
         };
         Table::read(&self.text, args.format.or(format), machine)
     }
@@ -72,7 +81,8 @@ impl<'a> Input<'a> {
     /// Returns whose crontab it is, if the file lies where cron keeps those of the users.
     pub(super) fn spool_user(&self, machine: &Machine) -> Option<String> {
         let path = std::path::absolute(self.file?).ok()?;
-        let (directory, name) = (path.parent()?, path.file_name()?.to_str()?);
+        let directory = path.parent()?;
+        let name = path.file_name()?.to_str()?;
         let spools = ["crontabs", "spool/cron", "spool/cron/tabs"];
         let is_spool = spools.iter().any(|spool| directory.ends_with(spool));
         (is_spool && machine.has_user(name)).then(|| name.to_owned())
@@ -86,7 +96,7 @@ impl<'a> Input<'a> {
     }
 
     /// Returns a note with its place. Notes quote commands, so it hides their passwords.
-    pub(super) fn describe(&self, Note { line, text }: &Note) -> String {
+    pub(super) fn describe(&self, LineNote { line, text }: &LineNote) -> String {
         let text = config::without_passwords(text);
         match self.file {
             Some(path) => format!("{}:{line}: {text}", path.display()),
@@ -94,7 +104,7 @@ impl<'a> Input<'a> {
         }
     }
 
-    pub(super) fn invalid(&self, note: &Note) -> ConfigError {
+    pub(super) fn invalid(&self, note: &LineNote) -> ConfigError {
         ConfigError::Config(self.describe(note))
     }
 }

@@ -18,7 +18,7 @@ use super::survey::{Stores, Survey};
 use super::target::{Target, back_up};
 use crate::cli::CrontabArgs;
 use crate::config::ConfigError;
-use crate::crontab::{self, Answers, Conflict, Draft, Expected, Mode, Note, Options};
+use crate::crontab::{self, Answers, ConvertOptions, Draft, ExpectedJob, KeyConflict, Mode};
 use crate::crontab::{Placement, Proposal, Table};
 use crate::exit::Exit;
 use crate::output::{self, Console};
@@ -34,36 +34,43 @@ pub(super) fn install(
     args: &CrontabArgs,
     file: Option<&Path>,
 ) -> Result<Exit, Error> {
-    if args.file.is_some() != file.is_some() || is_used_as_filter() {
+    // The caller has turned the file `-` into `None`.
+    let names_standard_input = args.file.is_some() && file.is_none();
+    if names_standard_input || is_used_as_filter() {
         // The next command of the pipe would install whatever dblock prints.
         io::copy(&mut io::stdin(), &mut io::stdout())?;
         let why =
             "--install reads and installs the crontab by itself; do not pipe anything into it";
         return Err(Error::new(ConfigError::Usage(why.to_owned())).context(UNCHANGED));
     }
+    let target = file.map_or(Target::Own, Target::File);
     let mut outcome = None;
-    let done = install_at(console, args, file, &mut outcome);
-    // The output may be piped into crontab(1) out of habit, which would install an empty one. A
-    // person gets the crontab there. Deployments get a line that Debian's and cronie's refuse,
-    // because their logs must not have the passwords of a crontab.
-    let result = outcome.as_deref().unwrap_or(UNCHANGED);
-    if is_pipe(&io::stdout()) && output::can_ask() {
-        output::deliver(
-            file.map_or(Target::Own, Target::File)
-                .read()
-                .unwrap_or_default(),
-        )?;
-        if done.is_ok() {
-            console.notice(&result);
-        }
-    } else if done.is_ok() || is_pipe(&io::stdout()) {
-        output::print(&(output::plain(result) + "\n"))?;
-    }
-    match outcome {
-        Some(outcome) => done.context(outcome)?,
-        None => done.context(UNCHANGED)?,
-    }
+    let result = install_at(console, args, file, &mut outcome);
+    let outcome = outcome.unwrap_or_else(|| UNCHANGED.to_owned());
+    print_outcome(console, target, &outcome, result.is_ok())?;
+    result.context(outcome)?;
     Ok(Exit::SUCCESS)
+}
+
+/// The output may be piped into crontab(1) out of habit, which would install an empty one. A
+/// person gets the crontab there. Deployments get a line that Debian's and cronie's refuse,
+/// because their logs must not have the passwords of a crontab.
+fn print_outcome(
+    console: Console,
+    target: Target<'_>,
+    outcome: &str,
+    has_succeeded: bool,
+) -> Result<(), Error> {
+    let is_piped = is_pipe(&io::stdout());
+    if is_piped && output::can_ask() {
+        output::deliver(target.read().unwrap_or_default())?;
+        if has_succeeded {
+            console.notice(&outcome);
+        }
+    } else if has_succeeded || is_piped {
+        output::print(&(output::plain(outcome) + "\n"))?;
+    }
+    Ok(())
 }
 
 /// Returns whether dblock stands in the middle of a pipe, and is given some text.
@@ -77,8 +84,8 @@ fn is_used_as_filter() -> bool {
 
 fn is_pipe(stream: &impl AsFd) -> bool {
     let file = stream.as_fd().try_clone_to_owned().map(File::from);
-    let facts = file.and_then(|file| file.metadata());
-    facts.is_ok_and(|facts| facts.file_type().is_fifo())
+    let metadata = file.and_then(|file| file.metadata());
+    metadata.is_ok_and(|metadata| metadata.file_type().is_fifo())
 }
 
 /// Sets `outcome` as soon as the crontab has been replaced.
@@ -99,7 +106,7 @@ fn install_at(
         args,
         table: input
             .table(args, &machine)
-            .map_err(|it| input.invalid(&it))?,
+            .map_err(|note| input.invalid(&note))?,
         stores: Stores {
             machine: &machine,
             declarer: declare::declarer(args.prefix.as_deref(), &name),
@@ -132,9 +139,9 @@ fn install_at(
         let count = count.context("its jobs are not declared; run this again")?;
         installer.dialogue.say(&format!("jobs declared: {count}"));
     }
-    remarks
-        .iter()
-        .for_each(|remark| installer.dialogue.say(remark));
+    for remark in &remarks {
+        installer.dialogue.say(remark);
+    }
     Ok(())
 }
 
@@ -178,7 +185,7 @@ impl Installer<'_> {
         let mut proposals = proposals.map_err(|note| self.input.invalid(&note))?;
 
         // Nobody should answer questions for a crontab that cannot be installed.
-        let proposed = self.draft(&Answers::to(&proposals), &options)?;
+        let proposed = self.draft(&Answers::from_proposals(&proposals), &options)?;
         let mut survey = self.with_jobs(&proposed.text, |jobs| self.stores.survey(jobs))?;
         for store in &survey.stores {
             self.dialogue.say(store);
@@ -186,7 +193,7 @@ impl Installer<'_> {
         for proposal in &mut proposals {
             self.dialogue.decide(proposal)?;
         }
-        let mut answers = Answers::to(&proposals);
+        let mut answers = Answers::from_proposals(&proposals);
         let decided = self.draft(&answers, &options)?;
         self.with_jobs(&decided.text, |jobs| {
             if decided.text != proposed.text {
@@ -194,8 +201,9 @@ impl Installer<'_> {
             }
             self.settle_conflicts(&survey, jobs, &decided, &proposals, &mut answers)
         })?;
-        let is_new = |it: &Proposal| it.is_new && it.placement == Placement::OneHost;
-        if proposals.iter().any(is_new) {
+        let gets_lock =
+            |proposal: &Proposal| proposal.is_new && proposal.placement == Placement::OneHost;
+        if proposals.iter().any(gets_lock) {
             let reruns = self.dialogue.wants_reruns()?;
             options.mode = Mode::Install { reruns };
         }
@@ -207,17 +215,23 @@ impl Installer<'_> {
     fn settle_conflicts(
         &self,
         survey: &Survey,
-        jobs: &[Expected<'_>],
+        jobs: &[ExpectedJob<'_>],
         draft: &Draft,
         proposals: &[Proposal],
         answers: &mut Answers,
     ) -> Result<(), Error> {
-        for (place, conflict) in &survey.conflicts {
-            let job = &jobs[*place];
+        for (index, conflict) in &survey.conflicts {
+            let job = &jobs[*index];
             let lines = Vec::from_iter(job.lines.iter().map(|line| draft.original_line(*line)));
-            let own = Vec::from_iter(proposals.iter().filter(|it| lines.contains(&it.line)));
-            if let Some(key) = self.settle(conflict, job, &own)? {
-                lines.iter().for_each(|line| answers.set_key(*line, &key));
+            let of_job = Vec::from_iter(
+                proposals
+                    .iter()
+                    .filter(|proposal| lines.contains(&proposal.line)),
+            );
+            if let Some(key) = self.settle(conflict, job, &of_job)? {
+                for line in lines {
+                    answers.set_key(line, &key);
+                }
             }
         }
         Ok(())
@@ -226,26 +240,27 @@ impl Installer<'_> {
     /// Returns the key that the comments of a job are to name, if there is an answer to record.
     fn settle(
         &self,
-        conflict: &Conflict,
-        job: &Expected<'_>,
+        conflict: &KeyConflict,
+        job: &ExpectedJob<'_>,
         lines: &[&Proposal],
     ) -> Result<Option<String>, Error> {
+        let is_clash = *conflict == KeyConflict::Clash;
+        // A comment that names the key is the answer about its twins.
         let is_answered = lines.iter().any(|line| line.has_named_key);
-        if is_answered && *conflict != Conflict::Clash {
+        if is_answered && !is_clash {
             return Ok(None);
         }
-        let (own_key, other_key) = (
-            job.key.to_string(),
-            declare::other_key(conflict, &job.key, self.name),
-        );
+        let own_key = job.key.to_string();
+        let other_key = declare::other_key(conflict, &job.key, self.name);
         // Two keys lose no run, whatever the truth is. But a key that is in use stays, because the
         // other hosts have it too.
-        let splits = *conflict == Conflict::Clash && lines.iter().all(|line| line.is_new);
-        let is_open = !is_answered && job.is_converted && (self.dialogue.asks || splits);
+        let proposes_other_key = is_clash && lines.iter().all(|line| line.is_new);
+        let can_change_key = !is_answered && job.is_converted;
+        let is_open = can_change_key && (self.dialogue.asks || proposes_other_key);
         let mut clauses = vec![declare::finding(conflict, &job.key)];
         if !is_open {
             clauses.push(declare::remedy(conflict, job, self.name));
-        } else if *conflict == Conflict::Clash {
+        } else if is_clash {
             clauses.push(format!("as another job it gets the key {other_key}, which would be a second run if it is the same job"));
         } else {
             clauses.push("as the same job it gets that key, and needs the same command".into());
@@ -257,9 +272,11 @@ impl Installer<'_> {
             return Ok(None);
         }
         let choices = match conflict {
-            Conflict::Twin(_) => [("another", &own_key), ("same", &other_key)],
-            Conflict::Clash if splits => [("another", &other_key), ("same", &own_key)],
-            Conflict::Clash => [("same", &own_key), ("another", &other_key)],
+            KeyConflict::Twin(_) => [("another", &own_key), ("same", &other_key)],
+            KeyConflict::Clash if proposes_other_key => {
+                [("another", &other_key), ("same", &own_key)]
+            }
+            KeyConflict::Clash => [("same", &own_key), ("another", &other_key)],
         };
         let key = self
             .dialogue
@@ -273,9 +290,9 @@ impl Installer<'_> {
         if !mistakes.is_empty() {
             self.dialogue.gap();
         }
-        for Note { line, text } in mistakes {
-            let line = draft.original_line(line);
-            let mistake = self.input.describe(&Note { line, text });
+        for mut note in mistakes {
+            note.line = draft.original_line(note.line);
+            let mistake = self.input.describe(&note);
             self.dialogue.say(&format!("warning: {mistake}"));
         }
         Ok(())
@@ -297,7 +314,7 @@ impl Installer<'_> {
         self.with_jobs(text, |jobs| self.stores.declare(jobs))
     }
 
-    fn draft(&self, answers: &Answers, options: &Options<'_>) -> Result<Draft, ConfigError> {
+    fn draft(&self, answers: &Answers, options: &ConvertOptions<'_>) -> Result<Draft, ConfigError> {
         let draft = answers.apply(&self.table, options, self.machine);
         draft.map_err(|note| self.input.invalid(&note))
     }
@@ -311,7 +328,7 @@ impl Installer<'_> {
     fn with_jobs<T>(
         &self,
         text: &str,
-        task: impl FnOnce(&[Expected<'_>]) -> Result<T, Error>,
+        task: impl FnOnce(&[ExpectedJob<'_>]) -> Result<T, Error>,
     ) -> Result<T, Error> {
         let table = self.read(text)?;
         task(&crontab::expected(&table).map_err(|note| self.input.invalid(&note))?)

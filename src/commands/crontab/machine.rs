@@ -10,7 +10,7 @@ use nix::unistd::{User, geteuid, getgrouplist};
 
 use crate::cli::{CrontabFormat as Format, StoreArgs};
 use crate::config::{self, ConfigError, Sources};
-use crate::crontab::{self, Host, Launch, Names, Note, StoreSetting, Table};
+use crate::crontab::{self, CronHost, Launch, LineNote, NameLookup, StoreSetting, Table};
 use crate::job::child;
 use crate::store::{self, Requirement};
 
@@ -60,15 +60,17 @@ impl Machine {
     }
 
     /// Returns the mistakes and the mentions for the caller's crontab, if it has dblock in it.
-    pub(in crate::commands) fn check_own_crontab(&self) -> Vec<Note> {
+    pub(in crate::commands) fn check_own_crontab(&self) -> Vec<LineNote> {
         let text = child::output_of("crontab", &["-l"]).unwrap_or_default();
+        if !text.contains("dblock") {
+            return Vec::new();
+        }
         let format = if has_busybox() {
             Format::Busybox
         } else {
             Format::User
         };
         match Table::read(&text, Some(format), self) {
-            _ if !text.contains("dblock") => Vec::new(),
             Ok(table) => [crontab::check(&table, self), crontab::review(&table, self)].concat(),
             Err(problem) => vec![problem],
         }
@@ -77,24 +79,44 @@ impl Machine {
     /// Returns the account of a line's user, if this machine has it.
     pub(super) fn account(&self, name: Option<&str>) -> Option<Account> {
         let user = match name.or(self.owner.as_deref()) {
-            Some(name) => Some(User::from_name(name).ok()??),
+            Some(name) => Some(User::from_name(name).ok().flatten()?),
             None => User::from_uid(geteuid()).ok().flatten(),
         };
         // The caller's HOME counts, unless sudo has kept that of another user.
         let is_caller = user.as_ref().is_none_or(|user| user.uid == geteuid());
-        let is_own = |home: &PathBuf| {
-            home.metadata()
-                .is_ok_and(|it| it.uid() == geteuid().as_raw())
+        let home = match std::env::home_dir() {
+            Some(home) if is_caller && belongs_to_caller(&home) => home,
+            _ => user.as_ref()?.dir.clone(),
         };
-        let own_home = std::env::home_dir().filter(|home| is_caller && is_own(home));
-        Some(Account {
-            name: user
-                .as_ref()
-                .map_or(geteuid().to_string(), |it| it.name.clone()),
-            home: own_home.or(user.as_ref().map(|it| it.dir.clone()))?,
-            user,
-        })
+        let name = match &user {
+            Some(user) => user.name.clone(),
+            None => geteuid().to_string(),
+        };
+        Some(Account { name, home, user })
     }
+
+    /// Returns where the shell of a user with this `PATH` would look for a file.
+    fn locate_script(&self, file: &str, user: Option<&str>, path: &str) -> Option<PathBuf> {
+        if file.starts_with('/') {
+            return Some(file.into());
+        }
+        if !file.contains('/')
+            && let Some(program) = search_path(file, path)
+        {
+            return Some(program);
+        }
+        // Cron starts a job in its user's home, so a relative path begins there too.
+        let mut homes = ["~/", "$HOME/", "${HOME}/"].into_iter();
+        let in_home = homes
+            .find_map(|home| file.strip_prefix(home))
+            .unwrap_or(file);
+        Some(self.account(user)?.home.join(in_home))
+    }
+}
+
+pub(super) fn belongs_to_caller(path: &Path) -> bool {
+    path.metadata()
+        .is_ok_and(|metadata| metadata.uid() == geteuid().as_raw())
 }
 
 /// Returns whether the machine's cron is that of BusyBox.
@@ -103,16 +125,18 @@ pub(super) fn has_busybox() -> bool {
 }
 
 fn is_program(file: &Path) -> bool {
-    fs::metadata(file).is_ok_and(|facts| facts.is_file() && facts.mode() & 0o111 != 0)
+    fs::metadata(file).is_ok_and(|metadata| metadata.is_file() && metadata.mode() & 0o111 != 0)
 }
 
-fn search(program: &str, path: &str) -> Option<PathBuf> {
-    let directories = path.split(':').filter(|it| it.starts_with('/'));
+fn search_path(program: &str, path: &str) -> Option<PathBuf> {
+    let directories = path
+        .split(':')
+        .filter(|directory| directory.starts_with('/'));
     let mut files = directories.map(|directory| Path::new(directory).join(program));
     files.find(|file| is_program(file))
 }
 
-impl Names for Machine {
+impl NameLookup for Machine {
     fn has_user(&self, name: &str) -> bool {
         matches!(User::from_name(name), Ok(Some(_)))
     }
@@ -122,26 +146,17 @@ impl Names for Machine {
             // A relative path begins in the home of the line's user.
             return !program.starts_with('/') || is_program(Path::new(program));
         }
-        search(program, path).is_some()
+        search_path(program, path).is_some()
     }
 }
 
-impl Host for Machine {
+impl CronHost for Machine {
     fn name(&self) -> &str {
         &self.name
     }
 
     fn read_script(&self, file: &str, user: Option<&str>, path: &str) -> Option<String> {
-        let in_path = search(file, path).filter(|_| !file.contains('/'));
-        let file = match in_path {
-            Some(found) => found,
-            None if file.starts_with('/') => file.into(),
-            None => {
-                let mut homes = ["~/", "$HOME/", "${HOME}/"].into_iter();
-                let rest = homes.find_map(|home| file.strip_prefix(home));
-                self.account(user)?.home.join(rest.unwrap_or(file))
-            }
-        };
+        let file = self.locate_script(file, user, path)?;
         // Opening a pipe or a device may block, or have an effect.
         if !fs::metadata(&file).ok()?.is_file() {
             return None;
@@ -179,16 +194,18 @@ impl Host for Machine {
     fn password_fault(
         &self,
         user: Option<&str>,
-        [file, config]: [Option<&str>; 2],
+        password_file: Option<&str>,
+        config_file: Option<&str>,
     ) -> Option<String> {
         let user = self.account(user)?.user?;
         let mut store = self.store.clone();
-        store.config = config.map(PathBuf::from).or(store.config);
-        let path = file
+        store.config = config_file.map(PathBuf::from).or(store.config);
+        let path = password_file
             .map(PathBuf::from)
             .or_else(|| Sources::new(&store).password_file())?;
         let path = user.dir.join(path.strip_prefix("~").unwrap_or(&path));
-        let (name, shown) = (&user.name, path.display());
+        let name = &user.name;
+        let shown = path.display();
         match fs::canonicalize(&path) {
             Ok(real) if can_read(&user, &real) => None,
             Ok(_) => Some(format!(
@@ -201,19 +218,23 @@ impl Host for Machine {
 
 /// Judges by the modes alone, without access control lists.
 fn can_read(user: &User, path: &Path) -> bool {
+    if user.uid.is_root() {
+        return true;
+    }
     let name = CString::new(&*user.name).unwrap_or_default();
     let groups = getgrouplist(&name, user.gid).unwrap_or_default();
     let allows = |path: &Path, bit: u32| {
-        fs::metadata(path).is_ok_and(|facts| {
-            let shift = if facts.uid() == user.uid.as_raw() {
+        fs::metadata(path).is_ok_and(|metadata| {
+            let shift = if metadata.uid() == user.uid.as_raw() {
                 6
-            } else if groups.iter().any(|group| group.as_raw() == facts.gid()) {
+            } else if groups.iter().any(|group| group.as_raw() == metadata.gid()) {
                 3
             } else {
                 0
             };
-            facts.mode() & (bit << shift) != 0
+            metadata.mode() & (bit << shift) != 0
         })
     };
-    user.uid.is_root() || allows(path, READ) && path.ancestors().skip(1).all(|it| allows(it, ENTER))
+    let mut directories = path.ancestors().skip(1);
+    allows(path, READ) && directories.all(|directory| allows(directory, ENTER))
 }

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Error};
 
 use crate::cli::CrontabArgs;
 use crate::config::{self, ConfigError};
-use crate::crontab::{Mode, Options};
+use crate::crontab::{ConvertOptions, Mode};
 use crate::health::diagnosis;
 
 /// Returns the path of this program.
@@ -19,14 +19,14 @@ pub(super) fn options<'a>(
     args: &'a CrontabArgs,
     program: &'a str,
     mode: Mode,
-) -> Result<Options<'a>, ConfigError> {
+) -> Result<ConvertOptions<'a>, ConfigError> {
     let has_password = |url: &str| config::without_passwords(url) != url;
     let url = args.store.url.as_ref();
     if url.is_some_and(|url| has_password(&url.to_string_lossy())) {
         let why = "every user can see a password in a line's --url; use password-file";
         return Err(ConfigError::Usage(why.to_owned()));
     }
-    Ok(Options {
+    Ok(ConvertOptions {
         prefix: args.prefix.as_deref().unwrap_or_default(),
         program,
         store: diagnosis::store_options(),

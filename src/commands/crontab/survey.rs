@@ -13,7 +13,9 @@ use crate::commands::listing::{RowFilter, each_row};
 use crate::commands::session::Session;
 use crate::commands::trial;
 use crate::config::{self, ConfigError};
-use crate::crontab::{Conflict, Expected, Host as _, Known, Launch, Others, StoreSetting};
+use crate::crontab::{
+    CronHost as _, ExpectedJob, KeyConflict, Launch, StoreSetting, StoredJob, StoredJobs,
+};
 use crate::job::child;
 use crate::lock::{Grant, Query};
 use crate::output::Console;
@@ -40,8 +42,8 @@ pub(super) struct Stores<'a> {
 pub(super) struct Survey {
     /// What to say about each store.
     pub stores: BTreeSet<String>,
-    /// Each with the place of its job among the expected ones.
-    pub conflicts: Vec<(usize, Conflict)>,
+    /// Each with the index of its job among the expected ones.
+    pub conflicts: Vec<(usize, KeyConflict)>,
     /// What to say after the declaration.
     pub remarks: BTreeSet<String>,
 }
@@ -51,27 +53,30 @@ pub(super) struct Survey {
 struct Findings {
     store: String,
     is_lock_file: bool,
-    known: Vec<Known>,
+    known: Vec<StoredJob>,
     /// The hosts whose last run was one of a version before [`OLDEST`].
     old_hosts: Vec<String>,
 }
 
 impl Stores<'_> {
     /// Fails unless each job could take its lock.
-    pub(super) fn survey(&self, jobs: &[Expected<'_>]) -> Result<Survey, Error> {
+    pub(super) fn survey(&self, jobs: &[ExpectedJob<'_>]) -> Result<Survey, Error> {
         let mut survey = Survey::default();
-        for (launch, places) in by_launch(jobs, self.machine) {
+        for (launch, indices) in by_launch(jobs, self.machine) {
             let account = self.account(launch)?;
             let examine = |session: &mut Session| examine(session, launch, &self.declarer);
             let findings = as_cron(launch, &account, self.console, examine)
                 .with_context(|| format!("cron could not run the jobs of {}", account.name))?;
             survey.stores.insert(describe(&findings, &account));
-            let others = Others::new(&findings.known, jobs, self.declarer.crontab);
-            let conflict = |place: usize| Some((place, others.conflict(&jobs[place])?));
-            let conflicts = Vec::from_iter(places.into_iter().filter_map(conflict));
-            let mentioned = Vec::from_iter(conflicts.iter().map(|(_, it)| it.clone()));
-            survey.remarks.extend(declare::gone(&others, &mentioned));
-            survey.conflicts.extend(conflicts);
+            let stored = StoredJobs::new(&findings.known, jobs, self.declarer.crontab);
+            let mut mentioned = Vec::new();
+            for index in indices {
+                if let Some(conflict) = stored.conflict(&jobs[index]) {
+                    mentioned.push(conflict.clone());
+                    survey.conflicts.push((index, conflict));
+                }
+            }
+            survey.remarks.extend(declare::gone(&stored, &mentioned));
             if !findings.old_hosts.is_empty() {
                 survey.remarks.insert(format!(
                     "version 0.2.0 or older uses this store, on {}; there, a declared job shows as \
@@ -89,16 +94,16 @@ impl Stores<'_> {
     }
 
     /// Declares the jobs, and returns their number.
-    pub(super) fn declare(&self, jobs: &[Expected<'_>]) -> Result<usize, Error> {
+    pub(super) fn declare(&self, jobs: &[ExpectedJob<'_>]) -> Result<usize, Error> {
         let mut count = 0;
-        for (launch, places) in by_launch(jobs, self.machine) {
+        for (launch, indices) in by_launch(jobs, self.machine) {
             as_cron(launch, &self.account(launch)?, self.console, |session| {
                 // The survey has printed the warnings about the settings.
                 fork::release_streams();
-                let own = places.iter().map(|place| &jobs[*place]);
+                let own = indices.iter().map(|index| &jobs[*index]);
                 declare::declare(session, own, &self.declarer)
             })?;
-            count += places.len();
+            count += indices.len();
         }
         Ok(count)
     }
@@ -116,42 +121,48 @@ fn describe(findings: &Findings, account: &Account) -> String {
     if findings.is_lock_file {
         text += "; but a lock file keeps out only the jobs of this host";
     }
-    if let Some(user) = account
-        .user
-        .as_ref()
-        .filter(|user| user.dir != account.home)
+    if let Some(user) = &account.user
+        && user.dir != account.home
     {
-        let (tried, real) = (account.home.display(), user.dir.display());
+        let tried = account.home.display();
+        let real = user.dir.display();
         text +=
             &format!("; that was tried with your HOME, {tried}, whereas cron sets it to {real}");
     }
     text
 }
 
-/// Returns each way in which the jobs reach a store, and the places of those jobs.
-fn by_launch<'a>(jobs: &'a [Expected<'a>], machine: &Machine) -> Vec<(&'a Launch<'a>, Vec<usize>)> {
-    let (mut groups, mut has_command) = (BTreeMap::new(), HashMap::new());
-    for (place, job) in jobs.iter().enumerate() {
+/// Returns each way in which the jobs reach a store, and the indices of those jobs.
+fn by_launch<'a>(
+    jobs: &'a [ExpectedJob<'a>],
+    machine: &Machine,
+) -> Vec<(&'a Launch<'a>, Vec<usize>)> {
+    let mut groups = BTreeMap::new();
+    // Most lines have the same settings, which are then read only once.
+    let mut has_command_by_settings = HashMap::new();
+    for (index, job) in jobs.iter().enumerate() {
         let Some(launch) = &job.launch else { continue };
-        let look_up = || {
-            let setting = machine.store(launch);
-            !matches!(
-                setting,
-                StoreSetting::Found {
-                    has_password_command: false,
-                    ..
-                }
-            )
-        };
-        let has_command = *has_command
+        let has_command = *has_command_by_settings
             .entry(launch.identity(false))
-            .or_insert_with(look_up);
-        let group = groups.entry(launch.identity(has_command));
-        group.or_insert((launch, Vec::new())).1.push(place);
+            .or_insert_with(|| may_have_password_command(launch, machine));
+        let identity = launch.identity(has_command);
+        let (_, indices) = groups.entry(identity).or_insert((launch, Vec::new()));
+        indices.push(index);
     }
     groups.into_values().collect()
 }
 
+fn may_have_password_command(launch: &Launch<'_>, machine: &Machine) -> bool {
+    match machine.store(launch) {
+        StoreSetting::Found {
+            has_password_command,
+            ..
+        } => has_password_command,
+        StoreSetting::Missing | StoreSetting::Refused(_) | StoreSetting::Unknown => true,
+    }
+}
+
+/// Tries a store as a job would, and reads what it knows. It runs in the process of [`as_cron`].
 fn examine(
     session: &mut Session,
     launch: &Launch<'_>,
@@ -170,7 +181,7 @@ fn examine(
     Ok(Findings {
         store: format!("{:?}", settings.endpoint),
         is_lock_file: settings.is_lock_file(),
-        known: declare::known(session, declarer)?,
+        known: declare::stored_jobs(session, declarer)?,
         old_hosts: old_hosts(session)?,
     })
 }
@@ -183,7 +194,7 @@ fn check_program(program: &str) -> Result<(), ConfigError> {
         .as_deref()
         .and_then(|text| text.trim().strip_prefix("dblock "));
     let numbers =
-        |version: &str| Vec::from_iter(version.split('.').map_while(|it| it.parse().ok()));
+        |version: &str| Vec::from_iter(version.split('.').map_while(|number| number.parse().ok()));
     let why = match version {
         Some(version) if numbers(version) >= OLDEST.to_vec() => return Ok(()),
         Some(version) => format!("the {program} that it finds is version {version}"),
@@ -200,7 +211,12 @@ fn old_hosts(session: &mut Session) -> Result<Vec<String>, Error> {
         ..Query::default()
     };
     let mut is_old_by_host = BTreeMap::new();
-    let is_old = |grant: &Grant| grant.owner.dblock_version().is_some_and(|it| it < OLDEST);
+    let is_old = |grant: &Grant| {
+        grant
+            .owner
+            .dblock_version()
+            .is_some_and(|version| version < OLDEST)
+    };
     // A store without a history has only the rows that runs leave behind.
     each_row(session, &RowFilter::default(), |row| {
         is_old_by_host.insert(row.claimant.host, is_old(&row.grant));

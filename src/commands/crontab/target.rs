@@ -13,6 +13,7 @@ use jiff::ZonedDateTime;
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::unistd::{AccessFlags, access, geteuid};
 
+use super::machine::belongs_to_caller;
 use crate::config::{self, ConfigError};
 use crate::job::child;
 
@@ -39,11 +40,9 @@ impl Target<'_> {
             return Ok(());
         };
         let may_replace = |path: PathBuf| {
-            let is_own = path
-                .metadata()
-                .is_ok_and(|it| it.uid() == geteuid().as_raw());
+            let may_keep_owner = belongs_to_caller(&path) || geteuid().is_root();
             let directory = path.parent().unwrap_or(&path);
-            (is_own || geteuid().is_root()) && access(directory, AccessFlags::W_OK).is_ok()
+            may_keep_owner && access(directory, AccessFlags::W_OK).is_ok()
         };
         if fs::canonicalize(path).is_ok_and(may_replace) {
             return Ok(());
@@ -86,12 +85,12 @@ fn crontab(argument: &str, input: Stdio) -> Result<Vec<u8>, ConfigError> {
     if output.status.success() {
         return Ok(output.stdout);
     }
-    let said = String::from_utf8_lossy(&output.stderr);
-    let said = Vec::from_iter(said.split_whitespace()).join(" ");
-    let why = if said.is_empty() {
+    let message = String::from_utf8_lossy(&output.stderr);
+    let message = Vec::from_iter(message.split_whitespace()).join(" ");
+    let why = if message.is_empty() {
         output.status.to_string()
     } else {
-        said
+        message
     };
     Err(ConfigError::Config(format!(
         "'crontab {argument}' has failed: {why}"
@@ -120,38 +119,23 @@ fn replace_file(path: &Path, text: &[u8]) -> io::Result<()> {
     let mut name = OsString::from(".");
     name.push(path.file_name().unwrap_or_default());
     name.push(format!(".dblock-{}~", uuid::Uuid::new_v4().simple()));
-    let beside = path.with_file_name(name);
-    let file = write_private(&beside, text)?;
+    let temporary = path.with_file_name(name);
+    let file = write_private(&temporary, text)?;
     fchown(&file, Some(old.uid()), Some(old.gid()))
         .and_then(|()| file.set_permissions(old.permissions()))
         .and_then(|()| file.sync_all())
-        .and_then(|()| fs::rename(&beside, &path))
-        .inspect_err(|_| drop(fs::remove_file(&beside)))
+        .and_then(|()| fs::rename(&temporary, &path))
+        .inspect_err(|_| drop(fs::remove_file(&temporary)))
 }
 
 /// Saves a crontab where cron does not read it, and returns the path. No earlier backup is replaced.
 pub(super) fn back_up(name: &str, text: &[u8]) -> Result<PathBuf, ConfigError> {
     let time = ZonedDateTime::now().strftime("%Y%m%d-%H%M%S").to_string();
     let name = name.trim_start_matches('/');
-    let save_in = |directory: &Path| {
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(directory)?;
-        let mut suffix = String::new();
-        for number in 2.. {
-            let path = directory.join(format!("crontab-{name}-{time}{suffix}"));
-            match write_private(&path, text) {
-                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-                written => return written.map(|_| path),
-            }
-            suffix = format!("-{number}");
-        }
-        Err(io::Error::from(io::ErrorKind::AlreadyExists))
-    };
+    let file_name = format!("crontab-{name}-{time}");
     let mut failures = Vec::new();
     for directory in config::state_directories() {
-        match save_in(&directory) {
+        match save_in(&directory, &file_name, text) {
             Ok(path) => return Ok(path),
             Err(error) => failures.push(format!("{}: {error}", directory.display())),
         }
@@ -160,6 +144,25 @@ pub(super) fn back_up(name: &str, text: &[u8]) -> Result<PathBuf, ConfigError> {
     Err(ConfigError::Config(format!(
         "cannot save a backup in {failures}"
     )))
+}
+
+/// Saves a text in a new file. If its name is taken, it gets a number.
+fn save_in(directory: &Path, name: &str, text: &[u8]) -> io::Result<PathBuf> {
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(directory)?;
+    let mut path = directory.join(name);
+    let mut number = 1;
+    loop {
+        match write_private(&path, text) {
+            Ok(_) => return Ok(path),
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            Err(error) => return Err(error),
+        }
+        number += 1;
+        path = directory.join(format!("{name}-{number}"));
+    }
 }
 
 /// Creates a file that only its owner can read, since a crontab may have passwords in it.

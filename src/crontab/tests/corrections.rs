@@ -87,8 +87,8 @@ fn only_a_word_that_is_piped_in_as_a_password_changes_a_key() {
 #[test]
 fn job_keeps_a_password_only_if_dblock_would_hide_it() {
     let passes = |text: &str, store| {
-        let table = Table::read(text, None, &Machine).expect(text);
-        let edit = convert(&table, &Options { store, ..OPTIONS }, &Machine);
+        let table = Table::read(text, None, &FakeHost).expect(text);
+        let edit = convert(&table, &ConvertOptions { store, ..OPTIONS }, &FakeHost);
         edit.expect(text).text.contains(" --pass-credentials -- ")
     };
     assert!(passes("PGPASSWORD=x\n@daily pg_dump\n", ""));

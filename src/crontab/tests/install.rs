@@ -2,25 +2,25 @@
 
 use super::*;
 
-const INSTALL: Options<'_> = Options {
+const INSTALL: ConvertOptions<'_> = ConvertOptions {
     mode: Mode::Install { reruns: false },
     ..OPTIONS
 };
 
 fn proposals(text: &str) -> Vec<Proposal> {
-    let table = Table::read(text, None, &Machine).expect(text);
-    propose(&table, &INSTALL, &Machine).expect(text)
+    let table = Table::read(text, None, &FakeHost).expect(text);
+    propose(&table, &INSTALL, &FakeHost).expect(text)
 }
 
 /// Returns the installed crontab. Each question gets this answer, or else the proposed one.
 fn installed(text: &str, answer: Option<Placement>) -> String {
     let mut proposals = proposals(text);
-    for proposal in proposals.iter_mut().filter(|it| it.is_open) {
+    for proposal in proposals.iter_mut().filter(|proposal| proposal.is_open) {
         proposal.placement = answer.unwrap_or(proposal.placement);
         proposal.is_answered = answer.is_some();
     }
-    let table = Table::read(text, None, &Machine).expect(text);
-    let draft = Answers::to(&proposals).apply(&table, &INSTALL, &Machine);
+    let table = Table::read(text, None, &FakeHost).expect(text);
+    let draft = Answers::from_proposals(&proposals).apply(&table, &INSTALL, &FakeHost);
     draft.expect(text).text
 }
 
@@ -122,7 +122,10 @@ fn answers_become_comments_and_are_not_asked_again() {
 
     for answer in [None, Some(Placement::OneHost), Some(Placement::EveryHost)] {
         let once = installed(MIXED, answer);
-        assert!(proposals(&once).iter().all(|it| !it.is_open), "{once}");
+        assert!(
+            proposals(&once).iter().all(|proposal| !proposal.is_open),
+            "{once}"
+        );
         assert_eq!(installed(&once, None), once);
     }
 }
@@ -147,8 +150,8 @@ fn line_to_write_instead_is_correct_and_outlasts_a_release() {
     let line = instead("20270105120000");
     assert_eq!(line, instead("20270206080000"));
     assert!(line.contains("--success-exit 1"), "{line}");
-    let table = Table::read(&line, None, &Machine).expect(&line);
-    assert_eq!(check(&table, &Machine), []);
+    let table = Table::read(&line, None, &FakeHost).expect(&line);
+    assert_eq!(check(&table, &FakeHost), []);
     assert_eq!(undo(&table).expect(&line).text, line);
 }
 
@@ -166,11 +169,11 @@ fn lock_that_dblock_has_not_written_survives_an_old_comment() {
 #[test]
 fn another_key_joins_the_comment_that_a_job_has() {
     let text = "@daily other\n# dblock: --ttl 1m\n@daily report\n";
-    let table = Table::read(text, None, &Machine).expect(text);
+    let table = Table::read(text, None, &FakeHost).expect(text);
     let mut answers = Answers::default();
     answers.set_key(1, "first");
     answers.set_key(3, "second");
-    let draft = answers.apply(&table, &INSTALL, &Machine).expect(text);
+    let draft = answers.apply(&table, &INSTALL, &FakeHost).expect(text);
     for part in [
         "# dblock: --key second --ttl 1m\n",
         " --key first --tries 1 -- other\n",

@@ -28,9 +28,9 @@ fn review_mentions_each_kind_of_doubt() {
         @reboot report\n*/5 * * * * dblock alert          =>"#;
     for (text, words) in cases(table) {
         let text = text.replace("OLD", "dblock run --every '0 2 * * *' --key k-5a19 --");
-        let table = Table::read(&text, None, &Machine).expect(&text);
-        assert_one_note(&review(&table, &Machine), words, &text);
-        assert_eq!(check(&table, &Machine), [], "{text}");
+        let table = Table::read(&text, None, &FakeHost).expect(&text);
+        assert_one_note(&review(&table, &FakeHost), words, &text);
+        assert_eq!(check(&table, &FakeHost), [], "{text}");
     }
 }
 
@@ -38,7 +38,7 @@ fn review_mentions_each_kind_of_doubt() {
 fn review_mentions_a_variable_that_busybox_keeps_to_itself() {
     for (options, words) in [("", "does not pass DBLOCK_URL"), ("--url redis://r ", "")] {
         let text = format!("DBLOCK_URL=redis://r\n@daily dblock run {options}-k k x\n");
-        let table = Table::read(&text, Some(Format::Busybox), &Machine).expect(&text);
-        assert_one_note(&review(&table, &Machine), words, &text);
+        let table = Table::read(&text, Some(Format::Busybox), &FakeHost).expect(&text);
+        assert_one_note(&review(&table, &FakeHost), words, &text);
     }
 }
