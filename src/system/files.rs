@@ -21,14 +21,16 @@ const WRITER_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
     let mut options = File::options();
     let options = options.read(true).custom_flags(OFlag::O_NONBLOCK.bits());
-    let (file, mut bytes) = (options.open(path)?, Vec::new());
+    let file = options.open(path)?;
+    let mut bytes = Vec::new();
     let mut limited = (&file).take(SIZE_MAX + 1);
-    // A writer that is merely slow makes the read fail with EAGAIN: see pipe(7).
-    if file.metadata()?.file_type().is_fifo()
-        && !clock::await_readable(&[file.as_fd()], WRITER_TIMEOUT)?
-        && matches!(limited.read_to_end(&mut bytes), Ok(0))
-    {
-        return Err(io::Error::other("it is a pipe that nothing writes to"));
+    let is_pipe = file.metadata()?.file_type().is_fifo();
+    if is_pipe && !clock::await_readable(&[file.as_fd()], WRITER_TIMEOUT)? {
+        // A writer that is merely slow makes the read fail with EAGAIN: see pipe(7).
+        let first_read = limited.read_to_end(&mut bytes);
+        if matches!(first_read, Ok(0)) {
+            return Err(io::Error::other("it is a pipe that nothing writes to"));
+        }
     }
     fcntl(&file, FcntlArg::F_SETFL(OFlag::empty()))?;
     limited.read_to_end(&mut bytes)?;
@@ -44,7 +46,7 @@ pub(crate) fn is_stream(path: &Path) -> bool {
     path != Path::new("/dev/null")
         && path
             .metadata()
-            .is_ok_and(|it| !it.is_file() && !it.is_dir())
+            .is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
 }
 
 /// Reads a text file, see [`as_text`].

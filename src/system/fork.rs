@@ -82,7 +82,7 @@ pub(crate) fn leave_caller() -> io::Result<()> {
     let log = io::stderr().as_fd().try_clone_to_owned().map(File::from);
     release_streams();
     if let Ok(log) = log
-        && (log.is_terminal() || log.metadata().is_ok_and(|it| it.is_file()))
+        && (log.is_terminal() || log.metadata().is_ok_and(|metadata| metadata.is_file()))
     {
         unistd::dup2_stderr(&log)?;
     }

@@ -25,10 +25,10 @@ impl Door {
     /// Returns whether this user or root has knocked since the last call.
     pub(crate) fn has_visitor(&self) -> bool {
         // Bounded, so that strangers cannot keep the caller from its work.
-        let visitors = self.0.incoming().map_while(Result::ok).take(64);
-        let mut visitors =
-            visitors.flat_map(|it| socket::getsockopt(&it, sockopt::PeerCredentials));
-        visitors.any(|visitor| [0, geteuid().as_raw()].contains(&visitor.uid()))
+        let connections = self.0.incoming().map_while(Result::ok).take(64);
+        let mut peers =
+            connections.flat_map(|stream| socket::getsockopt(&stream, sockopt::PeerCredentials));
+        peers.any(|peer| peer.uid() == 0 || peer.uid() == geteuid().as_raw())
     }
 }
 

@@ -15,8 +15,10 @@ pub fn quote(word: &str) -> String {
 
 /// Splits a line of words that [`quote`] has quoted. For any other line the result is meaningless.
 pub(crate) fn words(line: &str) -> Vec<String> {
-    let (mut words, mut word) = (Vec::new(), String::new());
-    let (mut letters, mut is_quoted) = (line.chars(), false);
+    let mut words = Vec::new();
+    let mut word = String::new();
+    let mut is_quoted = false;
+    let mut letters = line.chars();
     while let Some(letter) = letters.next() {
         match letter {
             '\'' => is_quoted = !is_quoted,

@@ -42,8 +42,11 @@ impl Watched {
             Err(_) => Identity::Listed(Entry::of(pid).ok_or(Errno::ESRCH)?),
         };
         kill(pid, None)?;
-        let found = Some(Self { pid, identity }).filter(|it| !it.has_ended());
-        found.ok_or(Errno::ESRCH)
+        let process = Self { pid, identity };
+        if process.has_ended() {
+            return Err(Errno::ESRCH);
+        }
+        Ok(process)
     }
 
     pub(crate) fn pid(&self) -> Pid {
@@ -76,8 +79,11 @@ impl Watched {
 
     pub(crate) fn await_end(&self) {
         while !self.has_ended() {
-            let wait = |pinned| clock::await_readable(&[pinned], Duration::from_secs(3600)).ok();
-            if self.descriptor().and_then(wait).is_none() {
+            let has_waited = match self.descriptor() {
+                Some(pidfd) => clock::await_readable(&[pidfd], Duration::from_secs(3600)).is_ok(),
+                None => false,
+            };
+            if !has_waited {
                 clock::pause(POLL);
             }
         }

@@ -56,7 +56,8 @@ pub(crate) fn capture(
     }
     let mut child = shell.spawn()?;
     let output = collect(&mut child, limit);
-    if let (Ok(None), Ok(group)) = (child.try_wait(), i32::try_from(child.id())) {
+    let is_running = matches!(child.try_wait(), Ok(None));
+    if is_running && let Ok(group) = i32::try_from(child.id()) {
         killpg(Pid::from_raw(group), Signal::SIGKILL).ok();
         child.wait().ok();
     }
@@ -65,19 +66,24 @@ pub(crate) fn capture(
 
 /// Reads until the command has ended. The pipe may stay open longer, in an agent that it started.
 fn collect(child: &mut Child, limit: Duration) -> Result<Vec<u8>, CaptureError> {
-    let (end, mut output) = (clock::now() + limit, Vec::new());
+    let deadline = clock::now() + limit;
+    let mut output = Vec::new();
     let pipe = child.stdout.take().ok_or(io::Error::other("no pipe"))?;
     fcntl(pipe.as_fd(), FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).map_err(io::Error::from)?;
     let mut pipe = pipe.take(OUTPUT_MAX + 1);
     loop {
         let status = child.try_wait();
-        match pipe.read_to_end(&mut output) {
-            Err(error) if error.kind() != ErrorKind::WouldBlock => return Err(error.into()),
-            _ if pipe.limit() == 0 => Err(io::Error::other("it prints more than 64 KiB"))?,
-            _ => {}
+        let read = pipe.read_to_end(&mut output);
+        if let Err(error) = read
+            && error.kind() != ErrorKind::WouldBlock
+        {
+            return Err(error.into());
+        }
+        if pipe.limit() == 0 {
+            return Err(CaptureError::Failed("it prints more than 64 KiB".into()));
         }
         match status {
-            Ok(None) if clock::now() >= end => return Err(CaptureError::TimedOut),
+            Ok(None) if clock::now() >= deadline => return Err(CaptureError::TimedOut),
             Ok(None) => clock::pause(POLL),
             Ok(Some(status)) if !status.success() => {
                 return Err(CaptureError::Failed(status.to_string()));

@@ -163,10 +163,13 @@ pub(crate) fn is_reboot_job() -> bool {
         let name = fs::read_to_string(format!("/proc/{}/comm", entry.pid));
         name.is_ok_and(|name| matches!(name.trim_end(), "cron" | "crond"))
     };
-    let line = std::iter::successors(Entry::of(getpid()), |entry| Entry::of(entry.parent));
-    let line = Vec::from_iter(line);
-    let daemon = line.windows(2).rfind(|pair| is_cron(&pair[1]));
-    daemon.is_some_and(|pair| pair[0].started.saturating_sub(pair[1].started) <= AT_ONCE)
+    let ancestry = std::iter::successors(Entry::of(getpid()), |entry| Entry::of(entry.parent));
+    let ancestry = Vec::from_iter(ancestry);
+    // Cron forks for each job, so the daemon is the topmost process of that name.
+    let Some([child, daemon]) = ancestry.windows(2).rfind(|pair| is_cron(&pair[1])) else {
+        return false;
+    };
+    child.started.saturating_sub(daemon.started) <= AT_ONCE
 }
 
 /// Returns all processes of the system.

@@ -26,7 +26,7 @@ proptest! {
         // While processes of the job are left, a signal still stops them.
         let stops_leftovers = signal_at == 2 && gone_at == 2 && signal_comes_first;
         wake_ups[signal_at].insert(place, Event::Signal(Sig::Term));
-        let actions = Vec::from_iter(wake_ups.into_iter().flat_map(|it| machine.handle_all(it, at(10))));
+        let actions = Vec::from_iter(wake_ups.into_iter().flat_map(|events| machine.handle_all(events, at(10))));
 
         let is_cut_short = runs_once && (signal_at <= 1 || stops_leftovers);
         prop_assert_eq!(machine.was_cut_short(), is_cut_short);
