@@ -29,11 +29,14 @@ fn lost_or_repeated_run_is_reported_with_its_cause() {
 }
 
 fn try_fleets(mistakes: &[Option<story::Mistake>], count: u64) {
-    let (first, most_hosts) = (setting("SEED", 0), setting("HOSTS", 8));
+    let first_seed = setting("SEED", 0);
+    let most_hosts = setting("HOSTS", 8);
     let mut failures = BTreeMap::new();
     for &mistake in mistakes {
-        let (mut due_times, mut starts, mut failed) = (0, 0, 0);
-        for seed in first..first + count {
+        let mut due_times = 0;
+        let mut starts = 0;
+        let mut failed = 0;
+        for seed in first_seed..first_seed + count {
             let story = Story::new(mistake, most_hosts, fastrand::Rng::with_seed(seed));
             let record = play::play(&story);
             due_times += story.intended.len();

@@ -6,50 +6,129 @@ use super::play::Record;
 use super::scheduler::{DAY, HOUR, MINUTE};
 use super::story::{END, Story};
 
-/// The kind of a fault, and an example.
-type Fault = (&'static str, String);
+/// The rule that was broken, and an example.
+type Violation = (&'static str, String);
 
-pub(super) fn judge(story: &Story, record: &Record) -> Result<(), Fault> {
+/// Something that people or monitoring were told, and when.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Notice<'a> {
+    at: i64,
+    text: &'a str,
+}
+
+impl Notice<'_> {
+    fn violates(self, rule: &'static str) -> Result<(), Violation> {
+        Err((rule, example(self.at, self.text)))
+    }
+}
+
+fn mail(record: &Record) -> impl Iterator<Item = Notice<'_>> {
+    record
+        .mail
+        .iter()
+        .map(|(at, text)| Notice { at: *at, text })
+}
+
+fn diagnoses(record: &Record) -> impl Iterator<Item = Notice<'_>> {
+    record
+        .diagnoses
+        .iter()
+        .map(|(at, text, _)| Notice { at: *at, text })
+}
+
+/// Returns the diagnoses that have raised an alarm.
+fn alarms(record: &Record) -> impl Iterator<Item = Notice<'_>> {
+    let alarms = record.diagnoses.iter().filter(|(.., is_alarm)| *is_alarm);
+    alarms.map(|(at, text, _)| Notice { at: *at, text })
+}
+
+/// Returns all that reaches a person who does not look for it.
+fn mail_and_alarms(record: &Record) -> impl Iterator<Item = Notice<'_>> {
+    mail(record).chain(alarms(record))
+}
+
+pub(super) fn judge(story: &Story, record: &Record) -> Result<(), Violation> {
+    check_silence_before_mistake(story, record)?;
+    check_silence_after_mistake(story, record)?;
+    let explanations = explanations(story, record);
+    if explanations.is_empty()
+        && let Some(first) = mail_and_alarms(record).next()
+    {
+        return first.violates("the cause was never named");
+    }
+    check_runs(story, record, &explanations)?;
+    check_not_tried(record)
+}
+
+/// Returns how long it may take until a mistake, or its end, is noticed.
+fn time_to_notice(story: &Story) -> i64 {
     // Some mistakes show only at the third start, and a daily line has one a day.
-    let in_time = 3 * story.period.max(DAY) + HOUR;
-    let alarms = || record.diagnoses.iter().filter(|(.., is_alarm)| *is_alarm);
-    let diagnoses = record.diagnoses.iter().map(|(at, text, _)| (at, text));
-    let mail = || record.mail.iter().map(|(at, text)| (at, text));
+    3 * story.period.max(DAY) + HOUR
+}
 
+fn check_silence_before_mistake(story: &Story, record: &Record) -> Result<(), Violation> {
     // A host in another zone may start the first wrong line half a day early.
-    let first_sign = mail().chain(diagnoses).min();
-    if let Some((at, text)) = first_sign.filter(|(at, _)| **at < story.trouble.start - DAY / 2) {
-        return Err(("a correct fleet was not silent", example(*at, text)));
+    let earliest = story.trouble.start - DAY / 2;
+    match mail(record).chain(diagnoses(record)).min() {
+        Some(first) if first.at < earliest => first.violates("a correct fleet was not silent"),
+        _ => Ok(()),
     }
-    let loud = Vec::from_iter(mail().chain(alarms().map(|(at, text, _)| (at, text))));
-    let is_stale = |at: i64| story.mistake.is_none() || at > story.trouble.end + in_time;
-    if let Some((at, text)) = loud.iter().find(|(at, _)| is_stale(**at)) {
-        return Err(("an alarm without a cause", example(**at, text)));
-    }
+}
 
-    let words = story.mistake.map_or(&[][..], |mistake| mistake.words());
-    let misses = record.diagnoses.iter().map(|(at, text, _)| (at, text));
-    let misses = misses.filter(|(_, text)| text.starts_with("MISSED"));
-    let is_right = |(_, text): &(&i64, &String)| words.iter().any(|word| text.contains(word));
-    let right = Vec::from_iter(loud.iter().copied().chain(misses).filter(is_right));
-    if let Some((at, text)) = loud.first().filter(|_| right.is_empty()) {
-        return Err(("the cause was never named", example(**at, text)));
+fn check_silence_after_mistake(story: &Story, record: &Record) -> Result<(), Violation> {
+    let latest = story.trouble.end + time_to_notice(story);
+    let has_no_cause = |notice: &Notice<'_>| story.mistake.is_none() || notice.at > latest;
+    match mail_and_alarms(record).find(has_no_cause) {
+        Some(notice) => notice.violates("an alarm without a cause"),
+        None => Ok(()),
     }
+}
+
+/// Returns the notices that name the story's mistake.
+fn explanations<'a>(story: &Story, record: &'a Record) -> Vec<Notice<'a>> {
+    let Some(mistake) = story.mistake else {
+        return Vec::new();
+    };
+    let misses = diagnoses(record).filter(|notice| notice.text.starts_with("MISSED"));
+    let names_mistake = |notice: &Notice<'_>| {
+        mistake
+            .words()
+            .iter()
+            .any(|word| notice.text.contains(word))
+    };
+    mail_and_alarms(record)
+        .chain(misses)
+        .filter(names_mistake)
+        .collect()
+}
+
+/// Checks that each intended run has happened once, unless the cause was named in time.
+fn check_runs(
+    story: &Story,
+    record: &Record,
+    explanations: &[Notice<'_>],
+) -> Result<(), Violation> {
     for &intent @ (job, due) in &story.intended {
         let runs = record.runs.get(&intent).copied().unwrap_or(0);
-        let is_told = || right.iter().any(|(at, _)| (**at - due).abs() <= in_time);
-        if runs != 1 && due < END - HOUR && !is_told() {
+        if runs == 1 || due >= END - HOUR {
+            continue;
+        }
+        let is_in_time = |notice: &Notice<'_>| (notice.at - due).abs() <= time_to_notice(story);
+        if !explanations.iter().any(is_in_time) {
             let what = format!("{job} ran {runs} times");
             return Err(("a run was lost or repeated in silence", example(due, &what)));
         }
     }
+    Ok(())
+}
 
-    for (at, text, _) in alarms().filter(|(_, text, _)| text.starts_with("NOT TRIED")) {
-        let recent = record
-            .arrivals
-            .partition_point(|start| *start < at - MINUTE);
-        if record.arrivals.get(recent).is_some_and(|start| start < at) {
-            return Err(("a host had just tried", example(*at, text)));
+/// Checks that no start has reached the store in the minute before an alarm says that none has.
+fn check_not_tried(record: &Record) -> Result<(), Violation> {
+    let arrivals = &record.arrivals;
+    for alarm in alarms(record).filter(|alarm| alarm.text.starts_with("NOT TRIED")) {
+        let first_recent = arrivals.partition_point(|at| *at < alarm.at - MINUTE);
+        if arrivals.get(first_recent).is_some_and(|at| *at < alarm.at) {
+            return alarm.violates("a host had just tried");
         }
     }
     Ok(())

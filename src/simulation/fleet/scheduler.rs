@@ -11,7 +11,7 @@ pub(super) const HOUR: i64 = 60 * MINUTE;
 pub(super) const DAY: i64 = 24 * HOUR;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Dialect {
+pub(super) enum CronDialect {
     /// Both day fields have to match if either starts with a star.
     Vixie,
     /// A star with a step counts as a list of days.
@@ -21,18 +21,27 @@ pub(super) enum Dialect {
 }
 
 /// Returns the times within `span` that match five fields in a zone.
-pub(super) fn ticks(fields: &str, dialect: Dialect, zone: &TimeZone, span: Range<i64>) -> Vec<i64> {
+pub(super) fn ticks(
+    fields: &str,
+    dialect: CronDialect,
+    zone: &TimeZone,
+    span: Range<i64>,
+) -> Vec<i64> {
     let [minutes, hours, days, _months, weekdays] = fields.split(' ').collect::<Vec<_>>()[..]
     else {
         panic!("{fields} has not five fields");
     };
     let is_star = |field: &str| match dialect {
-        Dialect::Vixie | Dialect::BusyBox => field.starts_with('*'),
-        Dialect::Kubernetes => field == "*",
+        CronDialect::Vixie | CronDialect::BusyBox => field.starts_with('*'),
+        CronDialect::Kubernetes => field == "*",
     };
-    let first_day = i8::from(dialect != Dialect::BusyBox);
+    let first_day = if dialect == CronDialect::BusyBox {
+        0
+    } else {
+        1
+    };
     let minutes = Vec::from_iter((0..60).filter(|minute| matches(minutes, 0, *minute)));
-    let mut found = Vec::new();
+    let mut times = Vec::new();
     // All zones of the stories are whole hours from UTC.
     for hour in (span.start / HOUR..=span.end / HOUR).map(|number| number * HOUR) {
         let local = zone.to_datetime(Timestamp::from_millisecond(hour).expect("a time"));
@@ -44,11 +53,11 @@ pub(super) fn ticks(fields: &str, dialect: Dialect, zone: &TimeZone, span: Range
             day || weekday
         };
         if is_day && matches(hours, 0, local.hour()) {
-            found.extend(minutes.iter().map(|at| hour + i64::from(*at) * MINUTE));
+            times.extend(minutes.iter().map(|at| hour + i64::from(*at) * MINUTE));
         }
     }
-    found.retain(|at| span.contains(at));
-    found
+    times.retain(|at| span.contains(at));
+    times
 }
 
 /// Returns whether a field contains a value. A star begins at `lowest`.
@@ -69,10 +78,13 @@ fn matches(field: &str, lowest: i8, value: i8) -> bool {
 fn dialects_differ_in_the_day_fields() {
     // 1 January 1970 was a Thursday.
     let days = |fields, dialect| {
-        let found = ticks(fields, dialect, &TimeZone::UTC, 0..14 * DAY);
-        Vec::from_iter(found.iter().map(|at| at / DAY + 1))
+        let times = ticks(fields, dialect, &TimeZone::UTC, 0..14 * DAY);
+        Vec::from_iter(times.iter().map(|at| at / DAY + 1))
     };
-    assert_eq!(days("0 2 */4 * 1", Dialect::Vixie), [5]);
-    assert_eq!(days("0 2 */4 * 1", Dialect::Kubernetes), [1, 5, 9, 12, 13]);
-    assert_eq!(days("0 2 */4 * *", Dialect::BusyBox), [4, 8, 12]);
+    assert_eq!(days("0 2 */4 * 1", CronDialect::Vixie), [5]);
+    assert_eq!(
+        days("0 2 */4 * 1", CronDialect::Kubernetes),
+        [1, 5, 9, 12, 13]
+    );
+    assert_eq!(days("0 2 */4 * *", CronDialect::BusyBox), [4, 8, 12]);
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use fastrand::Rng;
 use jiff::tz::{TimeZone, offset};
 
-use super::scheduler::{DAY, Dialect, HOUR, MINUTE, SECOND, ticks};
+use super::scheduler::{CronDialect, DAY, HOUR, MINUTE, SECOND, ticks};
 
 pub(super) const DAYS: i64 = 31;
 /// 1 March 2027, UTC. Clocks change on the 14th in New York and on the 28th in Berlin.
@@ -67,7 +67,7 @@ pub(super) struct Line {
     pub host: String,
     /// What the scheduler reads, and how.
     fields: String,
-    dialect: Dialect,
+    dialect: CronDialect,
     zone: TimeZone,
     /// How long after its time the scheduler starts it.
     delay: Range<i64>,
@@ -134,7 +134,7 @@ impl Story {
         let line = Line {
             host: String::new(),
             fields: fields.to_owned(),
-            dialect: Dialect::Vixie,
+            dialect: CronDialect::Vixie,
             zone: home.clone(),
             delay: 0..2 * SECOND,
             clock: 0,
@@ -162,7 +162,10 @@ impl Story {
                 line.zone
             ),
             mistake,
-            trouble: mistake.map_or(END..END, |_| from..from + 12 * DAY),
+            trouble: match mistake {
+                Some(_) => from..from + 12 * DAY,
+                None => END..END,
+            },
             intended: Vec::new(),
             starts: Vec::new(),
             store_away: 0..0,
@@ -233,7 +236,8 @@ impl Story {
     }
 
     fn add_mistake(&mut self, mistake: Mistake, mut lines: Vec<Line>) {
-        let (span, random) = (self.trouble.clone(), &mut self.random);
+        let span = self.trouble.clone();
+        let random = &mut self.random;
         let other_zone = TimeZone::fixed(offset([3, 9, -10][random.usize(..3)]));
         let wrong_by = [6 * HOUR, -6 * HOUR, 365 * DAY, 95 * MINUTE][random.usize(..4)];
         let copy = |line: &Line, host: String| Line {
@@ -247,8 +251,8 @@ impl Story {
                 Mistake::FieldsMoreOften => line.fields = "*/15 * * * *".to_owned(),
                 Mistake::FieldsLessOften => line.fields = "0 4 * * *".to_owned(),
                 Mistake::SchedulerInAnotherZone => line.zone = other_zone.clone(),
-                Mistake::KubernetesDays => line.dialect = Dialect::Kubernetes,
-                Mistake::BusyBoxDays => line.dialect = Dialect::BusyBox,
+                Mistake::KubernetesDays => line.dialect = CronDialect::Kubernetes,
+                Mistake::BusyBoxDays => line.dialect = CronDialect::BusyBox,
                 Mistake::AlwaysLate => line.delay = 385 * MINUTE..390 * MINUTE,
                 Mistake::CopiedLine => copies.push(copy(line, line.host.clone())),
                 Mistake::StagingSharesTheKey => copies = vec![copy(line, "staging".to_owned())],
@@ -301,7 +305,8 @@ fn pick_schedule(mistake: Option<Mistake>, random: &mut Rng) -> (&'static str, &
 
 /// Gives correct lines something that must not be taken for a mistake, and returns its name.
 fn vary(lines: &mut [Line], interval: &str, period: i64, random: &mut Rng) -> &'static str {
-    let (choice, is_daily) = (random.u8(..7), period == DAY);
+    let choice = random.u8(..7);
+    let is_daily = period == DAY;
     let mut quirk = "none";
     for line in lines {
         quirk = match choice {
@@ -327,7 +332,7 @@ fn vary(lines: &mut [Line], interval: &str, period: i64, random: &mut Rng) -> &'
                 "TZ is set for the job"
             }
             4 => {
-                line.dialect = Dialect::Kubernetes;
+                line.dialect = CronDialect::Kubernetes;
                 line.delay = 0..90 * SECOND;
                 if let Some(name) = line.zone.iana_name() {
                     line.every = format!("CRON_TZ={name} {}", line.fields);
