@@ -104,25 +104,32 @@ fn names_host(job: &JobLine<'_>, host: &dyn CronHost) -> bool {
         || job.command.split(is_separator).any(is_own_name)
 }
 
+/// Returns whether a job runs only after a test whose result may differ from host to host.
 fn has_own_test(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
-    const TESTS: &str = "test [ [[ expr egrep fgrep grep mountpoint nc pgrep pidof ping which";
-    const ROLES: &str = "is leader master primary";
-    let is_test = |step: &ShellStep| {
-        let mut words = step.program().split(['-', '_', '.']);
-        step.is_condition || step.is_one_of(TESTS) || words.any(|word| is_among(ROLES, word))
+    let Some((_, before_last)) = steps.split_last() else {
+        return false;
     };
-    let asks_date = |step: &ShellStep| step.arguments().any(|word| word.contains("date "));
-    // A test of the date is the same on each host. But on the other days it must not count as a
-    // failure, and the conversion sees to that only for its usual form.
-    let has_usual_form = date_test(&job.tokens).is_some();
-    let is_harmless = |step: &ShellStep| {
-        asks_date(step) && (has_usual_form || step.is_condition || step.operator_after == "||")
-    };
-    let before_last = steps.split_last().map_or(steps, |(_, before)| before);
     let mut tests = before_last
         .iter()
         .filter(|step| step.decides() && is_test(step));
-    tests.any(|test| !is_harmless(test) && !precedes_only_true(test, steps))
+    tests.any(|test| !is_harmless_date_test(test, job) && !precedes_only_true(test, steps))
+}
+
+fn is_test(step: &ShellStep) -> bool {
+    const TESTS: &str = "test [ [[ expr egrep fgrep grep mountpoint nc pgrep pidof ping which";
+    const ROLES: &str = "is leader master primary";
+    let mut words = step.program().split(['-', '_', '.']);
+    let asks_for_role = words.any(|word| is_among(ROLES, word));
+    step.is_condition || step.is_one_of(TESTS) || asks_for_role
+}
+
+/// A test of the date is the same on each host. But on the other days it must not count as a
+/// failure, and the conversion sees to that only for its usual form.
+fn is_harmless_date_test(test: &ShellStep, job: &JobLine<'_>) -> bool {
+    let asks_date = test.arguments().any(|word| word.contains("date "));
+    let has_usual_form = date_test(&job.tokens).is_some();
+    let cannot_fail_the_job = has_usual_form || test.is_condition || test.operator_after == "||";
+    asks_date && cannot_fail_the_job
 }
 
 /// Returns whether a test only has its status hidden, as in `job | grep x || true`.

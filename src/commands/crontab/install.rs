@@ -223,11 +223,8 @@ impl Installer<'_> {
         for (index, conflict) in &survey.conflicts {
             let job = &jobs[*index];
             let lines = Vec::from_iter(job.lines.iter().map(|line| draft.original_line(*line)));
-            let of_job = Vec::from_iter(
-                proposals
-                    .iter()
-                    .filter(|proposal| lines.contains(&proposal.line)),
-            );
+            let is_of_job = |proposal: &&Proposal| lines.contains(&proposal.line);
+            let of_job = Vec::from_iter(proposals.iter().filter(is_of_job));
             if let Some(key) = self.settle(conflict, job, &of_job)? {
                 for line in lines {
                     answers.set_key(line, &key);
