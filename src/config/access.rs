@@ -9,9 +9,12 @@ use nix::unistd::{Group, User, geteuid};
 
 /// Returns why a file cannot be read and, if it belongs to someone else, who can read it.
 pub(super) fn why_unreadable(path: &Path, error: &io::Error) -> String {
-    let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
-    let advice = is_denied.then(|| readers(path)).flatten();
-    advice.unwrap_or_else(|| error.to_string())
+    if error.kind() == io::ErrorKind::PermissionDenied
+        && let Some(advice) = readers(path)
+    {
+        return advice;
+    }
+    error.to_string()
 }
 
 fn readers(path: &Path) -> Option<String> {

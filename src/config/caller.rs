@@ -8,6 +8,7 @@ use super::masking::Masker;
 use super::sourced::{ConfigError, not_utf8};
 use crate::job::nesting::{self, Outer};
 use crate::lock::{Claimant, Key, Owner, fit};
+use crate::store::url::{UrlParts, longest_login, split_scheme};
 use crate::system::shell;
 
 /// Describes this process for people who read the lock table. `command` is the job's,
@@ -29,7 +30,8 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
 /// Returns the page of the CI build that these variables describe.
 fn build_url(get: impl Fn(&str) -> Option<String>) -> Option<String> {
     let github = || {
-        let (server, repository) = (get("GITHUB_SERVER_URL")?, get("GITHUB_REPOSITORY")?);
+        let server = get("GITHUB_SERVER_URL")?;
+        let repository = get("GITHUB_REPOSITORY")?;
         let run = get("GITHUB_RUN_ID")?;
         Some(format!("{server}/{repository}/actions/runs/{run}"))
     };
@@ -45,17 +47,21 @@ fn build_url(get: impl Fn(&str) -> Option<String>) -> Option<String> {
 
 /// Returns a web address without its login, query and fragment, any of which may hold a secret.
 fn without_credentials(url: &str) -> Option<String> {
-    let (scheme, rest) = url.split_once("://")?;
-    let (authority, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-    // An `@` further on may end a password that contains one of those characters.
-    if !["http", "https"].contains(&scheme) || path.contains('@') {
+    let (scheme, rest) = split_scheme(url)?;
+    let before_fragment = rest.split('#').next()?;
+    let UrlParts {
+        authority,
+        hosts,
+        path,
+        ..
+    } = UrlParts::of(before_fragment);
+    // An `@` further on may end a password that contains a `/`, `?` or `#`.
+    let may_leak =
+        longest_login(rest.as_bytes()).is_some_and(|longest| longest.len() >= authority.len());
+    if !["http", "https"].contains(&scheme) || may_leak {
         return None;
     }
-    let (host, path) = (
-        authority.rsplit('@').next()?,
-        path.split(['?', '#']).next()?,
-    );
-    Some(format!("{scheme}://{host}{path}"))
+    Some(format!("{scheme}://{hosts}{path}"))
 }
 
 /// Returns the working directory, if it still exists and its name is text.
@@ -116,8 +122,11 @@ pub(crate) fn outer_leases() -> Result<Vec<Outer>, ConfigError> {
     if let Ok((key, owner)) = surrounding_lease()
         && !outers.iter().any(|outer| outer.owner == owner)
     {
-        let place = None;
-        outers.push(Outer { key, owner, place });
+        outers.push(Outer {
+            key,
+            owner,
+            place: None,
+        });
     }
     Ok(outers)
 }
@@ -163,6 +172,9 @@ mod tests {
             ("https://ci.test/7?token=x#y", Some("https://ci.test/7")),
             ("https://me:pa/ss@ci.test/7", None),
             ("https://me:pa?ss@ci.test/7", None),
+            ("https://me:pa#ss@ci.test/7", None),
+            ("https://@ci.test/", Some("https://ci.test/")),
+            ("https:///@", None),
             ("me:pass@ci.test/7", None),
         ] {
             assert_eq!(without_credentials(given).as_deref(), stored, "{given}");

@@ -41,9 +41,9 @@ impl Environment {
     /// Returns the path of a file, without the spaces and quotes that a `.env` file leaves.
     pub(super) fn file(&self, name: &str) -> Option<&Path> {
         let path = Path::new(self.get(name)?);
-        match path.to_str().filter(|_| !path.exists()) {
-            Some(text) => Some(Path::new(text.trim().trim_matches(['"', '\'']))),
-            None => Some(path),
+        match path.to_str() {
+            Some(text) if !path.exists() => Some(Path::new(text.trim().trim_matches(['"', '\'']))),
+            _ => Some(path),
         }
     }
 
@@ -75,11 +75,14 @@ impl Environment {
     /// Returns the layer of dblock's own variables, other than the URL.
     pub(super) fn layer(&self, has_login: bool) -> Result<Layer, ConfigError> {
         let mut layer = Layer::default();
-        if has_login && let Some(text) = self.text("DBLOCK_PASSWORD")? {
+        if !has_login {
+            return Ok(layer);
+        }
+        if let Some(text) = self.text("DBLOCK_PASSWORD")? {
             layer.fields.set(Field::Password, text, "DBLOCK_PASSWORD");
-        } else if has_login && let Some(path) = self.file("DBLOCK_PASSWORD_FILE") {
+        } else if let Some(path) = self.file("DBLOCK_PASSWORD_FILE") {
             layer.load_password(path, "DBLOCK_PASSWORD_FILE")?;
-        } else if has_login && let Some(command) = self.text("DBLOCK_PASSWORD_COMMAND")? {
+        } else if let Some(command) = self.text("DBLOCK_PASSWORD_COMMAND")? {
             layer.set_password_command(command, "DBLOCK_PASSWORD_COMMAND");
         }
         Ok(layer)
@@ -93,16 +96,19 @@ pub(super) fn variable(name: &str) -> Option<OsString> {
 /// Returns the time zones that cron may use, the likeliest first. Not every cron obeys the
 /// `CRON_TZ` and `TZ` that it passes on.
 pub(crate) fn cron_zones() -> Vec<TimeZone> {
-    let named = cron_tz().and_then(|name| named_zone(&name));
-    let of_host = variable("TZ").and_then(|_| {
-        let file = std::fs::canonicalize("/etc/localtime").ok()?;
-        TimeZone::get(file.to_str()?.split_once("zoneinfo/")?.1).ok()
-    });
-    named
-        .into_iter()
-        .chain([TimeZone::system()])
-        .chain(of_host)
-        .collect()
+    let mut zones = Vec::from_iter(cron_tz().and_then(|name| named_zone(&name)));
+    zones.push(TimeZone::system());
+    if variable("TZ").is_some() {
+        zones.extend(zone_of_host());
+    }
+    zones
+}
+
+/// Returns the host's own time zone, whatever `TZ` says.
+fn zone_of_host() -> Option<TimeZone> {
+    let file = std::fs::canonicalize("/etc/localtime").ok()?;
+    let (_, name) = file.to_str()?.split_once("zoneinfo/")?;
+    TimeZone::get(name).ok()
 }
 
 /// Returns whether the environment names the store.

@@ -14,7 +14,7 @@ use super::environment::Environment;
 use super::layer::Layer;
 use super::sourced::{ConfigError, Sourced, invalid, unknown};
 use crate::cli::{self, StoreArgs};
-use crate::store::{Extra, Field};
+use crate::store::AnyField;
 use crate::system::files::{expand_home, read_string};
 
 /// The top-level settings. A number is a duration, and may also be a string.
@@ -158,9 +158,15 @@ impl ConfigFile {
             let wrong = |why| Err(invalid(&source.origin(name.span().start), why));
             match (&**name.get_ref(), value.get_ref()) {
                 ("run", DeValue::Table(table)) => {
-                    let (pattern, entries) = (None, source.entries(table)?);
+                    let entries = source.entries(table)?;
                     // First, so that settings for some keys override those for all keys.
-                    file.sections.insert(0, Section { pattern, entries });
+                    file.sections.insert(
+                        0,
+                        Section {
+                            pattern: None,
+                            entries,
+                        },
+                    );
                 }
                 ("run", _) => return wrong("run must be a section: [run]"),
                 ("key", DeValue::Array(sections)) => {
@@ -187,42 +193,49 @@ impl ConfigFile {
             password_file: Some(self.path.clone()),
             ..Layer::default()
         };
-        for entry in self.entries.iter().filter(|_| has_login) {
-            let text = match entry.kind {
-                ValueType::Flag if entry.is_true() => "1",
-                ValueType::Flag => "0",
-                _ => &entry.text,
-            };
-            if let Some(field) = Field::named(&entry.name) {
-                layer.fields.set(field, text, &entry.origin);
-            } else if let Some(extra) = Extra::named(&entry.name, &Extra::TLS) {
-                layer.fields.set_extra(extra, text, &entry.origin);
-            }
-        }
-        let passwords = ["password", "password-file", "password-command"].into_iter();
-        match Vec::from_iter(passwords.filter_map(|name| self.get(name).filter(|_| has_login)))[..]
-        {
-            [
-                FileEntry { name: first, .. },
-                FileEntry { name: second, .. },
-                ..,
-            ] => {
-                let path = self.path.display();
-                let why = format!("{path} has both '{first}' and '{second}'; keep one");
-                return Err(ConfigError::Config(why));
-            }
-            [entry] if entry.name == "password-file" => {
-                layer.load_password(Path::new(&entry.text), &entry.origin)?;
-            }
-            [entry] if entry.name == "password-command" => {
-                layer.set_password_command(&entry.text, &entry.origin);
-            }
-            _ => {}
+        if has_login {
+            self.add_fields(&mut layer);
+            self.add_password_source(&mut layer)?;
         }
         if let Some(entry) = self.get("connect-timeout") {
             layer.connect_timeout = Some(Sourced::new(entry.duration()?, &entry.origin));
         }
         Ok(layer)
+    }
+
+    fn add_fields(&self, layer: &mut Layer) {
+        for entry in &self.entries {
+            let text = match entry.kind {
+                ValueType::Flag if entry.is_true() => "1",
+                ValueType::Flag => "0",
+                _ => &entry.text,
+            };
+            if let Some(field) = AnyField::named(&entry.name) {
+                layer.fields.insert(field, text, &entry.origin);
+            }
+        }
+    }
+
+    /// Applies `password-file` or `password-command`. A plain `password` is a field.
+    fn add_password_source(&self, layer: &mut Layer) -> Result<(), ConfigError> {
+        let names = ["password", "password-file", "password-command"];
+        let given = Vec::from_iter(names.into_iter().filter_map(|name| self.get(name)));
+        match given[..] {
+            [first, second, ..] => Err(ConfigError::Config(format!(
+                "{} has both '{}' and '{}'; keep one",
+                self.path.display(),
+                first.name,
+                second.name
+            ))),
+            [entry] if entry.name == "password-file" => {
+                layer.load_password(Path::new(&entry.text), &entry.origin)
+            }
+            [entry] if entry.name == "password-command" => {
+                layer.set_password_command(&entry.text, &entry.origin);
+                Ok(())
+            }
+            _ => Ok(()),
+        }
     }
 }
 
@@ -258,7 +271,8 @@ impl TomlSource<'_> {
     }
 
     fn entry(&self, (name, value): Pair<'_>) -> Result<FileEntry, ConfigError> {
-        let (origin, name) = (self.origin(name.span().start), name.get_ref().to_string());
+        let origin = self.origin(name.span().start);
+        let name = name.get_ref().to_string();
         let (kind, text) = match value.get_ref() {
             DeValue::String(text) => (ValueType::Text, text.to_string()),
             DeValue::Integer(number) => (ValueType::Number, number.to_string()),
@@ -289,7 +303,7 @@ impl TomlSource<'_> {
             return wrong(NOT_SECTIONS);
         };
         let mut entries = self.entries(table)?;
-        let pattern = match entries.extract_if(.., |it| it.name == "match").next() {
+        let pattern = match entries.extract_if(.., |entry| entry.name == "match").next() {
             Some(entry) if entry.kind == ValueType::Text => Some(entry.text),
             Some(entry) => return Err(invalid(&entry.origin, "match must be a string in quotes")),
             None => return wrong("a [[key]] section needs 'match', such as match = \"backup-*\""),

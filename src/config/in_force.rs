@@ -7,7 +7,7 @@ use super::file::ConfigFile;
 use super::{ConfigError, Settings};
 use crate::cli::FOREVER;
 use crate::lock::Key;
-use crate::store::{Extra, Field};
+use crate::store::{AnyField, Extra, Field};
 
 const DEFAULT: &str = "default";
 
@@ -20,8 +20,11 @@ pub(crate) struct InForce {
 }
 
 fn row(name: &str, value: impl ToString, from: &str) -> InForce {
-    let (name, value, from) = (name.to_owned(), value.to_string(), from.to_owned());
-    InForce { name, value, from }
+    InForce {
+        name: name.to_owned(),
+        value: value.to_string(),
+        from: from.to_owned(),
+    }
 }
 
 /// Returns the settings of `dblock run`, including those for `key`.
@@ -46,30 +49,15 @@ pub(crate) fn in_force(
 }
 
 fn of_store(settings: &Settings, file: &ConfigFile) -> Vec<InForce> {
-    let (address, merged) = (&settings.address, &settings.merged);
+    let Settings {
+        address, merged, ..
+    } = settings;
     let mut rows = Vec::new();
     for path in &merged.files {
         rows.push(row("file", path.value.display(), &path.origin));
     }
     rows.push(row("store", address.scheme(), ""));
-    for field in Field::ALL {
-        if let Some((value, origin)) = merged.fields.get(field).zip(merged.fields.origin(field)) {
-            if field == Field::Password && merged.password_command.is_some() {
-                // The command may contain a secret of its own.
-                rows.push(row("password-command", "***", origin));
-                continue;
-            }
-            let mask = (field == address.secret_field()).then_some("***");
-            rows.push(row(field.name(), mask.unwrap_or(value), origin));
-        }
-    }
-    for extra in Extra::TLS.into_iter().chain(Extra::LIBPQ) {
-        if let Some((value, origin)) = merged.fields.extra(extra)
-            && extra != Extra::ConnectTimeout
-        {
-            rows.push(row(extra.name(), value, origin));
-        }
-    }
+    rows.extend(AnyField::all().filter_map(|field| of_field(settings, field)));
     let limit = merged.connect_timeout.as_ref();
     let from = limit.map_or(DEFAULT, |limit| &limit.origin);
     rows.push(row("connect-timeout", days(settings.connect_timeout), from));
@@ -81,6 +69,22 @@ fn of_store(settings: &Settings, file: &ConfigFile) -> Vec<InForce> {
     rows.push(row("history-keep", keep, origin("history-keep")));
     rows.push(row("history", settings.history, origin("history")));
     rows
+}
+
+/// Returns the row of a field, if it has a value.
+fn of_field(settings: &Settings, field: AnyField) -> Option<InForce> {
+    let (value, origin) = settings.merged.fields.with_origin(field)?;
+    if field == Extra::ConnectTimeout.into() {
+        // The effective limit gets a row of its own, whatever its source.
+        None
+    } else if field == Field::Password.into() && settings.has_password_command() {
+        // The command may contain a secret of its own.
+        Some(row("password-command", "***", origin))
+    } else if field == settings.address.secret_field().into() {
+        Some(row(field.name(), "***", origin))
+    } else {
+        Some(row(field.name(), value, origin))
+    }
 }
 
 /// Formats a duration as a user would write it: humantime would use months.

@@ -49,7 +49,7 @@ impl Layer {
             ..Self::default()
         };
         for field in [Field::User, Field::Password] {
-            if let Some((text, origin)) = self.fields.get(field).zip(self.fields.origin(field)) {
+            if let Some((text, origin)) = self.fields.with_origin(field) {
                 login.fields.set(field, text, origin);
             }
             self.fields.unset(field);
@@ -59,7 +59,7 @@ impl Layer {
 
     /// Takes the time limit from libpq's setting. Its 0, for no limit, selects dblock's default.
     pub(super) fn read_timeout(&mut self) -> Result<(), ConfigError> {
-        let given = self.fields.extra(Extra::ConnectTimeout);
+        let given = self.fields.with_origin(Extra::ConnectTimeout);
         if let Some((text, origin)) = given.filter(|(text, _)| *text != "0") {
             let why = "connect_timeout must be a number of seconds";
             let limit = cli::positive_duration(text).map_err(|_| invalid(origin, why))?;

@@ -4,7 +4,8 @@
 
 use std::ops::Range;
 
-use crate::store::{Address, Secret};
+use crate::store::Address;
+use crate::store::url::{self, AFTER_SCHEME};
 
 /// The endings of options, variables and headers whose values are secret, without separators.
 const SECRET_NAMES: [&str; 9] = [
@@ -43,62 +44,101 @@ pub(super) struct Masker {
 }
 
 impl Masker {
+    fn at_depth(depth: u8) -> Self {
+        Self {
+            depth,
+            ..Self::default()
+        }
+    }
+
     pub(super) fn mask(&mut self, word: &str) -> String {
+        let shown = self.masked(word);
+        self.remember(word);
+        shown
+    }
+
+    fn masked(&self, word: &str) -> String {
+        let may_descend = self.depth < DEPTH_MAX;
+        // As in `sh -c` and `bash -lc`.
         let is_script = self.previous.starts_with('-') && self.previous.ends_with('c');
-        let start = self
-            .secret_start(word)
-            .filter(|_| !is_script || self.depth == DEPTH_MAX);
+        if is_script && may_descend {
+            return mask_script(&without_logins(word), self.depth + 1);
+        }
+        if let Some(start) = self.secret_start(word)
+            && self.is_worth_hiding(&word[start..])
+        {
+            return format!("{}***", without_logins(&word[..start]));
+        }
+        if word.contains(char::is_whitespace) && may_descend {
+            return mask_script(&without_logins(word), self.depth + 1);
+        }
+        without_logins(word)
+    }
+
+    fn is_worth_hiding(&self, value: &str) -> bool {
         // A variable of the shell that has yet to be expanded is no secret.
-        let is_variable =
-            |at: usize| self.depth > 0 && word[at..].trim_matches('"').starts_with('$');
-        let shown = match start.filter(|&at| at < word.len() && !is_variable(at)) {
-            Some(at) => format!("{}***", without_logins(&word[..at])),
-            None if self.depth < DEPTH_MAX && (is_script || word.contains(char::is_whitespace)) => {
-                mask_script(&without_logins(word), self.depth + 1)
-            }
-            None => without_logins(word),
-        };
+        let is_variable = self.depth > 0 && value.trim_matches('"').starts_with('$');
+        !value.is_empty() && !is_variable
+    }
+
+    /// Notes what a word means for those that follow it.
+    fn remember(&mut self, word: &str) {
         let name = word.rsplit('/').next().unwrap_or_default();
-        let mut programs = SHORT_OPTIONS.iter().map(|it| it.0).chain(["curl"]);
+        let mut programs = SHORT_OPTIONS
+            .iter()
+            .map(|(program, _)| *program)
+            .chain(["curl"]);
         if programs.any(|program| name.starts_with(program)) && !word.contains(['=', ' ']) {
             name.clone_into(&mut self.program);
         }
         word.clone_into(&mut self.previous);
-        shown
     }
 
     /// Returns the offset from which a word is secret.
     fn secret_start(&self, word: &str) -> Option<usize> {
         let previous = &*self.previous;
-        let mut options = SHORT_OPTIONS.iter();
-        let short = options.find(|(program, _)| self.program.starts_with(program));
-        let short = short.map(|(_, option)| *option);
+        let short = self.short_option();
+        let follows_long_option = previous.starts_with("--") && is_secret_name(previous);
+        let follows_option = follows_long_option || short == Some(previous);
         // To MySQL's clients, the word after a bare `-p` is the database.
         let is_mysql = self.program.starts_with("mysql") || self.program.starts_with("maria");
-        let takes_secret =
-            previous.starts_with("--") && is_secret_name(previous) || short == Some(previous);
-        if takes_secret && !is_mysql && !word.starts_with('-') {
+        if follows_option && !is_mysql && !word.starts_with('-') {
             return Some(0);
         }
-        if short.is_some_and(|option| word.starts_with(option)) {
-            return Some(2);
+        if let Some(option) = short
+            && word.starts_with(option)
+        {
+            return Some(option.len());
         }
         if self.program == "curl" && matches!(previous, "-u" | "--user") {
             return word.find(':').map(|at| at + 1);
         }
+        self.value_start(word)
+    }
+
+    /// Returns the short option with which the current program takes a password.
+    fn short_option(&self) -> Option<&'static str> {
+        let mut options = SHORT_OPTIONS.into_iter();
+        let (_, option) = options.find(|(program, _)| self.program.starts_with(program))?;
+        Some(option)
+    }
+
+    /// Returns the offset of the value in `NAME=VALUE` or `NAME: VALUE`, if the name is a secret's.
+    fn value_start(&self, word: &str) -> Option<usize> {
         // The second name is for forms like `--env=PGPASSWORD=x` and `--header=Authorization: x`.
-        let separators = word.match_indices(['=', ':']).take(2);
-        let mut ends = separators.map(|(at, _)| at);
-        let end = ends.find(|&at| {
-            word[..at]
-                .split('=')
-                .next_back()
-                .is_some_and(is_secret_name)
+        let mut separators = word.match_indices(['=', ':']).take(2);
+        let (at, separator) = separators.find(|&(at, _)| {
+            let name = word[..at].rsplit('=').next().unwrap_or_default();
+            is_secret_name(name)
         })?;
-        let value = &word[end + 1..];
-        // In `token:refresh` the colon joins two words.
-        let is_header = value.starts_with(' ') || word[..end].ends_with("ion") || previous == "-H";
-        (word[end..].starts_with('=') || is_header).then(|| word.len() - value.trim_start().len())
+        let value = &word[at + 1..];
+        // In `token:refresh` the colon joins two words. `Authorization` is always a header.
+        let is_header =
+            value.starts_with(' ') || word[..at].ends_with("ion") || self.previous == "-H";
+        if separator == ":" && !is_header {
+            return None;
+        }
+        Some(word.len() - value.trim_start().len())
     }
 }
 
@@ -123,21 +163,13 @@ pub(crate) fn without_passwords(text: &str) -> String {
 
 /// Masks each word of a shell script, and keeps all else as it is.
 fn mask_script(mut rest: &str, depth: u8) -> String {
-    let (mut shown, mut masker) = (
-        String::new(),
-        Masker {
-            depth,
-            ..Masker::default()
-        },
-    );
+    let mut shown = String::new();
+    let mut masker = Masker::at_depth(depth);
     while let Some(first) = rest.chars().next() {
         let (word, after) = rest.split_at(word_length(rest).max(first.len_utf8()));
         match word.as_bytes() {
             [b';' | b'|' | b'&' | b'\n'] => {
-                masker = Masker {
-                    depth,
-                    ..Masker::default()
-                };
+                masker = Masker::at_depth(depth);
                 shown += word;
             }
             _ if is_separator(first) => shown += word,
@@ -177,51 +209,52 @@ fn word_length(script: &str) -> usize {
 fn without_logins(argument: &str) -> String {
     let mut shown = String::new();
     let mut rest = argument;
-    while let Some(scheme) = rest.find("://") {
-        let (before, url) = rest.split_at(scheme + 3);
+    while let Some((front, after)) = url::split_scheme(rest) {
         // A password may contain spaces if the URL is the whole argument, and quotes anywhere.
-        let is_whole = shown.is_empty() && is_url(before);
-        let word = url.split(|c: char| !is_whole && c.is_whitespace()).next();
-        let word = word.unwrap_or_default();
-        let login = word.rfind('@').unwrap_or(0);
-        let quote = word[login..].find(['\'', '"']).filter(|_| !is_whole);
-        let url = &word[..quote.map_or(word.len(), |at| login + at)];
-        shown.push_str(before);
-        match password_after(before, url.as_bytes()) {
-            Some(place) => shown.extend([&word[..place.start], "***", &word[place.end..]]),
-            None => shown.push_str(word),
+        let is_whole_argument = shown.is_empty() && is_url(front);
+        let (url, behind) = if is_whole_argument {
+            (after, "")
+        } else {
+            split_first_word(after)
+        };
+        let searched = if is_whole_argument {
+            url
+        } else {
+            before_closing_quote(url)
+        };
+        shown.extend([front, AFTER_SCHEME]);
+        match password_after(front, searched.as_bytes()) {
+            Some(span) => shown.extend([&url[..span.start], "***", &url[span.end..]]),
+            None => shown.push_str(url),
         }
-        rest = &rest[before.len() + word.len()..];
+        rest = behind;
     }
     shown + rest
 }
 
-/// Returns whether an argument is a URL and nothing else, judging by the part up to `://`.
-pub(super) fn is_url(front: &str) -> bool {
-    let front = front
-        .trim_end_matches("://")
-        .trim_end_matches(|c| is_scheme_char(c) || c == ':');
-    ["", "--url=", "DBLOCK_URL="].contains(&front.trim_end_matches(Address::is_padding))
+fn split_first_word(text: &str) -> (&str, &str) {
+    text.split_at(text.find(char::is_whitespace).unwrap_or(text.len()))
 }
 
-/// Returns where a password may be in the `rest` of a URL, whose `front` ends with `://`.
+/// Cuts the `rest` of a URL at the first quote that cannot be part of its login.
+fn before_closing_quote(rest: &str) -> &str {
+    let login_end = url::longest_login(rest.as_bytes()).map_or(0, <[u8]>::len);
+    match rest[login_end..].find(['\'', '"']) {
+        Some(quote) => &rest[..login_end + quote],
+        None => rest,
+    }
+}
+
+/// Returns whether an argument is a URL and nothing else, judging by what precedes its `://`.
+pub(super) fn is_url(front: &str) -> bool {
+    let before_scheme = front.trim_end_matches(|c| is_scheme_char(c) || c == ':');
+    ["", "--url=", "DBLOCK_URL="].contains(&before_scheme.trim_end_matches(Address::is_padding))
+}
+
+/// Returns where a password may be in the `rest` of a URL. `front` is what precedes its `://`.
 pub(super) fn password_after(front: &str, rest: &[u8]) -> Option<Range<usize>> {
-    let scheme = front
-        .trim_end_matches("://")
-        .rsplit(|c| !is_scheme_char(c))
-        .next()?;
-    let login = rest.iter().rposition(|&byte| byte == b'@').and_then(|end| {
-        let colon = rest[..end].iter().position(|&byte| byte == b':');
-        let alone = Address::takes_password_alone(scheme).then_some(0);
-        Some(colon.map(|colon| colon + 1).or(alone)?..end)
-    });
-    // There is no telling where an unencoded password ends.
-    let parameter = Secret::in_parameter(rest).map(|start| start..rest.len());
-    let places = login
-        .into_iter()
-        .chain(parameter)
-        .filter(|place| !place.is_empty());
-    places.reduce(|login, parameter| login.start.min(parameter.start)..parameter.end)
+    let scheme = front.rsplit(|c| !is_scheme_char(c)).next()?;
+    url::password_span(rest, Address::takes_password_alone(scheme))
 }
 
 /// Returns whether a URL's scheme may contain the character (RFC 3986, 3.1).

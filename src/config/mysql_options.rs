@@ -153,9 +153,11 @@ impl MysqlOptions {
         let value = value.map_err(|_| "the value is not UTF-8")?;
         let layer = &mut self.layer;
         let (flag, is_on) = as_flag(name, value);
-        let field = Field::named(name).filter(|_| OPTIONS.contains(&name));
-        if let Some((extra, text)) = Extra::named(name, &Extra::TLS).zip(value) {
-            layer.fields.set_extra(extra, text, origin);
+        let field = Field::named(name).filter(|field| OPTIONS.contains(&field.name()));
+        if let Some(extra) = Extra::named(name, &Extra::TLS)
+            && let Some(text) = value
+        {
+            layer.fields.insert(extra, text, origin);
             return Ok(());
         }
         match (flag, field, value) {
@@ -191,7 +193,8 @@ impl MysqlOptions {
         if field == Some(Field::Password) {
             layer.password_file = value.map(|_| setting.file.clone());
         } else if field == Some(Field::Database) && is_own {
-            self.address = Address::of_option_files().map(|it| Sourced::new(it, "option files"));
+            self.address =
+                Address::of_option_files().map(|address| Sourced::new(address, "option files"));
         }
         Ok(())
     }
@@ -199,10 +202,7 @@ impl MysqlOptions {
     /// Translates MariaDB's flags to `ssl-mode`, unless that is set too.
     fn translate_flags(&mut self) {
         let fields = &mut self.layer.fields;
-        let has_ca = fields
-            .get(Field::SslCa)
-            .or(fields.filled_extra(Extra::SslCapath))
-            .is_some();
+        let has_ca = fields.has(Field::SslCa) || fields.filled(Extra::SslCapath).is_some();
         let (mode, origin) = match (&self.ssl, &self.verify) {
             _ if fields.get(Field::SslMode).is_some() => return,
             (Some((false, origin)), _) => ("disabled", origin),
@@ -224,7 +224,8 @@ fn files(
     args: &StoreArgs,
     environment: &Environment,
 ) -> Result<(Found, Range<usize>), OptionFileError> {
-    let (mut found, mut in_home) = (Found::default(), 0..0);
+    let mut found = Found::default();
+    let mut in_home = 0..0;
     if let Some(only) = &args.defaults_file {
         found.read_named(only)?;
     } else if !args.no_defaults {

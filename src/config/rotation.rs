@@ -41,14 +41,20 @@ pub(super) fn by_command(
     first: &Fields,
     connect: Duration,
 ) -> LoginSource {
-    let (Sourced { value, origin }, first) = (command.clone(), first.clone());
+    let Sourced { value, origin } = command.clone();
+    let first = first.clone();
     let read = move |urgent: Option<Duration>| {
         let limit = urgent.unwrap_or(connect * 4 / 5);
         let says = |what: &str| format!("password-command ({origin}) {what}");
-        let output = capture(&value, credential_variables(None), limit).map_err(|it| match it {
+        let output = capture(&value, credential_variables(None), limit);
+        let output = output.map_err(|error| match error {
             CaptureError::TimedOut => {
                 let limit = humantime::format_duration(Duration::from_millis(to_millis(limit)));
-                let option = urgent.map_or("--connect-timeout", |_| "--ttl");
+                let option = if urgent.is_some() {
+                    "--ttl"
+                } else {
+                    "--connect-timeout"
+                };
                 StoreError::Unreachable(says(&format!("took over {limit}; raise {option}")))
             }
             CaptureError::Failed(why) => {

@@ -13,6 +13,7 @@ use nix::sys::statvfs::FsFlags;
 use super::access::why_unreadable;
 use super::masking::{is_url, password_after};
 use super::sourced::{ConfigError, invalid};
+use crate::store::url::{self, AFTER_SCHEME};
 use crate::store::{Address, Secret};
 use crate::system::files::{expand_home, read_string};
 use crate::system::origin;
@@ -41,12 +42,15 @@ fn password(argument: &[u8]) -> Option<Range<usize>> {
     if Address::has_keywords(text.trim_start_matches("--url=")) {
         return Some(Secret::in_parameter(argument)?..argument.len());
     }
-    let scheme = argument.windows(3).position(|part| part == b"://")?;
-    let (front, rest) = argument.split_at(scheme + 3);
+    // Only the part before the password has to be UTF-8.
+    let (front, _) = url::split_scheme(argument.utf8_chunks().next()?.valid())?;
     // In an argument of the job such text could be anything.
-    let front = str::from_utf8(front).ok().filter(|front| is_url(front))?;
-    let place = password_after(front, rest)?;
-    Some(front.len() + place.start..front.len() + place.end)
+    if !is_url(front) {
+        return None;
+    }
+    let offset = front.len() + AFTER_SCHEME.len();
+    let span = password_after(front, &argument[offset..])?;
+    Some(offset + span.start..offset + span.end)
 }
 
 /// Reads a password from a file, without the newline that editors and `echo` add.
@@ -64,9 +68,14 @@ pub(super) fn read_password(path: &Path, source: &str) -> Result<Secret, ConfigE
 
 /// Returns a warning if a file that contains a password is world-readable.
 pub(super) fn warning(path: &Path) -> Option<String> {
-    let (shown, path) = (path.display(), expand_home(path));
-    (is_world_readable(&path) && !is_container_secret(&path))
-        .then(|| format!("every user of this host can read the password in {shown}; chmod o-r it"))
+    let expanded = expand_home(path);
+    if !is_world_readable(&expanded) || is_container_secret(&expanded) {
+        return None;
+    }
+    let shown = path.display();
+    Some(format!(
+        "every user of this host can read the password in {shown}; chmod o-r it"
+    ))
 }
 
 /// Kubernetes and Docker Swarm give a secret to one container only, as a file that everyone in
@@ -103,6 +112,7 @@ mod tests {
             found("jdbc:mysql://h/d?Password=p&w").as_deref(),
             Some("p&w")
         );
+        assert_eq!(password(b"mysql://u:\xff@h/d"), Some(10..11));
         assert_eq!(found("mysql://u@h/d"), None);
         assert_eq!(found("mysql://u:@h/d"), None);
         assert_eq!(found("mysql://h:3306/d"), None);

@@ -69,7 +69,9 @@ impl Sources {
     pub(crate) fn with_variables(args: &StoreArgs, variables: Vec<(&str, OsString)>) -> Self {
         let mut sources = Self::new(args);
         let variables = variables.into_iter();
-        sources.environment.variables = variables.map(|(name, it)| (name.into(), it)).collect();
+        sources.environment.variables = variables
+            .map(|(name, value)| (name.into(), value))
+            .collect();
         sources
     }
 
@@ -85,10 +87,14 @@ impl Sources {
 
     /// Merges all sources. Returns `None` if none of them names a store.
     fn merge(&self) -> Result<Option<(Sourced<Address>, Layer)>, ConfigError> {
-        let (args, environment, file) = (&self.args, &self.environment, self.file()?);
+        let Self {
+            args, environment, ..
+        } = self;
+        let file = self.file()?;
         let mut url = Layer::default();
         let named = self.address(&mut url)?;
-        let mysql = MysqlOptions::read(args, environment, named.as_ref().map(|it| &it.value))?;
+        let named_address = named.as_ref().map(|named| &named.value);
+        let mysql = MysqlOptions::read(args, environment, named_address)?;
         let Some(Sourced { value, origin }) = named.or(mysql.address.clone()) else {
             return Ok(None);
         };
@@ -116,7 +122,8 @@ impl Sources {
         let Some((Sourced { value, origin }, merged)) = self.merge()? else {
             return Ok(None);
         };
-        let (mut address, file) = (value, self.file()?);
+        let mut address = value;
+        let file = self.file()?;
         let connect_timeout = merged.connect_timeout.as_ref();
         let connect_timeout = connect_timeout.map_or(CONNECT_TIMEOUT, |limit| limit.value);
         address.fields.login_source = match &merged.password_command {
@@ -130,15 +137,14 @@ impl Sources {
         };
         let exposed = merged.password_file.as_deref().and_then(secret::warning);
         let warnings = merged.warnings.iter().cloned().chain(exposed);
-        let advice = merged
-            .advice
-            .iter()
-            .cloned()
-            .chain(lints::password(&address).filter(|_| merged.password_command.is_none()))
-            .chain(file.get("history-keep").and_then(lints::entry));
+        let mut advice = merged.advice.clone();
+        if merged.password_command.is_none() {
+            advice.extend(lints::password(&address));
+        }
+        advice.extend(file.get("history-keep").and_then(lints::entry));
         Ok(Some(Settings {
             warnings: warnings.collect(),
-            advice: advice.collect(),
+            advice,
             connect_timeout,
             history: file.get("history").is_none_or(|entry| entry.is_true()),
             history_keep: HistoryKeep::of(file)?,
@@ -162,11 +168,12 @@ impl Sources {
             .map(PathBuf::from)
             .into_iter()
             .chain(self.password_file());
-        let mut paths = passwords.chain(merged.files.iter().map(|it| it.value.clone()));
+        let mut paths = passwords.chain(merged.files.iter().map(|file| file.value.clone()));
         if paths.any(|path| is_stream(&expand_home(&path))) {
             return None;
         }
-        let (args, environment) = (self.args.clone(), self.environment.clone());
+        let args = self.args.clone();
+        let environment = self.environment.clone();
         Some(rotation::by_rereading(&merged.fields, move || {
             let sources = Self {
                 args: args.clone(),
@@ -187,7 +194,8 @@ impl Sources {
             layer.fields = address.fields.clone();
             return Ok(Some(Sourced::new(address, "--local")));
         }
-        let (variable, file) = (self.environment.get("DBLOCK_URL"), self.file()?);
+        let variable = self.environment.get("DBLOCK_URL");
+        let file = self.file()?;
         let (url, origin, in_file) = match (self.args.url.as_deref(), variable, file.get("url")) {
             (Some(url), ..) => (url, "--url".to_owned(), None),
             (_, Some(url), _) => (url, "DBLOCK_URL".to_owned(), None),
@@ -212,12 +220,12 @@ impl Sources {
         }
         if address.scheme() == "postgres" {
             layer.schema = postgres_options::schema(url);
-            layer.advice.extend(layer.schema.as_ref().map(|_| {
-                format!(
-                    "{origin}: the schema in the URL does not separate locks, which are always in \
-                     the schema dblock; use another database, or other keys"
-                )
-            }));
+        }
+        if layer.schema.is_some() {
+            layer.advice.push(format!(
+                "{origin}: the schema in the URL does not separate locks, which are always in \
+                 the schema dblock; use another database, or other keys"
+            ));
         }
         let password = address.fields.get(Field::Password).unwrap_or_default();
         if self.args.url.is_some() && !password.is_empty() {

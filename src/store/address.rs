@@ -6,8 +6,12 @@ use percent_encoding::percent_decode_str;
 
 use super::backends::{BACKENDS, Backend, Login, own_scheme};
 use super::endpoint::Endpoint;
-use super::fields::{Extra, Field, Fields, Secret, UrlError};
+use super::field::{Extra, Field};
+use super::fields::Fields;
 use super::keywords;
+use super::secret::Secret;
+use super::url::split_query;
+use super::url_error::UrlError;
 
 /// A parsed URL: the kind of store, and its fields.
 #[derive(Clone, Debug)]
@@ -54,11 +58,10 @@ impl Address {
             address.fields.set(Field::SslMode, mode, origin);
         }
         let rest = match address.login() {
-            // The name of an existing lock file may end with a space.
-            Login::None => rest,
-            _ => rest.trim_end(),
+            // The name of an existing lock file may contain a `?`, or end with a space.
+            Login::None => rest.to_owned(),
+            _ => address.take_extras(rest.trim_end(), origin)?,
         };
-        let rest = address.take_extras(rest, origin)?;
         for (field, text) in (address.backend.driver()?.read_url)(&rest)? {
             address.fields.set(field, text, origin);
         }
@@ -67,17 +70,17 @@ impl Address {
 
     /// Reads the parameters that are not a [`Field`], and returns the URL without them.
     fn take_extras(&mut self, url: &str, origin: &str) -> Result<String, UrlError> {
-        let parts = url.split_once('?').filter(|_| self.login() != Login::None);
-        let Some((place, query)) = parts else {
+        let Some((place, query)) = split_query(url) else {
             return Ok(url.to_owned());
         };
-        let (known, mut others) = ([&Extra::TLS, self.backend.extras].concat(), Vec::new());
+        let known = [&Extra::TLS, self.backend.extras].concat();
+        let mut others = Vec::new();
         for pair in query.split('&') {
             let (name, value) = pair.split_once('=').unwrap_or_default();
             if let Some(extra) = Extra::named(name, &known) {
                 let value = percent_decode_str(value).decode_utf8_lossy();
                 Secret::reject_in(&value).map_err(UrlError::new)?;
-                self.fields.set_extra(extra, &value, origin);
+                self.fields.insert(extra, value, origin);
                 // The others keep their positions, by which messages name them.
                 others.push("");
             } else {

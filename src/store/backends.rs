@@ -2,7 +2,8 @@
 
 use super::capabilities::{Capabilities, Requirement};
 use super::endpoint::{Driver, Endpoint};
-use super::fields::{Extra, UrlError};
+use super::field::Extra;
+use super::url_error::UrlError;
 use crate::lock::Grant;
 
 /// How to log in to a store, and so which sources besides its URL may contain the

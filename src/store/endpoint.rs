@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use super::capabilities::Capabilities;
 use super::contract::Store;
-use super::fields::{Fields, UrlError, UrlFields};
+use super::fields::{Fields, UrlFields};
+use super::url_error::UrlError;
 use crate::lock::Grant;
 use crate::system::clock::Tick;
 

@@ -45,6 +45,11 @@ impl StoreError {
     /// Returns whether a retry may succeed later without any change of settings.
     #[must_use]
     pub fn may_pass(&self) -> bool {
+        self.is_retryable()
+    }
+
+    /// Returns whether a retry may succeed later without any change of settings.
+    pub(crate) fn is_retryable(&self) -> bool {
         matches!(
             self,
             Self::Transient(_) | Self::Unreachable(_) | Self::Unavailable(_)

@@ -32,7 +32,8 @@ fn convert(mut rest: &str) -> Result<String, &'static str> {
 /// Returns the first value without its quotes and escapes, and what follows it.
 fn value(text: &str) -> Option<(String, &str)> {
     let inside = text.strip_prefix('\'');
-    let (mut value, mut rest) = (String::new(), inside.unwrap_or(text).chars());
+    let mut rest = inside.unwrap_or(text).chars();
+    let mut value = String::new();
     loop {
         match (rest.next(), inside.is_some()) {
             (None, true) => return None,

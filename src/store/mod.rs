@@ -11,10 +11,15 @@
 //! | `answers.rs`, `error.rs` | the results of calls |
 //! | `endpoint.rs`, `capabilities.rs` | what is known about a store before a connection |
 //! | `backends.rs` | the table of stores |
-//! | `address.rs`, `keywords.rs`, `fields.rs`, `passwords.rs` | from a URL and other sources to an endpoint |
+//! | `url.rs`, `keywords.rs` | splitting a URL; libpq's connection strings |
+//! | `field.rs`, `fields.rs` | the names of the connection settings; their values and sources |
+//! | `secret.rs`, `passwords.rs` | a password; the passwords for several hosts |
+//! | `address.rs`, `url_error.rs` | from a URL and other sources to an endpoint |
 //! | `sql/` | what the stores with tables share |
 //! | `kv/` | locks on servers that have no tables |
 //! | `net/` | connections to servers |
+//! | `tls/` | TLS settings, and the verification of a server's certificate |
+//! | `quotation.rs` | a server's text in a message |
 //! | `amend.rs` | applying a rule to the records of a key |
 //! | `retry.rs` | calls with retries |
 //! | `history.rs` | pages of the history, and a key's recent entries |
@@ -40,6 +45,7 @@ mod endpoint;
 mod error;
 #[cfg(feature = "etcd")]
 mod etcd;
+mod field;
 mod fields;
 mod finding;
 mod history;
@@ -56,13 +62,20 @@ mod parts;
 mod passwords;
 #[cfg(feature = "postgres")]
 mod postgres;
+#[cfg(feature = "net")]
+mod quotation;
 #[cfg(feature = "redis")]
 mod redis;
 pub mod retry;
+mod secret;
 #[cfg(any(feature = "mysql", feature = "postgres", feature = "sqlite"))]
 mod sql;
 #[cfg(feature = "sqlite")]
 mod sqlite;
+#[cfg(feature = "net")]
+mod tls;
+pub(crate) mod url;
+mod url_error;
 #[cfg(feature = "zookeeper")]
 mod zookeeper;
 
@@ -81,13 +94,17 @@ pub use capabilities::{Capabilities, Feature, Requirement};
 pub use contract::{Canceller, Store, WAITER_FORGOTTEN};
 pub use endpoint::{Endpoint, Limits};
 pub use error::StoreError;
-pub use fields::{Field, Fields, Secret, UrlError};
+pub use field::Field;
+pub use fields::Fields;
 pub use finding::{CLUSTER, Finding, Severity, WRITABLE};
 pub use history::{HistoryPage, Recent, Span};
+pub use secret::Secret;
+pub use url_error::UrlError;
 
+pub(crate) use field::{AnyField, Extra};
 pub(crate) use {
-    amend::amend, fields::Extra, fields::LoginSource, finding::GROWTH, finding::JOBS,
-    finding::ORIGIN, finding::TRIMMING, history::RunContext, passwords::Passwords,
+    amend::amend, fields::LoginSource, finding::GROWTH, finding::JOBS, finding::ORIGIN,
+    finding::TRIMMING, history::RunContext, passwords::Passwords,
 };
 use {answers::SWEEP, error::Result, fields::UrlFields, history::Retention};
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::store::StoreError::{self, Denied, Transient, Unavailable, Unreachable};
 use crate::store::net::{self, Failure, FailureKind, Server};
+use crate::store::tls;
 
 /// Advice for an unhealthy cluster.
 const HEALTH: &str = "check 'etcdctl endpoint health --cluster'";
@@ -94,7 +95,7 @@ pub(super) fn at_login(server: &Server, error: &io::Error) -> Failure {
         UnexpectedEof | ConnectionReset => Unreachable(format!(
             "{server} closes connections without an answer: {scheme}; otherwise {PORT}"
         )),
-        InvalidData if net::explain(error).is_none() => Unreachable(not_etcd(server)),
+        InvalidData if tls::explain(error).is_none() => Unreachable(not_etcd(server)),
         _ => net::at_login(server, error),
     };
     Failure { error, cause }

@@ -3,7 +3,7 @@
 use super::client::ReconnectingClient;
 use super::examine::{SESSIONS, SESSIONS_OF_MYSQL};
 use crate::store::StoreError;
-use crate::store::net::quote;
+use crate::store::quotation::quote;
 use crate::store::sql::{SqlClient, TextRow};
 
 /// The views of a server's row locks, table locks and global lock (FLUSH TABLES WITH READ

@@ -70,13 +70,13 @@ impl Database {
         // A socket needs no TLS, and the settings for other servers must not make it need any.
         let mut plain = fields.clone();
         for extra in [Extra::SslCapath, Extra::SslFp, Extra::SslFplist] {
-            plain.unset_extra(extra);
+            plain.remove(extra);
         }
         let has_socket = matches!(
             ServerAddress::new(fields, false, &URL),
             Ok(ServerAddress::Socket(_))
         );
-        let asks_for_tls = [Field::SslMode, Field::SslCa].map(|it| fields.get(it)) != [None; 2];
+        let asks_for_tls = fields.has(Field::SslMode) || fields.has(Field::SslCa);
         let relevant = if has_socket && !asks_for_tls {
             &plain
         } else {

@@ -10,9 +10,9 @@ use super::session::PRESET_CLOCK;
 use crate::store::StoreError::{
     self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
 };
-use crate::store::net::{
-    self, Failure, FailureKind, Server, ServerAddress, TlsFault, is_timeout, quote,
-};
+use crate::store::net::{self, Failure, FailureKind, Server, ServerAddress, is_timeout};
+use crate::store::quotation::quote;
+use crate::store::tls::{self, TlsFault};
 
 const ACCESS_DENIED: u16 = 1045;
 
@@ -162,9 +162,9 @@ fn in_handshake(error: &Error, server: &Server) -> Option<StoreError> {
                  {CLEAR_TEXT}"
             ))
         }
-        _ => match net::explain(stream_error(error)?)? {
-            TlsFault::Lasting(why) => Denied(format!("cannot use TLS with {server}: {why}")),
-            TlsFault::Passing(why) => Unreachable(format!("cannot use TLS with {server}: {why}")),
+        _ => match tls::explain(stream_error(error)?)? {
+            TlsFault::Permanent(why) => Denied(format!("cannot use TLS with {server}: {why}")),
+            TlsFault::Temporary(why) => Unreachable(format!("cannot use TLS with {server}: {why}")),
         },
     })
 }

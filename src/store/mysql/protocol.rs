@@ -29,8 +29,9 @@ use super::database::Database;
 use super::error::CLEAR_TEXT;
 use super::public_key::{self, ServerKey};
 use super::server_proof;
-use crate::store::net::{Certificate, Dial, Peer, Server, Stream};
+use crate::store::net::{Dial, Peer, Server, Stream};
 use crate::store::sql::{StatementResult, TextRow};
+use crate::store::tls::Certificate;
 use crate::system::clock::{self, Tick};
 
 /// Largest packet of an answer, in bytes.
@@ -86,12 +87,12 @@ impl Packets {
         if !offered.contains(CapabilityFlags::CLIENT_PROTOCOL_41) {
             return Err(DriverError::Protocol41NotSet.into());
         }
-        let (tls, peer) = (&dial.server.tls, &dial.peer);
+        let tls = &dial.server.tls;
         packets.is_trial = tls.allows_trial
             && dial.server.password().is_some_and(|text| !text.is_empty())
             && server_proof::is_offered(&greeting.server_version_str());
-        if offered.contains(CapabilityFlags::CLIENT_SSL) && tls.is_wanted(peer) {
-            let client = tls.client(peer, packets.is_trial);
+        if offered.contains(CapabilityFlags::CLIENT_SSL) && dial.server.wants_tls(&dial.peer) {
+            let client = tls.client(dial.peer.host_name(), packets.is_trial);
             packets = packets.encrypt(client.map_err(stream_error)?)?;
         } else if tls.is_required() {
             return Err(DriverError::TlsNotSupported.into());

@@ -9,7 +9,8 @@ use rustls::pki_types::pem::PemObject as _;
 use x509_parser::prelude::{FromDer as _, SubjectPublicKeyInfo};
 use x509_parser::public_key::{PublicKey as ParsedKey, RSAPublicKey};
 
-use crate::store::net::{KeyFile, Peer};
+use crate::store::net::Peer;
+use crate::store::tls::KeyFile;
 use crate::store::{Field, Fields, UrlError};
 
 /// The key that may encrypt the password.

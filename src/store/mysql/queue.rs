@@ -266,7 +266,7 @@ impl Queue {
                     self.shown = Some((at, view));
                     return Ok(Some(view));
                 }
-                Err(error) if error.may_pass() => return Err(error),
+                Err(error) if error.is_retryable() => return Err(error),
                 _ => {}
             }
         }

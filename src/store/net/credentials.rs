@@ -5,6 +5,10 @@ use std::time::Duration;
 
 use crate::store::{Field, Fields, LoginSource, Passwords, Secret, StoreError};
 
+/// The advice if the server refuses a login that it has accepted, and the source has no other.
+const UNCHANGED: &str = "this login worked earlier: if the password has changed, update its \
+                         file, or set password-command";
+
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Credentials {
     pub(super) user: Option<String>,
@@ -17,7 +21,9 @@ impl Credentials {
     fn of(fields: &Fields) -> Vec<Self> {
         let one = |fields: &Fields| Self {
             user: fields.get(Field::User).map(str::to_owned),
-            password: fields.get(Field::Password).map(|it| Secret::new(it.into())),
+            password: fields
+                .get(Field::Password)
+                .map(|text| Secret::new(text.into())),
             per_host: fields.passwords.clone(),
         };
         let all = [fields].into_iter().chain(fields.other_login.as_deref());
@@ -66,20 +72,18 @@ impl Keyring {
         let source = self.source.as_ref();
         // Files have just been read for the first login.
         let source = source.filter(|source| source.is_command || accepted.is_some());
-        let (mut all, remark) = match source.map(|source| (source.read)(limit)) {
+        let (mut all, mut remark) = match source.map(|source| (source.read)(limit)) {
             Some(Ok(fields)) => (Credentials::of(&fields), None),
             Some(Err(error)) if accepted.is_none() => return Err(error),
             Some(Err(error)) => (Vec::new(), Some(error.to_string())),
             None => (self.initial.clone(), None),
         };
         all.dedup();
-        let remark = remark.or_else(|| {
-            let is_unchanged = accepted.as_ref().is_some_and(|it| all.contains(it));
-            let advice = "this login worked earlier: if the password has changed, update its \
-                          file, or set password-command";
-            is_unchanged.then(|| advice.to_owned())
-        });
-        all.extend(accepted.filter(|it| !all.contains(it)));
+        match accepted {
+            Some(accepted) if all.contains(&accepted) => remark = Some(UNCHANGED.to_owned()),
+            Some(accepted) => all.push(accepted),
+            None => {}
+        }
         Ok(Candidates { all, remark })
     }
 }

@@ -50,7 +50,7 @@ impl Dial<'_> {
     pub(crate) fn open(&self) -> Result<Stream, Failure> {
         let mut stream = self.open_plain()?;
         if self.server.tls.is_required() {
-            let client = self.server.tls.client(&self.peer, false);
+            let client = self.server.tls.client(self.peer.host_name(), false);
             stream.set_tls(client.map_err(|error| error::at_login(self.server, &error))?);
         }
         Ok(stream)
@@ -133,7 +133,8 @@ impl Dialer {
     /// another may be about to take its place. A writable host's error is more useful than a
     /// replica's.
     pub(crate) fn fail_over(&mut self, error: StoreError) -> StoreError {
-        let (host, count) = (self.host, self.server.address.count());
+        let host = self.host;
+        let count = self.server.address.count();
         self.leave();
         if let StoreError::Transient(text) = &error {
             self.writer_error = Some(text.clone());
@@ -230,9 +231,12 @@ impl Dialer {
                 Err(failure) => failure,
             };
             let pause = Duration::from_millis(fastrand::u64(50..150));
-            let retries =
-                cause == FailureKind::Forgotten || cause == FailureKind::Full && self.is_holding;
-            if !retries || clock::now() + pause >= end {
+            let tries_again = match cause {
+                FailureKind::ConnectionReset => true,
+                FailureKind::Full => self.is_holding,
+                FailureKind::Mismatch | FailureKind::Other => false,
+            };
+            if !tries_again || clock::now() + pause >= end {
                 return Err(error);
             }
             clock::pause(pause);
@@ -265,7 +269,11 @@ impl Dialer {
                     error: StoreError::Denied(text),
                     cause: FailureKind::Other,
                 }) => refusal = refusal.or(Some(text)),
-                done => return done.inspect(|_| self.server.keyring.set_accepted(credentials)),
+                Err(failure) => return Err(failure),
+                Ok(connection) => {
+                    self.server.keyring.set_accepted(credentials);
+                    return Ok(connection);
+                }
             }
         }
         let parts = refusal.into_iter().chain(candidates.remark.clone());
@@ -280,7 +288,8 @@ impl Dialer {
         end: Tick,
         log_in: impl Fn(Peer, usize, Tick, Duration) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        let (server, call) = (&self.server.address, self.limits.call);
+        let server = &self.server.address;
+        let call = self.limits.call;
         let hosts = match server {
             ServerAddress::Socket(path) => {
                 return log_in(Peer::Socket(path.clone()), 0, end, call.min(limit));
@@ -292,15 +301,20 @@ impl Dialer {
         let mut last = Failure::from(error::at_connect(server, &io::ErrorKind::TimedOut.into()));
         let mut refusals = Vec::new();
         for turn in 0..hosts.len() {
-            let (index, later) = ((self.host + turn) % hosts.len(), hosts.len() - turn - 1);
+            let index = (self.host + turn) % hosts.len();
+            let later_hosts = hosts.len() - turn - 1;
             let host = &hosts[index];
-            let addresses = look_up(host, share(later)).unwrap_or_else(|error| {
-                last.error = error::at_look_up(&host.name, &error);
-                Vec::new()
-            });
+            let addresses = match look_up(host, share(later_hosts)) {
+                Ok(addresses) => addresses,
+                Err(error) => {
+                    last.error = error::at_look_up(&host.name, &error);
+                    continue;
+                }
+            };
             let mut refusal: Option<Failure> = None;
             for (tried, address) in addresses.iter().enumerate() {
-                let share = share(addresses.len() - tried - 1 + later);
+                let later_addresses = addresses.len() - tried - 1;
+                let share = share(later_addresses + later_hosts);
                 if share.is_zero() {
                     return Err(last);
                 }
@@ -308,7 +322,8 @@ impl Dialer {
                 let call = call.min(share.max(limit / 4));
                 let peer = Peer::Address(host.name.clone(), *address);
                 match log_in(peer, index, clock::now() + share, call) {
-                    Err(failure) if failure.is_passing() => match failure.cause {
+                    Err(failure) if failure.is_retryable() => match failure.cause {
+                        // An earlier cause stays, because it may be a reason to try again.
                         FailureKind::Other => last.error = failure.error,
                         _ => last = failure,
                     },
@@ -318,21 +333,33 @@ impl Dialer {
             }
             refusals.extend(refusal);
         }
-        let is_hopeless = refusals.len() == hosts.len();
+        Err(self.overall_failure(refusals, last))
+    }
+
+    /// Returns the failure to report when no host has let dblock in. `refusals` has one for each
+    /// host that would refuse again, and `last` is the latest failure that is worth a retry.
+    fn overall_failure(&self, refusals: Vec<Failure>, mut last: Failure) -> Failure {
+        let all_hosts_refuse = refusals.len() == self.server.address.count();
         // A refused login says more than a standby or a port without TLS.
         let is_mismatch = |failure: &Failure| failure.cause == FailureKind::Mismatch;
         let Some(refusal) = refusals.into_iter().min_by_key(is_mismatch) else {
-            return Err(last);
+            return last;
         };
+        if all_hosts_refuse {
+            return refusal;
+        }
+        if is_mismatch(&refusal) {
+            return last;
+        }
         // A host that is only down may come back, but a login that has never worked is more
         // likely to be wrong.
-        if is_hopeless || !is_mismatch(&refusal) && self.server.keyring.accepted().is_none() {
-            return Err(refusal);
+        if self.server.keyring.accepted().is_none() {
+            return refusal;
         }
-        if let (StoreError::Unreachable(text), false) = (&mut last.error, is_mismatch(&refusal)) {
+        if let StoreError::Unreachable(text) = &mut last.error {
             *text += &format!("; {}", refusal.error);
         }
-        Err(last)
+        last
     }
 }
 
@@ -377,13 +404,13 @@ mod tests {
         let error = dialer.fail_over(replica());
         assert!(matches!(error, StoreError::Transient(text) if text == "locked"));
         dialer.succeeded();
-        assert!(dialer.fail_over(replica()).may_pass());
-        assert!(!dialer.fail_over(replica()).may_pass());
+        assert!(dialer.fail_over(replica()).is_retryable());
+        assert!(!dialer.fail_over(replica()).is_retryable());
     }
 
     #[test]
     fn mismatch_is_permanent_only_if_all_hosts_have_it() {
-        let may_pass = |hosts: [&str; 2]| {
+        let is_retryable = |hosts: [&str; 2]| {
             let reached = two_hosts().connect(|dial| match hosts[dial.host] {
                 "plain" => Err(Failure {
                     error: StoreError::Denied(String::new()),
@@ -392,28 +419,32 @@ mod tests {
                 "away" => Err(StoreError::Unreachable(String::new()).into()),
                 _ => Ok(()),
             });
-            reached.map_err(|error| error.may_pass())
+            reached.map_err(|error| error.is_retryable())
         };
-        assert_eq!(may_pass(["plain", "good"]), Ok(()));
-        assert_eq!(may_pass(["away", "plain"]), Err(true));
-        assert_eq!(may_pass(["plain", "plain"]), Err(false));
+        assert_eq!(is_retryable(["plain", "good"]), Ok(()));
+        assert_eq!(is_retryable(["away", "plain"]), Err(true));
+        assert_eq!(is_retryable(["plain", "plain"]), Err(false));
     }
 
     #[test]
     fn refusal_by_one_host_does_not_rule_out_others() {
         let mut dialer = two_hosts();
-        let mut may_pass = |hosts: [&str; 2]| {
+        let mut is_retryable = |hosts: [&str; 2]| {
             let reached = dialer.connect(|dial| match hosts[dial.host] {
                 "refuses" => Err(StoreError::Denied(String::new()).into()),
                 "away" => Err(StoreError::Unreachable(String::new()).into()),
                 _ => Ok(()),
             });
-            reached.map_err(|error| error.may_pass())
+            reached.map_err(|error| error.is_retryable())
         };
-        assert_eq!(may_pass(["refuses", "away"]), Err(false), "never worked");
-        assert_eq!(may_pass(["refuses", "good"]), Ok(()));
-        assert_eq!(may_pass(["refuses", "away"]), Err(true));
-        assert_eq!(may_pass(["good", "refuses"]), Ok(()));
-        assert_eq!(may_pass(["refuses", "refuses"]), Err(false));
+        assert_eq!(
+            is_retryable(["refuses", "away"]),
+            Err(false),
+            "never worked"
+        );
+        assert_eq!(is_retryable(["refuses", "good"]), Ok(()));
+        assert_eq!(is_retryable(["refuses", "away"]), Err(true));
+        assert_eq!(is_retryable(["good", "refuses"]), Ok(()));
+        assert_eq!(is_retryable(["refuses", "refuses"]), Err(false));
     }
 }

@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::credentials::{Credentials, Keyring};
-use super::server_address::ServerAddress;
-use super::tls::Tls;
+use super::server_address::{Peer, ServerAddress};
 use super::url::UrlSyntax;
 use crate::lock::Grant;
+use crate::store::tls::Tls;
 use crate::store::{
     Capabilities, Endpoint, Field, Fields, Limits, Passwords, Secret, Store, UrlError,
 };
@@ -65,7 +65,15 @@ impl Server {
     /// Returns the same server with the credentials of its last successful login, if any.
     pub(crate) fn as_last_accepted(&self) -> Self {
         let accepted = self.keyring.accepted();
-        accepted.map_or_else(|| self.clone(), |it| self.with(&it))
+        accepted.map_or_else(|| self.clone(), |credentials| self.with(&credentials))
+    }
+
+    /// Returns whether to use TLS if this peer offers it. Nobody can eavesdrop on a Unix socket.
+    pub(crate) fn wants_tls(&self, peer: &Peer) -> bool {
+        match peer {
+            Peer::Socket(_) => self.tls.is_required(),
+            Peer::Address(..) => !self.tls.is_disabled(),
+        }
     }
 
     pub(crate) fn password(&self) -> Option<&str> {

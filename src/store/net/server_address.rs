@@ -30,7 +30,8 @@ impl ServerAddress {
     /// the Unix socket if its path is known, unless `protocol` says otherwise. `needs_tcp` is
     /// for TLS with a server that has none on its socket.
     pub(crate) fn new(fields: &Fields, needs_tcp: bool, url: &UrlSyntax) -> Result<Self, UrlError> {
-        let (host, socket) = (fields.filled(Field::Host), fields.filled(Field::Socket));
+        let host = fields.filled(Field::Host);
+        let socket = fields.filled(Field::Socket);
         let protocol = fields.get(Field::Protocol).map(str::to_ascii_lowercase);
         let is_local = host.is_none_or(|host| host == "localhost");
         let wrong = |field, why: &str| Err(fields.wrong(field, &why));
@@ -93,6 +94,14 @@ pub(crate) enum Peer {
 }
 
 impl Peer {
+    /// Returns the name that its certificate must be for.
+    pub(crate) fn host_name(&self) -> &str {
+        match self {
+            Self::Socket(_) => "localhost",
+            Self::Address(host, _) => host,
+        }
+    }
+
     /// Returns whether what is sent to it stays on this host.
     pub(crate) fn is_local(&self) -> bool {
         match self {

@@ -8,8 +8,9 @@ use std::net::Ipv6Addr;
 
 use percent_encoding::percent_decode_str;
 
-use super::tls_mode::TlsMode;
-use crate::store::fields::{Field, Secret, UrlError, UrlFields, normalise};
+use crate::store::tls::TlsMode;
+use crate::store::url::{UrlParts, normalise};
+use crate::store::{Field, Secret, UrlError, UrlFields};
 
 pub(crate) const TLS_PARAMETERS: &[Field] =
     &[Field::SslMode, Field::SslCa, Field::SslCert, Field::SslKey];
@@ -30,55 +31,78 @@ impl UrlSyntax {
     }
 
     pub(crate) fn missing(&self, field: Field) -> UrlError {
-        let (name, form) = (field.name(), self.form);
-        UrlError::new(format!("the {name} is missing: expected {form}"))
+        UrlError::new(format!(
+            "the {} is missing: expected {}",
+            field.name(),
+            self.form
+        ))
     }
 
     fn parse(&self, rest: &str) -> Result<UrlFields, String> {
-        let [login, list, path, query] = split(rest)?;
-        let hosts = parse_hosts(list, self.port)?;
+        let parts = split_checked(rest)?;
+        let mut fields = self.before_query(parts)?;
+        self.add_parameters(parts.query, &mut fields)?;
+        for (field, text) in &fields {
+            // All other fields appear in messages.
+            if *field != Field::Password {
+                Secret::reject_in(text)?;
+            }
+        }
+        Ok(fields)
+    }
+
+    /// Returns the fields in the login, the hosts and the path.
+    fn before_query(&self, parts: UrlParts<'_>) -> Result<UrlFields, String> {
+        let hosts = parse_hosts(parts.hosts, self.port)?;
         // A URL is taken literally: without a port it means the default port, whatever other
         // sources say. Only `localhost` may still turn out to be a socket.
-        let list = match decode(list)? {
+        let list = match decode(parts.hosts)? {
             local if local == "localhost" => local,
             _ => Host::join(&hosts, ","),
         };
-        if path.contains('/') {
+        let database = parts.relative_path();
+        if database.contains('/') {
             return Err(hint("the database name must not contain an unencoded '/'"));
         }
-        let (user, password) = split_off(login, ':');
-        let mut found = vec![
+        let mut fields = vec![
             (Field::Host, list),
-            (Field::User, decode(user)?),
-            (Field::Database, decode(path)?),
+            (Field::User, decode(parts.user())?),
+            (Field::Database, decode(database)?),
         ];
-        found.retain(|(_, text)| !text.is_empty());
-        if let Some(password) = password {
-            found.push((Field::Password, decode(password)?));
+        fields.retain(|(_, text)| !text.is_empty());
+        if let Some(password) = parts.password() {
+            fields.push((Field::Password, decode(password)?));
         }
-        let pairs = query.split('&').enumerate();
-        let pairs = pairs.filter(|(_, pair)| !pair.is_empty());
-        let pairs = pairs.map(|(place, pair)| Ok((place, parse_pair(pair)?)));
-        for (place, (name, value)) in pairs.collect::<Result<Vec<_>, String>>()? {
+        Ok(fields)
+    }
+
+    fn add_parameters(&self, query: &str, fields: &mut UrlFields) -> Result<(), String> {
+        // A syntax error is reported even if an unknown name precedes it.
+        let mut pairs = Vec::new();
+        for (place, pair) in numbered_pairs(query) {
+            pairs.push((place, parse_pair(pair)?));
+        }
+        for (place, (name, value)) in pairs {
             let Some(field) = self.parameter(&name, || unknown_parameter(query, place))? else {
                 continue;
             };
             // Of two values for a parameter the last counts, as it always has.
-            let is_parameter = self.parameters.contains(&field);
-            if !is_parameter && found.iter().any(|old| old.0 == field && old.1 != value) {
+            let may_repeat = self.parameters.contains(&field);
+            let has_other_value = fields
+                .iter()
+                .any(|(earlier, text)| *earlier == field && *text != value);
+            if has_other_value && !may_repeat {
                 return Err(format!("{} has two values: remove one", field.name()));
             }
-            match field {
-                Field::Socket => found.push((Field::Protocol, "socket".to_owned())),
-                Field::SslMode => drop(TlsMode::named(&value)?),
-                _ => {}
+            if field == Field::Socket {
+                fields.push((Field::Protocol, "socket".to_owned()));
             }
-            found.push((field, value));
+            if field == Field::SslMode {
+                TlsMode::named(&value)?;
+            }
+            fields.push((field, value));
         }
-        // All other fields appear in messages.
-        let mut shown = found.iter().filter(|(field, _)| *field != Field::Password);
-        shown.try_for_each(|(_, text)| Secret::reject_in(text))?;
-        Ok(found)
+        Ok(())
     }
 
     /// Returns the field of a parameter, also under other clients' names for it, or `None` if it
@@ -116,25 +140,26 @@ impl UrlSyntax {
     }
 }
 
-/// Splits a URL into login, hosts, path and query. An ambiguous one is refused: hosts that are
+/// Splits the part of a URL after the scheme's colon. An ambiguous one is refused: hosts that are
 /// meant to share a lock would silently each get their own.
-pub(crate) fn split(rest: &str) -> Result<[&str; 4], String> {
+pub(crate) fn split_checked(rest: &str) -> Result<UrlParts<'_>, String> {
     let rest = rest
         .strip_prefix("//")
         .ok_or("'//' is missing after the scheme: expected //USER@HOST[:PORT]/DATABASE")?;
-    let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let (authority, path) = place.split_once('/').unwrap_or((place, ""));
-    let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
+    let parts = UrlParts::of(rest);
+    let UrlParts {
+        login, hosts, path, ..
+    } = parts;
     // ZooKeeper's paths arrive with their slashes encoded.
     let is_host = |part: &str| part.contains(['/', ':']) || part.contains("%2F");
-    let is_parameter = |part| Field::named(split_off(part, '=').0).is_some();
+    let is_parameter = |part| Field::named(name_in(part)).is_some();
     let why = if rest.contains(char::is_control) || rest.trim_end() != rest {
         &hint("it contains a control character such as a tab or line end, or ends with a blank")
     } else if rest.contains('#') {
         &hint("a URL must not contain '#'")
     } else if login.is_empty() && hosts.contains(':') && path.contains('@') {
         &hint("an '@' after the first '/' may end a password or belong to the path")
-    } else if authority.ends_with(')') {
+    } else if hosts.ends_with(')') {
         "write HOST:PORT without tcp(…) around it"
     } else if path.split([',', ';']).skip(1).any(is_host) {
         "write the path once, after the last host, as in //a,b/PATH; a ',' that belongs to the \
@@ -142,19 +167,25 @@ pub(crate) fn split(rest: &str) -> Result<[&str; 4], String> {
     } else if path.split('&').skip(1).any(is_parameter) {
         "write '?' before the first parameter; an '&' that belongs to the path is %26"
     } else {
-        return Ok([login, hosts, path, query]);
+        return Ok(parts);
     };
     Err(why.to_owned())
 }
 
+/// Returns each `NAME=VALUE` of a query with its place, by which a message may name it.
+pub(crate) fn numbered_pairs(query: &str) -> impl Iterator<Item = (usize, &str)> {
+    let pairs = query.split('&').enumerate();
+    pairs.filter(|(_, pair)| !pair.is_empty())
+}
+
 /// Names the parameter at this place of a query, by its position if it may be part of a password.
 pub(crate) fn unknown_parameter(query: &str, place: usize) -> String {
-    let name = query.split('&').nth(place).unwrap_or_default();
-    let name = split_off(name, '=').0;
+    let name = name_in(query.split('&').nth(place).unwrap_or_default());
     let is_word = name
         .chars()
         .all(|c| c.is_ascii_alphabetic() || "-_".contains(c));
-    if is_word && !query.contains('@') && Secret::in_parameter(query.as_bytes()).is_none() {
+    let may_have_password = query.contains('@') || Secret::in_parameter(query.as_bytes()).is_some();
+    if is_word && !may_have_password {
         return format!("unknown parameter '{name}'");
     }
     format!("unknown parameter after '?' (parameter {})", place + 1)
@@ -221,7 +252,10 @@ impl Host {
 
 /// Parses `host[:port][,host…]`, or an empty list.
 pub(super) fn parse_hosts(list: &str, default_port: u16) -> Result<Vec<Host>, String> {
-    let hosts = list.split(',').filter(|_| !list.is_empty());
+    if list.is_empty() {
+        return Ok(Vec::new());
+    }
+    let hosts = list.split(',');
     hosts.map(|host| Host::parse(host, default_port)).collect()
 }
 
@@ -230,9 +264,8 @@ pub(crate) fn parse_port(digits: &str) -> Option<u16> {
     (port != 0 && !digits.starts_with('+')).then_some(port)
 }
 
-fn split_off(text: &str, separator: char) -> (&str, Option<&str>) {
-    let parts = text.split_once(separator);
-    parts.map_or((text, None), |(head, tail)| (head, Some(tail)))
+fn name_in(pair: &str) -> &str {
+    pair.split_once('=').map_or(pair, |(name, _)| name)
 }
 
 /// Decodes `%XX`. Any other `%` stands for itself, as in the URLs of other MySQL programs.

@@ -47,7 +47,7 @@ impl Database {
             Some("session" | "row") => true,
             Some(_) => Err(fields.wrong(Field::Lock, &"must be 'session', if it is given"))?,
         };
-        let binding = match fields.extra(Extra::ChannelBinding) {
+        let binding = match fields.with_origin(Extra::ChannelBinding) {
             None | Some(("prefer", _)) => Binding::Prefer,
             Some(("disable", _)) => Binding::Disable,
             Some(("require", _)) => Binding::Require,
@@ -75,16 +75,22 @@ impl Database {
 
     /// Returns the user whose process must be behind a socket: `requirepeer`.
     pub(super) fn server_user(&self) -> Option<&str> {
-        self.fields.filled_extra(Extra::Requirepeer)
+        self.fields.filled(Extra::Requirepeer)
     }
 
     /// Returns whether `require_auth` admits a login method. It lists either those that it
     /// admits, or with `!` those that it forbids.
     pub(super) fn allows(&self, method: &str) -> bool {
-        let list = self.fields.filled_extra(Extra::RequireAuth);
+        let list = self.fields.filled(Extra::RequireAuth);
         list.is_none_or(|list| {
-            let mut methods = list.split(',').map(|it| it.trim_start_matches('!'));
-            methods.any(|it| it == method) != list.starts_with('!')
+            let is_listed = list
+                .split(',')
+                .any(|entry| entry.trim_start_matches('!') == method);
+            if list.starts_with('!') {
+                !is_listed
+            } else {
+                is_listed
+            }
         })
     }
 
@@ -111,9 +117,11 @@ impl Database {
         &'a self,
         server: &'a Server,
     ) -> impl Iterator<Item = (&'a str, &'a str)> {
-        let extra = |which| self.fields.extra(which).map(|(text, _)| text);
-        let application = extra(Extra::ApplicationName).unwrap_or("dblock");
-        let options = extra(Extra::Options).map(|text| ("options", text));
+        let application = self.fields.text(Extra::ApplicationName).unwrap_or("dblock");
+        let options = self
+            .fields
+            .text(Extra::Options)
+            .map(|text| ("options", text));
         let always = [
             ("user", user(server)),
             ("database", &self.name),
@@ -136,7 +144,7 @@ fn derive(fields: &mut Fields, field: Field, text: &str, source: Field) {
 
 fn translate_tls(fields: &mut Fields) -> Result<(), UrlError> {
     let authority = fields.filled(SslCa);
-    let authority = authority.or(fields.filled_extra(Extra::SslCapath));
+    let authority = authority.or(fields.filled(Extra::SslCapath));
     let given = fields.get(SslMode);
     let given = given.map(|name| name.to_ascii_lowercase().replace('_', "-"));
     let mode = match (given.as_deref(), authority) {
@@ -169,7 +177,7 @@ fn forget_files(fields: &mut Fields) {
         fields.unset(field);
     }
     for extra in Extra::TLS {
-        fields.unset_extra(extra);
+        fields.remove(extra);
     }
 }
 

@@ -8,7 +8,8 @@ use postgres_protocol::message::backend::ErrorFields;
 use crate::store::StoreError::{
     self, Denied, ReadOnly, Schema, Transient, Unavailable, Unreachable,
 };
-use crate::store::net::{self, Failure, FailureKind, Server, quote};
+use crate::store::net::{self, Failure, FailureKind, Server};
+use crate::store::quotation::quote;
 
 #[derive(Debug)]
 pub(super) enum Fault {

@@ -4,7 +4,7 @@
 use super::client::ReconnectingClient;
 use super::doctor::{self, MissingRights, OpenTransaction, Quota, ServerFacts};
 use super::schema;
-use crate::store::net::quote;
+use crate::store::quotation::quote;
 use crate::store::sql::{Columns, Result, SqlClient, Tables as _, schema_finding};
 use crate::store::{Finding, ORIGIN, Severity};
 

@@ -93,7 +93,7 @@ fn sessions() {
         move |script| {
             play(script).error.is_none_or(|error| {
                 assert!(!error.to_string().contains(char::is_control), "{error}");
-                !error.may_pass()
+                !error.is_retryable()
             })
         },
     );

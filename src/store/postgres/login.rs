@@ -13,7 +13,9 @@ use super::error::{Fault, invalid};
 use super::protocol::Connection;
 use super::scram::{ChannelBinding, ITERATIONS_MAX, Scram};
 use crate::store::StoreError;
-use crate::store::net::{self, Certificate, Dial, Failure, FailureKind, Peer, quote};
+use crate::store::net::{Dial, Failure, FailureKind, Peer};
+use crate::store::quotation::quote;
+use crate::store::tls::{self, Certificate};
 
 /// The SQLSTATE of a connection that pg_hba.conf rejects.
 const REJECTED: Option<&str> = Some("28000");
@@ -33,9 +35,9 @@ fn unsuitable(why: &str) -> Fault {
 pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection, Failure> {
     let (all, host) = (dial.server, dial.server.only(dial.host));
     let mut open = Connection::new(dial.open_plain()?, dial);
-    let mut result = log_in(&mut open, database, dial, all.tls.is_wanted(&dial.peer));
+    let mut result = log_in(&mut open, database, dial, all.wants_tls(&dial.peer));
     let may_be_tls = result.as_ref().is_err_and(|fault| match fault {
-        Fault::Io(error) => net::explain(error).is_some(),
+        Fault::Io(error) => tls::explain(error).is_some(),
         _ => fault.code() == REJECTED,
     });
     // As libpq does: pg_hba.conf may admit this client only without TLS.

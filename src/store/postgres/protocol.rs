@@ -69,7 +69,9 @@ impl Connection {
         let tls = &dial.server.tls;
         let refusal = "it is not accepting connections; see its log";
         match &answer {
-            b"S" => self.stream.set_tls(tls.client(&dial.peer, false)?),
+            b"S" => self
+                .stream
+                .set_tls(tls.client(dial.peer.host_name(), false)?),
             b"N" => {}
             b"E" => Err(io::Error::other(refusal))?,
             _ => return Err(Fault::Invalid),

@@ -232,7 +232,7 @@ impl Locks for PostgresStore {
         });
         let exchange = self.client.exchange(&packet);
         self.note_left(&exchange, left);
-        let is_hopeless = exchange.error.as_ref().is_some_and(|it| !it.may_pass());
+        let is_hopeless = exchange.error.as_ref().is_some_and(|it| !it.is_retryable());
         if recorded.is_some_and(|it| is_hopeless || exchange.get(it).is_some()) {
             self.state.predecessor = None;
         }

@@ -1,8 +1,11 @@
 //! The URLs of libpq, and what other clients and hosted services add to them. Pure.
 
 use crate::store::Field::{self, Database, Host, Lock, Port, SslCa, SslCert, SslKey, SslMode};
-use crate::store::fields::{Secret, UrlError, UrlFields, normalise};
-use crate::store::net::{UrlSyntax, decode, parse_pair, parse_port, split, unknown_parameter};
+use crate::store::net::{
+    UrlSyntax, decode, numbered_pairs, parse_pair, parse_port, split_checked, unknown_parameter,
+};
+use crate::store::url::{UrlParts, normalise};
+use crate::store::{Secret, UrlError, UrlFields};
 
 pub(super) const URL: UrlSyntax = UrlSyntax {
     form: "postgres://USER@HOST[:PORT]/DATABASE",
@@ -27,11 +30,17 @@ pub(super) fn read(rest: &str) -> Result<UrlFields, UrlError> {
 /// Reads what is particular to PostgreSQL, and leaves the rest to the common parser. A later
 /// value replaces an earlier one.
 fn parse(rest: &str) -> Result<UrlFields, String> {
-    let [login, hosts, path, query] = split(rest)?;
-    let (mut own, mut others) = (place(hosts)?, Vec::new());
+    let parts = split_checked(rest)?;
+    let UrlParts {
+        login,
+        hosts,
+        query,
+        ..
+    } = parts;
+    let mut own = host_and_port(hosts)?;
+    let mut others = Vec::new();
     let mut named_hosts = Vec::new();
-    let pairs = query.split('&').enumerate();
-    for (number, pair) in pairs.filter(|(_, pair)| !pair.is_empty()) {
+    for (number, pair) in numbered_pairs(query) {
         let (name, value) = parse_pair(pair)?;
         match (&*normalise(&name), &*value) {
             ("host", _) => named_hosts.push(value),
@@ -66,6 +75,7 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
         .try_for_each(|(_, text)| Secret::reject_in(text))?;
     // The common parser only checks the hosts, and rejects a port without a host.
     let stand_in = if hosts.starts_with(':') { "h" } else { "" };
+    let path = parts.relative_path();
     let common = format!("//{login}@{stand_in}{hosts}/{path}?{}", others.join("&"));
     let mut fields = URL.read(&common).map_err(|error| error.to_string())?;
     fields.retain(|(field, _)| *field != Host);
@@ -73,7 +83,7 @@ fn parse(rest: &str) -> Result<UrlFields, String> {
 }
 
 /// Separates a single host from its port, because a parameter may replace either.
-fn place(hosts: &str) -> Result<Vec<(Field, String)>, String> {
+fn host_and_port(hosts: &str) -> Result<Vec<(Field, String)>, String> {
     let parts = hosts.rsplit_once(':');
     let parts = parts.filter(|(host, port)| !host.contains(',') && parse_port(port).is_some());
     let (host, port) = parts.unwrap_or((hosts, ""));

@@ -119,7 +119,7 @@ impl ZkSession {
                 match reply.code {
                     SESSION_EXPIRED => self.forget(),
                     SESSION_MOVED => {}
-                    _ if error.may_pass() => dialer.leave(),
+                    _ if error.is_retryable() => dialer.leave(),
                     _ => self.open = Some(open),
                 }
                 return Err(error);

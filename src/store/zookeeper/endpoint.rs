@@ -4,6 +4,7 @@ use super::server::ZooKeeperBackend;
 use crate::store::endpoint::Driver;
 use crate::store::kv::KvStore;
 use crate::store::net::{Server, ServerEndpoint, TLS_PARAMETERS, UrlSyntax};
+use crate::store::url::UrlParts;
 use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, UrlError, UrlFields};
 
 pub(in crate::store) const DRIVER: Driver = Driver {
@@ -23,25 +24,26 @@ const URL: UrlSyntax = UrlSyntax {
 };
 
 fn read_url(rest: &str) -> Result<UrlFields, UrlError> {
-    // Unlike a database, the path has several parts.
-    let (place, query) = rest.split_at(rest.find('?').unwrap_or(rest.len()));
-    match place.splitn(4, '/').collect::<Vec<_>>()[..] {
-        ["", "", hosts, path] => {
-            URL.read(&format!("//{hosts}/{}{query}", path.replace('/', "%2F")))
+    match rest.strip_prefix("//").map(UrlParts::of) {
+        // Unlike a database, the path has several parts.
+        Some(parts) if parts.relative_path().contains('/') => {
+            let path = parts.relative_path().replace('/', "%2F");
+            URL.read(&format!("//{}/{path}?{}", parts.authority, parts.query))
         }
         _ => URL.read(rest),
     }
 }
 
 fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
-    let (server, root) = (Server::new(fields, &URL, false)?, root(fields)?);
+    let server = Server::new(fields, &URL, false)?;
+    let root = root(fields)?;
     let endpoint = ServerEndpoint::new(
         "ZooKeeper",
         server,
         DRIVER.capabilities,
         move |server, limits| {
-            let cells = ZooKeeperBackend::new(server, root.clone(), limits);
-            Box::new(KvStore::new(cells))
+            let backend = ZooKeeperBackend::new(server, root.clone(), limits);
+            Box::new(KvStore::new(backend))
         },
     );
     Ok(endpoint)

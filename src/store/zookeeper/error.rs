@@ -4,7 +4,8 @@ use std::io;
 use std::time::Duration;
 
 use crate::store::StoreError::{self, Denied, Transient, Unavailable, Unreachable};
-use crate::store::net::{self, Failure, FailureKind, Server, TlsFault};
+use crate::store::net::{self, Failure, FailureKind, Server};
+use crate::store::tls::{self, TlsFault};
 
 // Error codes (`KeeperException.Code`).
 const CONNECTION_LOSS: i32 = -4;
@@ -66,8 +67,10 @@ pub(super) fn at_login(server: &Server, error: &io::Error, was_sent: bool) -> Fa
         _ => FailureKind::of(error),
     };
     let is_closed = cause != FailureKind::Other;
-    let error = match net::explain(error) {
-        Some(TlsFault::Lasting(why)) if why.contains("ssl-cert") && !server.tls.has_identity() => {
+    let error = match tls::explain(error) {
+        Some(TlsFault::Permanent(why))
+            if why.contains("ssl-cert") && !server.tls.has_identity() =>
+        {
             Denied(format!(
                 "{server} requires a client certificate: set ssl-cert and ssl-key, or \
                  ssl.clientAuth=none on the server"

@@ -10,9 +10,8 @@ use rustls::sign::SingleCertAndKey;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ClientConnection, SupportedProtocolVersion};
 
-use super::server_address::Peer;
-use super::tls_files::TlsFiles;
-use super::tls_mode::TlsMode;
+use super::files::TlsFiles;
+use super::mode::TlsMode;
 use super::trust::Verifier;
 use crate::store::{Extra, Field, Fields, UrlError};
 use crate::system::errors::describe;
@@ -27,10 +26,11 @@ pub(crate) struct Tls {
     follows_libpq: bool,
     fingerprints: Vec<String>,
     fields: Arc<Fields>,
-    current: Arc<Mutex<Current>>,
+    current: Arc<Mutex<Loaded>>,
 }
 
-struct Current {
+/// The files as they were last read, and the configuration made of them, once it is needed.
+struct Loaded {
     files: Arc<TlsFiles>,
     config: Option<Arc<ClientConfig>>,
 }
@@ -40,7 +40,7 @@ impl Tls {
     /// authority, a check of the server's identity.
     pub(crate) fn new(fields: &Fields) -> Result<Self, UrlError> {
         let has_file = fields.filled(Field::SslCa).is_some();
-        let has_authority = has_file || fields.filled_extra(Extra::SslCapath).is_some();
+        let has_authority = has_file || fields.filled(Extra::SslCapath).is_some();
         let fingerprints = fingerprints(fields)?;
         let mode = match fields.get(Field::SslMode) {
             Some(name) => TlsMode::named(name).map_err(|why| fields.wrong(Field::SslMode, &why))?,
@@ -65,13 +65,14 @@ impl Tls {
             follows_libpq: false,
             fingerprints,
             fields: Arc::new(fields.clone()),
-            current: Arc::new(Mutex::new(Current {
+            current: Arc::new(Mutex::new(Loaded {
                 files: Arc::clone(&files),
                 config: None,
             })),
         };
         // Report invalid settings before the first connection.
-        tls.build(mode, files).map(|_| tls)
+        tls.build(mode, files)?;
+        Ok(tls)
     }
 
     /// Adopts libpq's rule for common names, and makes the server prove that it has its
@@ -95,35 +96,30 @@ impl Tls {
         self.mode.verifies() || !self.fingerprints.is_empty()
     }
 
-    /// Returns whether to use TLS if this peer offers it. Nobody can eavesdrop on a Unix socket.
-    pub(crate) fn is_wanted(&self, peer: &Peer) -> bool {
-        self.is_required() || self.mode == TlsMode::Preferred && matches!(peer, Peer::Address(..))
+    pub(crate) fn is_disabled(&self) -> bool {
+        self.mode == TlsMode::Disabled
     }
 
     /// Returns the client's side of a connection. With `on_trial`, it accepts any self-signed
     /// certificate, which the caller has to verify, and no other connection resumes its session.
-    pub(crate) fn client(&self, peer: &Peer, on_trial: bool) -> io::Result<ClientConnection> {
+    pub(crate) fn client(&self, host: &str, on_trial: bool) -> io::Result<ClientConnection> {
         let mut config = self.config();
         if on_trial {
             config = self.build(TlsMode::VerifyPassword, Arc::clone(&self.current().files));
         }
         let config = config.map_err(io::Error::other)?;
-        let host = match peer {
-            Peer::Address(host, _) => host,
-            Peer::Socket(_) => "localhost",
-        };
         // An invalid name must match no certificate.
         let nobody = ServerName::IpAddress(Ipv4Addr::UNSPECIFIED.into());
         let name = ServerName::try_from(host.to_owned()).unwrap_or(nobody);
         ClientConnection::new(config, name).map_err(io::Error::other)
     }
 
-    fn current(&self) -> MutexGuard<'_, Current> {
+    fn current(&self) -> MutexGuard<'_, Loaded> {
         self.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the configuration. A certificate or a revocation list may be renewed while a job
-    /// runs, so changed files are read again, unless somebody is still writing them.
+    /// runs, so the files are read again for each later connection.
     fn config(&self) -> Result<Arc<ClientConfig>, UrlError> {
         let mode = match self.mode {
             TlsMode::Preferred | TlsMode::Required if self.follows_libpq => TlsMode::VerifyKey,
@@ -131,18 +127,33 @@ impl Tls {
         };
         let mut current = self.current();
         if current.config.is_some()
-            && TlsFiles::can_be_read_again(&self.fields)
-            && let Ok(files) = TlsFiles::read(&self.fields, mode.verifies()).map(Arc::new)
-            && files != current.files
-            && let Ok(config) = self.build(mode, Arc::clone(&files))
+            && let Some(reloaded) = self.reload(mode, &current.files)
         {
-            (current.files, current.config) = (files, Some(config));
+            *current = reloaded;
         }
         let config = match current.config.take() {
             Some(config) => config,
             None => self.build(mode, Arc::clone(&current.files))?,
         };
         Ok(Arc::clone(current.config.insert(config)))
+    }
+
+    /// Returns the files and a new configuration if they differ from the `old` ones. Files that
+    /// cannot be used are ignored, because somebody may still be writing them.
+    fn reload(&self, mode: TlsMode, old: &TlsFiles) -> Option<Loaded> {
+        if !TlsFiles::can_be_read_again(&self.fields) {
+            return None;
+        }
+        let files = TlsFiles::read(&self.fields, mode.verifies()).ok()?;
+        if files == *old {
+            return None;
+        }
+        let files = Arc::new(files);
+        let config = self.build(mode, Arc::clone(&files)).ok()?;
+        Some(Loaded {
+            files,
+            config: Some(config),
+        })
     }
 
     fn build(&self, mode: TlsMode, files: Arc<TlsFiles>) -> Result<Arc<ClientConfig>, UrlError> {
@@ -167,7 +178,7 @@ impl Tls {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
         Ok(Arc::new(match identity {
-            Some(it) => config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(it))),
+            Some(key) => config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
             None => config.with_no_client_auth(),
         }))
     }
@@ -175,13 +186,12 @@ impl Tls {
 
 /// Returns the TLS versions to offer. A list of only older ones restricts nothing.
 fn versions(fields: &Fields) -> Vec<&'static SupportedProtocolVersion> {
-    let names = |extra, version| {
-        fields
-            .filled_extra(extra)
-            .is_some_and(|it| it.contains(version))
-    };
-    let is_listed = |version| names(Extra::TlsVersion, version);
-    if names(Extra::SslMinProtocolVersion, "1.3") || is_listed("1.3") && !is_listed("1.2") {
+    let minimum = fields
+        .text(Extra::SslMinProtocolVersion)
+        .unwrap_or_default();
+    let list = fields.text(Extra::TlsVersion).unwrap_or_default();
+    let list_omits_1_2 = list.contains("1.3") && !list.contains("1.2");
+    if minimum.contains("1.3") || list_omits_1_2 {
         vec![&TLS13]
     } else {
         vec![&TLS13, &TLS12]
@@ -190,22 +200,18 @@ fn versions(fields: &Fields) -> Vec<&'static SupportedProtocolVersion> {
 
 /// Returns the hashes in `ssl-fp`, and in the file `ssl-fplist`.
 fn fingerprints(fields: &Fields) -> Result<Vec<String>, UrlError> {
-    let mut text = fields
-        .filled_extra(Extra::SslFp)
-        .unwrap_or_default()
-        .to_owned();
-    if let Some(path) = fields.filled_extra(Extra::SslFplist) {
-        let wrong = |why: &str| fields.wrong_extra(Extra::SslFplist, &format!("{path}: {why}"));
-        let list = read_string(&expand_home(path.as_ref())).map_err(|it| wrong(&describe(&it)))?;
+    let mut text = fields.filled(Extra::SslFp).unwrap_or_default().to_owned();
+    if let Some(path) = fields.filled(Extra::SslFplist) {
+        let wrong = |why: &str| fields.wrong(Extra::SslFplist, &format!("{path}: {why}"));
+        let list =
+            read_string(&expand_home(path.as_ref())).map_err(|error| wrong(&describe(&error)))?;
         if list.trim().is_empty() {
             return Err(wrong("it is empty"));
         }
         text = format!("{text}\n{list}");
     }
-    let hashes = text.split_whitespace();
-    Ok(Vec::from_iter(
-        hashes.map(|it| it.replace(':', "").to_ascii_lowercase()),
-    ))
+    let bare_digits = |hash: &str| hash.replace(':', "").to_ascii_lowercase();
+    Ok(text.split_whitespace().map(bare_digits).collect())
 }
 
 #[cfg(test)]

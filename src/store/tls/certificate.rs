@@ -2,15 +2,17 @@
 
 use std::net::IpAddr;
 
-use ring::digest::{SHA256, SHA384, SHA512, digest};
+use ring::digest::{Algorithm, SHA256, SHA384, SHA512, digest};
 use rustls::pki_types::{ServerName, UnixTime};
+use x509_parser::asn1_rs::Oid;
 use x509_parser::error::X509Error;
+use x509_parser::extensions::{BasicConstraints, KeyUsage};
 use x509_parser::oid_registry as oid;
 use x509_parser::prelude::{FromDer as _, GeneralName, ParsedExtension, X509Certificate};
 use x509_parser::signature_algorithm::SignatureAlgorithm;
 use x509_parser::x509::{X509Name, X509Version};
 
-use super::error::quote;
+use crate::store::quotation::quote;
 
 /// A certificate. Reading one verifies nothing.
 pub(crate) struct Certificate<'a> {
@@ -67,10 +69,12 @@ impl<'a> Certificate<'a> {
         let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
         let validity = self.fields.validity();
         if now < validity.not_before.timestamp() {
-            return Some("is not valid yet (or this host's clock is wrong)");
+            Some("is not valid yet (or this host's clock is wrong)")
+        } else if now > validity.not_after.timestamp() {
+            Some("has expired (or this host's clock is wrong)")
+        } else {
+            None
         }
-        (now > validity.not_after.timestamp())
-            .then_some("has expired (or this host's clock is wrong)")
     }
 
     /// Returns why it cannot have this role, by the rules of OpenSSL's clients.
@@ -83,49 +87,82 @@ impl<'a> Certificate<'a> {
         ) else {
             return Some("has a malformed extension");
         };
-        let (constraints, usage) = (constraints.map(|it| it.value), usage.map(|it| it.value));
-        let is_unknown = |it: &ParsedExtension<'_>| it.unsupported() || it.error().is_some();
-        let mut critical = fields.iter_extensions().filter(|it| it.critical);
-        if critical.any(|it| is_unknown(it.parsed_extension())) {
+        if self.has_unknown_critical_extension() {
             return Some("has an unknown critical extension");
         }
-        if purposes.is_some_and(|it| !it.value.server_auth) {
+        if purposes.is_some_and(|purposes| !purposes.value.server_auth) {
             return Some("is not for servers (extendedKeyUsage)");
         }
-        let Role::Authority { below, is_last } = role else {
-            let allows_tls = usage.is_none_or(|it| {
-                it.digital_signature() || it.key_encipherment() || it.key_agreement()
-            });
-            let is_for_others = fields.iter_extensions().any(|it| {
-                matches!(it.parsed_extension(), ParsedExtension::NSCertType(kind) if !kind.ssl_server())
-            });
-            return (!allows_tls || is_for_others).then_some("is not for TLS servers (keyUsage)");
+        let constraints = constraints.map(|extension| extension.value);
+        let usage = usage.map(|extension| extension.value);
+        match role {
+            Role::Server => self.flaw_as_server(usage),
+            Role::Authority { below, is_last } => {
+                self.flaw_as_authority(constraints, usage, below, is_last)
+            }
+        }
+    }
+
+    fn has_unknown_critical_extension(&self) -> bool {
+        self.fields.iter_extensions().any(|extension| {
+            let parsed = extension.parsed_extension();
+            extension.critical && (parsed.unsupported() || parsed.error().is_some())
+        })
+    }
+
+    fn flaw_as_server(&self, usage: Option<&KeyUsage>) -> Option<&'static str> {
+        let allows_tls = usage.is_none_or(|usage| {
+            usage.digital_signature() || usage.key_encipherment() || usage.key_agreement()
+        });
+        let is_for_others = self.fields.iter_extensions().any(|extension| {
+            let parsed = extension.parsed_extension();
+            matches!(parsed, ParsedExtension::NSCertType(kind) if !kind.ssl_server())
+        });
+        if !allows_tls || is_for_others {
+            return Some("is not for TLS servers (keyUsage)");
+        }
+        None
+    }
+
+    fn flaw_as_authority(
+        &self,
+        constraints: Option<&BasicConstraints>,
+        usage: Option<&KeyUsage>,
+        below: usize,
+        is_last: bool,
+    ) -> Option<&'static str> {
+        let is_authority = match constraints {
+            Some(constraints) => constraints.ca,
+            // Old roots have no extension to say that they are authorities.
+            None => is_last && self.is_self_issued() && (self.is_version_1() || usage.is_some()),
         };
-        // Old roots have no extension to say that they are authorities.
-        let is_old_root =
-            is_last && self.is_self_issued() && (self.is_version_1() || usage.is_some());
-        let longest = constraints.and_then(|it| it.path_len_constraint);
-        if !constraints.map_or(is_old_root, |it| it.ca) {
+        let longest = constraints.and_then(|constraints| constraints.path_len_constraint);
+        if !is_authority {
             Some("is no authority (basicConstraints)")
-        } else if usage.is_some_and(|it| !it.key_cert_sign()) {
+        } else if usage.is_some_and(|usage| !usage.key_cert_sign()) {
             Some("is no authority (keyUsage lacks keyCertSign)")
+        } else if longest.is_some_and(|longest| below > longest as usize) {
+            Some("allows fewer authorities below it (pathlen)")
         } else {
-            let is_exceeded = longest.is_some_and(|longest| below > longest as usize);
-            is_exceeded.then_some("allows fewer authorities below it (pathlen)")
+            None
         }
     }
 
     /// Returns its alternative names that are host names, and those that are addresses.
     pub(super) fn alternative_names(&self) -> (Vec<String>, Vec<String>) {
-        let (mut names, mut addresses) = (Vec::new(), Vec::new());
+        let mut names = Vec::new();
+        let mut addresses = Vec::new();
         let all = self.fields.subject_alternative_name().ok().flatten();
-        for name in all.iter().flat_map(|it| &it.value.general_names) {
+        for name in all
+            .iter()
+            .flat_map(|extension| &extension.value.general_names)
+        {
             match *name {
                 GeneralName::DNSName(name) => names.push(name.to_owned()),
                 GeneralName::IPAddress(bytes) => {
                     let short = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
                     let address = short.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from));
-                    addresses.extend(address.map(|it| it.to_string()));
+                    addresses.extend(address.map(|address| address.to_string()));
                 }
                 _ => {}
             }
@@ -142,38 +179,45 @@ impl<'a> Certificate<'a> {
     /// (RFC 5929, 4.1). Some signatures, such as Ed25519, name none.
     pub(crate) fn end_point_hash(&self) -> Option<Vec<u8>> {
         let algorithm = &self.fields.signature_algorithm;
-        let named = match SignatureAlgorithm::try_from(algorithm) {
-            Ok(SignatureAlgorithm::RSASSA_PSS(pss)) => pss.hash_algorithm_oid().to_id_string(),
-            _ => algorithm.algorithm.to_id_string(),
+        let function = match SignatureAlgorithm::try_from(algorithm) {
+            Ok(SignatureAlgorithm::RSASSA_PSS(pss)) => binding_hash(pss.hash_algorithm_oid()),
+            _ => binding_hash(&algorithm.algorithm),
         };
-        let is =
-            |all: &[x509_parser::asn1_rs::Oid<'_>]| all.iter().any(|it| it.to_id_string() == named);
-        // The registry has no name for ECDSA with SHA-1.
-        let function = if named == "1.2.840.10045.4.1"
-            || is(&[
-                oid::OID_PKCS1_MD5WITHRSAENC,
-                oid::OID_PKCS1_SHA1WITHRSA,
-                oid::OID_PKCS1_SHA256WITHRSA,
-                oid::OID_SIG_ECDSA_WITH_SHA256,
-                oid::OID_NIST_HASH_SHA256,
-            ]) {
-            &SHA256
-        } else if is(&[
-            oid::OID_PKCS1_SHA384WITHRSA,
-            oid::OID_SIG_ECDSA_WITH_SHA384,
-            oid::OID_NIST_HASH_SHA384,
-        ]) {
-            &SHA384
-        } else if is(&[
-            oid::OID_PKCS1_SHA512WITHRSA,
-            oid::OID_SIG_ECDSA_WITH_SHA512,
-            oid::OID_NIST_HASH_SHA512,
-        ]) {
-            &SHA512
-        } else {
-            return None;
-        };
-        Some(digest(function, self.der).as_ref().to_vec())
+        Some(digest(function?, self.der).as_ref().to_vec())
+    }
+}
+
+/// Returns the hash function for channel binding that goes with a signature's algorithm.
+fn binding_hash(algorithm: &Oid<'_>) -> Option<&'static Algorithm> {
+    // The registry has no name for this one.
+    const ECDSA_WITH_SHA1: &str = "1.2.840.10045.4.1";
+    let up_to_sha256 = [
+        oid::OID_PKCS1_MD5WITHRSAENC,
+        oid::OID_PKCS1_SHA1WITHRSA,
+        oid::OID_PKCS1_SHA256WITHRSA,
+        oid::OID_SIG_ECDSA_WITH_SHA256,
+        oid::OID_NIST_HASH_SHA256,
+    ];
+    let sha384 = [
+        oid::OID_PKCS1_SHA384WITHRSA,
+        oid::OID_SIG_ECDSA_WITH_SHA384,
+        oid::OID_NIST_HASH_SHA384,
+    ];
+    let sha512 = [
+        oid::OID_PKCS1_SHA512WITHRSA,
+        oid::OID_SIG_ECDSA_WITH_SHA512,
+        oid::OID_NIST_HASH_SHA512,
+    ];
+    let id = algorithm.to_id_string();
+    let is_among = |all: &[Oid<'_>]| all.iter().any(|known| known.to_id_string() == id);
+    if id == ECDSA_WITH_SHA1 || is_among(&up_to_sha256) {
+        Some(&SHA256)
+    } else if is_among(&sha384) {
+        Some(&SHA384)
+    } else if is_among(&sha512) {
+        Some(&SHA512)
+    } else {
+        None
     }
 }
 

@@ -16,8 +16,8 @@ use webpki::RawPublicKeyEntity;
 use super::certificate::{Certificate, Role, is_for};
 use super::chain::ChainSearch;
 use super::error::rejection;
-use super::tls_files::TlsFiles;
-use super::tls_mode::TlsMode;
+use super::files::TlsFiles;
+use super::mode::TlsMode;
 
 /// Verifies as much of a certificate as the mode asks for.
 pub(super) struct Verifier {
@@ -28,6 +28,16 @@ pub(super) struct Verifier {
     /// Whether a common name may be an address beside alternative names that are not.
     pub(super) follows_libpq: bool,
     pub(super) algorithms: WebPkiSupportedAlgorithms,
+}
+
+/// Which of a certificate's names may match the host.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum NameRule {
+    /// Only alternative names of the host's own kind, name or address. Nothing holds others to an
+    /// authority's constraints, and browsers' authorities do not vouch for them.
+    Strict,
+    /// Also an address written as a host name, and the common name if there is nothing better.
+    Lenient,
 }
 
 impl fmt::Debug for Verifier {
@@ -58,14 +68,13 @@ impl Verifier {
         )))
     }
 
-    /// Verifies the issuers. Returns whether only proper alternative names count: nothing holds
-    /// other names to an authority's constraints, and browsers' authorities do not vouch for them.
+    /// Verifies the issuers, and returns the rule for names that follows from them.
     fn check_chain(
         &self,
         server: &Certificate<'_>,
         others: &[CertificateDer<'_>],
         now: UnixTime,
-    ) -> Result<bool, Error> {
+    ) -> Result<NameRule, Error> {
         let algorithms = self.algorithms.all;
         if self.files.authorities.is_empty() {
             if server.is_self_issued() || server.is_version_1() {
@@ -75,10 +84,10 @@ impl Verifier {
             let der = CertificateDer::from(server.der);
             let parsed = ParsedCertificate::try_from(&der)?;
             verify_server_cert_signed_by_trust_anchor(&parsed, &roots, others, now, algorithms)?;
-            let flaw = server.flaw(Role::Server);
-            return flaw.map_or(Ok(true), |flaw| {
-                Err(rejection(format!("{} {flaw}", server.name())))
-            });
+            return match server.flaw(Role::Server) {
+                Some(flaw) => Err(rejection(format!("{} {flaw}", server.name()))),
+                None => Ok(NameRule::Strict),
+            };
         }
         let search = ChainSearch {
             trusted: &parse_all(&self.files.authorities),
@@ -89,25 +98,38 @@ impl Verifier {
             signatures: Cell::new(0),
         };
         let chain = search.verify(server)?;
-        Ok(chain[1..].iter().any(|it| it.has_name_constraints()))
+        if chain[1..]
+            .iter()
+            .any(|issuer| issuer.has_name_constraints())
+        {
+            Ok(NameRule::Strict)
+        } else {
+            Ok(NameRule::Lenient)
+        }
     }
 
     fn check_name(
         &self,
         server: &Certificate<'_>,
         host: &ServerName<'_>,
-        is_strict: bool,
+        rule: NameRule,
     ) -> Result<(), Error> {
         let (names, addresses) = server.alternative_names();
         let is_address = matches!(host, ServerName::IpAddress(_));
         let own_kind = if is_address { &addresses } else { &names };
-        let reads_common_name = own_kind.is_empty() && (names.is_empty() || self.follows_libpq);
-        let common = server
-            .common_name()
-            .filter(|_| reads_common_name && !is_strict);
-        let common = common.map(str::to_owned);
-        let loose = names.iter().chain(&common).filter(|_| !is_strict);
-        if own_kind.iter().chain(loose).any(|name| is_for(name, host)) {
+        let is_lenient = rule == NameRule::Lenient;
+        let needs_common_name = own_kind.is_empty() && (names.is_empty() || self.follows_libpq);
+        let common = if is_lenient && needs_common_name {
+            server.common_name().map(str::to_owned)
+        } else {
+            None
+        };
+        let mut candidates = Vec::from_iter(own_kind);
+        if is_lenient {
+            candidates.extend(&names);
+            candidates.extend(&common);
+        }
+        if candidates.iter().any(|name| is_for(name, host)) {
             return Ok(());
         }
         let presented = [names, addresses, Vec::from_iter(common)].concat();
@@ -117,29 +139,34 @@ impl Verifier {
         }))
     }
 
-    /// Verifies that the server has the key of its certificate, unless rustls has to.
+    /// Verifies that the server has the key of its certificate. Returns `None` to leave that to
+    /// rustls, which can do it for all certificates but those of version 1.
     fn check_key(
         &self,
         message: &[u8],
         der: &[u8],
         signed: &DigitallySignedStruct,
     ) -> Option<Result<HandshakeSignatureValid, Error>> {
-        if self.mode.verifies() || self.mode == TlsMode::VerifyKey || !self.fingerprints.is_empty()
-        {
-            let server = Certificate::new(der).filter(Certificate::is_version_1)?;
-            let key = SubjectPublicKeyInfoDer::from(server.fields.public_key().raw);
-            let key = RawPublicKeyEntity::try_from(&key).ok()?;
-            let mut schemes = self.algorithms.mapping.iter();
-            let (_, all) = schemes.find(|(scheme, _)| *scheme == signed.scheme)?;
-            let fits = |with| {
-                key.verify_signature(with, message, signed.signature())
-                    .is_ok()
-            };
-            if !all.iter().copied().any(fits) {
-                return Some(Err(CertificateError::BadSignature.into()));
-            }
+        let needs_proof = self.mode.verifies()
+            || self.mode == TlsMode::VerifyKey
+            || !self.fingerprints.is_empty();
+        if !needs_proof {
+            return Some(Ok(HandshakeSignatureValid::assertion()));
         }
-        Some(Ok(HandshakeSignatureValid::assertion()))
+        let server = Certificate::new(der).filter(Certificate::is_version_1)?;
+        let key = SubjectPublicKeyInfoDer::from(server.fields.public_key().raw);
+        let key = RawPublicKeyEntity::try_from(&key).ok()?;
+        let mut schemes = self.algorithms.mapping.iter();
+        let (_, algorithms) = schemes.find(|(scheme, _)| *scheme == signed.scheme)?;
+        let is_valid = algorithms.iter().any(|&algorithm| {
+            key.verify_signature(algorithm, message, signed.signature())
+                .is_ok()
+        });
+        if is_valid {
+            Some(Ok(HandshakeSignatureValid::assertion()))
+        } else {
+            Some(Err(CertificateError::BadSignature.into()))
+        }
     }
 }
 
@@ -171,9 +198,9 @@ impl ServerCertVerifier for Verifier {
         if self.mode == TlsMode::VerifyPassword && server.is_self_issued() {
             return verified;
         }
-        let is_strict = self.check_chain(&server, others, now)?;
+        let rule = self.check_chain(&server, others, now)?;
         if self.mode != TlsMode::VerifyCa {
-            self.check_name(&server, host, is_strict)?;
+            self.check_name(&server, host, rule)?;
         }
         verified
     }

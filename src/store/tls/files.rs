@@ -55,6 +55,7 @@ pub(super) struct TlsFiles {
     pub(super) authorities: Vec<CertificateDer<'static>>,
     /// From `ssl-crl` and `ssl-crlpath`, if revocation is checked.
     pub(super) lists: Option<Vec<Vec<u8>>>,
+    /// The files with the client's certificate and with its key.
     identity: Option<(KeyFile, KeyFile)>,
 }
 
@@ -64,15 +65,17 @@ impl TlsFiles {
         let authority = KeyFile::new(fields, Field::SslCa)?;
         let chain = KeyFile::new(fields, Field::SslCert)?;
         let key = KeyFile::new(fields, Field::SslKey)?;
+        // As with MySQL's clients, one file may contain both.
+        let chain_file = chain.clone().or(key.clone());
+        let key_file = key.or(chain);
         let mut files = Self {
             authorities: Vec::new(),
             lists: None,
-            // As with MySQL's clients, one file may contain both.
-            identity: chain.clone().or(key.clone()).zip(key.or(chain)),
+            identity: chain_file.zip(key_file),
         };
         if verified {
             files.authorities = authorities(fields, authority)?;
-            files.lists = lists(fields)?;
+            files.lists = revocation_lists(fields)?;
         }
         if files.lists.is_some() && files.authorities.is_empty() {
             let why = "a revocation list needs its authority's certificate in ssl-ca";
@@ -83,11 +86,13 @@ impl TlsFiles {
 
     /// Returns whether a second read would find the same files.
     pub(super) fn can_be_read_again(fields: &Fields) -> bool {
-        let named = [Field::SslCa, Field::SslCert, Field::SslKey].map(|it| fields.get(it));
-        let mut paths = named
-            .into_iter()
-            .chain([fields.filled_extra(Extra::SslCrl)])
-            .flatten();
+        let named = [
+            fields.get(Field::SslCa),
+            fields.get(Field::SslCert),
+            fields.get(Field::SslKey),
+            fields.filled(Extra::SslCrl),
+        ];
+        let mut paths = named.into_iter().flatten();
         !paths.any(|path| files::is_stream(&expand_home(path.as_ref())))
     }
 
@@ -126,36 +131,42 @@ fn authorities(
     let named = file.map(|file| certificates(&file.text)).transpose();
     let named = named.map_err(|why| fields.wrong(Field::SslCa, &why))?;
     let mut all = named.unwrap_or_default();
-    if let Some(directory) = fields.filled_extra(Extra::SslCapath) {
+    if let Some(directory) = fields.filled(Extra::SslCapath) {
         let files = hashed_files(directory, "");
         all.extend(files.flat_map(|file| certificates(&file.text)).flatten());
         if all.is_empty() {
             let why =
                 format!("{directory} has no certificates under the names of 'openssl rehash'");
-            return Err(fields.wrong_extra(Extra::SslCapath, &why));
+            return Err(fields.wrong(Extra::SslCapath, &why));
         }
     }
     Ok(all)
 }
 
-fn lists(fields: &Fields) -> Result<Option<Vec<Vec<u8>>>, UrlError> {
-    let read = |file: KeyFile| {
-        let all = objects::<CertificateRevocationListDer<'_>>(&file.text)?;
-        let is_intact = |der: &[u8]| CertificateRevocationList::from_der(der).is_ok();
-        let intact = all.iter().map(|der| is_intact(der).then(|| der.to_vec()));
-        let intact: Option<Vec<_>> = intact.collect();
-        intact.ok_or("a revocation list in the file is damaged; copy the whole file again")
-    };
-    let named = fields.filled_extra(Extra::SslCrl).map(|path| {
-        let all = KeyFile::named(path).and_then(|file| Ok(read(file)?));
-        all.map_err(|why| fields.wrong_extra(Extra::SslCrl, &why))
-    });
-    let mut all = named.transpose()?;
-    if let Some(directory) = fields.filled_extra(Extra::SslCrlpath) {
-        let found = hashed_files(directory, "r").flat_map(read).flatten();
-        all.get_or_insert_default().extend(found);
+/// Returns the lists in `ssl-crl` and `ssl-crlpath`, or `None` if neither is set.
+fn revocation_lists(fields: &Fields) -> Result<Option<Vec<Vec<u8>>>, UrlError> {
+    let mut all = None;
+    if let Some(path) = fields.filled(Extra::SslCrl) {
+        let file = KeyFile::named(path).map_err(|why| fields.wrong(Extra::SslCrl, &why))?;
+        let lists = lists_in(&file).map_err(|why| fields.wrong(Extra::SslCrl, &why))?;
+        all = Some(lists);
+    }
+    if let Some(directory) = fields.filled(Extra::SslCrlpath) {
+        let lists = hashed_files(directory, "r").filter_map(|file| lists_in(&file).ok());
+        all.get_or_insert_default().extend(lists.flatten());
     }
     Ok(all)
+}
+
+fn lists_in(file: &KeyFile) -> Result<Vec<Vec<u8>>, &'static str> {
+    let all = objects::<CertificateRevocationListDer<'_>>(&file.text)?;
+    if all
+        .iter()
+        .any(|der| CertificateRevocationList::from_der(der).is_err())
+    {
+        return Err("a revocation list in the file is damaged; copy the whole file again");
+    }
+    Ok(all.iter().map(|der| der.to_vec()).collect())
 }
 
 /// Reads the files that OpenSSL would find in a directory: eight hex digits, a dot, the letter
@@ -168,12 +179,16 @@ fn hashed_files(directory: &str, kind: &str) -> impl Iterator<Item = KeyFile> {
         name.is_some_and(|(hash, end)| {
             let has_number = end
                 .strip_prefix(kind)
-                .is_some_and(|it| it.parse::<u16>().is_ok());
+                .is_some_and(|number| number.parse::<u16>().is_ok());
             hash.len() == 8 && u32::from_str_radix(hash, 16).is_ok() && has_number
         })
     };
     let entries = fs::read_dir(expand_home(Path::new(directory)));
-    let paths = entries.into_iter().flatten().flatten().map(|it| it.path());
+    let paths = entries
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path());
     let mut paths = Vec::from_iter(paths.filter(|path| is_hashed(path) && path.is_file()));
     paths.sort();
     paths.into_iter().flat_map(KeyFile::read)
@@ -182,7 +197,7 @@ fn hashed_files(directory: &str, kind: &str) -> impl Iterator<Item = KeyFile> {
 fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str> {
     let all: Vec<CertificateDer<'_>> = objects(file)?;
     let are_intact = all.iter().all(|der| Certificate::new(der).is_some());
-    are_intact.then_some(all).ok_or(INVALID)
+    if are_intact { Ok(all) } else { Err(INVALID) }
 }
 
 /// Reads objects in PEM format, or a single one in DER.

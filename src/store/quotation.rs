@@ -1,0 +1,26 @@
+//! A server's text in a message.
+
+/// Longest quotation, in characters.
+const LONGEST: usize = 300;
+
+/// Returns a server's text as part of one line.
+pub(super) fn quote(text: &str) -> String {
+    let words = text.split(|c: char| c.is_whitespace() || c.is_control());
+    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+    let mut line = words.join(" ");
+    if let Some((end, _)) = line.char_indices().nth(LONGEST) {
+        line.replace_range(end.., "...");
+    }
+    line
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_quotation_is_one_short_line() {
+        assert_eq!(quote(" UPDATE t\r\n\tSET\x1b a\n"), "UPDATE t SET a");
+        assert_eq!(quote(&"ä".repeat(999)), "ä".repeat(LONGEST) + "...");
+    }
+}

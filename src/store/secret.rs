@@ -1,0 +1,85 @@
+//! A password, and how to notice one in a text.
+
+use std::fmt;
+
+/// A password: never shown, not even by `{:?}`.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Secret(String);
+
+impl Secret {
+    /// Wraps a password.
+    #[must_use]
+    pub fn new(text: String) -> Self {
+        Self(text)
+    }
+
+    /// Returns the password, for the login only.
+    #[must_use]
+    pub fn reveal(&self) -> &str {
+        &self.0
+    }
+
+    /// Describes stray whitespace or quotes in the password, which are easy to miss.
+    pub(crate) fn oddity(&self) -> Option<&'static str> {
+        let text = self.reveal();
+        let is_quoted = |quote| text.len() > 1 && text.starts_with(quote) && text.ends_with(quote);
+        if text.ends_with(['\r', '\n']) {
+            Some("ends with a line end, which is part of it")
+        } else if text.trim() != text {
+            Some("begins or ends with a blank, which is part of it")
+        } else if is_quoted('"') || is_quoted('\'') {
+            Some("has quotes around it, which are part of it")
+        } else {
+            None
+        }
+    }
+
+    /// Refuses a part of a URL that has swallowed a password, because messages may show it.
+    pub(super) fn reject_in(text: &str) -> Result<(), &'static str> {
+        if Self::in_parameter(text.as_bytes()).is_some() {
+            return Err("write '?' before the first parameter, and '&' before the others");
+        }
+        Ok(())
+    }
+
+    /// Returns the offset of a password that follows its name, as in `?password=`.
+    pub(crate) fn in_parameter(text: &[u8]) -> Option<usize> {
+        let text = text.to_ascii_lowercase();
+        let names = ["password=", "passwd=", "pass=", "pwd=", "auth="];
+        let names = names.map(str::as_bytes);
+        (0..=text.len()).find(|&at| names.iter().any(|name| text[..at].ends_with(name)))
+    }
+}
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("***")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reports_invisible_characters_in_a_password() {
+        let oddity = |text: &str| Secret::oddity(&Secret::new(text.to_owned())).unwrap_or_default();
+        for plain in ["", "p", "p w", "'", "\"p'", "'p"] {
+            assert_eq!(oddity(plain), "", "{plain}");
+        }
+        for (text, word) in [
+            ("p\n", "line end"),
+            ("p\r\n", "line end"),
+            (" p", "blank"),
+            ("\"p\"", "quotes"),
+            ("'p'", "quotes"),
+        ] {
+            assert!(oddity(text).contains(word), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_secret_has_no_debug_text() {
+        assert_eq!(format!("{:?}", Secret::new("s3cret".into())), "***");
+    }
+}

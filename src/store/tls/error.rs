@@ -1,0 +1,134 @@
+//! Messages for TLS errors, and whether a retry may help.
+
+use std::io;
+use std::sync::Arc;
+
+use rustls::{AlertDescription as Alert, CertificateError, Error, InvalidMessage, OtherError};
+
+use crate::store::quotation::quote;
+
+/// Why TLS failed.
+#[derive(Debug)]
+pub(crate) enum TlsFault {
+    /// A retry will fail too, until somebody changes something.
+    Permanent(String),
+    /// A retry may succeed.
+    Temporary(String),
+}
+
+fn tls_error(error: &io::Error) -> Option<&Error> {
+    error.get_ref()?.downcast_ref()
+}
+
+/// Returns whether the peer speaks no TLS, or none that suits dblock. At the start of a
+/// connection, a retry does not help.
+pub(crate) fn is_mismatch(error: &io::Error) -> bool {
+    match tls_error(error) {
+        Some(Error::AlertReceived(Alert::HandshakeFailure | Alert::InsufficientSecurity)) => true,
+        other => other == Some(&InvalidMessage::InvalidContentType.into()),
+    }
+}
+
+/// Returns why TLS failed and what to do, if it caused a stream's error.
+pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
+    let permanent = |why: &str| TlsFault::Permanent(why.to_owned());
+    let temporary = |why: &str| TlsFault::Temporary(why.to_owned());
+    let rejects =
+        |why| TlsFault::Permanent(format!("it rejects the client certificate (ssl-cert){why}"));
+    Some(match tls_error(error)? {
+        Error::InvalidCertificate(why) => {
+            permanent(&format!("its certificate {}", certificate_problem(why)))
+        }
+        Error::AlertReceived(Alert::ProtocolVersion) | Error::PeerIncompatible(_) => {
+            permanent("it offers no TLS version that dblock supports (1.2 or newer)")
+        }
+        Error::AlertReceived(alert) => match alert {
+            Alert::CertificateRequired => {
+                permanent("it requires a client certificate; set ssl-cert and ssl-key")
+            }
+            Alert::UnknownCA => rejects("; use one from an authority that the server trusts"),
+            Alert::CertificateExpired | Alert::CertificateRevoked => {
+                rejects(", which is no longer valid; get a new one")
+            }
+            Alert::BadCertificate | Alert::CertificateUnknown | Alert::UnsupportedCertificate => {
+                rejects(", or the lack of one; set ssl-cert and ssl-key to one that it trusts")
+            }
+            Alert::HandshakeFailure | Alert::InsufficientSecurity => temporary(
+                "it refuses the handshake; set ssl-cert and ssl-key if it requires a client \
+                 certificate, or let it offer ECDHE with AES-GCM",
+            ),
+            other => temporary(&format!(
+                "it aborted with TLS alert {}; see the server's log",
+                u8::from(*other)
+            )),
+        },
+        Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
+            temporary("its answer is not TLS; check the port, and that the server has TLS on it")
+        }
+        Error::FailedToGetRandomBytes => {
+            permanent("this host provides no random numbers; allow the system call getrandom")
+        }
+        _ => temporary("its TLS messages are invalid; check the server and any proxy in between"),
+    })
+}
+
+/// What dblock itself has found wrong with a certificate. The text follows "its certificate".
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Rejection(String);
+
+pub(super) fn rejection(text: String) -> Error {
+    CertificateError::Other(OtherError(Arc::new(Rejection(text)))).into()
+}
+
+/// Returns what is wrong with the server's certificate, and what to do.
+fn certificate_problem(why: &CertificateError) -> String {
+    use CertificateError as Wrong;
+    // The library does not export the type of some reasons.
+    let is = |name| format!("{why:?}").contains(name);
+    let replace = |what| format!("{what}; give the server a new certificate");
+    match why {
+        Wrong::Other(OtherError(own)) if own.is::<Rejection>() => return own.to_string(),
+        // The latter if another authority has the same name, such as that of another MySQL.
+        Wrong::UnknownIssuer | Wrong::BadSignature => {
+            "comes from an unknown authority; set ssl-ca to the certificate of that authority, or \
+             to the server's own if it is self-signed"
+        }
+        Wrong::ApplicationVerificationFailure => {
+            "is self-signed, and it did not prove that it knows the password; use an account with \
+             mysql_native_password or ed25519, or set ssl-ca"
+        }
+        Wrong::Expired | Wrong::ExpiredContext { .. } => {
+            "has expired (or this host's clock is wrong)"
+        }
+        Wrong::NotValidYet | Wrong::NotValidYetContext { .. } => {
+            "is not valid yet (or this host's clock is wrong)"
+        }
+        Wrong::NotValidForNameContext {
+            expected,
+            presented,
+        } => return wrong_name(&expected.to_str(), presented),
+        Wrong::NotValidForName => "is for another host",
+        Wrong::InvalidPurpose | Wrong::InvalidPurposeContext { .. } => {
+            "is not a server certificate"
+        }
+        _ if is("CaUsedAsEndEntity") => return replace("belongs to an authority (CA:TRUE)"),
+        _ if is("EndEntityUsedAsCa") => return replace("has an issuer that is no authority"),
+        _ if is("SignatureAlgorithm") => return replace("has an unsupported kind of signature"),
+        _ if is("CriticalExtension") => return replace("has an unknown critical extension"),
+        _ if is("Constraint") => return replace("is not one that its authority may issue"),
+        _ => return replace("cannot be verified"),
+    }
+    .to_owned()
+}
+
+fn wrong_name(host: &str, presented: &[String]) -> String {
+    let names = quote(&presented.join(", "));
+    let problem = match presented {
+        [] => format!(
+            "has no subjectAltName to compare with {host}; give the server a new certificate"
+        ),
+        _ => format!("is for {names}, not for {host}; connect by a name in it"),
+    };
+    format!("{problem}, or set ssl-mode=verify-ca")
+}

@@ -1,0 +1,26 @@
+//! TLS for the connections to servers: what the settings ask for, and whom to trust. It opens no
+//! socket; `net/` does.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `settings.rs` | from the fields to a client's configuration; start here |
+//! | `mode.rs` | the values of `ssl-mode` |
+//! | `files.rs` | reading certificates, keys and revocation lists |
+//! | `trust.rs` | what each mode verifies |
+//! | `chain.rs` | finding and checking the chain to an authority in `ssl-ca` |
+//! | `certificate.rs` | one certificate's names and uses |
+//! | `error.rs` | messages for TLS errors |
+
+mod certificate;
+mod chain;
+mod error;
+mod files;
+mod mode;
+mod settings;
+mod trust;
+
+pub(super) use certificate::Certificate;
+pub(super) use error::{TlsFault, explain, is_mismatch};
+pub(super) use files::KeyFile;
+pub(super) use mode::TlsMode;
+pub(super) use settings::Tls;

@@ -1,0 +1,130 @@
+//! Splitting a URL. Pure. Nothing here fails or decodes: `net/url.rs` does both for a server.
+//!
+//! There are two readings, which differ on purpose if a password has an unencoded `/` or `?`.
+//! [`UrlParts`] ends the login before either, as RFC 3986 does, and is for using a URL.
+//! [`longest_login`] and [`password_span`] go on to the last `@`, and are for hiding what may be
+//! secret, even in a URL that dblock would refuse.
+
+use std::ops::Range;
+
+use super::secret::Secret;
+
+/// What separates the scheme from the rest.
+pub(crate) const AFTER_SCHEME: &str = "://";
+
+/// The parts of `[login@]hosts[/path][?query]`, as written. A missing part is empty.
+#[derive(Clone, Copy)]
+pub(crate) struct UrlParts<'a> {
+    /// The login and the hosts together.
+    pub(crate) authority: &'a str,
+    pub(crate) login: &'a str,
+    pub(crate) hosts: &'a str,
+    /// With its leading slash.
+    pub(crate) path: &'a str,
+    pub(crate) query: &'a str,
+}
+
+impl<'a> UrlParts<'a> {
+    /// Splits the text that follows the `//` of a URL.
+    pub(crate) fn of(rest: &'a str) -> Self {
+        let (place, query) = split_query(rest).unwrap_or((rest, ""));
+        let (authority, path) = place.split_at(place.find('/').unwrap_or(place.len()));
+        let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
+        Self {
+            authority,
+            login,
+            hosts,
+            path,
+            query,
+        }
+    }
+
+    /// Returns the path without its leading slash.
+    pub(crate) fn relative_path(&self) -> &'a str {
+        self.path.strip_prefix('/').unwrap_or(self.path)
+    }
+
+    pub(crate) fn user(&self) -> &'a str {
+        self.login
+            .split_once(':')
+            .map_or(self.login, |(user, _)| user)
+    }
+
+    pub(crate) fn password(&self) -> Option<&'a str> {
+        self.login.split_once(':').map(|(_, password)| password)
+    }
+}
+
+/// Splits a text around its first `://`. Other words may precede the scheme in the first half.
+pub(crate) fn split_scheme(text: &str) -> Option<(&str, &str)> {
+    text.split_once(AFTER_SCHEME)
+}
+
+/// Splits a URL around the `?` that begins its query, if it has one.
+pub(crate) fn split_query(url: &str) -> Option<(&str, &str)> {
+    url.split_once('?')
+}
+
+/// Returns the names and values in a query. It skips parameters without an `=`.
+pub(crate) fn parameters(query: &str) -> impl Iterator<Item = (&str, &str)> {
+    query.split('&').filter_map(|pair| pair.split_once('='))
+}
+
+/// Normalises the name of a parameter, which clients spell in many ways.
+pub(crate) fn normalise(name: &str) -> String {
+    name.to_ascii_lowercase().replace(['-', '_'], "")
+}
+
+/// Returns all that may be the login in the text after `://`: everything before the last `@`.
+/// It takes bytes, because an argument need not be UTF-8.
+pub(crate) fn longest_login(rest: &[u8]) -> Option<&[u8]> {
+    let end = rest.iter().rposition(|&byte| byte == b'@')?;
+    Some(&rest[..end])
+}
+
+/// Returns where a password may be in the text after `://`: in the login, in a parameter, or from
+/// one to the other. With `may_stand_alone`, a login without a colon counts as a password.
+pub(crate) fn password_span(rest: &[u8], may_stand_alone: bool) -> Option<Range<usize>> {
+    let in_login =
+        longest_login(rest).and_then(|login| match login.iter().position(|&byte| byte == b':') {
+            Some(colon) => Some(colon + 1..login.len()),
+            None if may_stand_alone => Some(0..login.len()),
+            None => None,
+        });
+    // There is no telling where an unencoded password ends.
+    let in_parameter = Secret::in_parameter(rest).map(|start| start..rest.len());
+    [in_login, in_parameter]
+        .into_iter()
+        .flatten()
+        .filter(|span| !span.is_empty())
+        .reduce(|login, parameter| login.start.min(parameter.start)..parameter.end)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn splits_into_login_hosts_path_and_query() {
+        for (rest, expected) in [
+            ("u:p@w@a,b:7/d/e?x=1?", ["u:p@w", "a,b:7", "/d/e", "x=1?"]),
+            ("h", ["", "h", "", ""]),
+            ("h/", ["", "h", "/", ""]),
+            ("h?socket=/a@b", ["", "h", "", "socket=/a@b"]),
+            ("", ["", "", "", ""]),
+        ] {
+            let parts = UrlParts::of(rest);
+            let actual = [parts.login, parts.hosts, parts.path, parts.query];
+            assert_eq!(actual, expected, "{rest}");
+        }
+    }
+
+    #[test]
+    fn hiding_finds_a_password_that_parsing_does_not() {
+        for (rest, password) in [("u:p/w@h/d", "p/w"), ("u:p?w@h/d", "p?w")] {
+            assert_eq!(UrlParts::of(rest).password(), None);
+            let span = password_span(rest.as_bytes(), false).expect("a password");
+            assert_eq!(&rest[span], password);
+        }
+    }
+}
