@@ -40,7 +40,8 @@ pub struct Place {
 impl Place {
     pub(super) fn of(waiter: &Waiter, queue: &[Waiter]) -> Self {
         let ahead = queue.iter().take_while(|other| other.id != waiter.id);
-        let (ahead, waiting) = (ahead.count() as u64, queue.len() as u64);
+        let ahead = ahead.count() as u64;
+        let waiting = queue.len() as u64;
         Self { ahead, waiting }
     }
 }
@@ -61,7 +62,11 @@ impl Page {
         rows.retain(|row| after.is_none_or(|after| place(row) > *after));
         let is_last = rows.len() <= limit as usize;
         rows.truncate(limit as usize);
-        let next = rows.last().filter(|_| !is_last).map(place);
+        let next = if is_last {
+            None
+        } else {
+            rows.last().map(place)
+        };
         Self { rows, next }
     }
 }

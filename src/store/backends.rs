@@ -133,7 +133,8 @@ pub fn offers() -> Vec<Capabilities> {
 /// Returns why the store of an endpoint cannot do what is needed, if so.
 #[must_use]
 pub fn refusal(endpoint: &dyn Endpoint, needs: &[(&'static str, Requirement)]) -> Option<String> {
-    let (own, all) = (endpoint.offers(), offers());
+    let own = endpoint.offers();
+    let all = offers();
     let refusal = |(option, need): &(&str, Requirement)| own.refusal(option, *need, &all);
     needs.iter().find_map(refusal)
 }

@@ -130,7 +130,9 @@ impl Finding {
         remedy: Cow<'static, str>,
     ) -> Self {
         if applies && to > self.severity {
-            (self.severity, self.why, self.remedy) = (to, why, remedy);
+            self.severity = to;
+            self.why = why;
+            self.remedy = remedy;
         }
         self
     }

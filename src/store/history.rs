@@ -49,7 +49,8 @@ impl Span {
     /// Splits off a page that ends at the nearest of `edges`, and returns it with the rest.
     /// Entries of the same millisecond stay together.
     pub(super) fn split(self, edges: Vec<i64>) -> (Self, Option<Self>) {
-        let (mut page, mut rest) = (self, self);
+        let mut page = self;
+        let mut rest = self;
         if self.backwards {
             page.from = edges.into_iter().fold(self.from, i64::max);
             rest.to = page.from.saturating_sub(1);

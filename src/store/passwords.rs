@@ -16,12 +16,14 @@ impl Passwords {
 /// Returns the rest of a line if its first field matches.
 fn after<'a>(line: &'a str, wanted: &str) -> Option<&'a str> {
     let (text, rest) = field(line);
-    rest.filter(|_| text == wanted || line.starts_with("*:"))
+    let is_match = text == wanted || line.starts_with("*:");
+    if is_match { rest } else { None }
 }
 
 /// Returns the first field without its escapes, and what follows its colon.
 fn field(line: &str) -> (String, Option<&str>) {
-    let (mut text, mut rest) = (String::new(), line.chars());
+    let mut text = String::new();
+    let mut rest = line.chars();
     loop {
         match rest.next() {
             None => return (text, None),

@@ -111,7 +111,8 @@ impl HttpConnection {
     fn ask(&mut self, path: &str, json: &Value) -> io::Result<Result<Option<Body>, GatewayError>> {
         let sent = clock::now();
         let response = self.post(path, json)?;
-        let (status, date) = (response.status, response.date.as_deref());
+        let status = response.status;
+        let date = response.date.as_deref();
         self.clock = date.and_then(|date| ServerClock::of(date, sent));
         let (body, stays) = response.read(&mut self.stream)?;
         self.stays = stays;

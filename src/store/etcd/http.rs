@@ -94,7 +94,7 @@ impl HttpResponse {
             let (used, length) = body.read(&self.input, &mut piece).map_err(invalid)?;
             self.input.drain(..used);
             to.extend(&piece[..length]);
-            if length > 0 || body.can_proceed() && !ends_with_connection {
+            if length > 0 || (body.can_proceed() && !ends_with_connection) {
                 return Ok(length > 0);
             }
             if used == 0 && !receive(stream, &mut self.input)? {

@@ -66,7 +66,8 @@ pub(super) fn read(pairs: &[KeyValue], now: i64) -> Vec<Snapshot> {
         let Some((key, part)) = parts.strip_prefix(PREFIX).and_then(|p| p.split_once('\0')) else {
             continue;
         };
-        let (cells, id) = (keys.entry(key).or_default(), pair.lease);
+        let cells = keys.entry(key).or_default();
+        let id = pair.lease;
         let timer = |seconds| Countdown { id, seconds };
         if let Ok(name) = part.parse() {
             let timer = match name {
@@ -82,8 +83,9 @@ pub(super) fn read(pairs: &[KeyValue], now: i64) -> Vec<Snapshot> {
             timers.insert((key, slot), timer(seconds.unwrap_or(0)));
         }
     }
-    let seen = |(key, cells): (&str, _)| Snapshot::new(Key::from_store(key.to_owned()), now, cells);
-    keys.into_iter().map(seen).collect()
+    let snapshot_of =
+        |(key, cells): (&str, _)| Snapshot::new(Key::from_store(key.to_owned()), now, cells);
+    keys.into_iter().map(snapshot_of).collect()
 }
 
 /// Returns the value of a cell. The mark is 0 for a new one, because only etcd knows it.

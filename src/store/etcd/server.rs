@@ -30,12 +30,16 @@ impl EtcdBackend {
     }
 
     /// Returns the key in the answer to a range, or to a transaction that ends with one.
-    fn seen(&self, key: &Key, mut body: Body) -> Snapshot {
-        let (now, revision) = (self.0.now(), body.header.map(|header| header.revision));
+    fn snapshot_of(&self, key: &Key, mut body: Body) -> Snapshot {
+        let now = self.0.now();
+        let revision = body.header.map(|header| header.revision);
         let range = body.responses.pop().and_then(|last| last.response_range);
-        let seen = keys::read(&range.map_or(body.kvs, |range| range.kvs), now).pop();
-        let seen = seen.unwrap_or_else(|| Snapshot::new(key.clone(), now, Vec::new()));
-        Snapshot { revision, ..seen }
+        let snapshot = keys::read(&range.map_or(body.kvs, |range| range.kvs), now).pop();
+        let snapshot = snapshot.unwrap_or_else(|| Snapshot::new(key.clone(), now, Vec::new()));
+        Snapshot {
+            revision,
+            ..snapshot
+        }
     }
 
     /// Gets the lease for an action. An existing one is replaced unless `reuse` is set.
@@ -58,15 +62,17 @@ impl EtcdBackend {
         Ok(kept.is_some_and(|kept| kept.ttl > 0))
     }
 
-    fn commit(&mut self, seen: &Snapshot, changes: &[Change], reuse: bool) -> Result<Body> {
+    fn commit(&mut self, snapshot: &Snapshot, changes: &[Change], reuse: bool) -> Result<Body> {
         let mut leased = Vec::new();
         for change in changes {
-            leased.push((change, self.lease(action(change, seen), reuse)?));
+            leased.push((change, self.lease(action(change, snapshot), reuse)?));
         }
-        let request = txn(seen, self.0.now(), &leased);
+        let request = txn(snapshot, self.0.now(), &leased);
         match self.0.try_ask("kv/txn", &request)? {
             // The server may not know a lease that it has just extended.
-            Err(refusal) if reuse && refusal.is_lost_lease() => self.commit(seen, changes, false),
+            Err(refusal) if reuse && refusal.is_lost_lease() => {
+                self.commit(snapshot, changes, false)
+            }
             answer => answer.map_err(|refusal| error::refused(&self.0.dialer.server, &refusal)),
         }
     }
@@ -81,34 +87,38 @@ impl KvBackend for EtcdBackend {
         Some(&mut self.0.dialer)
     }
 
-    fn change(&mut self, seen: &Snapshot, changes: &[Change]) -> Result<Changed> {
+    fn change(&mut self, snapshot: &Snapshot, changes: &[Change]) -> Result<Changed> {
         // A new lease costs the server more than a read, so none is requested needlessly.
         let needed = if changes.iter().any(Change::grants) {
             Basis::Current
         } else {
             Basis::Remembered
         };
-        if changes.is_empty() || seen.basis < needed {
-            let range = self.0.ask("kv/range", &keys::all_of(&seen.key))?;
-            return Ok((false, self.seen(&seen.key, range)));
+        if changes.is_empty() || snapshot.basis < needed {
+            let range = self.0.ask("kv/range", &keys::all_of(&snapshot.key))?;
+            return Ok((false, self.snapshot_of(&snapshot.key, range)));
         }
         // Only a clean-up has so many, and there each change is valid by itself.
         let (changes, rest) = changes.split_at(changes.len().min(CHANGES));
-        let answer = self.commit(seen, changes, true)?;
-        let (done, after) = (answer.succeeded, self.seen(&seen.key, answer));
-        for change in changes.iter().filter(|_| done) {
+        let answer = self.commit(snapshot, changes, true)?;
+        let done = answer.succeeded;
+        let after = self.snapshot_of(&snapshot.key, answer);
+        if !done {
+            return Ok((false, after));
+        }
+        for change in changes {
             // Short leases end by themselves, and so do all if this fails.
-            if let LeaseAction::End(Some(lease)) = action(change, seen)
+            if let LeaseAction::End(Some(lease)) = action(change, snapshot)
                 && lease.seconds > WAITER_FORGOTTEN.as_secs()
             {
                 let id = json!({"ID": lease.id.to_string()});
                 self.0.try_ask("lease/revoke", &id).ok();
             }
         }
-        if done && !rest.is_empty() {
-            self.change(&after, rest)
+        if rest.is_empty() {
+            Ok((true, after))
         } else {
-            Ok((done, after))
+            self.change(&after, rest)
         }
     }
 
@@ -133,8 +143,8 @@ impl KvBackend for EtcdBackend {
         }
     }
 
-    fn sleep(&mut self, seen: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()> {
-        self.0.watch(&watch::request(seen, waiter), limit)
+    fn sleep(&mut self, snapshot: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()> {
+        self.0.watch(&watch::request(snapshot, waiter), limit)
     }
 
     fn time(&mut self) -> Result<Option<i64>> {

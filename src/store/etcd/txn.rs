@@ -19,13 +19,13 @@ pub(super) enum LeaseAction {
 }
 
 /// Returns the action for a change. A new holder never shares the lease of an old one.
-pub(super) fn action(change: &Change, seen: &Snapshot) -> LeaseAction {
+pub(super) fn action(change: &Change, snapshot: &Snapshot) -> LeaseAction {
     let lasts = match change.name {
         Name::Waiter(_) => change.keep,
         Name::Slot(_) => change.lease,
     };
     let seconds = lasts.map(|lasts| to_millis(lasts).div_ceil(1000).max(1));
-    let old = seen.cell(&change.name).and_then(|cell| cell.timer);
+    let old = snapshot.cell(&change.name).and_then(|cell| cell.timer);
     match (&change.to, seconds, old) {
         (Mutation::Removed, ..) | (_, None, _) => LeaseAction::End(old),
         (Mutation::Rewritten(_), ..) => LeaseAction::Keep,
@@ -38,13 +38,18 @@ pub(super) fn action(change: &Change, seen: &Snapshot) -> LeaseAction {
 
 /// Returns the transaction that makes all changes, each with its new or renewed lease, if the
 /// cells are still as expected. It always answers with all cells of the key.
-pub(super) fn txn(seen: &Snapshot, now: i64, changes: &[(&Change, Option<Countdown>)]) -> Value {
-    let (mut compare, mut success) = (Vec::new(), Vec::new());
+pub(super) fn txn(
+    snapshot: &Snapshot,
+    now: i64,
+    changes: &[(&Change, Option<Countdown>)],
+) -> Value {
+    let mut compare = Vec::new();
+    let mut success = Vec::new();
     for &(change, lease) in changes {
-        let key = encoded(keys::of_cell(&seen.key, &change.name));
+        let key = encoded(keys::of_cell(&snapshot.key, &change.name));
         let revision = change.expected.unwrap_or(0).to_string();
         compare.push(json!({"key": key, "target": "MOD", "mod_revision": revision}));
-        let old = seen.cell(&change.name);
+        let old = snapshot.cell(&change.name);
         // After a restored snapshot, the lock of another holder can have the same revision.
         if let Some(old) = old {
             compare.push(json!({"key": key, "target": "VALUE", "value": encoded(&old.stored)}));
@@ -56,13 +61,13 @@ pub(super) fn txn(seen: &Snapshot, now: i64, changes: &[(&Change, Option<Countdo
             continue;
         };
         success.push(write(&key, value, None));
-        if lease.is_some() || matches!(action(change, seen), LeaseAction::End(Some(_))) {
-            let key = encoded(keys::of_lease(&seen.key, slot));
+        if lease.is_some() || matches!(action(change, snapshot), LeaseAction::End(Some(_))) {
+            let key = encoded(keys::of_lease(&snapshot.key, slot));
             let seconds = lease.map(|lease| lease.seconds.to_string());
             success.push(write(&key, seconds, lease));
         }
     }
-    let read = json!({"request_range": keys::all_of(&seen.key)});
+    let read = json!({"request_range": keys::all_of(&snapshot.key)});
     success.push(read.clone());
     json!({"compare": compare, "success": success, "failure": [read]})
 }

@@ -10,13 +10,13 @@ use super::keys;
 use crate::lock::Owner;
 use crate::store::kv::Snapshot;
 
-/// Returns the request for all events that concern a waiter, after the revision of `seen`.
-pub(super) fn request(seen: &Snapshot, waiter: &Owner) -> Value {
-    let mut create = match seen.ahead_of(waiter) {
-        Some(ahead) => json!({"key": encoded(keys::of_cell(&seen.key, &ahead.name))}),
-        None => keys::slots_of(&seen.key),
+/// Returns the request for all events that concern a waiter, after the snapshot's revision.
+pub(super) fn request(snapshot: &Snapshot, waiter: &Owner) -> Value {
+    let mut create = match snapshot.ahead_of(waiter) {
+        Some(ahead) => json!({"key": encoded(keys::of_cell(&snapshot.key, &ahead.name))}),
+        None => keys::slots_of(&snapshot.key),
     };
-    let start = seen.revision.unwrap_or(0).saturating_add(1);
+    let start = snapshot.revision.unwrap_or(0).saturating_add(1);
     create["start_revision"] = start.to_string().into();
     json!({"create_request": create})
 }
@@ -26,7 +26,7 @@ pub(super) fn request(seen: &Snapshot, waiter: &Owner) -> Value {
 pub(super) fn wakes(line: &[u8]) -> Option<bool> {
     let message: Body = serde_json::from_slice(line).ok()?;
     let watched = message.result.unwrap_or_default();
-    if message.error.is_some() || watched.canceled && watched.compact_revision == 0 {
+    if message.error.is_some() || (watched.canceled && watched.compact_revision == 0) {
         return None;
     }
     let revisions = |part: &'static str| {

@@ -56,7 +56,8 @@ pub(super) fn find(client: &mut ReconnectingClient) -> Result<Vec<String>, Store
         "SELECT DISTINCT p.id, p.user, p.host, p.time, COALESCE({doing}) FROM {} p JOIN {}",
         views.sessions, views.tables
     );
-    let (mut lines, mut lacking) = (Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut lacking = Vec::new();
     for (query, needs) in [(rows, "the PROCESS privilege"), (tables, views.tables_need)] {
         match client.ask_if_possible(query)? {
             Some(answer) => lines.extend(answer.rows.iter().map(describe)),

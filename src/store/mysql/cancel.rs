@@ -129,10 +129,12 @@ impl ClientCanceller {
         // statement left, must come after that: the client cannot give up the
         // connection until this lock is released.
         let guard = self.activity.packet();
-        let is_same = |it: &&SentPacket| it.number == first.number && it.peer == first.peer;
+        let is_same =
+            |latest: &&SentPacket| latest.number == first.number && latest.peer == first.peer;
         let packet = guard.as_deref().filter(is_same)?;
         let until = clock::now() + KILL_TIMEOUT;
-        let (mut query, mut has_killed) = (session::SHOW_SESSIONS.to_owned(), false);
+        let mut query = session::SHOW_SESSIONS.to_owned();
+        let mut has_killed = false;
         while clock::now() < until {
             second.call = until - clock::now();
             let mut sessions = second.query(&query).ok()?.pop()?.rows.into_iter();

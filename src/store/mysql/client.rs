@@ -8,7 +8,7 @@ use super::cancel::{Activity, ClientCanceller};
 use super::connect;
 use super::database::Database;
 use super::error::{self, Recovery};
-use super::group::{Group, HAS_GROUP, Need};
+use super::group::{Group, GroupNeed, HAS_GROUP};
 use super::protocol::Connection;
 use super::session::{self, HAS_GALERA, Lacks, Node, PRESET_CLOCK, SESSION, Wsrep};
 use crate::store::Limits;
@@ -32,7 +32,7 @@ pub(super) struct ReconnectingClient {
     /// The settings that the server has refused so far.
     pub(super) lacks: Lacks,
     /// What the packets need of a member of a group, for the time being.
-    need: Need,
+    need: GroupNeed,
     activity: Arc<Activity>,
 }
 
@@ -51,7 +51,7 @@ impl ReconnectingClient {
             early_error: None,
             has_queue_lock: false,
             lacks: Lacks::default(),
-            need: Need::Nothing,
+            need: GroupNeed::Nothing,
             activity: Arc::default(),
         }
     }
@@ -77,10 +77,10 @@ impl ReconnectingClient {
     }
 
     /// Makes calls whose packets need something of a member of a group.
-    pub(super) fn needing<T>(&mut self, need: Need, calls: impl FnOnce(&mut Self) -> T) -> T {
+    pub(super) fn needing<T>(&mut self, need: GroupNeed, calls: impl FnOnce(&mut Self) -> T) -> T {
         self.need = need;
         let answer = calls(self);
-        self.need = Need::Nothing;
+        self.need = GroupNeed::Nothing;
         answer
     }
 
@@ -108,16 +108,21 @@ impl ReconnectingClient {
         if self.open.is_none() || !self.dialer.may_disconnect() {
             return;
         }
-        if self.dialer.stays_connected.is_none()
-            && let queries = ["SELECT @@max_connections", CONNECTIONS].map(str::to_owned)
-            && let Ok(results) = self.exchange_all(&queries)
-            && let (Some(limit), Some(connected)) = (results[0].cell(0), results[1].cell(1))
-        {
-            self.dialer.stays_connected = Some(net::has_room(connected, limit));
+        if self.dialer.stays_connected.is_none() {
+            self.dialer.stays_connected = self.has_room();
         }
         if self.dialer.stays_connected == Some(false) {
             self.disconnect();
         }
+    }
+
+    /// Returns whether the server has room for an idle connection, if it says.
+    fn has_room(&mut self) -> Option<bool> {
+        let queries = ["SELECT @@max_connections", CONNECTIONS].map(str::to_owned);
+        let results = self.exchange_all(&queries).ok()?;
+        let limit = results[0].cell(0)?;
+        let connected = results[1].cell(1)?;
+        Some(net::has_room(connected, limit))
     }
 
     /// Sends a statement that sleeps for up to `length`. Returns `None` once the client has been
@@ -158,10 +163,12 @@ impl ReconnectingClient {
             Ok(open) => open,
             Err(error) => return Exchange::failed(error),
         };
-        let (deadline, mut answers) = (clock::now() + open.call + longer, Vec::new());
+        let deadline = clock::now() + open.call + longer;
+        let mut answers = Vec::new();
         let sent = self.send_with_settings(&mut open, statements, deadline, &mut answers);
         self.open = Some(open);
-        let (answered, expected) = (answers.len(), SESSION + statements.len());
+        let answered = answers.len();
+        let expected = SESSION + statements.len();
         let error = match &sent {
             Ok(()) if answered == expected => {
                 self.dialer.succeeded();
@@ -186,7 +193,8 @@ impl ReconnectingClient {
     /// Gives up the connection or its host if the error calls for it. `is_set_up` says whether
     /// the session has accepted its settings.
     fn recover(&mut self, error: &mysql::Error, is_set_up: bool) -> StoreError {
-        let (server, recovery) = (&self.database.server, error::recovery(error));
+        let server = &self.database.server;
+        let recovery = error::recovery(error);
         let error = error::classify(error, &server.only(self.dialer.host()));
         let (stays, error) = match recovery {
             Recovery::SameConnection => (true, error),
@@ -213,9 +221,11 @@ impl ReconnectingClient {
         // The server must give up a blocked statement before the client does, or it may execute
         // it when nobody waits any more. Its two limits add up, and are whole seconds.
         let wait = open.call.saturating_sub(Duration::from_millis(500)) / 2;
+        let wait = wait.as_secs().max(1);
         let idle = self.dialer.limits.idle.as_secs().saturating_add(60);
-        let (wait, idle) = (wait.as_secs().max(1), idle.clamp(120, 31_536_000));
-        let (mut node, mut has_own_clock) = (Node::Ready, false);
+        let idle = idle.clamp(120, 31_536_000);
+        let mut node = Node::Ready;
+        let mut has_own_clock = false;
         loop {
             let tried = (self.lacks, node, has_own_clock);
             let packet = [
@@ -225,8 +235,11 @@ impl ReconnectingClient {
             .concat();
             answers.clear();
             let sent = self.send(open, &packet.join(";\n"), deadline, answers);
-            let refusal = sent.as_ref().err().and_then(error::sent);
-            let Some(refusal) = refusal.filter(|_| answers.len() < SESSION) else {
+            if answers.len() >= SESSION {
+                // The server has accepted the settings.
+                return sent;
+            }
+            let Some(refusal) = sent.as_ref().err().and_then(error::sent) else {
                 return sent;
             };
             let says = |part| refusal.message.contains(part);
@@ -274,12 +287,12 @@ impl ReconnectingClient {
             }
             Ok(())
         });
-        // After any other error, the server may still be at work.
-        if outcome
-            .as_ref()
-            .err()
-            .is_none_or(|it| error::sent(it).is_some())
-        {
+        let has_ended = match &outcome {
+            Ok(()) => true,
+            // Unless the server itself has sent the error, it may still be at work.
+            Err(error) => error::sent(error).is_some(),
+        };
+        if has_ended {
             progress.set_ended();
         }
         outcome
@@ -288,7 +301,8 @@ impl ReconnectingClient {
 
 impl SqlClient for ReconnectingClient {
     fn disconnect(&mut self) {
-        (self.open, self.has_queue_lock) = (None, false);
+        self.open = None;
+        self.has_queue_lock = false;
         // The next connection may be to another server.
         if self.lacks.group == Group::Unsupported {
             self.lacks.group = Group::Unlikely;

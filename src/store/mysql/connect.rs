@@ -33,7 +33,9 @@ pub(super) fn to_host(
     limits: Limits,
 ) -> Result<Connection, StoreError> {
     let mut dialer = Dialer::new(database.server.clone(), limits);
-    (0..first).for_each(|_| dialer.leave());
+    for _ in 0..first {
+        dialer.leave();
+    }
     connect(database, &mut dialer)
 }
 
@@ -61,7 +63,8 @@ fn by_usual_socket(
     let (Some(path), Peer::Address(_, address)) = (path, &dial.peer) else {
         return Err(failure);
     };
-    let (peer, port) = (Peer::Socket(path.to_owned()), address.port());
+    let peer = Peer::Socket(path.to_owned());
+    let port = address.port();
     let has_port = format!("SELECT 1 FROM DUAL WHERE @@port = {port} AND @@skip_networking = 0");
     if matches!(failure.error, StoreError::Denied(_))
         && let Ok(mut connection) = log_in(database, &Dial { peer, ..*dial })
@@ -84,9 +87,13 @@ fn by_port(
     path: &str,
     failure: &Failure,
 ) -> Option<Connection> {
-    let (port, socket) = (database.port?, fs::canonicalize(path).ok());
-    let is_refused = matches!(failure.error, StoreError::Denied(_));
-    if !socket.as_ref().map_or(port.is_named, |_| is_refused) {
+    let port = database.port?;
+    let socket = fs::canonicalize(path).ok();
+    let may_use_port = match socket {
+        Some(_) => matches!(failure.error, StoreError::Denied(_)),
+        None => port.is_named,
+    };
+    if !may_use_port {
         return None;
     }
     let loopback = [

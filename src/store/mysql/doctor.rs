@@ -178,9 +178,10 @@ fn durability(facts: &ServerFacts) -> Finding {
     if has_log {
         seen = format!("{seen}, sync_binlog={sync}");
     }
+    let delays_writes = flush != "1" || (has_log && sync != "1");
     Finding::fine("durability", seen).warn_if(
         // In a Galera cluster, the other nodes keep what one node loses.
-        (flush != "1" || has_log && sync != "1") && !is_galera(&facts.values),
+        delays_writes && !is_galera(&facts.values),
         "a server crash loses the last commits: a lock can be granted again while the first job \
          runs",
         "set innodb_flush_log_at_trx_commit=1, and sync_binlog=1 with a binary log",
@@ -257,8 +258,8 @@ fn group(facts: &ServerFacts) -> Finding {
             member.members, member.state, member.unreachable
         ),
     };
-    let is_isolated = member.is_some_and(|it| it.unreachable * 2 >= it.members.max(1));
-    let is_offline = member.is_some_and(|it| it.state != "ONLINE");
+    let is_isolated = member.is_some_and(|member| member.unreachable * 2 >= member.members.max(1));
+    let is_offline = member.is_some_and(|member| member.state != "ONLINE");
     let is_sound = member.is_some() && is_single && !is_isolated && !is_offline;
     let is_eventual = is_sound && facts.get("group_replication_consistency") == Some("EVENTUAL");
     if is_eventual {

@@ -30,7 +30,8 @@ fn endpoint(fields: &Fields) -> Result<Box<dyn Endpoint>, UrlError> {
         },
         fence: locks::fence,
     };
-    let (all, capabilities) = (database.server.clone(), DRIVER.capabilities);
+    let all = database.server.clone();
+    let capabilities = DRIVER.capabilities;
     let mut endpoint = ServerEndpoint::new("mysql", all, capabilities, move |server, limits| {
         let database = database.clone();
         Box::new(MysqlStore::new(Database { server, ..database }, limits))

@@ -154,7 +154,8 @@ fn in_handshake(error: &Error, server: &Server) -> Option<StoreError> {
         // To hide whether an account exists, MySQL names a plugin for a missing one, too.
         Error::DriverError(DriverError::UnknownAuthPlugin(plugin)) => {
             let account = server.user.as_ref().map(|name| format!(" '{name}'"));
-            let (account, plugin) = (account.unwrap_or_default(), quote(plugin));
+            let account = account.unwrap_or_default();
+            let plugin = quote(plugin);
             Denied(format!(
                 "cannot log in to {server}: the account{account} does not exist, or uses the \
                  authentication plugin '{plugin}', which dblock does not support; it supports \

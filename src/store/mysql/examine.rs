@@ -154,7 +154,8 @@ fn privilege_checks(is_mariadb: bool) -> Vec<(&'static str, String)> {
 
 /// Returns the GRANT on a table for the account that the server has matched to the login.
 fn grant(table: &str, login: &StatementResult) -> Option<String> {
-    let (database, account): (String, String) = (login.cell(0)?, login.cell(1)?);
+    let database: String = login.cell(0)?;
+    let account: String = login.cell(1)?;
     let (user, host) = account.rsplit_once('@')?;
     let script = schema::script(&database, Some(user), host);
     let name = format!(".{table} TO ");

@@ -6,7 +6,7 @@
 
 /// What a packet needs of a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Need {
+pub(super) enum GroupNeed {
     #[default]
     Nothing,
     /// It has to be online. It may be behind, because a write must not wait.
@@ -45,23 +45,23 @@ const WAITING_LEVEL: &str = "IF(@@global.group_replication_consistency LIKE '%AF
 impl Group {
     /// Returns the value for `sql_mode`, which is `mode` unless the packet has to fail there, and
     /// further settings. Asking first would cost every other MySQL a round trip.
-    pub(super) fn settings(self, need: Need, mode: String) -> (String, String) {
+    pub(super) fn settings(self, need: GroupNeed, mode: String) -> (String, String) {
         let level = |value| format!(", group_replication_consistency={value}");
         let if_online = || format!("IF({ONLINE_CHECK} IS NULL,'{HAS_GROUP}',{mode})");
         // MariaDB skips the comment.
         let unless =
             |condition: &str| format!("IF(0 /*!80016 OR {condition} */,'{HAS_GROUP}',{mode})");
         match (self, need) {
-            (Self::Unsupported, _) | (Self::Unlikely, Need::Nothing) => (mode, String::new()),
+            (Self::Unsupported, _) | (Self::Unlikely, GroupNeed::Nothing) => (mode, String::new()),
             // A read-only server refuses the write itself, and callers know that error.
-            (Self::Unlikely, Need::Online) => (
+            (Self::Unlikely, GroupNeed::Online) => (
                 unless(&format!("NOT @@global.super_read_only AND {IS_MEMBER}")),
                 String::new(),
             ),
-            (Self::Unlikely, Need::Latest) => (unless(IS_MEMBER), String::new()),
-            (Self::Member, Need::Nothing) => (mode, level("DEFAULT")),
-            (Self::Member, Need::Online) => (if_online(), level("DEFAULT")),
-            (Self::Member, Need::Latest) => (if_online(), level(WAITING_LEVEL)),
+            (Self::Unlikely, GroupNeed::Latest) => (unless(IS_MEMBER), String::new()),
+            (Self::Member, GroupNeed::Nothing) => (mode, level("DEFAULT")),
+            (Self::Member, GroupNeed::Online) => (if_online(), level("DEFAULT")),
+            (Self::Member, GroupNeed::Latest) => (if_online(), level(WAITING_LEVEL)),
         }
     }
 }

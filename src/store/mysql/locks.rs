@@ -29,7 +29,7 @@ fn lock_row(key: &Key, slot: u16, change: &str) -> String {
 /// How a shared grant locks the row of an exclusive one, before it takes its own slot. A token is
 /// drawn before the commit: without a common row, one of the two could draw its token, stall, and
 /// be granted after the other has come and gone.
-pub(super) struct Turn {
+pub(super) struct WriterExclusion {
     /// Fails if a writer holds the key. Its fence would keep the reader waiting for a refusal.
     pub(super) check: String,
     /// The start of the grant's transaction.
@@ -37,18 +37,19 @@ pub(super) struct Turn {
 }
 
 /// Returns `None` unless the request is for a shared holder's job.
-pub(super) fn turn_with_writers(request: &Request) -> Option<Turn> {
+pub(super) fn writer_exclusion(request: &Request) -> Option<WriterExclusion> {
     if !request.terms.is_shared() || !is_for_a_job(request) {
         return None;
     }
-    let (key, slot) = (&request.key, 0);
-    let row = SQL.of_slot(key, slot);
+    let key = &request.key;
+    let exclusive_slot = 0;
+    let row = SQL.of_slot(key, exclusive_slot);
     let is_live = format!("{row} AND state IN ('held','revoked') AND expire_at>{NOW}");
     let inserted = format!("{row} AND owner_id=''");
     // A cluster finds conflicts only between rows that have changed.
-    let lock = lock_row(key, slot, "renewals=renewals+1");
+    let lock = lock_row(key, exclusive_slot, "renewals=renewals+1");
     let undo = format!("UPDATE dblock_lock SET renewals=renewals-1 WHERE {row}");
-    Some(Turn {
+    Some(WriterExclusion {
         check: assertion(
             "free",
             &format!("SELECT 1-COUNT(*) FROM dblock_lock WHERE {is_live}"),
@@ -60,7 +61,8 @@ pub(super) fn turn_with_writers(request: &Request) -> Option<Turn> {
 /// Returns the statements of a transaction that takes a slot if it is free. They hold one row
 /// lock, and wait for nothing else. The slot belongs to the owner of the row that remains.
 pub(super) fn take(request: &Request, missing: &Missing) -> [String; 3] {
-    let (key, slot) = (&request.key, request.slot);
+    let key = &request.key;
+    let slot = request.slot;
     let is_free = SQL.is_free(request.terms.once_per.is_some());
     let clear = format!("{} AND {is_free} LIMIT 1", SQL.of_slot(key, slot));
     // The lease's token is the next number of the counter, drawn under the lock of the row.
@@ -98,7 +100,8 @@ impl LockTable for ReconnectingClient {
     /// which MariaDB takes by default: see "Connections" in docs/mysql.md.
     fn insert_once(row: Vec<Assignment>) -> String {
         let (names, values): (Vec<_>, Vec<_>) = row.into_iter().unzip();
-        let (names, values) = (names.join(","), values.join(","));
+        let names = names.join(",");
+        let values = values.join(",");
         format!(
             "INSERT INTO dblock_lock ({names}) SELECT {values} ON DUPLICATE KEY UPDATE slot=slot"
         )

@@ -70,7 +70,8 @@ impl Packets {
         dial: &Dial<'_>,
     ) -> Result<(Self, HandshakePacket<'static>)> {
         // These grow on demand. The library's own would map 8 MiB for each connection.
-        let (input, output) = (BytesMut::with_capacity(8 << 10), BytesMut::new());
+        let input = BytesMut::with_capacity(8 << 10);
+        let output = BytesMut::new();
         let mut packets = Self {
             framed: MySyncFramed::construct(input, output, PacketCodec::default(), stream),
             capabilities: CapabilityFlags::empty(),
@@ -173,7 +174,7 @@ impl Packets {
     /// Returns whether the server is known to be the right one, too.
     fn is_authentic(&self, dial: &Dial<'_>) -> bool {
         let is_verified = dial.server.tls.verifies() && self.unverified().is_none();
-        self.is_encrypted() && is_verified || matches!(dial.peer, Peer::Socket(_))
+        (self.is_encrypted() && is_verified) || matches!(dial.peer, Peer::Socket(_))
     }
 
     /// Returns the answer to a server that wants the password itself.
@@ -281,7 +282,8 @@ impl Connection {
         database: &Database,
         dial: &Dial<'_>,
     ) -> Result<Self> {
-        let (key, peer) = (&database.public_key, &dial.peer);
+        let key = &database.public_key;
+        let peer = &dial.peer;
         let can_protect =
             packets.is_private(peer) || key.may_request(peer) || matches!(key, ServerKey::Known(_));
         let mut relies_on_cache = false;
@@ -291,7 +293,8 @@ impl Connection {
         loop {
             let packet = packets.read()?;
             if let Some(certificate) = packets.unverified() {
-                let (password, challenge) = (password.unwrap_or_default(), greeting.nonce());
+                let password = password.unwrap_or_default();
+                let challenge = greeting.nonce();
                 let proof =
                     server_proof::expected(&method.plugin, password, &challenge, certificate);
                 let is_proof = proof.is_some_and(|proof| packet.ends_with(proof.as_bytes()));
@@ -327,10 +330,12 @@ impl Connection {
                 }
                 (parameters, plugin @ AuthPlugin::MariadbParsec { .. }) => {
                     let parameters = parameters.strip_prefix(&[1]).unwrap_or(parameters);
+                    // A million rounds of hashing and more would outlast the deadline.
+                    if matches!(parameters, [b'P', 10..=255, ..]) {
+                        return Err(DriverError::InvalidParsecSalt.into());
+                    }
                     plugin
                         .read_add_data(parameters)
-                        // A million rounds of hashing and more would outlast the deadline.
-                        .filter(|_| !matches!(parameters, [b'P', 10..=255, ..]))
                         .ok_or(DriverError::InvalidParsecSalt)?;
                     method.proof(password)
                 }

@@ -153,7 +153,9 @@ impl Queue {
 
     /// Notes that the waiter's row is gone.
     pub(super) fn set_forgotten(&mut self) {
-        (self.shown, self.shown_as, self.timed_out) = (None, None, None);
+        self.shown = None;
+        self.shown_as = None;
+        self.timed_out = None;
     }
 
     /// See [`Store::wait`](crate::store::Store::wait).
@@ -261,7 +263,8 @@ impl Queue {
             && age(at) < WAITER_FORGOTTEN / 2
         {
             // Most waiters are far from the front, and one query confirms that.
-            match client.ask(position(waiter)).and_then(|it| read_view(&it)) {
+            let answer = client.ask(position(waiter));
+            match answer.and_then(|answer| read_view(&answer)) {
                 Ok(Some(view)) if view.is_far() && view.taken >= self.slots.into() => {
                     self.shown = Some((at, view));
                     return Ok(Some(view));
@@ -281,7 +284,8 @@ impl Queue {
         match client.exchange_all(&refresh(waiter)) {
             Ok(answers) => self.note_refresh(&answers)?,
             Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
-                (self.shown, self.shown_as) = (None, None);
+                self.shown = None;
+                self.shown_as = None;
             }
             // The next call tries again.
             Err(StoreError::Transient(_)) => {}
@@ -327,7 +331,8 @@ fn refresh(waiter: &Waiter) -> [String; 3] {
 
 /// Selects a [`QueueView`]. A block takes all slots.
 fn position(waiter: &Waiter) -> String {
-    let (key, id) = (SQL.text(waiter.key.as_str()), SQL.text(waiter.id.as_str()));
+    let key = SQL.text(waiter.key.as_str());
+    let id = SQL.text(waiter.id.as_str());
     format!(
         "SELECT COUNT(*) AS waiting, COUNT(IF(place<\
          (SELECT place FROM dblock_waiter WHERE waiter_id={id}),1,NULL)) AS ahead, \
@@ -341,7 +346,8 @@ fn position(waiter: &Waiter) -> String {
 
 fn read_view(answer: &StatementResult) -> Result<Option<QueueView>> {
     let mut views = answer.read(|row| {
-        let (waiting, ahead) = (row.number("waiting")?, row.number("ahead")?);
+        let waiting = row.number("waiting")?;
+        let ahead = row.number("ahead")?;
         Ok(QueueView {
             place: Place { waiting, ahead },
             taken: row.number("taken")?,

@@ -61,8 +61,12 @@ impl RowLock {
 
     fn take_within(&mut self, name: String, ttl: Ttl, limit: Duration) -> Result<bool> {
         self.release();
-        let (server, mut limits) = (&self.database.server, self.limits);
-        (limits.connect, limits.call) = (limit, limits.call.min(limit));
+        let server = &self.database.server;
+        let limits = Limits {
+            connect: limit,
+            call: self.limits.call.min(limit),
+            ..self.limits
+        };
         let failed = |error| error::classify(&error, server);
         let count = server.address.count();
         for host in 0..count {
@@ -84,7 +88,7 @@ impl RowLock {
             // A proxy may send a packet that begins with SELECT to a replica.
             let packet = format!("{ROLLBACK};\nSELECT GET_LOCK({name},0)");
             let answer = connection.query(&packet).map_err(failed)?.pop();
-            let Some(got) = answer.and_then(|it| it.cell::<u8>(0)) else {
+            let Some(got) = answer.and_then(|answer| answer.cell::<u8>(0)) else {
                 return Err(StoreError::Transient(format!(
                     "{server} interrupted the request for the lock of 'lock=row': try again"
                 )));
@@ -102,7 +106,8 @@ impl RowLock {
     /// The first step that takes longer than a quarter of a call's limit is the last one: the
     /// caller has renewed the lease, and must learn of it in time.
     pub(super) fn keep(&mut self, grant: &Grant, ttl: Ttl) {
-        let (name, limit) = (name(&grant.key, grant.slot), self.limits.call / 4);
+        let name = name(&grant.key, grant.slot);
+        let limit = self.limits.call / 4;
         if let Some((connection, _)) = self.held.as_mut().filter(|held| held.1 == name) {
             connection.call = limit;
             if matches!(prepare(connection, ttl), Ok(Fitness::Fit)) {
@@ -130,8 +135,9 @@ impl RowLock {
             slots.end
         );
         let answers = connection.query(&packet);
-        let mut answers = answers.map_err(|it| error::classify(&it, &self.database.server))?;
-        Ok(answers.pop().and_then(|it| it.cell::<u16>(0)) != Some(0))
+        let mut answers =
+            answers.map_err(|error| error::classify(&error, &self.database.server))?;
+        Ok(answers.pop().and_then(|answer| answer.cell::<u16>(0)) != Some(0))
     }
 
     /// Returns whether a host of version 0.1 holds the slot, which it does by locking a row.
@@ -143,10 +149,11 @@ impl RowLock {
         let probe = format!(
             "{ROLLBACK};\nSELECT slot FROM dblock_row_lock WHERE {which} FOR UPDATE NOWAIT;\n{ROLLBACK}"
         );
-        let refusal = connection.query(&probe).err();
+        let Err(error) = connection.query(&probe) else {
+            return false;
+        };
         // ER_LOCK_NOWAIT, and MariaDB's ER_LOCK_WAIT_TIMEOUT. A new database has no such table.
-        refusal
-            .is_some_and(|error| matches!(error::sent(&error).map(|it| it.code), Some(3572 | 1205)))
+        error::sent(&error).is_some_and(|refusal| matches!(refusal.code, 3572 | 1205))
     }
 
     pub(super) fn release(&mut self) {

@@ -43,7 +43,7 @@ pub(super) fn script(database: &str, user: Option<&str>, host: &str) -> String {
     // Neither name may be searched for the other's placeholder.
     let parts = template.split("'USER'@'HOST'");
     let granted =
-        Vec::from_iter(parts.map(|it| it.replace("`DATABASE`", &database))).join(&account);
+        Vec::from_iter(parts.map(|part| part.replace("`DATABASE`", &database))).join(&account);
     let login = format!(
         "\n-- If the account is new, set its password:\n\
          -- ALTER USER {account} IDENTIFIED BY 'PASSWORD' ACCOUNT UNLOCK;\n"
@@ -245,11 +245,12 @@ pub(super) fn judge(
     exchange: &Exchange,
     Described { version, shown }: Described,
 ) -> Option<Result<Missing>> {
-    let (version, shown) = (exchange.get(version)?, exchange.get(shown)?);
+    let version = exchange.get(version)?;
+    let shown = exchange.get(shown)?;
     let found = check_version(version.cell(0)).and_then(|()| {
         let table = shown
             .cell::<String>(1)
-            .and_then(|it| TableSchema::parse(&it));
+            .and_then(|text| TableSchema::parse(&text));
         let table = table.ok_or("dblock_lock is not a table")?;
         check_table(&TABLES[0], &table)?;
         Ok(missing(&TABLES[0], &table))
@@ -270,19 +271,24 @@ fn missing(want: &TableSchema, table: &TableSchema) -> Missing {
 /// Brings the tables up to date: creates missing tables, and adds missing columns one
 /// after the other.
 pub(super) fn init(client: &mut ReconnectingClient) -> Result<Initialized> {
-    let (mut upgrades, mut all_exist, mut suffices) = (Vec::new(), true, true);
+    let mut upgrades = Vec::new();
+    let mut all_exist = true;
+    let mut suffices = true;
     for want in TABLES.iter() {
         let table = show(client, &want.name)?;
         all_exist &= table.is_some();
         for column in table.iter().flat_map(|table| want.lacking(table)) {
             suffices &= DETAILS.contains(&&*column.name);
             // Both servers add a column without touching a row.
-            let (table, name, definition) = (&want.name, &column.name, &column.definition);
+            let table = &want.name;
+            let name = &column.name;
+            let definition = &column.definition;
             let add = format!("ALTER TABLE {table} ADD COLUMN {name} {definition}");
             upgrades.extend(column.can_be_left_out().then_some(add));
         }
     }
-    let (mut steps, mut changed) = (statements(SCHEMA), Initialized::Created);
+    let mut steps = statements(SCHEMA);
+    let mut changed = Initialized::Created;
     if !upgrades.is_empty() {
         // A session that waits for a table blocks all later ones, including renewals.
         steps.push("SET SESSION lock_wait_timeout=1".to_owned());

@@ -1,6 +1,6 @@
 //! The settings at the start of each packet, and the end of a session.
 
-use super::group::{Group, Need};
+use super::group::{Group, GroupNeed};
 
 /// Number of statements of [`session`].
 pub(super) const SESSION: usize = 2;
@@ -22,7 +22,7 @@ pub(super) fn session(
     idle_seconds: u64,
     lacks: Lacks,
     node: Node,
-    need: Need,
+    need: GroupNeed,
 ) -> [String; SESSION] {
     let clock = if lacks.clock {
         ""

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use super::client::ReconnectingClient;
 use super::database::Database;
-use super::group::{Group, Need};
-use super::locks::Turn;
+use super::group::{Group, GroupNeed};
+use super::locks::WriterExclusion;
 use super::queue::{self, Queue};
 use super::row_lock::{self, RowLock};
-use super::schema::{self, Missing};
+use super::schema::{self, Described, Missing};
 use super::sql::{ASSERTION_FAILED, NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
 use crate::lock::{
@@ -64,6 +64,23 @@ enum History {
     Off,
 }
 
+/// Where the statements of an attempt to acquire are in its packet.
+struct AttemptHandles {
+    /// The definition of the lock table, in the first attempt.
+    described: Option<Described>,
+    /// Fails if the request has to yield to waiters.
+    nobody_waits: Option<Handle>,
+    /// Fails if a shared request meets a writer.
+    no_writer: Option<Handle>,
+    begin: Handle,
+    /// The expired lease that the attempt replaces, for the history.
+    expired: Option<Handle>,
+    insert: Handle,
+    commit: Handle,
+    /// The key's rows after the commit.
+    rows: Handle,
+}
+
 impl MysqlStore {
     pub(super) fn new(database: Database, limits: Limits) -> Self {
         let locks_row = database.locks_row;
@@ -84,12 +101,13 @@ impl MysqlStore {
 
     /// Checks the tables after an error, if that has not been done. Returns whether
     /// they lack columns, so that a retry without these makes sense.
-    fn finds_missing(&mut self) -> bool {
+    fn look_for_missing_columns(&mut self) -> bool {
         if self.checked != Checked::All
             && let Ok(missing) = schema::inspect(&mut self.client)
         {
             self.client.advise(missing.advice());
-            (self.checked, self.missing) = (Checked::All, missing);
+            self.checked = Checked::All;
+            self.missing = missing;
             return !self.missing.is_empty();
         }
         false
@@ -98,31 +116,41 @@ impl MysqlStore {
     /// Notes that the history made a release fail, which must not keep the lock held.
     /// Returns whether to retry at once.
     fn leave_history_out(&mut self, error: &StoreError) -> bool {
-        let is_permanent = matches!(error, StoreError::Denied(_) | StoreError::Schema(_));
-        if !is_permanent {
+        if !matches!(error, StoreError::Denied(_) | StoreError::Schema(_)) {
             self.history = History::SkipOnce;
-        } else if !self.finds_missing() {
+            return false;
+        }
+        let lacks_columns = self.look_for_missing_columns();
+        if !lacks_columns {
             self.history = History::Off;
         }
-        is_permanent
+        true
     }
 
     fn acquire_lease(&mut self, request: &Request) -> Result<Acquired> {
-        self.attempt(request, locks::turn_with_writers(request))
+        self.attempt(request, locks::writer_exclusion(request))
     }
 
-    fn attempt(&mut self, request: &Request, turn: Option<Turn>) -> Result<Acquired> {
-        self.queue.ask_for(request);
-        let (key, mut packet) = (&request.key, Packet::default());
+    fn attempt_packet(
+        &self,
+        request: &Request,
+        exclusion: Option<WriterExclusion>,
+    ) -> (Packet, AttemptHandles) {
+        let key = &request.key;
+        let mut packet = Packet::default();
         let described = (self.checked == Checked::Nothing).then(|| schema::describe(&mut packet));
         if !request.former.is_empty() {
             packet.push(SQL.delete_locks(&SQL.of_owners(key, &request.former)));
         }
         let nobody_waits = self.queue.yielding(request).map(|sql| packet.push(sql));
-        let no_writer = turn.as_ref().map(|turn| packet.push(&turn.check));
+        let no_writer = exclusion
+            .as_ref()
+            .map(|exclusion| packet.push(&exclusion.check));
         let [lock, clear, insert] = locks::take(request, &self.missing);
         let begin = packet.push(BEGIN);
-        packet.extend(turn.into_iter().flat_map(|turn| turn.statements));
+        if let Some(exclusion) = exclusion {
+            packet.extend(exclusion.statements);
+        }
         packet.push(lock);
         let expired = ReconnectingClient::select_locks(&SQL.is_expired(key, request.slot));
         let expired = (self.history != History::Off).then(|| packet.push(expired));
@@ -133,16 +161,38 @@ impl MysqlStore {
         if self.queue.keeps_queue_lock() && !self.client.has_queue_lock() {
             packet.push(queue::take_queue_lock(key, self.client.lacks));
         }
+        let handles = AttemptHandles {
+            described,
+            nobody_waits,
+            no_writer,
+            begin,
+            expired,
+            insert,
+            commit,
+            rows,
+        };
+        (packet, handles)
+    }
+
+    fn attempt(
+        &mut self,
+        request: &Request,
+        exclusion: Option<WriterExclusion>,
+    ) -> Result<Acquired> {
+        self.queue.ask_for(request);
+        let (packet, handles) = self.attempt_packet(request, exclusion);
         // If this packet waited for a member to catch up, the member would execute it even after
         // the client has given up, and grant a lease to nobody.
         let exchange = self
             .client
-            .needing(Need::Online, |client| client.exchange(&packet));
+            .needing(GroupNeed::Online, |client| client.exchange(&packet));
 
         // A failure must not be mistaken for a busy key. The table comes first, because a wrong one
         // may also make the attempt fail, and this cause is more useful than the error.
-        let has_begun = exchange.get(begin).is_some();
-        if let Some(missing) = described.and_then(|it| schema::judge(&exchange, it)) {
+        let has_begun = exchange.get(handles.begin).is_some();
+        if let Some(described) = handles.described
+            && let Some(missing) = schema::judge(&exchange, described)
+        {
             if missing.is_err() && has_begun {
                 // By owner alone, because the keys are unreliable. The refusal stands anyway.
                 let own = format!("owner_id={}", SQL.text(request.owner.as_str()));
@@ -150,13 +200,18 @@ impl MysqlStore {
             }
             let is_complete = missing?.is_empty();
             self.checked = Checked::Locks;
-            if !is_complete && self.finds_missing() && exchange.failed_at(insert).is_some() {
-                return self.acquire_lease(request);
+            if !is_complete {
+                let lacks_columns = self.look_for_missing_columns();
+                if lacks_columns && exchange.failed_at(handles.insert).is_some() {
+                    return self.acquire_lease(request);
+                }
             }
         }
-        if let Some(code) = nobody_waits.and_then(|it| exchange.failed_at(it)) {
+        if let Some(check) = handles.nobody_waits
+            && let Some(code) = exchange.failed_at(check)
+        {
             if code == ASSERTION_FAILED {
-                return self.holders(Some(key)).map(Acquired::Queued);
+                return self.holders(Some(&request.key)).map(Acquired::Queued);
             }
             self.queue.sees_waiters = false;
             return match exchange.failure() {
@@ -164,29 +219,33 @@ impl MysqlStore {
                 error => Err(error),
             };
         }
-        if no_writer.and_then(|it| exchange.failed_at(it)) == Some(ASSERTION_FAILED) {
-            // Without its turn, the reader must not run even if the writer has left meanwhile.
+        if let Some(check) = handles.no_writer
+            && exchange.failed_at(check) == Some(ASSERTION_FAILED)
+        {
+            // Without the exclusion, the reader must not run even if the writer has left meanwhile.
             return Ok(match self.attempt(request, None)? {
                 Acquired::Granted(grant) => Acquired::Contested(grant, Vec::new()),
                 answer => answer,
             });
         }
-        if has_begun && exchange.get(commit).is_none() && exchange.code.as_deref() != Some(DEADLOCK)
-        {
+        let has_committed = exchange.get(handles.commit).is_some();
+        let has_rolled_back = exchange.code.as_deref() == Some(DEADLOCK);
+        if has_begun && !has_committed && !has_rolled_back {
             // Do not leave a transaction open.
             self.client.disconnect();
         }
-        if exchange.failed_at(insert) == Some(locks::NO_TOKEN) {
+        if exchange.failed_at(handles.insert) == Some(locks::NO_TOKEN) {
             schema::check_tokens(&mut self.client)?;
         }
-        exchange.answer(commit)?;
-        self.read_grant(request, exchange, rows, expired)
+        exchange.answer(handles.commit)?;
+        self.read_grant(request, exchange, handles.rows, handles.expired)
     }
 
     /// Acquires the lease, unless it only seems expired: a holder of version 0.1 has another kind
     /// of lock than the one just taken.
     fn acquire_beside_row_lock(&mut self, request: &Request) -> Result<Acquired> {
-        let (key, slot) = (&request.key, request.slot);
+        let key = &request.key;
+        let slot = request.slot;
         let expired = self
             .client
             .ask(ReconnectingClient::select_locks(&SQL.is_expired(key, slot)))?;
@@ -230,27 +289,35 @@ impl MysqlStore {
         self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
         // An earlier holder with another number of slots may have had another row than this one.
-        let rivals = found.iter().filter(|row| row.slots != request.terms.slots);
-        let expired = rivals.filter(|row| row.state == State::Expired);
-        let fences = Vec::from_iter(expired.map(|row| locks::await_fence(&row.grant)));
+        let expired_rivals = found
+            .iter()
+            .filter(|row| row.slots != request.terms.slots && row.state == State::Expired);
+        let waits = Vec::from_iter(expired_rivals.map(|row| locks::await_fence(&row.grant)));
         let answer = Acquired::granted(grant, request, found);
         if let Acquired::Granted(grant) = &answer
-            && !fences.is_empty()
-            && let Err(error) = self.client.exchange_all(&fences)
+            && !waits.is_empty()
         {
-            // By primary key, because a search by owner would wait for the fence too.
-            let deletion = SQL.delete_locks(&SQL.of_grant(grant));
-            self.client.ask(deletion).map_err(sql::after_grant)?;
-            return Err(error);
+            self.await_fences(grant, &waits)?;
         }
         Ok(answer)
+    }
+
+    /// Sends the statements that wait for fences, and gives the lease back if they fail.
+    fn await_fences(&mut self, grant: &Grant, waits: &[String]) -> Result<()> {
+        let Err(error) = self.client.exchange_all(waits) else {
+            return Ok(());
+        };
+        // By primary key, because a search by owner would wait for the fence too.
+        let deletion = SQL.delete_locks(&SQL.of_grant(grant));
+        self.client.ask(deletion).map_err(sql::after_grant)?;
+        Err(error)
     }
 
     /// Reads a key's rows once the server has applied all earlier commits of its cluster.
     fn latest_holders(&mut self, key: &Key) -> Result<Vec<Holder>> {
         let query = ReconnectingClient::select_locks(&SQL.of_keys([key]));
         let ask = |client: &mut ReconnectingClient| client.ask(query);
-        holders(&self.client.needing(Need::Latest, ask)?)
+        holders(&self.client.needing(GroupNeed::Latest, ask)?)
     }
 
     fn renew_lease(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
@@ -260,15 +327,12 @@ impl MysqlStore {
         // After everything that matters more. The release would do it too.
         let forgotten = self.queue.forget_shown();
         let forgotten = forgotten.map_or(rows, |statement| packet.push(statement));
-        packet.extend(
-            self.state
-                .predecessor
-                .as_ref()
-                .map(|entry| self.insert_entry(entry)),
-        );
+        if let Some(entry) = &self.state.predecessor {
+            packet.push(self.insert_entry(entry));
+        }
         let exchange = self
             .client
-            .needing(Need::Online, |client| client.exchange(&packet));
+            .needing(GroupNeed::Online, |client| client.exchange(&packet));
         if exchange.get(forgotten).is_some() {
             self.queue.set_forgotten();
             self.state.predecessor = None;
@@ -285,8 +349,11 @@ impl MysqlStore {
         statements.insert(0, BEGIN.to_owned());
         statements.push(COMMIT.to_owned());
         let answers = self.client.exchange_all(&statements);
-        // Do not leave a transaction open.
-        let answers = answers.inspect_err(|_| self.client.disconnect())?;
+        if answers.is_err() {
+            // Do not leave a transaction open.
+            self.client.disconnect();
+        }
+        let answers = answers?;
         let answers = &answers[1..answers.len() - 1];
         Ok(answers.iter().map(|answer| answer.affected).collect())
     }
@@ -323,38 +390,52 @@ impl Locks for MysqlStore {
         if let Some(row_lock) = &mut self.row_lock {
             row_lock.release();
         }
-        let entries = entry.into_iter().chain(&self.state.predecessor);
-        let entries: Vec<_> = entries.filter(|_| self.history == History::On).collect();
+        let mut entries = Vec::new();
+        if self.history == History::On {
+            entries.extend(entry);
+            entries.extend(&self.state.predecessor);
+        }
+        let has_entries = !entries.is_empty();
         // One commit for all. The key's row comes last, so that a locked history does
         // not make others wait for this row as well.
-        let (records, mut packet) = (!entries.is_empty(), Packet::default());
-        packet.extend(records.then(|| BEGIN.to_owned()));
+        let mut packet = Packet::default();
+        if has_entries {
+            packet.push(BEGIN);
+        }
         let record = |entry| packet.push(self.insert_entry(entry));
-        let entries: Vec<_> = entries.into_iter().map(record).collect();
+        let insertions: Vec<_> = entries.into_iter().map(record).collect();
         let deletion = packet.push(SQL.delete_locks(&SQL.is_freed_by(grant, end)));
-        let commit = records.then(|| packet.push(COMMIT));
+        let commit = has_entries.then(|| packet.push(COMMIT));
         if self.queue.keeps_queue_lock() {
             packet.push(queue::pass_queue_lock(&grant.key, self.client.lacks));
         }
         // A client that returns a lease that it must not use continues to wait.
-        packet.extend(self.queue.forget_shown().filter(|_| end != End::Dropped));
-        let keep = sql::turn_to_trim(self.state.retention).filter(|_| records);
+        if end != End::Dropped {
+            packet.extend(self.queue.forget_shown());
+        }
+        let keep = if has_entries {
+            sql::turn_to_trim(self.state.retention)
+        } else {
+            None
+        };
         let old = keep.map(|keep| packet.push(SQL.oldest(&grant.key, keep)));
         let exchange = self
             .client
-            .needing(Need::Online, |client| client.exchange(&packet));
+            .needing(GroupNeed::Online, |client| client.exchange(&packet));
 
         if let Err(error) = exchange.answer(commit.unwrap_or(deletion)) {
-            if records {
+            if has_entries {
                 // Do not leave a transaction open.
                 self.client.disconnect();
             }
-            let history_failed = exchange.stopped.is_some_and(|at| entries.contains(&at));
-            return if history_failed && self.leave_history_out(&error) {
-                self.release(grant, end, entry)
-            } else {
-                Err(error)
-            };
+            let history_failed = exchange.stopped.is_some_and(|at| insertions.contains(&at));
+            if history_failed {
+                let retries_at_once = self.leave_history_out(&error);
+                if retries_at_once {
+                    return self.release(grant, end, entry);
+                }
+            }
+            return Err(error);
         }
         if self.history == History::SkipOnce {
             self.history = History::On;
@@ -365,10 +446,12 @@ impl Locks for MysqlStore {
         if !released && let End::Finished { succeeded } = end {
             released = self.client.execute(&SQL.close(grant, succeeded))? > 0;
         }
-        if let Some(entry) = entry.filter(|_| released) {
+        if released && let Some(entry) = entry {
             self.note_release(&grant.key, entry);
         }
-        if let Some((old, entry)) = old.and_then(|old| exchange.get(old)).zip(entry) {
+        if let Some(entry) = entry
+            && let Some(old) = old.and_then(|query| exchange.get(query))
+        {
             let old = old.read(|row| row.entry()).unwrap_or_default();
             // After a failure, a later release does it.
             self.client.trim(old, entry, self.state.retention).ok();
@@ -392,7 +475,9 @@ impl Locks for MysqlStore {
         let mut packet = vec![SQL.delete_locks(&SQL.of_owners(key, owners))];
         packet.extend(self.queue.forget(owners));
         let passes = self.client.has_queue_lock() && !self.queue.keeps_queue_lock();
-        packet.extend(passes.then(|| queue::pass_queue_lock(key, self.client.lacks)));
+        if passes {
+            packet.push(queue::pass_queue_lock(key, self.client.lacks));
+        }
         self.client.exchange_all(&packet)?;
         self.queue.set_forgotten();
         if passes {
@@ -413,7 +498,7 @@ impl Locks for MysqlStore {
     fn block(&mut self, key: &Key, length: Option<Duration>, claimant: &Claimant) -> Result<()> {
         let block =
             |client: &mut ReconnectingClient| client.ask(locks::block(key, length, claimant));
-        self.client.needing(Need::Online, block).map(drop)
+        self.client.needing(GroupNeed::Online, block).map(drop)
     }
 
     fn unblock(&mut self, key: &Key) -> Result<bool> {
@@ -529,11 +614,11 @@ impl SqlStore for MysqlStore {
         calls: impl FnOnce(&mut ReconnectingClient) -> T,
     ) -> T {
         let need = if is_deciding {
-            Need::Latest
+            GroupNeed::Latest
         } else if self.client.dialer.is_holding {
-            Need::Online
+            GroupNeed::Online
         } else {
-            Need::Nothing
+            GroupNeed::Nothing
         };
         self.client.needing(need, calls)
     }

@@ -24,7 +24,11 @@ impl Sleeper {
     /// Makes a sleep on this connection cancellable, and returns whether it may begin.
     pub(super) fn begin(&self, stream: &Stream) -> bool {
         let mut state = self.state();
-        state.socket = stream.handle().ok().filter(|_| !state.is_cancelled);
+        state.socket = if state.is_cancelled {
+            None
+        } else {
+            stream.handle().ok()
+        };
         state.socket.is_some()
     }
 

@@ -65,7 +65,8 @@ impl Stream {
 
     /// Begins an exchange.
     pub(crate) fn set_deadline(&mut self, deadline: Tick) {
-        (self.socket.deadline, self.socket.room) = (deadline, LONGEST_ANSWER);
+        self.socket.deadline = deadline;
+        self.socket.room = LONGEST_ANSWER;
     }
 
     /// Encrypts everything from now on. The handshake is part of the next write.

@@ -103,13 +103,13 @@ impl ReconnectingClient {
     /// something that is no other kind of pool.
     pub(super) fn is_pgpool(&mut self) -> Result<bool> {
         if self.is_pgpool.is_none() && !self.is_pooled()? {
-            let seen = self.ask("SELECT inet_client_port(), current_setting('port')")?;
+            let ports = self.ask("SELECT inet_client_port(), current_setting('port')")?;
             if let Some(mut open) = self.open.take() {
                 let is_direct = match &open.key.peer {
-                    Peer::Address(..) => open.stream.local_port() == seen.cell(0),
-                    Peer::Socket(path) => {
-                        seen.cell(1).is_some_and(|it: String| path.ends_with(&it))
-                    }
+                    Peer::Address(..) => open.stream.local_port() == ports.cell(0),
+                    Peer::Socket(path) => ports
+                        .cell(1)
+                        .is_some_and(|port: String| path.ends_with(&port)),
                 };
                 let mut probe = || open.query("SHOW pool_version", &mut Vec::new());
                 self.is_pgpool = Some(!is_direct && probe().is_ok());
@@ -178,7 +178,9 @@ impl ReconnectingClient {
         {
             return Ok(open);
         }
-        self.early_error.take().map_or(Ok(()), Err)?;
+        if let Some(error) = self.early_error.take() {
+            return Err(error);
+        }
         self.is_pooled = None;
         self.dialer.begin(self.dialer.is_holding);
         let log_in = |dial: &Dial<'_>| login::connect(&self.database, dial);
@@ -220,7 +222,8 @@ impl SqlClient for ReconnectingClient {
             Ok(open) => open,
             Err(error) => return Exchange::failed(error),
         };
-        let (limit, mut results) = (open.call, Vec::new());
+        let limit = open.call;
+        let mut results = Vec::new();
         open.stream.set_deadline(clock::now() + limit);
         self.shared.lock().running = Some(Arc::new(open.key.clone()));
         let sent = open.query(&framing::text(packet, limit), &mut results);
@@ -289,7 +292,9 @@ impl Canceller for ClientCanceller {
         self.shared.lock().is_cancelled = true;
         self.shared.cancelled.notify_all();
         self.sleep.cancel();
-        running.and_then(|key| self.interrupt(&key));
+        if let Some(key) = running {
+            self.interrupt(&key);
+        }
     }
 }
 
@@ -297,8 +302,9 @@ impl ClientCanceller {
     /// Asks on a separate connection, because the client knows only after its first packet.
     fn is_pooled(&self, dial: &Dial<'_>) -> Option<bool> {
         let mut open = login::connect(&self.database, dial).ok()?;
-        let (query, mut results) = ("SELECT pg_catalog.pg_backend_pid()", Vec::new());
-        open.query(query, &mut results).ok()?;
+        let mut results = Vec::new();
+        open.query("SELECT pg_catalog.pg_backend_pid()", &mut results)
+            .ok()?;
         Some(results.first()?.cell::<i32>(0)? != open.key.process)
     }
 
@@ -306,7 +312,8 @@ impl ClientCanceller {
     /// soon as the packet has ended or the server is out of reach.
     fn interrupt(&self, key: &Arc<SessionKey>) -> Option<()> {
         let is_same = |running: &Arc<_>| Arc::ptr_eq(running, key);
-        let running = || Some(self.shared.lock()).filter(|it| it.running.iter().any(is_same));
+        let running =
+            || Some(self.shared.lock()).filter(|activity| activity.running.iter().any(is_same));
         let dial = Dial {
             server: &self.database.server.as_last_accepted(),
             peer: key.peer.clone(),

@@ -165,7 +165,9 @@ fn replication(facts: &ServerFacts) -> Finding {
 /// server's own verdict, `sync_state`, is hidden from ordinary accounts.
 fn quorum(setting: &str, standbys: &[String]) -> (usize, usize) {
     let setting = setting.trim();
-    let counted = setting.strip_suffix(')').and_then(|it| it.split_once('('));
+    let counted = setting
+        .strip_suffix(')')
+        .and_then(|rest| rest.split_once('('));
     let (count, list) = counted.unwrap_or(("", setting));
     let count = count.trim_matches(|c: char| !c.is_ascii_digit()).parse();
     let is_listed = |standby: &&String| {

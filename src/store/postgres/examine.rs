@@ -189,7 +189,8 @@ fn transaction(row: &dyn Columns) -> Result<OpenTransaction> {
 }
 
 fn rights(row: &dyn Columns) -> Result<MissingRights> {
-    let (rights, object) = (row.text("rights")?, row.text("object")?);
+    let rights = row.text("rights")?;
+    let object = row.text("object")?;
     Ok(MissingRights {
         description: format!("no {rights} on {object}"),
         grant: format!("GRANT {rights} ON {object} TO {};", row.text("account")?),

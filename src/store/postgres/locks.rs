@@ -26,16 +26,23 @@ const KEPT: u64 = 86_400_000;
 /// time spares a refused client the row lock and the commit, and the second decides under that
 /// lock.
 pub(super) fn take(request: &Request, unless: &str) -> String {
-    let (key, slot) = (SQL.of_keys([&request.key]), request.slot);
+    let key = SQL.of_keys([&request.key]);
+    let slot = request.slot;
     // All times of the lease come from one reading of the clock.
-    let (now, clock) = ("began", "began");
-    let mut lease = Dialect { now, clock, ..SQL }.lease_columns(request);
+    let clock = "began";
+    let dialect = Dialect {
+        now: clock,
+        clock,
+        ..SQL
+    };
+    let mut lease = dialect.lease_columns(request);
     lease.push(("acquired_at", clock.to_owned()));
     let (names, values): (Vec<_>, Vec<_>) = lease.into_iter().unzip();
     let defaults = ["state", "renewals", "revoked_by", "revoke_reason"];
     let changed = names[2..].iter().chain(&defaults);
     let changes = join(changed.map(|name| format!("{name}=excluded.{name}")), ",");
-    let (names, values) = (names.join(","), values.join(","));
+    let names = names.join(",");
+    let values = values.join(",");
     let token = next_token(&request.key);
     let is_free = SQL.is_free_as("l.", request.terms.once_per.is_some());
     format!(
@@ -54,7 +61,8 @@ fn next_token(key: &Key) -> String {
 
 /// Gives a lease a token above all others of its key, and selects it.
 pub(super) fn raise_token(grant: &Grant) -> String {
-    let (token, own) = (next_token(&grant.key), SQL.of_grant(grant));
+    let token = next_token(&grant.key);
+    let own = SQL.of_grant(grant);
     format!("UPDATE {LOCKS} SET token={token} WHERE {own} RETURNING token")
 }
 
@@ -74,7 +82,8 @@ pub(super) fn await_fences(request: &Request) -> String {
 /// Matches the rows, vacant or not, whose last holder could not have run beside this request,
 /// because it had another number of slots. Shared holders have a number of their own.
 fn of_rivals(request: &Request) -> String {
-    let (key, slots) = (SQL.of_keys([&request.key]), request.terms.slots);
+    let key = SQL.of_keys([&request.key]);
+    let slots = request.terms.slots;
     format!("{key} AND slots NOT IN (0,{slots}) AND slot<{INTENT_SLOT}")
 }
 

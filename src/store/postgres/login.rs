@@ -33,7 +33,8 @@ fn unsuitable(why: &str) -> Fault {
 
 /// Connects to a peer. Among several hosts, only a writable one will do.
 pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection, Failure> {
-    let (all, host) = (dial.server, dial.server.only(dial.host));
+    let all = dial.server;
+    let host = dial.server.only(dial.host);
     let mut open = Connection::new(dial.open_plain()?, dial);
     let mut result = log_in(&mut open, database, dial, all.wants_tls(&dial.peer));
     let may_be_tls = result.as_ref().is_err_and(|fault| match fault {
@@ -46,7 +47,8 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
         open = Connection::new(dial.open_plain()?, dial);
         match log_in(&mut open, database, dial, false) {
             // The first error is more useful, for example if LDAP has refused the password.
-            Err(Fault::Unsuitable(_)) if result.as_ref().is_err_and(|it| it.code().is_some()) => {}
+            Err(Fault::Unsuitable(_))
+                if result.as_ref().is_err_and(|first| first.code().is_some()) => {}
             Err(Fault::Unsuitable(why)) if why == UNPROTECTED => {}
             Err(fault) if fault.code() == REJECTED => {}
             second => result = second,
@@ -55,8 +57,10 @@ pub(super) fn connect(database: &Database, dial: &Dial<'_>) -> Result<Connection
     result.map_err(|fault| fault.at_login(&host))?;
     if all.address.count() > 1 && is_read_only(&mut open).map_err(|fault| fault.at_login(&host))? {
         let why = format!("none of {all} accepts writes: all are read-only; add the primary");
-        let (error, cause) = (StoreError::ReadOnly(why), FailureKind::Mismatch);
-        return Err(Failure { error, cause });
+        return Err(Failure {
+            error: StoreError::ReadOnly(why),
+            cause: FailureKind::Mismatch,
+        });
     }
     Ok(open)
 }
@@ -96,18 +100,23 @@ pub(super) fn log_in(
     while !open.is_ready {
         match open.receive()? {
             Message::BackendKeyData(key) => {
-                (open.key.process, open.key.secret) = (key.process_id(), key.secret_key());
+                open.key.process = key.process_id();
+                open.key.secret = key.secret_key();
             }
-            Message::ParameterStatus(it) => {
-                flaw = flaw
-                    .or_else(|| unfit(it.name().ok()?, it.value().ok()?, dial.server.is_examined))
+            Message::ParameterStatus(status) => {
+                if let (Ok(name), Ok(value)) = (status.name(), status.value()) {
+                    flaw = flaw.or_else(|| unfit(name, value, dial.server.is_examined));
+                }
             }
             Message::NoticeResponse(_) | Message::ReadyForQuery(_) => {}
             _ => return Err(Fault::Invalid),
         }
     }
     open.stream.set_logged_in();
-    flaw.map(Fault::Unsuitable).map_or(Ok(()), Err)
+    match flaw {
+        Some(why) => Err(Fault::Unsuitable(why)),
+        None => Ok(()),
+    }
 }
 
 /// Returns why a server that reports this parameter cannot keep locks.
@@ -138,7 +147,8 @@ fn step(open: &mut Connection) -> Result<Message, Fault> {
 }
 
 fn authenticate(open: &mut Connection, database: &Database, dial: &Dial<'_>) -> Result<(), Fault> {
-    let (user, password) = (user(dial.server), database.password(dial));
+    let user = user(dial.server);
+    let password = database.password(dial);
     let password = password.as_deref().ok_or_else(|| {
         Fault::Unsuitable(format!(
             "asks for the password of '{}'; set DBLOCK_PASSWORD_FILE, or add a line for this host \
@@ -192,8 +202,12 @@ fn binding(
     certificate: Option<&[u8]>,
     binding: Binding,
 ) -> Result<ChannelBinding, Fault> {
-    let certificate = certificate.filter(|_| binding != Binding::Disable);
-    let hash = certificate.and_then(|der| Certificate::new(der)?.end_point_hash());
+    let hash = match binding {
+        Binding::Disable => None,
+        Binding::Prefer | Binding::Require => {
+            certificate.and_then(|der| Certificate::new(der)?.end_point_hash())
+        }
+    };
     Ok(match hash {
         Some(hash) if offered.contains(&SCRAM_SHA_256_PLUS) => ChannelBinding::ServerEndPoint(hash),
         _ if binding == Binding::Require => return Err(unsuitable(UNBOUND)),

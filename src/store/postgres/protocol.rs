@@ -141,15 +141,19 @@ impl Connection {
     }
 
     fn read_results(&mut self, results: &mut Vec<StatementResult>) -> Result<(), Fault> {
-        let (mut names, mut types) = (Arc::default(), Vec::new());
-        let (mut rows, mut warning) = (Vec::new(), None);
+        let mut names = Arc::default();
+        let mut types = Vec::new();
+        let mut rows = Vec::new();
+        let mut warning = None;
         loop {
             match self.receive()? {
                 Message::RowDescription(body) => {
                     let fields = body.fields();
-                    let columns = fields.map(|it| Ok((it.name().to_owned(), it.type_oid())));
+                    let columns =
+                        fields.map(|field| Ok((field.name().to_owned(), field.type_oid())));
                     let columns: (Vec<_>, _) = columns.unzip().map_err(invalid)?;
-                    (names, types) = (columns.0.into(), columns.1);
+                    names = columns.0.into();
+                    types = columns.1;
                 }
                 Message::DataRow(body) => rows.push(TextRow {
                     names: Arc::clone(&names),
@@ -165,7 +169,8 @@ impl Connection {
                         return Err(Fault::Unconfirmed(warning));
                     }
                     let count = tag.rsplit(' ').next().and_then(|count| count.parse().ok());
-                    let (affected, rows) = (count.unwrap_or(0), mem::take(&mut rows));
+                    let affected = count.unwrap_or(0);
+                    let rows = mem::take(&mut rows);
                     results.push(StatementResult { affected, rows });
                 }
                 Message::ReadyForQuery(_) => return Ok(()),

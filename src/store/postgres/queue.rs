@@ -82,7 +82,8 @@ impl QueueView {
             _ if terms.is_shared() && alike < self.taken.len() => 0,
             _ => terms.range().len().saturating_sub(alike) as u64,
         };
-        let (token, ahead) = (self.token, self.place.ahead);
+        let token = self.token;
+        let ahead = self.place.ahead;
         (free > 0).then_some(Opening { token, free, ahead })
     }
 
@@ -94,8 +95,12 @@ impl QueueView {
             (false, _) => Duration::from_millis(250 * (1 + ahead.min(3))),
             (true, _) => Duration::from_secs(2 * ahead.clamp(1, 10)),
         };
-        let ends = self.taken.iter().filter(|_| ahead == 0);
-        ends.map(|row| row.remaining).fold(pause, Duration::min)
+        if ahead > 0 {
+            return pause;
+        }
+        // The first waiter also looks when a lease expires.
+        let ends = self.taken.iter().map(|row| row.remaining);
+        ends.fold(pause, Duration::min)
     }
 }
 
@@ -119,13 +124,18 @@ impl Queue {
     /// Notes the requested lease. If it yields, returns the condition that others wait.
     pub(super) fn ask_for(&mut self, request: &Request) -> Option<String> {
         self.terms = request.terms;
-        let yields = std::mem::take(&mut self.is_out_of_turn) || request.yields;
-        (!std::mem::take(&mut self.is_unreadable) && yields && self.is_ordered).then(|| {
-            // All waiters are ahead of a client without a row.
-            let is_ahead = self.shown_as.as_ref().map_or("TRUE".into(), is_ahead_of);
-            let others = present(&request.key);
-            format!("EXISTS (SELECT {others} AND ({is_ahead}) IS NOT FALSE)")
-        })
+        let was_out_of_turn = std::mem::take(&mut self.is_out_of_turn);
+        let was_unreadable = std::mem::take(&mut self.is_unreadable);
+        let yields = request.yields || was_out_of_turn;
+        if !yields || was_unreadable || !self.is_ordered {
+            return None;
+        }
+        // All waiters are ahead of a client without a row.
+        let is_ahead = self.shown_as.as_ref().map_or("TRUE".into(), is_ahead_of);
+        let others = present(&request.key);
+        Some(format!(
+            "EXISTS (SELECT {others} AND ({is_ahead}) IS NOT FALSE)"
+        ))
     }
 
     /// Adds the removal of the waiter to a packet, if it may still have a row. The result is
@@ -151,10 +161,16 @@ impl Queue {
             // An account without the privilege waits unseen.
             Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
                 self.shown_as = None;
-                let (turn, place) = (Turn::NoQueue, None);
-                Ok(Waited { turn, place })
+                Ok(Waited {
+                    turn: Turn::NoQueue,
+                    place: None,
+                })
             }
-            answer => answer.inspect_err(|_| self.is_out_of_turn = true),
+            Err(error) => {
+                self.is_out_of_turn = true;
+                Err(error)
+            }
+            Ok(waited) => Ok(waited),
         }
     }
 
@@ -165,8 +181,10 @@ impl Queue {
         limit: Duration,
     ) -> Result<Waited> {
         let begun = clock::now();
-        let is_new = self.shown_as.replace(waiter.id.clone()).is_none();
-        let (has_room, is_pooled) = (client.has_room()?, client.is_pooled()?);
+        let is_new = self.shown_as.is_none();
+        self.shown_as = Some(waiter.id.clone());
+        let has_room = client.has_room()?;
+        let is_pooled = client.is_pooled()?;
         let front = if is_pooled {
             CONNECTED_TO_POOL
         } else {
@@ -175,23 +193,33 @@ impl Queue {
         loop {
             let listens = self.is_ordered && !is_pooled && !self.is_far;
             let view = self.show(client, waiter, listens)?;
-            let (place, ahead) = (Some(view.place), view.place.ahead);
+            let place = Some(view.place);
+            let ahead = view.place.ahead;
             let answer = |turn| Ok(Waited { turn, place });
-            let is_far =
-                !has_room || ahead >= front || ahead >= CONNECTED_TO_POOL && client.is_pgpool()?;
+            // Recognising Pgpool-II takes queries, so that comes last.
+            let is_far = !has_room
+                || ahead >= front
+                || (ahead >= CONNECTED_TO_POOL && client.is_pgpool()?);
             if !self.is_ordered {
                 if is_far {
                     client.disconnect();
                 }
                 return answer(Turn::NoQueue);
             }
-            if std::mem::replace(&mut self.is_far, is_far) != is_far {
+            if self.is_far != is_far {
+                self.is_far = is_far;
                 // The row has to say whether a session listens.
                 continue;
             }
             match self.decide(view.opening(&self.terms), clock::now()) {
-                WaitStep::Pass(idle) if pass(client, waiter, idle)? => continue,
-                WaitStep::Pass(_) | WaitStep::Try => return answer(Turn::Look),
+                WaitStep::Pass(idle) => {
+                    let has_passed = pass(client, waiter, idle)?;
+                    if has_passed {
+                        continue;
+                    }
+                    return answer(Turn::Look);
+                }
+                WaitStep::Try => return answer(Turn::Look),
                 WaitStep::Sleep => {}
             }
             if is_far {
@@ -205,7 +233,9 @@ impl Queue {
             let left = end - clock::now();
             if left.is_zero() {
                 // Those ahead may be dead, so the caller gets a free slot when its time is up.
-                let yields = self.opening.is_some_and(|(it, _)| it.ahead >= it.free);
+                let yields = self
+                    .opening
+                    .is_some_and(|(opening, _)| opening.ahead >= opening.free);
                 self.is_out_of_turn = !yields;
                 return answer(if yields { Turn::Far } else { Turn::Look });
             }
@@ -219,8 +249,11 @@ impl Queue {
         let known = self.opening.filter(|(known, _)| Some(*known) == opening);
         self.opening = known.or(opening.map(|opening| (opening, now)));
         let was_offered = self.offered.take() == opening;
-        let step = match self.opening.filter(|_| !was_offered) {
-            Some((it, _)) if it.ahead < it.free => WaitStep::Try,
+        if was_offered {
+            return WaitStep::Sleep;
+        }
+        let step = match self.opening {
+            Some((opening, _)) if opening.ahead < opening.free => WaitStep::Try,
             Some((_, since)) if now - since >= GRACE => WaitStep::Pass(now - since),
             _ => return WaitStep::Sleep,
         };
@@ -235,7 +268,8 @@ impl Queue {
         waiter: &Waiter,
         listens: bool,
     ) -> Result<QueueView> {
-        let (key, mut packet) = (SQL.of_keys([&waiter.key]), Packet::default());
+        let key = SQL.of_keys([&waiter.key]);
+        let mut packet = Packet::default();
         let backend = if listens { "pg_backend_pid()" } else { "NULL" };
         let show = SQL.show_waiter(waiter, Some(("backend", backend.to_owned())));
         packet.push(UNFLUSHED);

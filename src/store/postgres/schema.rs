@@ -36,7 +36,8 @@ static STATEMENTS: LazyLock<Vec<String>> = LazyLock::new(|| statements(SCHEMA));
 /// with its rights. A new account has no password, because that does not belong in a script.
 pub(super) fn script(database: &str, user: Option<&str>) -> String {
     let create = |statement: String, catalog: &str, name: &str| {
-        let (statement, name) = (SQL.text(&statement), SQL.text(name));
+        let statement = SQL.text(&statement);
+        let name = SQL.text(name);
         format!("SELECT {statement}\n  WHERE NOT EXISTS (SELECT FROM {catalog}={name}) \\gexec")
     };
     let name = identifier(database);
@@ -108,7 +109,7 @@ impl Column {
     fn fault(&self, found: &TextRow) -> Option<String> {
         let kind = self.definition.split(' ').next()?;
         // The server may have quote_all_identifiers.
-        let must = if found.get("type").map(|it| it.trim_matches('"')) != Some(kind) {
+        let must = if found.get("type").map(|name| name.trim_matches('"')) != Some(kind) {
             &format!("be {kind}")
         } else if self.definition.contains("COLLATE") && !is(found, "is_bytewise") {
             "have the collation \"C\""
@@ -189,10 +190,12 @@ fn table_fault(table: &TextRow) -> Option<String> {
 }
 
 fn column_fault(found: &[TextRow]) -> Option<String> {
-    let wanted: Vec<_> = Column::all().filter(|it| it.table == "lock").collect();
+    let wanted: Vec<_> = Column::all()
+        .filter(|column| column.table == "lock")
+        .collect();
     let of_wanted = |want: &Column| {
         let name = want.name;
-        match found.iter().find(|it| it.get("attname") == Some(name)) {
+        match found.iter().find(|row| row.get("attname") == Some(name)) {
             Some(found) => want.fault(found),
             None if want.can_be_added() => Some(format!(
                 "the table {LOCKS} lacks the column {name}: run 'dblock init'"
@@ -215,14 +218,14 @@ fn column_fault(found: &[TextRow]) -> Option<String> {
 /// Tolerates an invalid copy of a key, which REINDEX CONCURRENTLY has while it runs.
 fn key_fault(found: &[TextRow], columns: &[TextRow]) -> Option<String> {
     let name = |number: &str| {
-        let column = columns.iter().find(|it| it.get("attnum") == Some(number));
-        let name = column.and_then(|it| it.get("attname"));
+        let column = columns.iter().find(|row| row.get("attnum") == Some(number));
+        let name = column.and_then(|row| row.get("attname"));
         name.unwrap_or("an expression").to_owned()
     };
     let names = |key: &TextRow| join(key.get("indkey").unwrap_or("").split(' ').map(name), ", ");
     for (key, otherwise) in KEYS {
-        let mut sound = found.iter().filter(|it| is(it, "is_sound"));
-        if !sound.any(|it| names(it) == key) {
+        let mut sound = found.iter().filter(|index| is(index, "is_sound"));
+        if !sound.any(|index| names(index) == key) {
             return Some(format!(
                 "the table {LOCKS} needs a valid unique key ({key}), or {otherwise}"
             ));
@@ -257,11 +260,17 @@ fn missing(client: &mut ReconnectingClient) -> Result<Missing> {
         rows.filter(move |row| [row.get("nspname"), row.get("relname")].contains(&Some(name)))
     };
     let exists = |name| parts(name).next().is_some();
-    let has = |it: &Column| parts(it.table).any(|row| row.get("attname") == Some(it.name));
-    let objects = STATEMENTS.iter().filter(|&it| !exists(created_by(it)));
-    let columns = Column::all().filter(|it| it.can_be_added() && exists(it.table) && !has(it));
+    let has =
+        |column: &Column| parts(column.table).any(|row| row.get("attname") == Some(column.name));
+    let objects = STATEMENTS
+        .iter()
+        .filter(|&statement| !exists(created_by(statement)));
+    let columns = Column::all()
+        .filter(|column| column.can_be_added() && exists(column.table) && !has(column));
     let add = |column: Column| {
-        let (table, name, definition) = (SQL.table(column.table), column.name, column.definition);
+        let table = SQL.table(column.table);
+        let name = column.name;
+        let definition = column.definition;
         let add = format!("ALTER TABLE {table} ADD COLUMN IF NOT EXISTS {name} {definition}");
         (format!("{table}.{name}"), add)
     };
@@ -285,7 +294,7 @@ pub(super) fn keeps_contexts(client: &mut ReconnectingClient) -> Result<bool> {
 pub(super) fn inspect(client: &mut ReconnectingClient) -> Result<Option<String>> {
     check(client)?;
     let Missing { objects, columns } = missing(client)?;
-    let names = objects.into_iter().chain(columns).map(|it| it.0);
+    let names = objects.into_iter().chain(columns).map(|(name, _)| name);
     let names = join(names.filter(|name| !CONTEXT.contains(&&**name)), ", ");
     Ok((!names.is_empty()).then(|| format!("the schema lacks {names}: run 'dblock init'")))
 }

@@ -71,9 +71,9 @@ impl Scram {
         }
         // Like the server, use a password as it is if it cannot be normalised.
         let password = stringprep::saslprep(password).unwrap_or(password.into());
-        let (function, mut salted) = (pbkdf2::PBKDF2_HMAC_SHA256, [0; 32]);
+        let mut salted = [0; 32];
         pbkdf2::derive(
-            function,
+            pbkdf2::PBKDF2_HMAC_SHA256,
             iterations,
             &salt,
             password.as_bytes(),
@@ -86,7 +86,8 @@ impl Scram {
         let transcript = format!("n=,r={},{challenge},{start}", self.nonce);
         let client_key = sign(&salted, "Client Key");
         let signature = sign(digest(&SHA256, &client_key).as_ref(), &transcript);
-        let proof = Vec::from_iter(client_key.iter().zip(signature).map(|(key, it)| key ^ it));
+        let pairs = client_key.iter().zip(signature);
+        let proof = Vec::from_iter(pairs.map(|(key, signed)| key ^ signed));
         let expected = sign(&sign(&salted, "Server Key"), &transcript);
         Some(Proof {
             message: format!("{start},p={}", BASE64.encode(proof)),

@@ -50,8 +50,10 @@ impl PostgresStore {
     }
 
     fn acquire_lease(&mut self, request: &Request) -> Result<Acquired> {
-        let (key, mut packet) = (&request.key, Packet::default());
-        let described = (!self.is_checked).then(|| schema::describe().map(|it| packet.push(it)));
+        let key = &request.key;
+        let mut packet = Packet::default();
+        let described =
+            (!self.is_checked).then(|| schema::describe().map(|query| packet.push(query)));
         packet.commit();
         // A transaction of its own, because one that locks two rows could deadlock.
         if !request.former.is_empty() {
@@ -59,7 +61,9 @@ impl PostgresStore {
         }
         packet.commit();
         let others_wait = self.queue.ask_for(request);
-        let queued = (others_wait.as_ref()).map(|it| packet.push(format!("SELECT 1 WHERE {it}")));
+        let queued = others_wait
+            .as_ref()
+            .map(|condition| packet.push(format!("SELECT 1 WHERE {condition}")));
         let expired = ReconnectingClient::select_locks(&SQL.is_expired(key, request.slot));
         let expired = self.has_history.then(|| packet.push(expired));
         let unless = others_wait.as_deref().unwrap_or("FALSE");
@@ -73,7 +77,7 @@ impl PostgresStore {
 
         // A wrong table may also make the attempt fail, and is the more useful cause.
         if let Some(described) = described {
-            let [table, columns, keys] = described.map(|it| exchange.answer(it));
+            let [table, columns, keys] = described.map(|query| exchange.answer(query));
             let verdict = schema::judge([table?, columns?, keys?]);
             if verdict.is_err() && exchange.get(take).is_some() {
                 // The refusal stands anyway.
@@ -82,7 +86,7 @@ impl PostgresStore {
             verdict?;
             self.is_checked = true;
         }
-        if queued.is_some_and(|it| exchange.failed_at(it).is_some()) {
+        if queued.is_some_and(|query| exchange.failed_at(query).is_some()) {
             // An unreadable waiter table must not prevent a grant.
             self.queue.is_unreadable = true;
             if let Some(StoreError::Denied(_) | StoreError::Schema(_)) = exchange.error {
@@ -95,10 +99,11 @@ impl PostgresStore {
         let found = found.map_err(sql::after_grant)?;
         let own = found.iter().find(|row| row.grant.owner == request.owner);
         let Some(grant) = own.map(|row| row.grant.clone()) else {
-            return Ok(match queued.and_then(|it| exchange.get(it)?.rows.first()) {
-                Some(_) => Acquired::Queued(found),
-                None => Acquired::Busy(found),
-            });
+            let waiters = queued.and_then(|query| exchange.get(query));
+            if waiters.is_some_and(|waiters| !waiters.rows.is_empty()) {
+                return Ok(Acquired::Queued(found));
+            }
+            return Ok(Acquired::Busy(found));
         };
         self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
@@ -133,7 +138,7 @@ impl PostgresStore {
         let answers = self.client.exchange_all(&statements);
         let last = answers.map_err(sql::after_grant)?.pop();
         if is_overtaken {
-            let Some(token) = last.and_then(|it| it.cell(0)) else {
+            let Some(token) = last.and_then(|answer| answer.cell(0)) else {
                 // The lease has expired meanwhile, and was taken over.
                 return Ok(Acquired::Contested(grant, Vec::new()));
             };
@@ -150,7 +155,9 @@ impl PostgresStore {
         if self.client.database.locks_session {
             packet.push(session_lock::UNLOCK);
         }
-        packet.extend(entries.first().map(|_| IMPATIENT.to_owned()));
+        if !entries.is_empty() {
+            packet.push(IMPATIENT);
+        }
         // The key's row comes last, so that nobody else waits for a locked history.
         let recorded: Vec<_> = entries.iter().map(|entry| packet.push(entry)).collect();
         let vacated = packet.push(locks::vacate(&SQL.is_freed_by(grant, end)));
@@ -160,10 +167,13 @@ impl PostgresStore {
         };
         let woken = queue::wake(&grant.key, 1, &mut packet);
         // A client that returns a lease that it must not use continues to wait.
-        let left = (end != End::Dropped).then(|| self.queue.leave(&grant.key, &mut packet));
+        let left = match end {
+            End::Finished { .. } => self.queue.leave(&grant.key, &mut packet),
+            End::Dropped => None,
+        };
         let exchange = self.client.exchange(&packet);
         queue::ring(exchange.get(woken));
-        self.note_left(&exchange, left.flatten());
+        self.note_left(&exchange, left);
 
         let was_impatient =
             exchange.get(vacated).is_none() && exchange.code.as_deref() == Some(LOCKED);
@@ -179,16 +189,26 @@ impl PostgresStore {
 
     /// Handles the result of [`Queue::leave`]. After a failure, the lease's next call repeats it.
     fn note_left(&mut self, exchange: &Exchange, left: Option<Handle>) {
-        if let woken @ Some(_) = left.and_then(|it| exchange.get(it)) {
+        if let Some(woken) = left.and_then(|statement| exchange.get(statement)) {
             self.queue.shown_as = None;
-            queue::ring(woken);
+            queue::ring(Some(woken));
+        }
+    }
+
+    /// Gives up the advisory lock, by ending the session if need be.
+    fn unlock_session(&mut self) {
+        let unlocked = self.client.ask(session_lock::UNLOCK);
+        if unlocked.is_err() {
+            self.client.disconnect();
         }
     }
 
     /// Deletes old entries of a key, if it is this release's turn.
     fn trim(&mut self, latest: &Entry) -> Result<()> {
-        let Some(keep) = sql::turn_to_trim(self.state.retention).filter(|_| self.has_history)
-        else {
+        if !self.has_history {
+            return Ok(());
+        }
+        let Some(keep) = sql::turn_to_trim(self.state.retention) else {
             return Ok(());
         };
         let queries = [IMPATIENT.to_owned(), SQL.oldest(&latest.grant.key, keep)];
@@ -213,16 +233,18 @@ impl Locks for PostgresStore {
                 session_lock::is_any_locked(&mut self.client, &request.key, slots)
             })
         });
-        if !matches!(answer, Ok(Acquired::Granted(_) | Acquired::Contested(..)))
-            && (answer.is_err() || self.client.ask(session_lock::UNLOCK).is_err())
-        {
-            self.client.disconnect();
+        match answer {
+            Ok(Acquired::Granted(_) | Acquired::Contested(..)) => {}
+            Ok(_) => self.unlock_session(),
+            // The end of the session releases its lock.
+            Err(_) => self.client.disconnect(),
         }
         answer
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
-        let (key, mut packet) = (&grant.key, Packet::default());
+        let key = &grant.key;
+        let mut packet = Packet::default();
         let renewal = packet.push(SQL.renew(grant, ttl, revive));
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
         let left = self.queue.leave(key, &mut packet);
@@ -232,8 +254,11 @@ impl Locks for PostgresStore {
         });
         let exchange = self.client.exchange(&packet);
         self.note_left(&exchange, left);
-        let is_hopeless = exchange.error.as_ref().is_some_and(|it| !it.is_retryable());
-        if recorded.is_some_and(|it| is_hopeless || exchange.get(it).is_some()) {
+        let is_hopeless = exchange
+            .error
+            .as_ref()
+            .is_some_and(|error| !error.is_retryable());
+        if recorded.is_some_and(|insertion| is_hopeless || exchange.get(insertion).is_some()) {
             self.state.predecessor = None;
         }
         let extended = exchange.answer(renewal)?.affected > 0;
@@ -241,7 +266,11 @@ impl Locks for PostgresStore {
         if self.client.database.locks_session && extended && self.locked_by != session {
             // The lease decides, so a refusal here does not lose the lock.
             let taken = session_lock::take(&mut self.client, key, grant.slot, ttl);
-            self.locked_by = session.filter(|_| matches!(taken, Ok(true)));
+            self.locked_by = if matches!(taken, Ok(true)) {
+                session
+            } else {
+                None
+            };
         }
         match exchange.answer(rows).and_then(holders) {
             Err(_) if extended => Ok(Renewed::Extended),
@@ -250,8 +279,11 @@ impl Locks for PostgresStore {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let entries = entry.into_iter().chain(&self.state.predecessor);
-        let entries = Vec::from_iter(entries.filter(|_| self.has_history).map(history::record));
+        let mut entries = Vec::new();
+        if self.has_history {
+            entries.extend(entry.map(history::record));
+            entries.extend(self.state.predecessor.as_ref().map(history::record));
+        }
         let was_held = self.end_lease(grant, end, &entries)?;
         self.state.predecessor = None;
         // The lease is released, even if the rest fails.
@@ -279,11 +311,13 @@ impl Locks for PostgresStore {
         }
         let mut packet = Packet::default();
         let vacated = packet.push(locks::vacate(&SQL.of_owners(key, owners)));
-        let waiter = self.queue.shown_as.iter().find(|id| owners.contains(id));
-        let left = waiter.and_then(|_| self.queue.leave(key, &mut packet));
+        let left = match &self.queue.shown_as {
+            Some(waiter) if owners.contains(waiter) => self.queue.leave(key, &mut packet),
+            _ => None,
+        };
         let woken = left.is_none().then(|| queue::wake(key, 1, &mut packet));
         let exchange = self.client.exchange(&packet);
-        queue::ring(woken.and_then(|it| exchange.get(it)));
+        queue::ring(woken.and_then(|statement| exchange.get(statement)));
         self.note_left(&exchange, left);
         exchange.answer(left.unwrap_or(vacated)).map(drop)
     }
@@ -331,7 +365,8 @@ impl Admin for PostgresStore {
         let statements = [&SQL.sweep(keep)[..], &locks::sweep()].concat();
         let answers = self.client.exchange_all(&statements)?;
         let counts: Vec<_> = answers.iter().map(|answer| answer.affected).collect();
-        let (deleted, vacated) = (counts[3], answers[4].read(read_row)?);
+        let deleted = counts[3];
+        let vacated = answers[4].read(read_row)?;
         let mut swept = Swept::of(&counts[..3], vacated.len(), vacated.into_iter());
         swept.closed += deleted;
         swept.more |= deleted == u64::from(SWEEP);

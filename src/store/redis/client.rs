@@ -33,7 +33,8 @@ pub(super) fn log_in(
     dial: &Dial<'_>,
     options: RedisOptions,
 ) -> Result<(Stream, Option<String>), Failure> {
-    let (server, mut stream) = (dial.server, dial.open()?);
+    let server = dial.server;
+    let mut stream = dial.open()?;
     let mut commands = Vec::new();
     if server.user.is_some() || server.password.is_some() {
         // As with redis-cli, a single word before the `@` serves as the password.

@@ -100,7 +100,7 @@ impl RedisBackend {
         StoreError::Unavailable(format!("{server} sent an invalid response: {advice}"))
     }
 
-    fn seen(&self, key: Key, now: i64, hash: &Hash) -> Result<Snapshot> {
+    fn snapshot_of(&self, key: Key, now: i64, hash: &Hash) -> Result<Snapshot> {
         let cells: Option<_> = hash.iter().map(|(name, value)| cell(name, value)).collect();
         Ok(Snapshot::new(
             key,
@@ -117,7 +117,8 @@ impl RedisBackend {
 
     /// Returns the call of `change.lua`, which describes its arguments.
     fn script(&self, key: &Key, changes: &[Change]) -> Cmd {
-        let (mut script, options) = (cmd("EVAL"), self.options);
+        let mut script = cmd("EVAL");
+        let options = self.options;
         script.arg((CHANGE, 3, format!("dblock:cells:{key}"), KEYS, SERVER));
         let settle = to_millis(options.settle);
         script.arg((key.as_str(), settle, options.database, options.replicas));
@@ -165,7 +166,7 @@ impl KvBackend for RedisBackend {
         Some(&mut self.dialer)
     }
 
-    fn change(&mut self, seen: &Snapshot, changes: &[Change]) -> Result<Changed> {
+    fn change(&mut self, snapshot: &Snapshot, changes: &[Change]) -> Result<Changed> {
         let needed = self.options.replicas;
         let leases = |to: &Mutation| {
             matches!(
@@ -174,7 +175,7 @@ impl KvBackend for RedisBackend {
             )
         };
         let waits = needed > 0 && changes.iter().any(|change| leases(&change.to));
-        let mut commands = vec![self.script(&seen.key, changes)];
+        let mut commands = vec![self.script(&snapshot.key, changes)];
         if waits {
             // The answer has to arrive in time, too.
             let limit = CONFIRMED.min((self.dialer.deadline() - clock::now()) / 2);
@@ -195,26 +196,29 @@ impl KvBackend for RedisBackend {
                 )));
             }
             // The script has not seen a replica that joined during the wait.
-            let is_open = |(_, seen): Changed| seen.closed.is_zero();
-            if changes.iter().any(Change::grants) && !self.change(seen, &[]).is_ok_and(is_open) {
+            let is_open = |(_, snapshot): Changed| snapshot.closed.is_zero();
+            if changes.iter().any(Change::grants) && !self.change(snapshot, &[]).is_ok_and(is_open)
+            {
                 let text = format!("{server} has changed during the grant: try again");
                 return Err(StoreError::Unavailable(text));
             }
         }
-        let (seen, closed) = (self.seen(seen.key.clone(), now, &hash)?, millis(closed));
-        Ok((done, Snapshot { closed, ..seen }))
+        let snapshot = self.snapshot_of(snapshot.key.clone(), now, &hash)?;
+        let closed = millis(closed);
+        Ok((done, Snapshot { closed, ..snapshot }))
     }
 
     fn list(&mut self, after: Option<&Key>, limit: u32) -> Result<Vec<Snapshot>> {
         let from = after.map_or_else(|| "-".to_owned(), |key| format!("({key}"));
         let (now, keys): (i64, BTreeMap<String, Hash>) =
             self.ask(cmd("EVAL").arg(LIST).arg(1).arg(KEYS).arg(from).arg(limit))?;
-        let seen = |(key, hash)| self.seen(Key::from_store(key), now, &hash);
-        keys.into_iter().map(seen).collect()
+        let read = |(key, hash)| self.snapshot_of(Key::from_store(key), now, &hash);
+        keys.into_iter().map(read).collect()
     }
 
     fn sleep(&mut self, _: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()> {
-        let (mut stream, mut pop) = (self.stream()?, cmd("BLPOP"));
+        let mut stream = self.stream()?;
+        let mut pop = cmd("BLPOP");
         let seconds = format!("{:.3}", limit.as_secs_f64());
         pop.arg(format!("dblock:bell:{waiter}")).arg(seconds);
         stream.set_deadline(self.dialer.deadline() + limit);

@@ -210,7 +210,8 @@ impl Dialect {
 
     /// Returns the columns of a lease that begins now, except its token and that time.
     pub(crate) fn lease_columns(&self, request: &Request) -> Vec<Assignment> {
-        let (slot, terms) = ((&request.key, request.slot), &request.terms);
+        let slot = (&request.key, request.slot);
+        let terms = &request.terms;
         let until = |start: &str, length| match length {
             Duration::ZERO => "0".to_owned(),
             length => format!("{start}+{}", self.millis(length)),
@@ -230,8 +231,9 @@ impl Dialect {
 
     /// Returns the columns of a row that the client has computed.
     pub(crate) fn lock_columns(&self, row: &Row) -> Vec<Assignment> {
-        let by = row.revocation.as_ref().map(|it| it.by.as_str());
-        let reason = row.revocation.as_ref().and_then(|it| it.reason.as_deref());
+        let revocation = row.revocation.as_ref();
+        let by = revocation.map(|revocation| revocation.by.as_str());
+        let reason = revocation.and_then(|revocation| revocation.reason.as_deref());
         let mut columns = self.grant_columns(&row.grant, row.kind, &row.claimant);
         columns.extend([
             ("state", self.text(row.phase.as_str())),

@@ -39,7 +39,8 @@ pub(crate) fn join(parts: impl Iterator<Item = String>, separator: &str) -> Stri
 /// Returns the part of an INSERT after its verb.
 pub(crate) fn into(table: &str, row: &[Assignment]) -> String {
     let (names, values): (Vec<_>, Vec<_>) = row.iter().map(|(name, sql)| (*name, &**sql)).unzip();
-    let (names, values) = (names.join(","), values.join(","));
+    let names = names.join(",");
+    let values = values.join(",");
     format!("INTO {table} ({names}) VALUES ({values})")
 }
 
@@ -101,7 +102,8 @@ impl Dialect {
 
     /// Matches the rows that these attempts may have left under the key.
     pub(crate) fn of_owners(&self, key: &Key, ids: &[Owner]) -> String {
-        let (key, ids) = (self.of_keys([key]), self.owners(ids));
+        let key = self.of_keys([key]);
+        let ids = self.owners(ids);
         format!("{key} AND owner_id IN ({ids})")
     }
 

@@ -106,8 +106,11 @@ impl Exchange {
 
     /// Returns the server's error code if this statement failed.
     pub(crate) fn failed_at(&self, statement: Handle) -> Option<&str> {
-        let code = self.code.as_deref();
-        code.filter(|_| self.stopped == Some(statement))
+        if self.stopped == Some(statement) {
+            self.code.as_deref()
+        } else {
+            None
+        }
     }
 
     pub(crate) fn into_results(self) -> Result<Vec<StatementResult>> {

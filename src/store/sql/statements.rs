@@ -39,14 +39,16 @@ impl Dialect {
 
     /// Matches the lease of a slot if it expired without a release.
     pub(crate) fn is_expired(&self, key: &Key, slot: u16) -> String {
-        let (slot, clock) = (self.of_slot(key, slot), self.clock);
+        let slot = self.of_slot(key, slot);
+        let clock = self.clock;
         format!("{slot} AND state IN ('held','revoked') AND expire_at<={clock}")
     }
 
     /// Matches the row of a grant, unless its terms keep the slot closed after this end
     /// and the lease was not revoked.
     pub(crate) fn is_freed_by(&self, grant: &Grant, end: End) -> String {
-        let (own, Self { clock, now, .. }) = (self.of_grant(grant), self);
+        let own = self.of_grant(grant);
+        let Self { clock, now, .. } = self;
         let done = match end {
             End::Dropped => return own,
             End::Finished { succeeded: false } => String::new(),
@@ -59,7 +61,9 @@ impl Dialect {
     /// affected, whatever the client flags.
     pub(crate) fn renew(&self, grant: &Grant, ttl: Ttl, revive: Revive) -> String {
         let table = self.table("lock");
-        let (clock, ttl, which) = (self.clock, ttl.as_millis(), self.is_held(grant, revive));
+        let clock = self.clock;
+        let ttl = ttl.as_millis();
+        let which = self.is_held(grant, revive);
         format!(
             "UPDATE {table} SET expire_at={clock}+{ttl}, ttl_ms={ttl}, renewals=renewals+1 \
              WHERE {which}"
@@ -80,7 +84,8 @@ impl Dialect {
     pub(crate) fn close(&self, grant: &Grant, succeeded: bool) -> String {
         let table = self.table("lock");
         let state = if succeeded { "done" } else { "released" };
-        let (clock, which) = (self.clock, self.is_held(grant, Revive::Allowed));
+        let clock = self.clock;
+        let which = self.is_held(grant, Revive::Allowed);
         format!(
             "UPDATE {table} SET state='{state}', expire_at=LEAST(expire_at,{clock}), \
              delay_ms=0 WHERE {which}"
@@ -143,7 +148,8 @@ impl Dialect {
 
     /// Matches the current waiters of a key, or of all keys.
     pub(crate) fn is_waiting(&self, key: Option<&Key>) -> String {
-        let (clock, limit) = (self.clock, self.millis(WAITER_FORGOTTEN));
+        let clock = self.clock;
+        let limit = self.millis(WAITER_FORGOTTEN);
         let is_recent = format!("{} AND seen>{clock}-{limit}", self.of_keys(key));
         if self.clock_restarts {
             format!("{is_recent} AND seen<={clock}")
@@ -154,7 +160,8 @@ impl Dialect {
 
     pub(crate) fn waiters(&self, key: Option<&Key>) -> String {
         let table = self.table("waiter");
-        let (clock, which) = (self.clock, self.is_waiting(key));
+        let clock = self.clock;
+        let which = self.is_waiting(key);
         format!(
             "SELECT *, {clock}-since AS waiting_ms FROM {table} WHERE {which} \
              ORDER BY lock_key, place"
@@ -172,21 +179,24 @@ impl Dialect {
 impl Dialect {
     pub(crate) fn keep_output(&self, grant: &Grant, output: &str) -> String {
         let table = self.table("history");
-        let (output, which) = (self.text(output), self.of_entry(grant));
+        let output = self.text(output);
+        let which = self.of_entry(grant);
         format!("UPDATE {table} SET output={output} WHERE {which}")
     }
 
     pub(crate) fn keep_context(&self, grant: &Grant, context: &RunContext) -> String {
-        let (table, which) = (self.table("history"), self.of_entry(grant));
+        let table = self.table("history");
+        let which = self.of_entry(grant);
         let [due, directory] =
-            [&context.due, &context.directory].map(|it| self.optional(it.as_deref()));
+            [&context.due, &context.directory].map(|text| self.optional(text.as_deref()));
         format!("UPDATE {table} SET due={due}, directory={directory} WHERE {which}")
     }
 
     /// Selects some entries of a key that are older than `keep`, the oldest first.
     pub(crate) fn oldest(&self, key: &Key, keep: Duration) -> String {
         let table = self.table("history");
-        let (key, before) = (self.of_keys([key]), self.ago(keep));
+        let key = self.of_keys([key]);
+        let before = self.ago(keep);
         format!(
             "SELECT * FROM {table} WHERE {key} AND ended_at<{before} \
              ORDER BY ended_at, token LIMIT {SWEEP}"
@@ -197,7 +207,8 @@ impl Dialect {
     /// in MySQL each assignment sees the results of those to its left.
     pub(crate) fn count_skip(&self, skip: &Skip) -> String {
         let table = self.table("skip");
-        let (token, Self { now, greatest, .. }) = (self.number(skip.token.0), self);
+        let token = self.number(skip.token.0);
+        let Self { now, greatest, .. } = self;
         let changes = format!(
             "skips={table}.skips+1, last_at={now}, \
              in_a_row=CASE WHEN {token}>{table}.token THEN 1 ELSE {table}.in_a_row+1 END, \
@@ -217,7 +228,8 @@ impl Dialect {
 
     /// Deletes some skip counters of a key, or of all keys, that are older than `keep`.
     pub(crate) fn trim_skips(&self, key: Option<&Key>, keep: Duration) -> String {
-        let (key, before) = (self.of_keys(key), self.ago(keep));
+        let key = self.of_keys(key);
+        let before = self.ago(keep);
         let which = format!("{key} AND hour_at<{before}-{HOUR}");
         self.delete_some("skip", "lock_key,hour_at,cause", &which, "hour_at")
     }

@@ -117,7 +117,8 @@ pub(crate) trait Tables {
             let entries = || past.entries.iter();
             // A search would read the whole history of a key that is only ever held by hand.
             let is_job = entries().any(|entry| entry.ending != Ending::Released);
-            if is_job && entries().len() == per_key as usize && !entries().all(Entry::succeeded) {
+            let may_have_more = entries().len() == per_key as usize;
+            if is_job && may_have_more && !entries().all(Entry::succeeded) {
                 incomplete.push(key.clone());
             } else {
                 past.successes = past.entries.clone();
@@ -236,7 +237,8 @@ fn lanes(query: &Query) -> impl Iterator<Item = &[Key]> {
 
 /// Returns the part of a search that an index answers.
 fn within<T: Tables + ?Sized>(tables: &T, keys: &[Key], query: &Query, span: Span) -> String {
-    let (sql, Span { from, to, .. }) = (T::SQL, span);
+    let sql = T::SQL;
+    let Span { from, to, .. } = span;
     // Of two lower bounds, SQLite would seek to only one.
     let from = match query.since {
         Some(since) => format!("{}({from},{})", sql.greatest, sql.ago(since)),
@@ -252,7 +254,8 @@ fn latest<T: Tables + ?Sized>(tables: &T, keys: &[Key], query: &Query, span: Spa
     if let Some(host) = &query.host {
         from += &format!(" AND host={}", T::SQL.text(host));
     }
-    let (ended, limit) = (ended(query.ends), query.limit);
+    let ended = ended(query.ends);
+    let limit = query.limit;
     format!("SELECT * {from} AND {ended} {LATEST_FIRST} LIMIT {limit}")
 }
 
@@ -275,7 +278,8 @@ fn in_order(mut entries: Vec<Entry>) -> Vec<Entry> {
 
 /// Makes a page of the rows that a query with this limit has found.
 pub(crate) fn page(rows: Vec<(Row, Now)>, limit: u32) -> Page {
-    let last = rows.last().filter(|_| rows.len() >= limit as usize);
+    let is_full = rows.len() >= limit as usize;
+    let last = if is_full { rows.last() } else { None };
     let next = last.map(|(row, _)| (row.grant.key.clone(), row.grant.slot));
     let holder = |(row, now): (Row, Now)| row.holder(now);
     let rows = rows.into_iter().filter_map(holder).collect();

@@ -49,7 +49,8 @@ impl Tables for Transaction<'_> {
     }
 
     fn last(&mut self, keys: &[Key], ends: Ends, limit: u32) -> Result<Vec<Entry>> {
-        let (mut found, ended) = (Vec::new(), ended(ends));
+        let mut found = Vec::new();
+        let ended = ended(ends);
         // Without the index, each search may read the whole history.
         for keys in keys.chunks(if self.file.is_indexed { 1 } else { 1000 }) {
             let from = match keys {
@@ -90,11 +91,15 @@ impl Transaction<'_> {
             return Ok(());
         }
         self.record(entry)?;
-        let Some(keep) = retention.limit().filter(|_| self.file.is_indexed) else {
+        if !self.file.is_indexed {
+            return Ok(());
+        }
+        let Some(keep) = retention.limit() else {
             return Ok(());
         };
         // Most releases find nothing, and one column compiles faster than all.
-        let (key, before) = (entry.grant.key.as_str(), SQL.ago(keep));
+        let key = entry.grant.key.as_str();
+        let before = SQL.ago(keep);
         let probe = format!(
             "SELECT 1 FROM dblock_history INDEXED BY dblock_history_key \
              WHERE lock_key=:key AND ended_at<{before}"

@@ -143,7 +143,8 @@ impl Transaction<'_> {
 
     pub(super) fn sweep(&self, keep: Duration) -> Result<Swept> {
         let over = self.scan("SELECT * FROM dblock_lock", "", SWEEP as usize, |row| {
-            let (row, now) = (self.read(row)?.0, self.now());
+            let row = self.read(row)?.0;
+            let now = self.now();
             let is_over = matches!(row.state(now), None | Some((State::Expired, _)));
             Ok((is_over && !is_state_slot(row.grant.slot)).then_some((row, now)))
         })?;

@@ -236,7 +236,8 @@ pub(super) fn complete(connection: &mut Connection) -> rusqlite::Result<Initiali
 fn missing(connection: &Connection, tables: &[Definition]) -> rusqlite::Result<Vec<String>> {
     let mut steps = Vec::new();
     for table in tables {
-        let (name, columns) = (table.name, table.columns.iter());
+        let name = table.name;
+        let columns = table.columns.iter();
         if !connection.table_exists(None, name)? {
             let columns = join(columns.map(|(name, kind)| format!("{name} {kind}")), ", ");
             steps.push(format!("CREATE TABLE {name} ({columns}{}", table.rest));

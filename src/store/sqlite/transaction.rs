@@ -76,7 +76,8 @@ impl<'a> Transaction<'a> {
     /// Returns the moment when the call got the lock, however late it is read.
     pub(super) fn now(&self) -> Now {
         let then = || clock::time_of_day() - to_millis(clock::now() - self.began).cast_signed();
-        let (clock, day) = (self.clock, *self.day.get_or_init(then));
+        let clock = self.clock;
+        let day = *self.day.get_or_init(then);
         Now { clock, day }
     }
 
@@ -113,7 +114,8 @@ impl<'a> Transaction<'a> {
         let mut statement = self.inner.prepare_cached(sql).map_err(failed)?;
         self.bind(&mut statement, key).map_err(failed)?;
         let mut rows = statement.raw_query();
-        let (mut found, names) = (Vec::new(), OnceCell::<Vec<String>>::new());
+        let mut found = Vec::new();
+        let names = OnceCell::<Vec<String>>::new();
         while found.len() < limit
             && let Some(row) = rows.next().map_err(failed)?
         {

@@ -43,7 +43,9 @@ impl ZkSession {
     }
 
     fn forget(&mut self) {
-        (self.known, self.open, self.lease) = (None, None, None);
+        self.known = None;
+        self.open = None;
+        self.lease = None;
         self.was_lost = true;
     }
 
@@ -65,7 +67,8 @@ impl ZkSession {
         if known.is_some_and(|known| known.session != welcome.session) {
             self.forget();
         }
-        (self.open, self.known) = (Some(open), Some(welcome));
+        self.open = Some(open);
+        self.known = Some(welcome);
         Ok(())
     }
 
@@ -94,8 +97,10 @@ impl ZkSession {
         }
         open.send(&hello).map_err(failed(false))?;
         let welcome = open.welcome().map_err(failed(true))?;
-        for _ in logins.iter().filter(|_| welcome.timeout > 0) {
-            error::check(dial.server, root, open.reply().map_err(failed(true))?.code)?;
+        if welcome.timeout > 0 {
+            for _ in &logins {
+                error::check(dial.server, root, open.reply().map_err(failed(true))?.code)?;
+            }
         }
         open.stream.set_logged_in();
         Ok((open, welcome))
@@ -131,7 +136,8 @@ impl ZkSession {
 
     /// Sleeps until a watch fires, or for `limit`.
     pub(super) fn sleep(&mut self, dialer: &mut Dialer, limit: Duration) -> Result<()> {
-        let (end, heartbeat) = (clock::now() + limit, self.length() / 3);
+        let end = clock::now() + limit;
+        let heartbeat = self.length() / 3;
         if let Some(mut open) = self.open.take() {
             let slept = dialer.sleep(&mut open, |open| open.sleep(end, heartbeat))?;
             self.open = slept.map(|()| open);
@@ -213,7 +219,8 @@ impl ZkConnection {
 
     /// Sends requests, and returns an answer to each.
     fn exchange(&mut self, requests: &[Op], has_login: bool) -> io::Result<Vec<OpResult>> {
-        let (mut packets, mut numbers) = (Vec::new(), Vec::new());
+        let mut packets = Vec::new();
+        let mut numbers = Vec::new();
         for request in requests {
             // The negative numbers have other meanings.
             self.last = self.last.checked_add(1).unwrap_or(1);

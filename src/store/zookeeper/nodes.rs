@@ -78,7 +78,8 @@ pub(super) fn cell(name: Name, node: &str, stat: &NodeStat) -> Cell {
 /// Returns the requests that make a change to the cell at this path. `keeps` says whether
 /// the session that sends them has the lease's node already.
 pub(super) fn requests(path: &str, old: Option<&Cell>, change: &Change, keeps: bool) -> Vec<Op> {
-    let (is_lease, held) = (change.lease.is_some(), format!("{path}/held"));
+    let is_lease = change.lease.is_some();
+    let held = format!("{path}/held");
     let set = |text| Some(Op::Set(path.to_owned(), text, None));
     // The write to the cell's node, and whether the lease's node is deleted and created.
     let (write, deletes, creates) = match (&change.to, old) {
@@ -114,24 +115,27 @@ pub(super) fn requests(path: &str, old: Option<&Cell>, change: &Change, keeps: b
 }
 
 /// Returns the key after a transaction with these changes. `group` is the node above the cells.
-pub(super) fn after(mut seen: Snapshot, changes: &[Change], group: &NodeStat) -> Snapshot {
-    let (version, now) = (group.changed.cast_unsigned(), group.changed_at);
+pub(super) fn after(mut snapshot: Snapshot, changes: &[Change], group: &NodeStat) -> Snapshot {
+    let version = group.changed.cast_unsigned();
+    let now = group.changed_at;
     for change in changes {
-        let new = change.apply(seen.cell(&change.name), version, now);
-        seen.cells.retain(|cell| cell.name != change.name);
-        seen.cells.extend(new);
+        let new = change.apply(snapshot.cell(&change.name), version, now);
+        snapshot.cells.retain(|cell| cell.name != change.name);
+        snapshot.cells.extend(new);
     }
     Snapshot {
         revision: Some(group.version.into()),
-        ..Snapshot::new(seen.key, now, seen.cells)
+        ..Snapshot::new(snapshot.key, now, snapshot.cells)
     }
 }
 
 /// Returns the cells that a waiter watches: the waiter ahead of it, or else the slots.
-pub(super) fn watched_cells<'a>(seen: &'a Snapshot, waiter: &Owner) -> Vec<&'a Cell> {
+pub(super) fn watched_cells<'a>(snapshot: &'a Snapshot, waiter: &Owner) -> Vec<&'a Cell> {
     let is_slot = |cell: &&Cell| matches!(cell.name, Name::Slot(slot) if !is_state_slot(slot));
-    let slots = || seen.cells.iter().filter(is_slot).collect();
-    seen.ahead_of(waiter).map_or_else(slots, |next| vec![next])
+    let slots = || snapshot.cells.iter().filter(is_slot).collect();
+    snapshot
+        .ahead_of(waiter)
+        .map_or_else(slots, |next| vec![next])
 }
 
 #[cfg(test)]

@@ -142,7 +142,9 @@ impl ZooKeeperBackend {
     fn read_cells(&mut self, keys: NodesByKey) -> Result<Vec<Snapshot>> {
         let nodes = keys.values().flatten();
         let mut requests: Vec<_> = nodes.map(|(path, _)| Op::Get(path.clone())).collect();
-        let (count, sent, mut replies) = (requests.len(), clock::now(), Vec::new());
+        let count = requests.len();
+        let sent = clock::now();
+        let mut replies = Vec::new();
         if count > 0 {
             let is_old = |clock: LeaderClock| sent - clock.answered >= CLOCK_KEPT;
             requests.extend(self.clock.is_none_or(is_old).then(|| self.stamp()));
@@ -152,7 +154,7 @@ impl ZooKeeperBackend {
             self.set_clock(&self.valid(stamped.stat())?, sent);
         }
         let mut replies = replies.iter();
-        let seen = keys.into_iter().map(|(key, nodes)| {
+        let snapshots = keys.into_iter().map(|(key, nodes)| {
             let mut cells = Vec::new();
             let found = nodes.into_iter().zip(&mut replies);
             for ((_, name), reply) in found.filter(|(_, reply)| reply.code == 0) {
@@ -164,7 +166,7 @@ impl ZooKeeperBackend {
             let now = self.clock.map(|leader| leader.time(clock::now(), latest));
             Ok(Snapshot::new(key, now.unwrap_or(latest), cells))
         });
-        seen.collect()
+        snapshots.collect()
     }
 
     /// Reads a key. Its revision is the version of its group, if that exists.
@@ -173,14 +175,18 @@ impl ZooKeeperBackend {
         // Read the version first, so that any later change is detected.
         let requests = [Op::Sync, Op::Get, Op::Children].map(|op| op(group.clone()));
         let replies = self.ask(&requests)?;
-        let (mut revision, mut nodes) = (None, None);
+        let mut revision = None;
+        let mut nodes = None;
         if replies[1..].iter().all(|reply| reply.code == 0) {
             revision = Some(self.valid(replies[1].node())?.1.version.into());
             nodes = self.by_key(&[group], &replies[2..])?.remove(key);
         }
         let only = [(key.clone(), nodes.unwrap_or_default())];
-        let seen = self.read_cells(only.into())?.remove(0);
-        Ok(Snapshot { revision, ..seen })
+        let snapshot = self.read_cells(only.into())?.remove(0);
+        Ok(Snapshot {
+            revision,
+            ..snapshot
+        })
     }
 
     /// Creates a node. Those above it are only touched if they do not exist, because the
@@ -197,10 +203,12 @@ impl ZooKeeperBackend {
     /// Makes all changes if no other client has changed the key's group since it was read.
     /// Returns the
     /// group afterwards.
-    fn commit(&mut self, seen: &Snapshot, changes: &[Change]) -> Result<Option<NodeStat>> {
-        let (dialer, root, session) = (&mut self.dialer, &self.root, &mut self.session);
-        let group = nodes::group(root, &seen.key);
-        let Some(Ok(version)) = seen.revision.map(i32::try_from) else {
+    fn commit(&mut self, snapshot: &Snapshot, changes: &[Change]) -> Result<Option<NodeStat>> {
+        let dialer = &mut self.dialer;
+        let root = &self.root;
+        let session = &mut self.session;
+        let group = nodes::group(root, &snapshot.key);
+        let Some(Ok(version)) = snapshot.revision.map(i32::try_from) else {
             return self.create(&group).map(|()| None);
         };
         // Only a session that has not expired has a length, and a lease.
@@ -210,8 +218,8 @@ impl ZooKeeperBackend {
         }
         let mut parts = vec![Op::Set(group, String::new(), Some(version))];
         for change in changes {
-            let path = nodes::path(root, &seen.key, &change.name);
-            let old = seen.cell(&change.name);
+            let path = nodes::path(root, &snapshot.key, &change.name);
+            let old = snapshot.cell(&change.name);
             let keeps = old.is_some_and(|old| session.lease == Some((path.clone(), old.version)));
             parts.extend(nodes::requests(&path, old, change, keeps));
         }
@@ -224,7 +232,7 @@ impl ZooKeeperBackend {
         };
         self.set_clock(&stat, sent);
         for change in changes {
-            let path = nodes::path(&self.root, &seen.key, &change.name);
+            let path = nodes::path(&self.root, &snapshot.key, &change.name);
             if lease(change).is_some() {
                 self.session.lease = Some((path, stat.changed.cast_unsigned()));
             } else if change.lease.is_none() {
@@ -244,8 +252,8 @@ impl KvBackend for ZooKeeperBackend {
         Some(&mut self.dialer)
     }
 
-    fn change(&mut self, seen: &Snapshot, changes: &[Change]) -> Result<Changed> {
-        let path = |change: &Change| nodes::path(&self.root, &seen.key, &change.name);
+    fn change(&mut self, snapshot: &Snapshot, changes: &[Change]) -> Result<Changed> {
+        let path = |change: &Change| nodes::path(&self.root, &snapshot.key, &change.name);
         let paths: Vec<String> = changes.iter().map(path).collect();
         // This server is never closed, so it never restores a lost lease.
         let restores = changes
@@ -256,25 +264,25 @@ impl KvBackend for ZooKeeperBackend {
             // The server may have lost its data with the session. Then it uses the same versions
             // again, and the lock of another holder would fit the changes.
             if mem::take(&mut cells.session.was_lost) || changes.is_empty() || restores {
-                return Ok((false, cells.read(&seen.key)?));
+                return Ok((false, cells.read(&snapshot.key)?));
             }
-            let mut seen = match seen.basis {
-                Basis::Guess => cells.read(&seen.key)?,
-                Basis::Remembered | Basis::Current => seen.clone(),
+            let mut snapshot = match snapshot.basis {
+                Basis::Guess => cells.read(&snapshot.key)?,
+                Basis::Remembered | Basis::Current => snapshot.clone(),
             };
             // Other clients may change other keys of the same group.
-            while seen.fits(changes) {
-                if let Some(group) = cells.commit(&seen, changes)? {
-                    return Ok((true, nodes::after(seen, changes, &group)));
+            while snapshot.fits(changes) {
+                if let Some(group) = cells.commit(&snapshot, changes)? {
+                    return Ok((true, nodes::after(snapshot, changes, &group)));
                 }
                 if clock::now() >= cells.dialer.deadline() {
                     let server = &cells.dialer.server;
                     let text = format!("other clients keep changing nodes of {server}");
                     return Err(StoreError::Transient(text));
                 }
-                seen = cells.read(&seen.key)?;
+                snapshot = cells.read(&snapshot.key)?;
             }
-            Ok((false, seen))
+            Ok((false, snapshot))
         })
     }
 
@@ -290,9 +298,9 @@ impl KvBackend for ZooKeeperBackend {
         })
     }
 
-    fn sleep(&mut self, seen: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()> {
-        let awaited = nodes::watched_cells(seen, waiter);
-        let watch = |cell: &&Cell| Op::Watch(nodes::path(&self.root, &seen.key, &cell.name));
+    fn sleep(&mut self, snapshot: &Snapshot, waiter: &Owner, limit: Duration) -> Result<()> {
+        let awaited = nodes::watched_cells(snapshot, waiter);
+        let watch = |cell: &&Cell| Op::Watch(nodes::path(&self.root, &snapshot.key, &cell.name));
         let watches: Vec<Op> = awaited.iter().map(watch).collect();
         // A node may have gone since it was seen.
         let is_there = |(reply, cell): (&OpResult, &Cell)| {
@@ -315,8 +323,8 @@ impl KvBackend for ZooKeeperBackend {
                 reply = cells.ask(&[cells.stamp()])?.remove(0);
             }
             let stat = Some(reply)
-                .filter(|it| it.code == 0)
-                .and_then(|it| it.stat());
+                .filter(|reply| reply.code == 0)
+                .and_then(|reply| reply.stat());
             Ok(stat
                 .inspect(|stat| cells.set_clock(stat, sent))
                 .map(|stat| stat.changed_at))

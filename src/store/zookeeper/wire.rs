@@ -151,7 +151,8 @@ impl Op {
 
 /// Returns the packet that opens a session, or resumes a known one.
 pub(super) fn hello(timeout: i32, known: Option<&Welcome>) -> Vec<u8> {
-    let (session, password) = known.map_or((0, &[0; 16][..]), |it| (it.session, &it.password));
+    let (session, password) =
+        known.map_or((0, &[0; 16][..]), |known| (known.session, &known.password));
     let hello = Encoder::default().int(0).long(0).int(timeout).long(session);
     // A read-only server cannot keep locks.
     hello.text(password).flag(false).finish()
@@ -274,7 +275,8 @@ impl OpResult {
         }
         let mut body = Decoder(&self.body);
         loop {
-            let (kind, is_end) = (body.int()?, body.take(1)? != [0]);
+            let kind = body.int()?;
+            let is_end = body.take(1)? != [0];
             body.int()?;
             match kind {
                 5 => return body.stat().map(Ok),
