@@ -57,8 +57,11 @@ impl Owner {
 
     /// Returns whether this is the id of a waiter in the job of `outer`.
     pub(crate) fn is_inside(&self, outer: &Self) -> bool {
-        let both = self.bytes().zip(outer.bytes());
-        both.is_some_and(|(own, outer)| own[..2 * LINK].chunks(LINK).any(|it| *it == outer[..LINK]))
+        let (Some(own), Some(outer)) = (self.bytes(), outer.bytes()) else {
+            return false;
+        };
+        let mut links = own[..2 * LINK].chunks(LINK);
+        links.any(|link| *link == outer[..LINK])
     }
 
     fn bytes(&self) -> Option<[u8; 16]> {

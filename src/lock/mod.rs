@@ -21,8 +21,8 @@ pub use holder::{Holder, Phase, Revocation, State, Waiter, foremost};
 pub use key::{KEY_MAX_BYTES, Key, KeyError};
 pub(crate) use request::fit;
 pub use request::{Claimant, Kind, Request, TEXT_MAX_CHARS, Terms, slot_of};
-pub(crate) use row::after;
 pub use row::{Moments, Now, Row, millis};
+pub(crate) use row::{after, to_signed_millis};
 pub use slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};
 pub(crate) use slots::{
     INTENT_SLOT, JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, RETIRED_SLOTS, SHARED, SHARED_SLOTS,
@@ -41,5 +41,6 @@ pub use crate::schedule::{Calendar, Due, Every, Schedule, ScheduleState, SkipRea
 /// The schedule of a key: the interval of its job, and the last success.
 pub mod schedule {
     pub use super::SCHEDULE_SLOT;
-    pub use crate::schedule::last_success::{Schedule, note_end, retire};
+    pub use crate::records::retire;
+    pub use crate::schedule::last_success::{Schedule, note_end};
 }

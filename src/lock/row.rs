@@ -93,7 +93,7 @@ impl Row {
             slots: terms.slots,
             ttl: request.ttl.get(),
             expires_at: after(now.clock, request.ttl.get()),
-            delay: after(0, terms.lock_delay),
+            delay: to_signed_millis(terms.lock_delay),
             keep_until: until(now.clock, terms.at_least),
             done_until: until(now.day, terms.once_per.unwrap_or_default()),
             ..Self::released(grant, request.claimant.clone(), now)
@@ -163,8 +163,11 @@ impl Row {
     /// Returns the row's public view, or `None` if it is obsolete.
     #[must_use]
     pub fn holder(self, now: Now) -> Option<Holder> {
+        if is_state_slot(self.grant.slot) {
+            return None;
+        }
         let (state, remaining) = self.state(now)?;
-        (!is_state_slot(self.grant.slot)).then(|| self.view(state, remaining, now))
+        Some(self.view(state, remaining, now))
     }
 
     pub(crate) fn view(self, state: State, remaining: Duration, now: Now) -> Holder {
@@ -222,6 +225,11 @@ impl Moments {
 /// Returns the moment `length` after `start`.
 pub(crate) fn after(start: i64, length: Duration) -> i64 {
     start.saturating_add_unsigned(to_millis(length))
+}
+
+/// Converts a duration to milliseconds that can be subtracted from a moment.
+pub(crate) fn to_signed_millis(length: Duration) -> i64 {
+    i64::try_from(length.as_millis()).unwrap_or(i64::MAX)
 }
 
 /// Converts milliseconds to a duration, clamping negative values to zero.

@@ -79,12 +79,15 @@ pub fn renew(rows: &mut Rows, grant: &Grant, ttl: Ttl, revive: Revive, now: Now)
 
 /// Revokes a lease, if it is held.
 pub fn revoke(rows: &mut Rows, grant: &Grant, revocation: &Revocation, now: Now) -> bool {
-    let row = own(rows, grant).filter(|row| row.phase == Phase::Held && row.expires_at > now.clock);
-    row.is_some_and(|row| {
-        row.phase = Phase::Revoked;
-        row.revocation = Some(revocation.clone());
-        true
-    })
+    let Some(row) = own(rows, grant) else {
+        return false;
+    };
+    if row.phase != Phase::Held || row.expires_at <= now.clock {
+        return false;
+    }
+    row.phase = Phase::Revoked;
+    row.revocation = Some(revocation.clone());
+    true
 }
 
 /// Releases a lease. The row stays if its terms keep the slot closed and the lease
@@ -93,12 +96,11 @@ pub fn release(rows: &mut Rows, grant: &Grant, end: End, now: Now) -> Released {
     let Some(row) = own(rows, grant) else {
         return Released::NotHeld;
     };
-    let (finished, succeeded) = match end {
-        End::Finished { succeeded } => (true, succeeded),
-        End::Dropped => (false, false),
-    };
-    let shut = row.keep_until > now.clock || succeeded && row.done_until > now.day;
-    if !(finished && shut) || row.phase == Phase::Revoked {
+    let finished = matches!(end, End::Finished { .. });
+    let succeeded = end == End::Finished { succeeded: true };
+    let success_counts = succeeded && row.done_until > now.day;
+    let stays_closed = finished && (row.keep_until > now.clock || success_counts);
+    if !stays_closed || row.phase == Phase::Revoked {
         rows.remove(&grant.slot);
         return Released::Released;
     }

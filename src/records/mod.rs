@@ -1,9 +1,33 @@
 //! What a key stores beside its leases: which hidden row holds which record, and in which column.
 //! All of it is a stored format, which hosts of different versions read and write together.
+//!
+//! | slot | record | stored as |
+//! |---|---|---|
+//! | 65534 | [`ScheduleRow`], with its [`ScheduleNote`] | one fact to a column; the note is JSON |
+//! | 65533 | [`Journal`] | JSON across the four text columns |
+//! | 65532, 65531 | the [`Mark`] of `--once`, and that of `--order` | the run that set it |
+//! | 1000 to 59999 | the pages of a [`Ledger`] | JSON across the four text columns |
+//!
+//! Each record is a released lease, so it needs neither a table nor a privilege of its own.
 
+mod codec;
+mod job_identity;
+pub(crate) mod journal;
 mod ledger;
 mod mark;
-pub(crate) mod text_row;
+mod note;
+mod retire;
+mod schedule_row;
+mod stamp;
 
-pub(crate) use ledger::{Ledger, Told};
+pub(crate) use job_identity::JobIdentity;
+pub(crate) use journal::Journal;
+pub(crate) use ledger::{Ledger, LedgerEntry};
 pub(crate) use mark::{Condition, Mark, MarkCheck, MarkKind};
+pub(crate) use note::ScheduleNote;
+pub use retire::retire;
+pub(crate) use schedule_row::ScheduleRow;
+pub(crate) use stamp::Stamp;
+
+// FORWARD: crate::records::LedgerEntry
+pub(crate) use LedgerEntry as Told;

@@ -52,8 +52,10 @@ impl Calendar {
 
     /// Returns it without its zone, if that has the given name.
     pub(crate) fn without_zone(mut self, name: Option<&str>) -> Self {
-        self.zone
-            .take_if(|zone| name.is_some() && zone.iana_name() == name);
+        let own_name = self.zone.as_ref().and_then(TimeZone::iana_name);
+        if name.is_some() && own_name == name {
+            self.zone = None;
+        }
         self
     }
 
@@ -69,36 +71,39 @@ impl Calendar {
 
     /// Returns that offset if the zone has no name by which another host could find it.
     pub(super) fn nameless_offset(&self, moment: i64) -> Option<i32> {
-        self.zone()
-            .iana_name()
-            .is_none()
-            .then(|| self.offset(moment))
+        match self.zone().iana_name() {
+            Some(_) => None,
+            None => Some(self.offset(moment)),
+        }
     }
 
     /// Returns it for a reader who knows only the `offset` of its zone at `moment`. The reader's
     /// own zone is better if it agrees, because it also knows when the clocks change.
     pub(super) fn or_at_offset(self, offset: Option<i32>, moment: i64) -> Self {
-        let other = offset.filter(|offset| self.zone.is_none() && *offset != self.offset(moment));
-        match other.and_then(|seconds| Offset::from_seconds(seconds).ok()) {
-            Some(offset) => self.in_zone(TimeZone::fixed(offset)),
-            None => self,
+        if self.zone.is_none()
+            && let Some(seconds) = offset
+            && seconds != self.offset(moment)
+            && let Ok(offset) = Offset::from_seconds(seconds)
+        {
+            return self.in_zone(TimeZone::fixed(offset));
         }
+        self
     }
 
     /// Returns the last due time at or before `moment`.
     pub(crate) fn last(&self, moment: i64) -> i64 {
-        let found = self.search(moment, |line, from| {
+        let of_each_line = self.search(moment, |line, from| {
             line.find_previous_occurrence(from, true).ok()
         });
-        found.max().unwrap_or(moment)
+        of_each_line.max().unwrap_or(moment)
     }
 
     /// Returns the first due time after `moment`.
     pub(crate) fn next(&self, moment: i64) -> i64 {
-        let found = self.search(moment, |line, from| {
+        let of_each_line = self.search(moment, |line, from| {
             line.find_next_occurrence(from, false).ok()
         });
-        found.min().unwrap_or(i64::MAX)
+        of_each_line.min().unwrap_or(i64::MAX)
     }
 
     /// Returns the shortest and the longest time between two due times, without changes of clocks.
@@ -107,13 +112,15 @@ impl Calendar {
         let gaps = times
             .windows(2)
             .map(|pair| millis(pair[1].saturating_sub(pair[0])));
-        let (shortest, longest) = (gaps.clone().min(), gaps.max());
-        (shortest.unwrap_or_default(), longest.unwrap_or_default())
+        let shortest = gaps.clone().min().unwrap_or_default();
+        let longest = gaps.max().unwrap_or_default();
+        (shortest, longest)
     }
 
     /// Returns whether the fields have each time that those of `other` have.
     pub(crate) fn includes(&self, other: &Self) -> bool {
-        let [own, other] = [self, other].map(|it| it.in_zone(TimeZone::UTC));
+        let own = self.in_zone(TimeZone::UTC);
+        let other = other.in_zone(TimeZone::UTC);
         // All days have the same times, and four years have each kind of day.
         let days =
             (0..1461).map(|day| other.next(after(SAMPLE_START, Duration::from_secs(day * 86_400))));
@@ -130,6 +137,7 @@ impl Calendar {
         times.map(|(_, time)| time).collect()
     }
 
+    /// Returns the due time that `find` finds from `moment` in each line.
     fn search(
         &self,
         moment: i64,
@@ -137,11 +145,11 @@ impl Calendar {
     ) -> impl Iterator<Item = i64> {
         let from = Timestamp::from_second(moment.div_euclid(1000)).ok();
         let from = from.map(|from| from.to_zoned_datetime(self.zone()));
-        let found = self
+        let due_times = self
             .lines
             .iter()
             .filter_map(move |line| find(line, from.as_ref()?));
-        found.map(|due| due.timestamp().as_millisecond())
+        due_times.map(|due| due.timestamp().as_millisecond())
     }
 }
 

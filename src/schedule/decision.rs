@@ -42,8 +42,9 @@ impl SkipReason {
 /// The answer to a start that has checked in.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct Decision {
-    /// The start, with all that is known about it now.
+    /// The start, with all that is known about it now. Later check-ins send this back.
     pub due: Due,
+    /// The key's leases and blocks.
     pub holders: Vec<Holder>,
     /// Why the start need not run the job, if it need not.
     pub skip_reason: Option<SkipReason>,

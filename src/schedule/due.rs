@@ -1,15 +1,15 @@
 //! Maps a start of `run --every` to its due time. Timestamps are Unix milliseconds on the
 //! host's clock, which cron also uses.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use serde::{Deserialize, Serialize};
 
 use super::calendar::Calendar;
-use super::identity::Job;
-use crate::lock::{after, millis};
+use crate::lock::{after, millis, to_signed_millis};
+use crate::records::{JobIdentity, Stamp};
 
 pub(super) const MINUTE: Duration = Duration::from_secs(60);
 pub(super) const HOUR: Duration = Duration::from_secs(3600);
@@ -54,24 +54,14 @@ pub struct Due {
     pub(crate) tries: Option<u16>,
     /// The value of `--grace`.
     pub(crate) grace: Option<Duration>,
-    pub(crate) job: Job,
+    pub(crate) job: JobIdentity,
     /// The calendar in each zone that the scheduler may use, the likeliest first.
-    readings: Vec<Calendar>,
+    zone_candidates: Vec<Calendar>,
     /// How far the host's clock is ahead of the store's, if that could select another due time,
     /// or else 0. Like `last_due`, it is known once the start has checked in.
     pub(super) skew: i64,
     /// The due time of the last success.
     pub(crate) last_due: Option<i64>,
-}
-
-/// The stored form of a due time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Stamp {
-    pub(super) at: i64,
-    /// The exclusive upper bound of due times that count as the same one.
-    pub(super) until: i64,
-    /// A checksum of the crontab fields; 0 for an interval.
-    pub(super) line: u32,
 }
 
 impl Due {
@@ -89,8 +79,8 @@ impl Due {
             catches_up: false,
             tries: None,
             grace: None,
-            job: Job::default(),
-            readings: Vec::new(),
+            job: JobIdentity::default(),
+            zone_candidates: Vec::new(),
             skew: 0,
             last_due: None,
         }
@@ -99,21 +89,29 @@ impl Due {
     /// Returns the invocation as by a scheduler that uses one of these zones.
     pub(crate) fn in_one_of(mut self, zones: &[TimeZone]) -> Self {
         if let Every::Calendar(calendar) = &self.every {
-            self.readings = zones.iter().map(|zone| calendar.or_in(zone)).collect();
+            self.zone_candidates = zones.iter().map(|zone| calendar.or_in(zone)).collect();
         }
         self.in_best_zone(None)
     }
 
-    /// Chooses the zone in which the start is on time. The zone that has fitted so far is given
-    /// up only for one in which it is punctual: a late start fits some other zone by chance.
-    pub(super) fn in_best_zone(self, known: Option<&Calendar>) -> Self {
-        let read = |it: &Calendar| self.moved(Every::Calendar(it.clone()), self.started);
-        let known = known.filter(|_| self.readings.len() > 1);
-        let known_at = known.map(|calendar| read(calendar).at);
-        let best = self.readings.iter().map(read).min_by_key(|due| {
-            let (is_known, is_on_time) = (Some(due.at) == known_at, due.is_on_time());
-            let fits = is_known && is_on_time || due.delay() < MINUTE;
-            (!fits, !is_known, !is_on_time)
+    /// Chooses the zone in which the start is on time. `proven` is the calendar in the zone that
+    /// has explained the starts so far. That zone is given up only for one in which the start is
+    /// punctual, because a late start may be within the grace in some other zone by chance.
+    pub(super) fn in_best_zone(self, proven: Option<&Calendar>) -> Self {
+        let read_by =
+            |calendar: &Calendar| self.moved(Every::Calendar(calendar.clone()), self.started);
+        let proven_due_time = match proven {
+            Some(calendar) if self.zone_candidates.len() > 1 => Some(read_by(calendar).at),
+            _ => None,
+        };
+        let candidates = self.zone_candidates.iter().map(read_by);
+        // Among equals the first wins, which is the likeliest zone.
+        let best = candidates.min_by_key(|due| {
+            let is_proven = Some(due.at) == proven_due_time;
+            let is_on_time = due.is_on_time();
+            let is_punctual = due.delay() < MINUTE;
+            let is_convincing = is_punctual || (is_proven && is_on_time);
+            Reverse((is_convincing, is_proven, is_on_time))
         });
         best.unwrap_or(self)
     }
@@ -136,6 +134,15 @@ impl Due {
             Every::Interval(_) => None,
             Every::Calendar(calendar) => Some(calendar),
         }
+    }
+
+    /// Returns the calendar as it is stored, or `None` for an interval.
+    pub(super) fn cron_expression(&self) -> Option<String> {
+        self.calendar().map(Calendar::to_string)
+    }
+
+    pub(super) fn is_interval(&self) -> bool {
+        self.calendar().is_none()
     }
 
     /// Formats a time as in RFC 3339, with the offset of the schedule's zone.
@@ -174,11 +181,13 @@ impl Due {
 
     /// Returns whether the start is within the grace of a time in its calendar.
     pub(super) fn is_on_time(&self) -> bool {
-        self.calendar().is_some_and(|calendar| {
-            // Some schedulers start a job again when the clocks go back and repeat its time.
-            let repeated = (calendar.offset(self.at) - calendar.offset(self.started)).max(0);
-            millis(self.started - self.at - i64::from(repeated) * 1000) <= self.grace()
-        })
+        let Some(calendar) = self.calendar() else {
+            return false;
+        };
+        // Some schedulers start a job again when the clocks go back and repeat its time.
+        let seconds_set_back = (calendar.offset(self.at) - calendar.offset(self.started)).max(0);
+        let delay = self.started - self.at - i64::from(seconds_set_back) * 1000;
+        millis(delay) <= self.grace()
     }
 
     /// Returns the time from the start to the next due time.
@@ -208,31 +217,46 @@ impl Due {
 
     /// Returns the time after which a run under another line counts for this due time.
     pub(super) fn earliest(&self) -> i64 {
-        let half = millis(self.at - self.previous) / 2;
-        let apart = match self.every {
-            Every::Interval(_) => half,
-            Every::Calendar(_) => half.min(self.grace.unwrap_or(STAGGER)),
+        let half_period = millis(self.at - self.previous) / 2;
+        let lead = match self.every {
+            Every::Interval(_) => half_period,
+            Every::Calendar(_) => half_period.min(self.grace.unwrap_or(STAGGER)),
         };
-        self.at - after(0, apart)
+        self.at - to_signed_millis(lead)
     }
 
-    pub(super) fn stamp(&self) -> Stamp {
-        let checksum = |calendar: &Calendar| crc32fast::hash(calendar.fields().as_bytes());
-        let mut until = after(self.at, self.spacing() / 2);
-        if self.attended && self.calendar().is_none() {
-            until = until.min(after(self.at, TRIAL));
+    /// Returns the time from which a run counts for the next due time instead.
+    fn latest(&self) -> i64 {
+        after(self.at, self.spacing() / 2)
+    }
+
+    /// Returns a checksum of the crontab fields, or 0 for an interval.
+    fn line_checksum(&self) -> u32 {
+        match self.calendar() {
+            Some(calendar) => crc32fast::hash(calendar.fields().as_bytes()),
+            None => 0,
         }
+    }
+
+    /// Returns the stored form of the due time.
+    pub(super) fn stamp(&self) -> Stamp {
+        let is_trial = self.attended && self.is_interval();
+        let until = if is_trial {
+            self.latest().min(after(self.at, TRIAL))
+        } else {
+            self.latest()
+        };
         Stamp {
             at: self.at,
             until,
-            line: self.calendar().map_or(0, checksum),
+            line: self.line_checksum(),
         }
     }
 
     /// Returns whether a stamp is that of this due time, or of a later one.
     fn is_reached_by(&self, stamp: Stamp) -> bool {
         // The same line in another time zone is the same job.
-        let earliest = if stamp.line == self.stamp().line {
+        let earliest = if stamp.line == self.line_checksum() {
             self.at.midpoint(self.previous)
         } else {
             self.earliest()
@@ -242,35 +266,79 @@ impl Due {
 
     /// Returns whether a stamp is that of this due time.
     pub(super) fn matches(&self, stamp: Stamp) -> bool {
-        self.is_reached_by(stamp) && stamp.at < after(self.at, self.spacing() / 2)
+        self.is_reached_by(stamp) && stamp.at < self.latest()
     }
 
     /// Returns whether a run for `stamp` counts for this start: it was for the same due time, or
     /// for a later one that has come by the store's time `now`, though not by this host's.
     pub(super) fn is_covered_by(&self, stamp: Stamp, now: i64) -> bool {
-        let has_come = self.calendar().is_none() || stamp.at <= after(now, MINUTE);
-        self.matches(stamp) || self.is_reached_by(stamp) && has_come
+        let has_come = self.is_interval() || stamp.at <= after(now, MINUTE);
+        self.matches(stamp) || (self.is_reached_by(stamp) && has_come)
     }
 }
 
 /// Returns the due time of a start, between the previous and the next one.
 fn due_times(every: &Every, started: i64) -> [i64; 3] {
-    let calendar = match every {
+    match every {
         Every::Interval(length) => {
-            return [
-                started - after(0, *length),
-                started,
-                after(started, *length),
-            ];
+            let previous = started - to_signed_millis(*length);
+            [previous, started, after(started, *length)]
         }
-        Every::Calendar(calendar) => calendar,
-    };
-    let (last, next) = (calendar.last(started), calendar.next(started));
-    // The scheduler may have another clock, which is a little ahead.
-    let lead = (millis(next.saturating_sub(last)) / 10).min(MINUTE);
-    if millis(next.saturating_sub(started)) <= lead {
-        [last, next, calendar.next(next)]
-    } else {
-        [calendar.last(last - 1), last, next]
+        Every::Calendar(calendar) => {
+            let last = calendar.last(started);
+            let next = calendar.next(started);
+            // The scheduler may have another clock, which is a little ahead.
+            let lead = (millis(next.saturating_sub(last)) / 10).min(MINUTE);
+            let is_early_for_next = millis(next.saturating_sub(started)) <= lead;
+            if is_early_for_next {
+                [last, next, calendar.next(next)]
+            } else {
+                [calendar.last(last - 1), last, next]
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::fixtures::{at, hourly, interval};
+
+    #[test]
+    fn a_start_belongs_to_the_last_due_time_unless_the_next_is_a_minute_away() {
+        assert_eq!(hourly(60).at, at(60));
+        assert_eq!(hourly(118).at, at(60));
+        assert_eq!(hourly(119).at, at(120));
+    }
+
+    #[test]
+    fn the_grace_is_a_quarter_of_the_period_unless_it_is_given() {
+        assert!(hourly(75).is_on_time());
+        let mut late = hourly(76);
+        assert!(!late.is_on_time());
+        late.grace = Some(20 * MINUTE);
+        assert!(late.is_on_time());
+    }
+
+    #[test]
+    fn a_manual_run_of_an_interval_job_counts_for_five_minutes() {
+        let mut trial = interval(60);
+        assert!(interval(65).matches(trial.stamp()));
+        trial.attended = true;
+        assert!(interval(64).matches(trial.stamp()));
+        assert!(!interval(65).matches(trial.stamp()));
+    }
+
+    #[test]
+    fn a_proven_zone_is_given_up_only_for_a_punctual_start() {
+        let nightly: Calendar = "0 2 * * *".parse().expect("a calendar");
+        let west = TimeZone::fixed(jiff::tz::offset(-3));
+        let due_time = |minute| {
+            let start = Due::new(Every::Calendar(nightly.clone()), at(minute));
+            let start = start.in_one_of(&[west.clone(), TimeZone::UTC]);
+            start.in_best_zone(Some(&nightly.or_in(&TimeZone::UTC))).at
+        };
+        assert_eq!(due_time(305), at(120));
+        assert_eq!(due_time(300), at(300));
     }
 }

@@ -1,28 +1,16 @@
 //! What identifies a scheduled job, so that two jobs under one key can be told apart.
 
-use serde::{Deserialize, Serialize};
-
 use crate::lock::Claimant;
+use crate::records::JobIdentity;
 
 /// The longest stored command, and the longest other name, in characters.
 const COMMAND_MAX: usize = 56;
 const NAME_MAX: usize = 24;
 
-/// The job of one start.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Job {
-    /// A checksum of the command and the schema.
-    pub(super) id: u32,
-    /// The beginning of the command.
-    pub command: String,
-    pub host: String,
-    /// The schema that the URL names. dblock ignores it, so it separates no locks.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub schema: Option<String>,
-}
+/// A number with this many digits is taken for a date or a time.
+const LONG_NUMBER_DIGITS: usize = 4;
 
-impl Job {
+impl JobIdentity {
     pub(crate) fn new(who: &Claimant, schema: Option<&str>) -> Self {
         let schema = schema.filter(|name| *name != "public");
         let constant = constant_part(&who.command, &who.host) + schema.unwrap_or_default();
@@ -35,42 +23,55 @@ impl Job {
     }
 
     /// Returns the name of the program, without its directory.
-    pub(super) fn program(&self) -> Option<&str> {
-        self.command
-            .split_once(' ')
-            .map_or(&*self.command, |(path, _)| path)
-            .rsplit('/')
-            .next()
+    pub(super) fn program(&self) -> &str {
+        let path = self.command.split(' ').next().unwrap_or_default();
+        path.rsplit('/').next().unwrap_or_default()
     }
 }
 
 /// Returns a host's name as the journal has it.
 pub(super) fn short_host(host: &str) -> String {
-    shortened(host.split('.').next().unwrap_or_default(), NAME_MAX)
+    shortened(without_domain(host), NAME_MAX)
+}
+
+fn without_domain(host: &str) -> &str {
+    host.split('.').next().unwrap_or_default()
 }
 
 /// Removes what differs between the starts of one job: the host's name, and dates, times and
-/// other long numbers. A short number, as in `--shard 2`, tells jobs apart.
+/// other long numbers.
 fn constant_part(command: &str, host: &str) -> String {
-    let short_host = host.split('.').next().unwrap_or_default();
-    let text = without_word(&without_word(command, host), short_host);
-    let letters = Vec::from_iter(text.chars());
-    let is_numeric = |c: &char| c.is_ascii_digit() || "-:._".contains(*c);
-    let groups = letters.chunk_by(|a, b| is_numeric(a) && is_numeric(b));
-    let is_short = |group: &&[char]| group.iter().filter(|c| c.is_ascii_digit()).count() < 4;
-    groups.filter(is_short).flatten().collect()
+    let command = without_word(command, host);
+    let command = without_word(&command, without_domain(host));
+    without_long_numbers(&command)
 }
 
+/// Removes numbers such as `2027-01-05`. A short number stays, because `--shard 2` tells jobs
+/// apart.
+fn without_long_numbers(text: &str) -> String {
+    let is_part_of_number = |c: &char| c.is_ascii_digit() || "-:._".contains(*c);
+    let digits = |group: &[char]| group.iter().filter(|c| c.is_ascii_digit()).count();
+    let letters = Vec::from_iter(text.chars());
+    // Each number is a group, and so is each other character.
+    let groups = letters.chunk_by(|a, b| is_part_of_number(a) && is_part_of_number(b));
+    let kept = groups.filter(|group| digits(group) < LONG_NUMBER_DIGITS);
+    kept.flatten().collect()
+}
+
+/// Removes `word` wherever it is not part of a longer word.
 fn without_word(text: &str, word: &str) -> String {
-    let (mut rest, mut from) = (String::new(), 0);
-    for (at, _) in text.match_indices(word) {
-        let (before, after) = (&text[..at], &text[at + word.len()..]);
-        if !before.ends_with(char::is_alphanumeric) && !after.starts_with(char::is_alphanumeric) {
-            rest += &text[from..at];
-            from = at + word.len();
+    let mut kept = String::new();
+    let mut copied_until = 0;
+    for (start, _) in text.match_indices(word) {
+        let end = start + word.len();
+        let is_in_longer_word = text[..start].ends_with(char::is_alphanumeric)
+            || text[end..].starts_with(char::is_alphanumeric);
+        if !is_in_longer_word {
+            kept += &text[copied_until..start];
+            copied_until = end;
         }
     }
-    rest + &text[from..]
+    kept + &text[copied_until..]
 }
 
 fn shortened(text: &str, limit: usize) -> String {
@@ -90,7 +91,7 @@ mod tests {
             command: command.into(),
             ..Claimant::default()
         };
-        Job::new(&who, None).id
+        JobIdentity::new(&who, None).id
     }
 
     #[test]

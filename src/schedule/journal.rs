@@ -1,92 +1,12 @@
-//! The record of what happened at a key's last due times. It is a stored format: JSON in a
-//! text row.
+//! Which entries of the [`Journal`] belong to a start, and how they change when its run begins.
 
-use serde::{Deserialize, Serialize};
-
-use super::due::{Due, Stamp};
-use super::identity::Job;
-use crate::lock::rules::Rows;
-use crate::lock::{JOURNAL_SLOT, Now, Row, SCHEDULE_SLOT, to_millis};
-use crate::records::text_row::ROOM;
-
-/// How many due times are kept, if there is room.
-const DUE_TIMES: usize = 6;
-
-/// How many examples of anything are kept.
-pub(super) const EXAMPLES: usize = 4;
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct Journal {
-    /// Rises with each change, so that the newest of several copies can be chosen.
-    pub revision: u64,
-    /// The `--grace` of the last run, in milliseconds.
-    #[serde(skip_serializing_if = "is_default")]
-    pub grace: Option<u64>,
-    /// The offset from UTC of the next due time, in seconds, if its zone has no name.
-    #[serde(skip_serializing_if = "is_default")]
-    pub offset: Option<i32>,
-    /// The due time of the last success.
-    #[serde(skip_serializing_if = "is_default")]
-    pub last_due: Option<i64>,
-    /// In the order of their first starts.
-    pub dues: Vec<DueRecord>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub run: Option<LastRun>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub conflict: Option<Conflict>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub clock: Option<WrongClock>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub missed: Option<Missed>,
-    /// The first and the last due time of the gaps before that one.
-    #[serde(skip_serializing_if = "is_default")]
-    pub gaps: Vec<(i64, i64)>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub declared: Option<Declaration>,
-}
-
-/// What `dblock crontab --declare` has said about a job.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct Declaration {
-    /// A checksum of what identifies its crontab.
-    pub crontab: u32,
-    /// When its times became known, if that was not through a start.
-    pub since: Option<i64>,
-    /// A checksum of the host's name, while only one host has declared the job. Version 0.2.1 drops
-    /// it when it writes the journal.
-    #[serde(skip_serializing_if = "is_default")]
-    pub host: Option<u32>,
-}
-
-/// What happened at one due time. Times are by the clocks of the hosts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct DueRecord {
-    #[serde(flatten)]
-    pub stamp: Stamp,
-    /// The first start: its host, how many milliseconds after the due time it came, and its skew.
-    pub host: String,
-    pub delay: i64,
-    #[serde(skip_serializing_if = "is_default")]
-    pub skew: i64,
-    /// Whether a person made that start, so that it says nothing about the scheduler.
-    #[serde(skip_serializing_if = "is_default")]
-    pub manual: bool,
-    /// The starts that found the job still to be done, counted up to [`EXAMPLES`].
-    pub starts: u8,
-    /// The runs that never ended, apart from the last one.
-    #[serde(skip_serializing_if = "is_default")]
-    pub deaths: u16,
-    #[serde(skip_serializing_if = "is_default")]
-    pub done: bool,
-    /// The last starts that ran nothing and do not fit.
-    #[serde(skip_serializing_if = "is_default")]
-    pub dropped: Vec<i64>,
-}
+use super::due::Due;
+use crate::lock::{Token, to_millis};
+use crate::records::Journal;
+use crate::records::journal::{DueRecord, RunRecord};
 
 impl DueRecord {
+    /// Returns the first start, by its host's clock.
     pub(super) fn started(&self) -> i64 {
         self.stamp.at.saturating_add(self.delay)
     }
@@ -98,206 +18,148 @@ impl DueRecord {
         let last = self.dropped.last().map_or(first, |at| first.max(*at));
         last.saturating_sub(self.skew)
     }
-}
 
-/// The last run that has begun.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct LastRun {
-    pub due: i64,
-    /// When its dblock was started.
-    pub started: i64,
-    pub token: u64,
-    #[serde(flatten)]
-    pub job: Job,
-    #[serde(skip_serializing_if = "is_default")]
-    pub manual: bool,
-    pub ended: bool,
-}
-
-/// Different commands that were started for the same due time.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct Conflict {
-    pub ids: Vec<u32>,
-    /// The first and the last such due time.
-    pub first: i64,
-    pub last: i64,
-    /// The job that ran and one that did not, once it is certain that they are two jobs.
-    pub jobs: Option<[Job; 2]>,
-}
-
-/// The last start whose host disagreed with the store about the time.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct WrongClock {
-    pub host: String,
-    pub skew: i64,
-    /// The store's time.
-    pub at: i64,
-    /// Whether another start has agreed with the store, which shows who is wrong.
-    pub refuted: bool,
-    /// The token of the last run by a clock that was ahead.
-    pub token: u64,
-}
-
-/// The due times that passed without a success, before a later one had one.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Missed {
-    /// Their number in the last such gap, and the first and the last of these.
-    pub count: u64,
-    pub first: i64,
-    pub last: i64,
-    /// Their number in all gaps. It never falls, so a reader can tell what is new.
-    pub total: u64,
-    /// Whether `dblock alert` has told somebody of the last gap.
-    #[serde(skip_serializing_if = "is_default")]
-    pub told: bool,
-}
-
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
+    /// Returns whether this is the record of a start's due time. What a fast clock has done ahead
+    /// of time does not count for a host whose clock is right.
+    fn belongs_to(&self, due: &Due) -> bool {
+        let is_ahead_of_time = self.skew > 0 && due.skew == 0;
+        due.matches(self.stamp) && !is_ahead_of_time
+    }
 }
 
 impl Journal {
-    /// Reads the journal of a key. Without a schedule it is void: the `retire` of earlier
-    /// versions leaves it behind.
-    pub(super) fn of(rows: &Rows) -> Self {
-        let row = rows.get(&SCHEDULE_SLOT).and(rows.get(&JOURNAL_SLOT));
-        let journal = row.and_then(|row| serde_json::from_str(&row.text()).ok());
-        journal.unwrap_or_default()
-    }
-
-    /// Writes it beside the key's schedule.
-    pub(super) fn write(mut self, rows: &mut Rows, now: Now) {
-        let Some(schedule) = rows.get(&SCHEDULE_SLOT) else {
-            return;
-        };
-        self.revision = self.revision.saturating_add(1);
-        let row = Row::with_text(&schedule.grant.key, JOURNAL_SLOT, &self.fitted(), now);
-        rows.insert(JOURNAL_SLOT, row);
-    }
-
-    /// Returns the JSON, without the oldest due times if they do not fit.
-    fn fitted(mut self) -> String {
-        loop {
-            let text = serde_json::to_string(&self).unwrap_or_default();
-            let mut declaring_host = || self.declared.as_mut()?.host.take();
-            match self.dues.len() {
-                ..=DUE_TIMES if text.chars().count() <= ROOM => return text,
-                // It only allows a suggestion, so it must not cost a due time its place.
-                ..=DUE_TIMES if declaring_host().is_some() => {}
-                2.. => drop(self.dues.remove(0)),
-                _ if self.conflict.take().is_some() || self.run.take().is_some() => {}
-                _ => return "{}".to_owned(),
-            }
-        }
-    }
-
-    /// Returns the record of a start's due time. To a host that agrees with the store, what a
-    /// host with a fast clock has done ahead of time does not count.
+    /// Returns the record of a start's due time.
     pub(super) fn record(&self, due: &Due) -> Option<&DueRecord> {
         self.position(due).map(|index| &self.dues[index])
     }
 
-    fn position(&self, due: &Due) -> Option<usize> {
-        let counts = |record: &DueRecord| record.skew <= 0 || due.skew != 0;
-        let mut records = self.dues.iter();
-        records.rposition(|record| due.matches(record.stamp) && counts(record))
-    }
-
-    /// Returns the record of a start's due time, which this start opens if it is the first.
-    pub(super) fn open(&mut self, due: &Due) -> &mut DueRecord {
-        let index = self.position(due).unwrap_or_else(|| {
-            self.dues.push(DueRecord {
-                stamp: due.stamp(),
-                host: due.job.host.clone(),
-                delay: due.started - due.at,
-                skew: due.skew,
-                manual: due.attended,
-                ..DueRecord::default()
-            });
-            self.dues.len() - 1
+    /// Returns the record of a start's due time, and adds it if this start is the first.
+    pub(super) fn record_or_add(&mut self, due: &Due) -> &mut DueRecord {
+        if let Some(index) = self.position(due) {
+            return &mut self.dues[index];
+        }
+        let index = self.dues.len();
+        self.dues.push(DueRecord {
+            stamp: due.stamp(),
+            host: due.job.host.clone(),
+            delay: due.started - due.at,
+            skew: due.skew,
+            manual: due.attended,
+            ..DueRecord::default()
         });
         &mut self.dues[index]
     }
 
+    fn position(&self, due: &Due) -> Option<usize> {
+        self.dues.iter().rposition(|record| record.belongs_to(due))
+    }
+
     /// Returns the last run, if it was for the due time of a start.
-    pub(super) fn run_for(&self, due: &Due) -> Option<&LastRun> {
-        let at = self.record(due)?.stamp.at;
-        self.run.as_ref().filter(|run| run.due == at)
+    pub(super) fn run_for(&self, due: &Due) -> Option<&RunRecord> {
+        let due_time = self.record(due)?.stamp.at;
+        self.run.as_ref().filter(|run| run.due == due_time)
     }
 
     /// Returns how many runs of other starts have begun for a due time and not ended.
-    pub(super) fn unfinished(&self, due: &Due) -> u16 {
-        let is_own = |run: &LastRun| run.started == due.started && run.job == due.job;
-        let last = self.run_for(due).filter(|run| !run.ended && !is_own(run));
+    pub(super) fn unfinished_runs(&self, due: &Due) -> u16 {
         let earlier = self.record(due).map_or(0, |record| record.deaths);
-        earlier.saturating_add(last.is_some().into())
-    }
-
-    pub(super) fn add_missed(&mut self, new: Option<Missed>) {
-        if let Some(before) = new.and_then(|new| self.missed.replace(new)) {
-            self.gaps.push((before.first, before.last));
-            self.gaps.drain(..self.gaps.len().saturating_sub(EXAMPLES));
+        let is_own = |run: &RunRecord| run.started == due.started && run.job == due.job;
+        match self.run_for(due) {
+            Some(last) if !last.ended && !is_own(last) => earlier.saturating_add(1),
+            _ => earlier,
         }
     }
 
-    /// Notes how the alarm has to read the schedule of a start.
-    pub(super) fn follow(&mut self, due: &Due) {
+    /// Records that a run begins, so that it is known even if it takes its host down.
+    pub(super) fn begin_run(&mut self, due: &Due, Token(token): Token) {
+        // A call may be repeated, or arrive after that of a later run.
+        if self.run_for(due).is_some_and(|run| token <= run.token) {
+            return;
+        }
+        // This start has the lock, so a run that has not ended is dead.
+        let deaths = self.unfinished_runs(due);
+        let record = self.record_or_add(due);
+        record.deaths = deaths;
+        // A start that was recorded as running nothing may have taken over since.
+        record.dropped.retain(|started| *started != due.started);
+        let due_time = record.stamp.at;
+        self.run = Some(RunRecord {
+            due: due_time,
+            started: due.started,
+            token,
+            job: due.job.clone(),
+            manual: due.attended,
+            ended: false,
+        });
+        if due.skew > 0
+            && let Some(clock) = &mut self.clock
+        {
+            clock.token = token;
+        }
+    }
+
+    /// Keeps a start's grace and the offset of its zone. Another host needs them to tell when the
+    /// job is overdue.
+    pub(super) fn set_grace_and_offset(&mut self, due: &Due) {
         self.grace = due.grace.map(to_millis);
-        self.offset = due.calendar().and_then(|it| it.nameless_offset(due.next));
+        let calendar = due.calendar();
+        self.offset = calendar.and_then(|calendar| calendar.nameless_offset(due.next));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::schedule::fixtures::{at, hourly, start};
 
     #[test]
-    fn largest_journal_keeps_its_latest_due_time_and_its_misses() {
-        let job = || Job {
-            id: u32::MAX,
-            command: "\"".repeat(57),
-            host: "h".repeat(25),
-            schema: Some("s".repeat(25)),
-        };
-        let time = 1_800_000_000_000;
-        let record = |at| DueRecord {
-            stamp: Stamp {
-                at,
-                until: time,
-                line: u32::MAX,
-            },
-            host: job().host,
-            dropped: vec![time; EXAMPLES],
-            ..DueRecord::default()
-        };
-        let journal = Journal {
-            dues: (0..9).map(record).collect(),
-            run: Some(LastRun {
-                job: job(),
-                ..LastRun::default()
-            }),
-            conflict: Some(Conflict {
-                jobs: Some([job(), job()]),
-                ..Conflict::default()
-            }),
-            clock: Some(WrongClock::default()),
-            missed: Some(Missed {
-                first: time,
-                last: time,
-                ..Missed::default()
-            }),
-            ..Journal::default()
-        };
-        let text = journal.clone().fitted();
-        assert!(text.chars().count() <= ROOM);
-        let read: Journal = serde_json::from_str(&text).expect("JSON");
-        assert_eq!(
-            (read.dues.last(), read.missed),
-            (journal.dues.last(), journal.missed)
-        );
+    fn starts_for_one_due_time_share_the_record_of_the_first() {
+        let mut journal = Journal::default();
+        journal.record_or_add(&start("web-1", "report", 61));
+        let record = journal.record_or_add(&start("web-2", "report", 62));
+        assert_eq!(record.host, "web-1");
+        assert_eq!(record.started(), at(61));
+        assert_eq!(journal.record(&hourly(120)), None);
+    }
+
+    #[test]
+    fn a_record_by_a_fast_clock_does_not_count_for_a_right_one() {
+        let mut fast = hourly(120);
+        fast.skew = at(60);
+        let mut journal = Journal::default();
+        journal.record_or_add(&fast);
+        assert!(journal.record(&fast).is_some());
+        assert_eq!(journal.record(&hourly(120)), None);
+    }
+
+    #[test]
+    fn a_run_that_never_ended_is_a_death_once_another_begins() {
+        let first = start("web-1", "report", 60);
+        let second = start("web-2", "report", 60);
+        let mut journal = Journal::default();
+        journal.begin_run(&first, Token(1));
+        assert_eq!(journal.unfinished_runs(&first), 0);
+        assert_eq!(journal.unfinished_runs(&second), 1);
+        journal.begin_run(&second, Token(2));
+        assert_eq!(journal.dues[0].deaths, 1);
+    }
+
+    #[test]
+    fn a_repeated_or_late_call_begins_no_run() {
+        let mut journal = Journal::default();
+        journal.begin_run(&start("web-2", "report", 60), Token(2));
+        let before = journal.clone();
+        journal.begin_run(&start("web-2", "report", 60), Token(2));
+        journal.begin_run(&start("web-1", "report", 60), Token(1));
+        assert_eq!(journal, before);
+    }
+
+    #[test]
+    fn a_start_that_takes_over_no_longer_counts_as_dropped() {
+        let late = hourly(90);
+        let mut journal = Journal::default();
+        journal.record_or_add(&late).dropped = vec![at(80), at(90)];
+        journal.begin_run(&late, Token(2));
+        assert_eq!(journal.dues[0].dropped, [at(80)]);
     }
 }

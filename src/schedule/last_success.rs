@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
-use super::Due;
-use super::note::LastRun;
-use crate::lock::SCHEDULE_SLOT;
+use super::due::Due;
 use crate::lock::rules::Rows;
-use crate::lock::{Claimant, Entry, Grant, Key, Now, Owner, RETIRED_SLOTS, Row, Token, millis};
+use crate::lock::{Entry, Key, Now, Row, millis};
+use crate::records::ScheduleRow;
+// FORWARD: crate::records::retire
+pub(crate) use crate::records::retire;
 
 /// A job that is due at regular intervals.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -23,6 +24,16 @@ pub struct Schedule {
 }
 
 impl Schedule {
+    pub(super) fn of(row: &ScheduleRow, now: Now) -> Self {
+        let since = row.since().unwrap_or(now.day);
+        Self {
+            key: row.key().clone(),
+            every: row.period(),
+            host: row.last_host().map(str::to_owned),
+            ago: millis(now.day.saturating_sub(since)),
+        }
+    }
+
     /// Returns the time since the job was due, if it is overdue. A quarter of the interval is
     /// allowed for late starts and long runs.
     #[must_use]
@@ -42,82 +53,34 @@ impl Row {
     /// Converts a schedule row. Returns `None` for any other row.
     #[must_use]
     pub fn as_schedule(self, now: Now) -> Option<Schedule> {
-        (self.grant.slot == SCHEDULE_SLOT).then(|| self.schedule(now))
-    }
-
-    pub(super) fn schedule(&self, now: Now) -> Schedule {
-        let ended_at = self.acquired_at.unwrap_or(now.day);
-        Schedule {
-            key: self.grant.key.clone(),
-            every: self.ttl,
-            host: Some(self.claimant.host.clone()).filter(|host| !host.is_empty()),
-            ago: millis(now.day.saturating_sub(ended_at)),
-        }
+        let row = ScheduleRow::from_row(self)?;
+        Some(Schedule::of(&row, now))
     }
 }
 
 /// Records the end of a job in its key's schedule. Any success counts, even an unscheduled one.
 pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
-    let known = rows.get(&SCHEDULE_SLOT).map(|row| row.ttl);
-    if let Some(every) = entry.every.or(known) {
-        let row = note(rows, entry, every, now);
-        let mut notes = LastRun::of(row);
-        // This success also satisfies the last attempted due time.
-        if entry.succeeded() && notes.due.is_some() && entry.grant.token.0 > notes.token {
-            notes.done = true;
-            row.claimant.note = notes.text();
-        }
+    let stored_period = ScheduleRow::read(rows).map(|row| row.period());
+    let Some(period) = entry.every.or(stored_period) else {
+        return;
+    };
+    let mut row = ScheduleRow::after_run(rows, entry, now);
+    row.set_period(period);
+    let mut note = row.note();
+    // A success after the last scheduled run also satisfies the due time which that run tried.
+    let is_later_run = entry.grant.token.0 > note.token;
+    if entry.succeeded() && is_later_run && note.due.is_some() {
+        note.done = true;
+        row.set_note(note);
     }
+    row.write(rows);
 }
 
-/// Returns the row of a job that has been started for the first time.
-pub(super) fn first_row(key: &Key, due: &Due, now: Now) -> Row {
-    let grant = Grant {
-        key: key.clone(),
-        slot: SCHEDULE_SLOT,
-        owner: Owner::generate(),
-        token: Token(1),
-    };
-    let claimant = Claimant {
-        command: due.calendar().map(ToString::to_string).unwrap_or_default(),
-        note: LastRun::default().text(),
-        ..Claimant::default()
-    };
-    Row {
-        ttl: due.period(),
-        ..Row::released(grant, claimant, now)
-    }
-}
-
-/// Updates and returns the schedule row after a job. The row has no host until a run succeeds,
-/// and never affects a grant.
-pub(super) fn note<'a>(
-    rows: &'a mut Rows,
-    entry: &Entry,
-    every: Duration,
-    now: Now,
-) -> &'a mut Row {
-    let grant = Grant {
-        slot: SCHEDULE_SLOT,
-        owner: Owner::generate(),
-        ..entry.grant.clone()
-    };
-    let mut new = Row::released(grant, Claimant::default(), now);
-    let row = rows.entry(SCHEDULE_SLOT).or_insert_with(|| new.clone());
-    if entry.succeeded() {
-        new.claimant.host.clone_from(&entry.claimant.host);
-        new.claimant.command = std::mem::take(&mut row.claimant.command);
-        new.claimant.note = row.claimant.note.take();
-        *row = new;
-    }
-    row.ttl = every;
+/// Returns the row of a job that has been started or declared for the first time.
+pub(super) fn first_row(key: &Key, due: &Due, now: Now) -> ScheduleRow {
+    let mut row = ScheduleRow::before_any_run(key, now);
+    row.set_times(due.period(), due.cron_expression());
     row
-}
-
-/// Removes the schedule, and what `--once` and `--order` remember. Returns whether there was any.
-pub fn retire(rows: &mut Rows) -> bool {
-    let removed = RETIRED_SLOTS.map(|slot| rows.remove(&slot));
-    removed.iter().any(Option::is_some)
 }
 
 #[cfg(test)]

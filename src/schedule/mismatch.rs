@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::identity::Job;
+use crate::records::JobIdentity;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Mismatch {
@@ -18,7 +18,7 @@ pub(crate) enum Mismatch {
         offset: Option<i32>,
     },
     /// The job that ran, and another one under the same key.
-    Jobs(Box<[Job; 2]>),
+    Jobs(Box<[JobIdentity; 2]>),
     /// A host's clock is ahead of the store's by `skew` milliseconds.
     Clock { host: String, skew: i64 },
     /// Hosts have different due times, and each ran the job.

@@ -1,27 +1,59 @@
 //! The rules of scheduled jobs, as pure functions: which due time a start belongs to, whether it
 //! has to run the job, what is recorded about it, and when the job is overdue.
+//!
+//! | file | decides |
+//! |---|---|
+//! | `calendar.rs`, `due.rs` | which due time a start belongs to |
+//! | `identity.rs` | whether two commands are the same job |
+//! | `check_in.rs` | what a start records, and whether it has something to report |
+//! | `skip_reason.rs` | whether a start has to run the job |
+//! | `check_out.rs`, `missed.rs` | what the end of a run records |
+//! | `last_success.rs` | what any run records, even one without `--every` |
+//! | `declaration.rs` | what `dblock crontab --declare` records |
+//! | `journal.rs` | which entries of the journal belong to a start |
+//! | `overdue.rs` | when the job is due next, and when it is overdue |
+//! | `evidence.rs` | which mismatch the records show |
+//!
+//! They work on a [`ScheduleState`]. How that is stored is known only to `records/`.
 
 mod calendar;
+mod check_in;
+mod check_out;
 mod decision;
+mod declaration;
 mod due;
+mod evidence;
+#[cfg(test)]
+mod fixtures;
 mod identity;
 mod journal;
 pub(crate) mod last_success;
 mod mismatch;
-mod note;
+mod missed;
+mod overdue;
+mod skip_reason;
 pub(crate) mod state;
 #[cfg(test)]
 mod stored_format;
 
 pub use calendar::Calendar;
 pub(crate) use calendar::named_zone;
+pub(crate) use check_in::{CheckIn, Stage};
+#[cfg(any(feature = "mysql", feature = "postgres"))]
+pub(crate) use check_out::note_unscheduled;
+pub(crate) use check_out::{note_run, release};
 pub(crate) use decision::Decision;
 pub use decision::SkipReason;
+pub(crate) use declaration::{Declarer, declare};
 pub(crate) use due::default_grace;
 pub use due::{Due, Every};
-pub(crate) use identity::Job;
-pub(crate) use journal::Missed;
 pub use last_success::Schedule;
 pub(crate) use mismatch::Mismatch;
+pub(crate) use missed::note_told;
+pub(crate) use overdue::is_usual;
 pub use state::ScheduleState;
-pub(crate) use state::{CheckIn, Stage};
+
+// FORWARD: crate::records::JobIdentity
+pub(crate) use crate::records::JobIdentity as Job;
+// FORWARD: crate::records::journal::Missed
+pub(crate) use crate::records::journal::Missed;

@@ -8,13 +8,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::due::Stamp;
-use super::journal::{self, Conflict, Declaration, DueRecord, Journal, WrongClock};
-use super::note::LastRun;
-use super::{Due, Every, Job, Missed};
+use super::{Due, Every};
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, Phase, Row, Terms, Token};
-use crate::records::{Condition, Ledger, MarkCheck, MarkKind, Told};
+use crate::records::journal::{Conflict, Declaration, DueRecord, Missed, RunRecord, WrongClock};
+use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind};
+use crate::records::{JobIdentity, Journal, ScheduleNote, ScheduleRow, Stamp};
 
 const NOW: Now = Now { clock: 0, day: 0 };
 
@@ -62,7 +61,7 @@ fn assert_journal(columns: Columns<'_>, journal: Journal) {
     // A journal counts only beside a schedule.
     let schedule = row(65534, [""; 4]);
     let stored = Rows::from([schedule.clone(), row(65533, columns)]);
-    assert_eq!(Journal::of(&stored), journal);
+    assert_eq!(Journal::read(&stored), journal);
 
     let mut written = Rows::from([schedule]);
     // Writing raises the revision.
@@ -75,8 +74,8 @@ fn assert_journal(columns: Columns<'_>, journal: Journal) {
     assert_stored(&written, row(65533, columns));
 }
 
-fn job(id: u32, command: &str, host: &str) -> Job {
-    Job {
+fn job(id: u32, command: &str, host: &str) -> JobIdentity {
+    JobIdentity {
         id,
         command: command.into(),
         host: host.into(),
@@ -158,7 +157,7 @@ fn journal_of_a_job_with_all_kinds_of_trouble() {
                 ..record(1799280000000, "web-1", 0, 3)
             },
         ],
-        run: Some(journal::LastRun {
+        run: Some(RunRecord {
             due: 1799280000000,
             started: 1799280300000,
             token: 1798711201048583,
@@ -221,11 +220,11 @@ fn journal_with_a_schema_and_a_wrong_clock() {
             success(1798327800000, "web-3", 504_713, 10_799_968),
             success(1798317000000, "web-1", 505_047, 0),
         ],
-        run: Some(journal::LastRun {
+        run: Some(RunRecord {
             due: 1798317000000,
             started: 1798317505047,
             token: 1798317505070508,
-            job: Job {
+            job: JobIdentity {
                 schema: Some("shop".into()),
                 ..job(2127620427, "report --daily", "web-1")
             },
@@ -247,8 +246,9 @@ fn journal_with_a_schema_and_a_wrong_clock() {
 /// Another id would make the same job on two hosts look like two jobs.
 #[test]
 fn ids_of_jobs() {
-    let new =
-        |host: &str, command: &str, schema| Job::new(&claimant([host, "", command, ""]), schema);
+    let new = |host: &str, command: &str, schema| {
+        JobIdentity::new(&claimant([host, "", command, ""]), schema)
+    };
     for (host, command, expected) in [
         (
             "web-1",
@@ -318,15 +318,15 @@ fn stamps_of_due_times() {
 fn notes_of_a_schedule() {
     let before_any_run = r#"{"token":0,"due":null,"done":false,"failures":0,"attended":false,"took":null,"failed_at":null}"#;
     let after_a_success = r#"{"token":1798797601048583,"due":{"at":1799283600000,"until":1799326800000,"line":1505276350},"done":true,"failures":0,"attended":false,"took":4,"failed_at":null}"#;
-    let success = LastRun {
+    let success = ScheduleNote {
         token: 1798797601048583,
         due: Some(night(1799283600000)),
         done: true,
         took: Some(4),
-        ..LastRun::default()
+        ..ScheduleNote::default()
     };
     let after_failures = r#"{"token":1798711201048583,"due":{"at":1799280000000,"until":1799323200000,"line":1505276350},"done":false,"failures":1,"attended":true,"took":5,"failed_at":1799280300000,"on":"web-2","exit":3}"#;
-    let failure = LastRun {
+    let failure = ScheduleNote {
         token: 1798711201048583,
         due: Some(night(1799280000000)),
         done: false,
@@ -337,22 +337,27 @@ fn notes_of_a_schedule() {
         on: Some("web-2".into()),
         exit: Some(3),
     };
-    for (text, notes) in [
-        (before_any_run, LastRun::default()),
+    for (text, note) in [
+        (before_any_run, ScheduleNote::default()),
         (after_a_success, success),
         (after_failures, failure),
     ] {
-        let (_, stored) = row(65534, ["", "", "", text]);
-        // The type has no `PartialEq`.
-        assert_eq!(format!("{:?}", LastRun::of(&stored)), format!("{notes:?}"));
-        assert_eq!(notes.text().as_deref(), Some(text));
+        let stored = Rows::from([row(65534, ["", "", "", text])]);
+        let read = ScheduleRow::read(&stored).expect("a schedule");
+        assert_eq!(read.note(), note);
+
+        let mut schedule = ScheduleRow::before_any_run(&key(), NOW);
+        schedule.set_note(note);
+        let mut written = Rows::new();
+        schedule.write(&mut written);
+        assert_stored(&written, row(65534, ["", "", "", text]));
     }
 }
 
 #[test]
 fn page_of_a_ledger() {
     let text = r#"{"revision":1,"keys":{"report":{"trouble":"MISMATCH","at":1799208000000,"missed":[1799107200000,2]}}}"#;
-    let told = Told {
+    let told = LedgerEntry {
         trouble: Some("MISMATCH".into()),
         at: 1799208000000,
         missed: Some((1799107200000, 2)),

@@ -1,0 +1,18 @@
+//! The stored form of what a start was going to run.
+
+use serde::{Deserialize, Serialize};
+
+/// The job of one start. It tells two jobs under one key apart.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct JobIdentity {
+    /// A checksum of the command and the schema.
+    pub id: u32,
+    /// The beginning of the command.
+    pub command: String,
+    /// The host's name, without its domain.
+    pub host: String,
+    /// The schema that the URL names. dblock ignores it, so it separates no locks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub schema: Option<String>,
+}

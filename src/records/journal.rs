@@ -1,0 +1,288 @@
+//! What happened at a key's last due times. Versions before 0.2.1 neither show nor obey it.
+//!
+//! The journal has to fit into one row, and that of a job with much trouble nearly fills it. A new
+//! field would push out due times, so new facts need a slot of their own.
+
+use serde::{Deserialize, Serialize};
+
+use super::codec::{self, ROW_CHARS, is_default};
+use super::job_identity::JobIdentity;
+use super::stamp::Stamp;
+use crate::lock::rules::Rows;
+use crate::lock::{JOURNAL_SLOT, Now, SCHEDULE_SLOT};
+
+/// The most entries in [`Journal::dues`], if there is room.
+const DUE_TIMES_MAX: usize = 6;
+
+/// The most entries in [`Journal::gaps`].
+pub(crate) const GAPS_MAX: usize = 4;
+
+/// The most entries in [`DueRecord::dropped`].
+pub(crate) const DROPPED_MAX: usize = 4;
+
+/// The most entries in [`Conflict::ids`].
+pub(crate) const CONFLICT_IDS_MAX: usize = 4;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Journal {
+    /// Rises with each change, so that the newest of several copies can be chosen.
+    pub revision: u64,
+    /// The `--grace` of the last run, in milliseconds.
+    #[serde(skip_serializing_if = "is_default")]
+    pub grace: Option<u64>,
+    /// The offset from UTC of the next due time, in seconds, if its zone has no name.
+    #[serde(skip_serializing_if = "is_default")]
+    pub offset: Option<i32>,
+    /// The due time of the last success.
+    #[serde(skip_serializing_if = "is_default")]
+    pub last_due: Option<i64>,
+    /// The last due times, in the order of their first starts.
+    pub dues: Vec<DueRecord>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub run: Option<RunRecord>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub conflict: Option<Conflict>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub clock: Option<WrongClock>,
+    /// The last gap of missed due times.
+    #[serde(skip_serializing_if = "is_default")]
+    pub missed: Option<Missed>,
+    /// The first and the last due time of the gaps before that one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub gaps: Vec<(i64, i64)>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub declared: Option<Declaration>,
+}
+
+/// What `dblock crontab --declare` has said about a job.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Declaration {
+    /// A checksum of what identifies its crontab.
+    pub crontab: u32,
+    /// When its times became known, if that was not through a start.
+    pub since: Option<i64>,
+    /// A checksum of the host's name, while only one host has declared the job. Version 0.2.1 drops
+    /// it when it writes the journal.
+    #[serde(skip_serializing_if = "is_default")]
+    pub host: Option<u32>,
+}
+
+/// What happened at one due time. Times are by the clocks of the hosts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct DueRecord {
+    #[serde(flatten)]
+    pub stamp: Stamp,
+    /// The host of the first start.
+    pub host: String,
+    /// How many milliseconds after the due time that start came.
+    pub delay: i64,
+    /// How far that host's clock was ahead of the store's; 0 if they agreed well enough.
+    #[serde(skip_serializing_if = "is_default")]
+    pub skew: i64,
+    /// Whether a person made that start, so that it says nothing about the scheduler.
+    #[serde(skip_serializing_if = "is_default")]
+    pub manual: bool,
+    /// The starts that found the job still to be done, counted until the queue is full.
+    pub starts: u8,
+    /// The runs that never ended, apart from the last one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub deaths: u16,
+    /// Whether a run has succeeded.
+    #[serde(skip_serializing_if = "is_default")]
+    pub done: bool,
+    /// The last starts that came outside the grace, and ran nothing.
+    #[serde(skip_serializing_if = "is_default")]
+    pub dropped: Vec<i64>,
+}
+
+/// The last run that has begun.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct RunRecord {
+    pub due: i64,
+    /// When its dblock was started.
+    pub started: i64,
+    pub token: u64,
+    #[serde(flatten)]
+    pub job: JobIdentity,
+    #[serde(skip_serializing_if = "is_default")]
+    pub manual: bool,
+    pub ended: bool,
+}
+
+/// Different commands that were started for the same due time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Conflict {
+    /// The [ids](JobIdentity::id) of the commands.
+    pub ids: Vec<u32>,
+    /// The first and the last such due time.
+    pub first: i64,
+    pub last: i64,
+    /// The job that ran and one that did not, once it is certain that they are two jobs.
+    pub jobs: Option<[JobIdentity; 2]>,
+}
+
+/// The last start whose host disagreed with the store about the time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct WrongClock {
+    pub host: String,
+    /// How many milliseconds its clock was ahead; negative if it was behind.
+    pub skew: i64,
+    /// When it started, by the store's clock.
+    pub at: i64,
+    /// Whether another start has agreed with the store, which shows that the host is wrong.
+    pub refuted: bool,
+    /// The token of the last run by a clock that was ahead.
+    pub token: u64,
+}
+
+/// The due times that passed without a success, before a later one had one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Missed {
+    /// Their number in the last such gap, and the first and the last of these.
+    pub count: u64,
+    pub first: i64,
+    pub last: i64,
+    /// Their number in all gaps. It never falls, so a reader can tell what is new.
+    pub total: u64,
+    /// Whether `dblock alert` has told somebody of the last gap.
+    #[serde(skip_serializing_if = "is_default")]
+    pub told: bool,
+}
+
+impl Journal {
+    /// Reads the journal of a key. Without a schedule it is void, because the `retire` of earlier
+    /// versions leaves it behind.
+    pub(crate) fn read(rows: &Rows) -> Self {
+        match rows.get(&JOURNAL_SLOT) {
+            Some(row) if rows.contains_key(&SCHEDULE_SLOT) => codec::decode_row(row),
+            _ => Self::default(),
+        }
+    }
+
+    /// Writes the journal with its next revision. Does nothing if the key has no schedule.
+    pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
+        let Some(schedule) = rows.get(&SCHEDULE_SLOT) else {
+            return;
+        };
+        self.revision = self.revision.saturating_add(1);
+        let row = codec::json_row(&schedule.grant.key, JOURNAL_SLOT, &self.into_json(), now);
+        rows.insert(JOURNAL_SLOT, row);
+    }
+
+    /// Returns the JSON of as much as fits into a row.
+    fn into_json(mut self) -> String {
+        keep_last(&mut self.dues, DUE_TIMES_MAX);
+        loop {
+            let json = codec::encode(&self);
+            if json.chars().count() <= ROW_CHARS {
+                return json;
+            }
+            let has_shrunk = self.drop_least_important();
+            if !has_shrunk {
+                return "{}".to_owned();
+            }
+        }
+    }
+
+    /// Removes the one fact that can best be spared. Returns `false` if none is left.
+    fn drop_least_important(&mut self) -> bool {
+        if let Some(declaration) = &mut self.declared
+            && declaration.host.is_some()
+        {
+            // The host only allows a suggestion, so it must not cost a due time its place.
+            declaration.host = None;
+        } else if self.dues.len() > 1 {
+            self.dues.remove(0);
+        } else if self.conflict.is_some() {
+            self.conflict = None;
+        } else if self.run.is_some() {
+            self.run = None;
+        } else {
+            return false;
+        }
+        true
+    }
+}
+
+/// Removes the oldest entries of a list, so that at most `count` remain.
+pub(crate) fn keep_last<T>(list: &mut Vec<T>, count: usize) {
+    list.drain(..list.len().saturating_sub(count));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn largest_journal_keeps_its_latest_due_time_and_its_misses() {
+        let job = || JobIdentity {
+            id: u32::MAX,
+            command: "\"".repeat(57),
+            host: "h".repeat(25),
+            schema: Some("s".repeat(25)),
+        };
+        let time = 1_800_000_000_000;
+        let record = |at| DueRecord {
+            stamp: Stamp {
+                at,
+                until: time,
+                line: u32::MAX,
+            },
+            host: job().host,
+            dropped: vec![time; DROPPED_MAX],
+            ..DueRecord::default()
+        };
+        let journal = Journal {
+            dues: (0..9).map(record).collect(),
+            run: Some(RunRecord {
+                job: job(),
+                ..RunRecord::default()
+            }),
+            conflict: Some(Conflict {
+                jobs: Some([job(), job()]),
+                ..Conflict::default()
+            }),
+            clock: Some(WrongClock::default()),
+            missed: Some(Missed {
+                first: time,
+                last: time,
+                ..Missed::default()
+            }),
+            ..Journal::default()
+        };
+        let json = journal.clone().into_json();
+        assert!(json.chars().count() <= ROW_CHARS);
+        let read: Journal = codec::decode(&json);
+        assert_eq!(read.dues.last(), journal.dues.last());
+        assert_eq!(read.missed, journal.missed);
+    }
+
+    #[test]
+    fn only_the_last_six_due_times_are_kept() {
+        let record = |delay| DueRecord {
+            delay,
+            ..DueRecord::default()
+        };
+        let journal = Journal {
+            dues: (0..9).map(record).collect(),
+            ..Journal::default()
+        };
+        let read: Journal = codec::decode(&journal.into_json());
+        assert_eq!(read.dues, Vec::from_iter((3..9).map(record)));
+    }
+
+    #[test]
+    fn a_journal_without_a_schedule_is_void() {
+        let key = crate::lock::Key::from_store("k".into());
+        let row = codec::json_row(&key, JOURNAL_SLOT, r#"{"revision":3}"#, Now::default());
+        let rows = Rows::from([(JOURNAL_SLOT, row)]);
+        assert_eq!(Journal::read(&rows), Journal::default());
+    }
+}

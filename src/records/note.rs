@@ -1,0 +1,72 @@
+//! The outcome of a scheduled job's last runs. Version 0.2 reads and writes it too, and earlier
+//! versions ignore it.
+
+use serde::{Deserialize, Serialize};
+
+use super::codec;
+use super::stamp::Stamp;
+use crate::lock::TEXT_MAX_CHARS;
+
+/// The JSON in the column `note` of a schedule's row. Only the end of a run changes it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ScheduleNote {
+    /// The token of the last run that has ended, or 0.
+    pub token: u64,
+    /// The latest due time that a host has tried.
+    pub due: Option<Stamp>,
+    /// Whether a run for that due time has succeeded.
+    pub done: bool,
+    /// How many runs for that due time have failed.
+    pub failures: u16,
+    /// Whether a person started the last run.
+    pub attended: bool,
+    /// The length of the last successful run, in milliseconds.
+    pub took: Option<u64>,
+    /// The end of the last unsuccessful run, by the store's clock.
+    pub failed_at: Option<i64>,
+    /// The host of that run, for stores without a history.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub on: Option<String>,
+    /// The exit status of that run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub exit: Option<u8>,
+}
+
+impl ScheduleNote {
+    /// Returns the JSON, without the host if it would not fit into one column.
+    pub(super) fn into_json(mut self) -> String {
+        let whole = codec::encode(&self);
+        if whole.len() <= TEXT_MAX_CHARS {
+            return whole;
+        }
+        self.on = None;
+        codec::encode(&self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_largest_note_fits_into_its_column() {
+        let far_future = 200_000_000_000_000;
+        let note = ScheduleNote {
+            token: u64::MAX,
+            due: Some(Stamp {
+                at: far_future,
+                until: far_future,
+                line: u32::MAX,
+            }),
+            failures: u16::MAX,
+            took: Some(u64::MAX),
+            failed_at: Some(i64::MIN),
+            on: Some("h".repeat(TEXT_MAX_CHARS)),
+            exit: Some(u8::MAX),
+            ..ScheduleNote::default()
+        };
+        let json = note.into_json();
+        assert!(json.len() <= TEXT_MAX_CHARS, "{json}");
+    }
+}

@@ -1,0 +1,13 @@
+//! The stored form of a due time.
+
+use serde::{Deserialize, Serialize};
+
+/// A due time, with what another host needs to tell whether it is also its own.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Stamp {
+    pub at: i64,
+    /// The exclusive upper bound of due times that count as the same one.
+    pub until: i64,
+    /// A checksum of the crontab fields; 0 for an interval.
+    pub line: u32,
+}

@@ -1,0 +1,181 @@
+//! Compares a host's clock with the store's.
+//!
+//! A host chooses its due time by its own clock, so a wrong clock runs the job for the wrong due
+//! time. But if the two clocks disagree, either may be wrong. The host therefore goes by its own
+//! until another start has agreed with the store.
+
+use std::time::Duration;
+
+use crate::lock::{after, millis};
+use crate::records::journal::DueRecord;
+use crate::schedule::due::{Due, default_grace};
+use crate::schedule::mismatch::Mismatch;
+use crate::schedule::state::ScheduleState;
+
+/// The verdict on a host's clock. `skew` is how many milliseconds it is ahead of the store's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum HostClock {
+    /// It is close enough to the store's, or it does not matter.
+    Accepted,
+    /// It disagrees with the store's, and nothing shows which of them is wrong.
+    Disputed { skew: i64 },
+    /// It disagrees with the store's, and another start has agreed with the store.
+    Wrong {
+        skew: i64,
+        /// Whether this start has to report it. Of hosts that start together, only the first does.
+        is_news: bool,
+    },
+}
+
+impl HostClock {
+    pub(super) fn is_wrong(self) -> bool {
+        matches!(self, Self::Wrong { .. })
+    }
+
+    /// Returns the start as it counts under this verdict.
+    pub(super) fn adjust(self, mut due: Due) -> Due {
+        match self {
+            Self::Accepted => due,
+            // The start keeps its due time. The skew marks what it records as doubtful.
+            Self::Disputed { skew } => {
+                due.skew = skew;
+                due
+            }
+            // The start gets the due time that it has by the store's clock.
+            Self::Wrong { skew, .. } => due.moved(due.every.clone(), due.started - skew),
+        }
+    }
+
+    /// Returns what the start has to report about its clock.
+    pub(super) fn mismatch(self, due: &Due) -> Option<Mismatch> {
+        match self {
+            Self::Wrong { skew, is_news } if is_news => Some(Mismatch::Clock {
+                host: due.job.host.clone(),
+                skew,
+            }),
+            _ => None,
+        }
+    }
+}
+
+impl ScheduleState {
+    /// Judges the clock of a host that started `waited` ago, and records a disagreement.
+    pub(super) fn check_clock(&mut self, due: &Due, waited: Duration) -> HostClock {
+        let store_time = self.now;
+        let host_time = after(due.started, waited);
+        let tolerance = default_grace(due.spacing());
+        let is_near_store_time =
+            |moment: i64| millis(moment.saturating_sub(store_time).saturating_abs()) <= tolerance;
+
+        // An interval counts by the store's clock alone.
+        if due.is_interval() || is_near_store_time(host_time) {
+            // This start sides with the store against any host that has disagreed with it.
+            if let Some(wrong_clock) = &mut self.journal.clock {
+                wrong_clock.refuted = true;
+            }
+            return HostClock::Accepted;
+        }
+
+        let skew = host_time.saturating_sub(store_time);
+        let mut wrong_clock = self.wrong_clock().cloned().unwrap_or_default();
+        let has_just_agreed_with_store = |record: &DueRecord| {
+            let is_other_host = record.host != due.job.host;
+            is_other_host && record.skew == 0 && is_near_store_time(record.started())
+        };
+        let is_refuted =
+            wrong_clock.refuted || self.journal.dues.iter().any(has_just_agreed_with_store);
+        // Hosts that start together share the entry of the first.
+        let is_news = !is_near_store_time(wrong_clock.at);
+        if is_news {
+            wrong_clock.host.clone_from(&due.job.host);
+            wrong_clock.skew = skew;
+            wrong_clock.at = store_time;
+        }
+        wrong_clock.refuted = is_refuted;
+        self.journal.clock = Some(wrong_clock);
+
+        if is_refuted {
+            HostClock::Wrong { skew, is_news }
+        } else {
+            HostClock::Disputed { skew }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::fixtures::{TestKey, at, interval, start};
+    use crate::schedule::{Decision, Stage};
+
+    /// Lets a host whose clock is three hours ahead start at a minute of the store's.
+    fn arrive_ahead(key: &mut TestKey, host: &str, minute: u32) -> Decision {
+        let due = start(host, "report", minute + 180);
+        key.check_in(&due, Stage::Arriving, minute)
+    }
+
+    fn three_hours_ahead(host: &str) -> Option<Mismatch> {
+        Some(Mismatch::Clock {
+            host: host.into(),
+            skew: at(180),
+        })
+    }
+
+    #[test]
+    fn a_difference_within_the_default_grace_is_accepted() {
+        let skew = |store_minute| {
+            let due = start("web-1", "report", 120);
+            let decision = TestKey::default().check_in(&due, Stage::Arriving, store_minute);
+            decision.due.skew
+        };
+        assert_eq!(skew(105), 0);
+        assert_eq!(skew(135), 0);
+        assert_eq!(skew(104), at(16));
+        assert_eq!(skew(136), -at(16));
+    }
+
+    #[test]
+    fn the_clock_of_an_interval_job_does_not_matter() {
+        let mut key = TestKey::default();
+        key.check_in(&interval(600), Stage::Arriving, 60);
+        assert_eq!(key.state(60).journal.clock, None);
+    }
+
+    #[test]
+    fn a_host_goes_by_its_own_clock_while_nobody_agrees_with_the_store() {
+        let decision = arrive_ahead(&mut TestKey::default(), "fast", 60);
+        assert_eq!(decision.due.at, at(240));
+        assert_eq!(decision.mismatch, None);
+    }
+
+    #[test]
+    fn a_host_goes_by_the_store_if_another_has_just_agreed_with_it() {
+        let mut key = TestKey::default();
+        key.arrive(&start("web-1", "report", 60));
+        let decision = arrive_ahead(&mut key, "fast", 60);
+        assert_eq!(decision.due.at, at(60));
+        assert_eq!(decision.due.skew, 0);
+        assert_eq!(decision.mismatch, three_hours_ahead("fast"));
+    }
+
+    #[test]
+    fn a_later_start_with_a_right_clock_settles_the_dispute() {
+        let mut key = TestKey::default();
+        arrive_ahead(&mut key, "fast", 60);
+        key.arrive(&start("web-1", "report", 61));
+        let decision = arrive_ahead(&mut key, "fast", 120);
+        assert_eq!(decision.due.at, at(120));
+        assert_eq!(decision.mismatch, three_hours_ahead("fast"));
+    }
+
+    #[test]
+    fn of_hosts_that_start_together_only_the_first_reports() {
+        let mut key = TestKey::default();
+        key.arrive(&start("web-1", "report", 60));
+        arrive_ahead(&mut key, "fast", 60);
+        let second = arrive_ahead(&mut key, "also-fast", 61);
+        assert_eq!(second.due.at, at(60));
+        assert_eq!(second.mismatch, None);
+        assert_eq!(key.state(61).mismatch(), three_hours_ahead("fast"));
+    }
+}

@@ -1,0 +1,129 @@
+//! Notices starts at times that `--every` does not explain.
+//!
+//! If cron starts a job every 20 minutes and `--every` says hourly, two of three starts are
+//! *dropped*: they find their due time served, and run nothing. Nobody would notice that.
+
+use std::time::Duration;
+
+use crate::lock::{Holder, millis};
+use crate::records::journal::{DROPPED_MAX, keep_last};
+use crate::schedule::due::Due;
+use crate::schedule::mismatch::Mismatch;
+use crate::schedule::state::ScheduleState;
+
+/// Starts that are closer than this come from the same tick of the hosts' schedulers.
+const SAME_TICK: Duration = Duration::from_secs(30);
+
+impl ScheduleState {
+    /// Looks at a start that another run serves. It is recorded as dropped if it is within the
+    /// grace neither of its due time nor of the start of that run.
+    ///
+    /// Returns the mismatch if this start is the one to report it.
+    pub(super) fn check_start_time(&mut self, due: &Due, holders: &[Holder]) -> Option<Mismatch> {
+        if due.is_on_time() || self.time_since_serving_start(due, holders) <= due.grace() {
+            return None;
+        }
+
+        let dropped = &mut self.journal.record_or_add(due).dropped;
+        // A repeated call finds its own start recorded, and gets the same answer again.
+        let is_repeated_call = dropped.last() == Some(&due.started);
+        if !is_repeated_call {
+            // The first host of the fleet stands for all that start with it.
+            if dropped.last().is_some_and(|last| is_same_tick(due, *last)) {
+                return None;
+            }
+            dropped.push(due.started);
+        }
+        let is_first_of_due_time = dropped.len() == 1;
+        keep_last(dropped, DROPPED_MAX);
+
+        // One report for each due time is enough. But if another zone explains all starts, each of
+        // them is a due time of its own to the scheduler.
+        let mismatch = self.describe_starts(due.calendar());
+        let is_other_zone = matches!(mismatch, Mismatch::Starts { offset, .. } if offset.is_some());
+        (is_first_of_due_time || is_other_zone).then_some(mismatch)
+    }
+
+    /// Returns how long before this start the run that serves it was started.
+    fn time_since_serving_start(&self, due: &Due, holders: &[Holder]) -> Duration {
+        if !due.is_interval()
+            && let Some(run) = self.journal.run_for(due)
+        {
+            return millis(due.started.saturating_sub(run.started));
+        }
+        // Intervals count by the store's clock, and earlier versions record no starts.
+        let since_last_success_began = self.age() + self.took().unwrap_or_default();
+        let running = holders.iter().find(|holder| holder.is_running());
+        running.map_or(since_last_success_began, |run| run.held)
+    }
+}
+
+/// Returns whether a start came together with an earlier one.
+fn is_same_tick(due: &Due, earlier_start: i64) -> bool {
+    millis(due.started.saturating_sub(earlier_start)) < SAME_TICK.min(due.grace())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::fixtures::{TestKey, at, hourly};
+
+    fn dropped(key: &TestKey) -> Vec<i64> {
+        key.state(119).journal.dues[0].dropped.clone()
+    }
+
+    #[test]
+    fn a_start_within_the_grace_of_its_due_time_is_fine() {
+        let mut key = TestKey::with_successes(&[60]);
+        assert_eq!(key.arrive(&hourly(75)).mismatch, None);
+        assert!(dropped(&key).is_empty());
+    }
+
+    #[test]
+    fn a_start_within_the_grace_of_a_late_run_is_fine() {
+        let mut key = TestKey::with_successes(&[80]);
+        assert_eq!(key.arrive(&hourly(95)).mismatch, None);
+        assert!(key.arrive(&hourly(96)).mismatch.is_some());
+    }
+
+    #[test]
+    fn only_the_first_dropped_start_of_a_due_time_reports() {
+        let mut key = TestKey::with_successes(&[60]);
+        let first = key.arrive(&hourly(80)).mismatch;
+        assert!(matches!(first, Some(Mismatch::Starts { .. })));
+        assert_eq!(key.arrive(&hourly(100)).mismatch, None);
+        assert_eq!(dropped(&key), [at(80), at(100)]);
+    }
+
+    #[test]
+    fn a_repeated_call_reports_again_and_another_host_does_not() {
+        let mut key = TestKey::with_successes(&[60]);
+        let first = key.arrive(&hourly(80)).mismatch;
+        assert_eq!(key.arrive(&hourly(80)).mismatch, first);
+        let mut other_host = hourly(80);
+        other_host.started += 2000;
+        assert_eq!(key.arrive(&other_host).mismatch, None);
+        assert_eq!(dropped(&key), [at(80)]);
+    }
+
+    #[test]
+    fn only_the_last_four_dropped_starts_are_kept() {
+        let mut key = TestKey::with_successes(&[60]);
+        for minute in [80, 85, 90, 95, 100] {
+            key.arrive(&hourly(minute));
+        }
+        assert_eq!(dropped(&key), [85, 90, 95, 100].map(at));
+    }
+
+    #[test]
+    fn a_person_and_a_start_that_catches_up_may_come_at_any_time() {
+        let mut key = TestKey::with_successes(&[60]);
+        let mut by_hand = hourly(80);
+        by_hand.attended = true;
+        assert_eq!(key.arrive(&by_hand).mismatch, None);
+        let mut catching_up = hourly(100);
+        catching_up.catches_up = true;
+        assert_eq!(key.arrive(&catching_up).mismatch, None);
+        assert!(dropped(&key).is_empty());
+    }
+}

@@ -1,0 +1,206 @@
+//! What the end of a run records in the schedule's note and in the journal.
+
+use super::due::Due;
+use super::last_success;
+use super::state::ScheduleState;
+use crate::lock::rules::{self, Rows};
+use crate::lock::{End, Ending, Entry, Grant, Now, Released, to_millis, to_signed_millis};
+use crate::records::{Journal, ScheduleNote, ScheduleRow};
+
+/// Records the end of a scheduled run. A duplicate, or a record that arrives after that of a
+/// later run, undoes nothing.
+pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
+    let state = ScheduleState::of(rows, now).unwrap_or_else(|| {
+        let row = last_success::first_row(&entry.grant.key, due, now);
+        ScheduleState::from_records(&row, Journal::default(), now)
+    });
+    if state.is_stale(entry, due) {
+        return;
+    }
+    let mut row = ScheduleRow::after_run(rows, entry, now);
+    row.set_times(due.period(), due.cron_expression());
+    row.set_note(state.note_after(entry, due));
+    row.write(rows);
+    state.journal_after(entry, due).write(rows, now);
+}
+
+/// Records the end of a run that has no due time. A success makes up for the last due time, but
+/// not for those before it.
+pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
+    let is_unscheduled_success = entry.succeeded() && entry.every.is_none();
+    // The missed due times have to be counted from the success that this one replaces.
+    if is_unscheduled_success && let Some(before) = ScheduleState::of(rows, now) {
+        let journal = before.journal_after_unscheduled_success(entry);
+        if journal != before.journal {
+            journal.write(rows, now);
+        }
+    }
+    last_success::note_end(rows, entry, now);
+}
+
+/// Releases a lease and, if the row was still its own, records the end of its job.
+pub(crate) fn release(
+    rows: &mut Rows,
+    grant: &Grant,
+    end: End,
+    entry: Option<&Entry>,
+    now: Now,
+) -> Released {
+    let released = rules::release(rows, grant, end, now);
+    if released == Released::Released
+        && let Some(entry) = entry
+    {
+        note_unscheduled(rows, entry, now);
+    }
+    released
+}
+
+impl ScheduleState {
+    /// Returns whether the note already has this run or a later one, and can learn nothing from it.
+    fn is_stale(&self, entry: &Entry, due: &Due) -> bool {
+        let is_overtaken = entry.grant.token.0 <= self.note.token && self.note_covers(due);
+        // A success counts however late it is reported, if its due time is still open.
+        let is_still_open = !self.note.done && self.note.due == Some(due.stamp());
+        let settles_due_time = entry.succeeded() && is_still_open;
+        is_overtaken && !settles_due_time
+    }
+
+    fn note_after(&self, entry: &Entry, due: &Due) -> ScheduleNote {
+        let mut note = self.note.clone();
+        // Each run after a success begins a new interval.
+        let begins_interval = due.is_interval() && note.done;
+        if begins_interval || !self.note_covers(due) {
+            note.due = Some(due.stamp());
+            note.done = false;
+            note.failures = 0;
+        }
+        note.token = entry.grant.token.0;
+        note.attended = due.attended;
+        if entry.succeeded() {
+            note.done = true;
+            note.took = Some(to_millis(entry.held));
+            note.failed_at = None;
+            note.on = None;
+            note.exit = None;
+        } else {
+            if uses_up_a_try(entry, due) {
+                note.failures = note.failures.saturating_add(1);
+            }
+            note.failed_at = Some(self.now);
+            note.on = Some(entry.claimant.host.clone());
+            note.exit = entry.status;
+        }
+        note
+    }
+
+    fn journal_after(&self, entry: &Entry, due: &Due) -> Journal {
+        let mut journal = self.journal.clone();
+        if let Some(run) = &mut journal.run
+            && run.token == entry.grant.token.0
+        {
+            run.ended = true;
+        }
+        if entry.succeeded() {
+            journal.record_or_add(due).done = true;
+            journal.last_due = Some(due.at);
+            if let Some(gap) = self.missed_before(due) {
+                journal.add_gap(gap);
+            }
+        }
+        journal.set_grace_and_offset(due);
+        journal
+    }
+
+    fn journal_after_unscheduled_success(&self, entry: &Entry) -> Journal {
+        let began = self.now - to_signed_millis(entry.held);
+        let due = Due::new(self.every(), began);
+        let mut journal = self.journal.clone();
+        if let Some(gap) = self.missed_before(&due) {
+            journal.add_gap(gap);
+        }
+        // A run that took its host down is not in the note, so only the journal can show that its
+        // due time has been made up for.
+        if journal.run_for(&due).is_some() {
+            journal.record_or_add(&due).done = true;
+        }
+        journal
+    }
+}
+
+/// Returns whether a failed run counts against the tries of its due time. A missing command or a
+/// shutdown is the host's fault, and a person may try as often as they like.
+fn uses_up_a_try(entry: &Entry, due: &Due) -> bool {
+    let is_fault_of_job = matches!(
+        entry.ending,
+        Ending::Exited | Ending::Signaled | Ending::Timeout
+    );
+    is_fault_of_job && !due.attended
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::schedule::fixtures::{TestKey, exited, hourly, interval, lease, now};
+
+    fn is_open(key: &TestKey, minute: u32) -> bool {
+        let state = key.state(minute);
+        let skip_reason = state.skip_reason(&hourly(minute), &[], Duration::ZERO);
+        skip_reason.is_none()
+    }
+
+    #[test]
+    fn a_repeated_or_late_note_takes_nothing_back() {
+        let mut key = TestKey::default();
+        for _ in 0..2 {
+            key.check_out(&lease(1, 1), 3, &hourly(60), 61);
+        }
+        assert_eq!(key.state(61).note.failures, 1);
+        key.check_out(&lease(2, 1), 0, &hourly(120), 121);
+        let before = key.rows.clone();
+        key.check_out(&lease(1, 1), 3, &hourly(60), 122);
+        assert_eq!(key.rows, before);
+    }
+
+    #[test]
+    fn a_success_that_is_reported_after_a_later_failure_still_counts() {
+        let mut key = TestKey::default();
+        key.check_out(&lease(2, 1), 3, &hourly(60), 62);
+        key.check_out(&lease(1, 1), 0, &hourly(60), 63);
+        assert!(!is_open(&key, 64));
+    }
+
+    #[test]
+    fn the_host_of_a_failure_is_noted_if_it_fits() {
+        for (host, noted) in [("web-1".to_owned(), Some("web-1")), ("x".repeat(200), None)] {
+            let mut run = lease(1, 1);
+            run.claimant.host = host;
+            let mut key = TestKey::default();
+            key.check_out(&run, 3, &hourly(60), 61);
+            assert_eq!(key.state(62).failure(), (noted, Some(3)));
+        }
+    }
+
+    #[test]
+    fn a_command_that_cannot_be_started_uses_up_no_try() {
+        let mut key = TestKey::default();
+        let entry = Entry::reported_by_others(&lease(1, 0), Ending::NotStarted, None);
+        note_run(&mut key.rows, &entry, &hourly(60), now(60));
+        assert_eq!(key.state(60).note.failures, 0);
+        assert!(key.state(60).failed_at().is_some());
+    }
+
+    #[test]
+    fn a_repair_settles_a_due_time_and_a_trial_does_not() {
+        let mut key = TestKey::default();
+        key.check_out(&lease(1, 1), 3, &hourly(60), 61);
+        assert!(is_open(&key, 62));
+        note_unscheduled(&mut key.rows, &exited(&lease(2, 1), 0), now(70));
+        assert!(!is_open(&key, 71));
+        let mut trial = interval(100);
+        trial.attended = true;
+        key.check_out(&lease(3, 1), 0, &trial, 101);
+        assert!(is_open(&key, 120));
+    }
+}

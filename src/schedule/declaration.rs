@@ -1,0 +1,185 @@
+//! What a declaration records: that a job is expected, although it may never have started.
+
+use std::time::Duration;
+
+use super::due::{Due, Every};
+use super::state::ScheduleState;
+use super::{identity, last_success};
+use crate::lock::rules::Rows;
+use crate::lock::{Key, Now};
+use crate::records::journal::Declaration;
+use crate::records::{Journal, ScheduleRow};
+
+/// A crontab on one host.
+pub(crate) struct Declarer {
+    /// A checksum that is the same for this crontab on every host.
+    pub crontab: u32,
+    host: String,
+}
+
+impl Declarer {
+    pub(crate) fn new(prefix: &str, crontab: &str, host: String) -> Self {
+        Self {
+            crontab: crc32fast::hash(format!("{prefix}\n{crontab}").as_bytes()),
+            host,
+        }
+    }
+
+    fn host_checksum(&self) -> u32 {
+        crc32fast::hash(self.host.as_bytes())
+    }
+
+    /// Returns the declaration that replaces an earlier one, as long as the times stay the same.
+    fn declaration_after(&self, earlier: Option<Declaration>) -> Declaration {
+        let host = self.host_checksum();
+        let is_only_host = earlier.is_none_or(|earlier| earlier.host == Some(host));
+        Declaration {
+            crontab: self.crontab,
+            since: earlier.and_then(|earlier| earlier.since),
+            host: is_only_host.then_some(host),
+        }
+    }
+}
+
+/// Expects a job from its next due time on.
+pub(crate) fn declare(
+    rows: &mut Rows,
+    key: &Key,
+    every: &Every,
+    grace: Option<Duration>,
+    declarer: &Declarer,
+    now: Now,
+) {
+    let mut due = Due::new(every.clone(), now.day);
+    due.grace = grace;
+    let stored = ScheduleState::of(rows, now);
+    let stored = stored.as_ref();
+    let mut journal = stored.map_or_else(Journal::default, |state| state.journal.clone());
+    let mut declaration = declarer.declaration_after(journal.declared);
+
+    let has_same_times = stored.is_some_and(|state| state.has_times_of(&due));
+    if !has_same_times {
+        // The new times begin now, but a job that is overdue stays so.
+        if !stored.is_some_and(ScheduleState::is_overdue) {
+            declaration.since = Some(now.day);
+        }
+        let mut row =
+            ScheduleRow::read(rows).unwrap_or_else(|| last_success::first_row(key, &due, now));
+        row.set_times(due.period(), due.cron_expression());
+        row.write(rows);
+        journal.set_grace_and_offset(&due);
+    }
+
+    journal.declared = Some(declaration);
+    if stored.is_none_or(|state| state.journal != journal) {
+        journal.write(rows, now);
+    }
+}
+
+impl ScheduleState {
+    /// Returns whether the job has the times that are being declared. Zones are not compared,
+    /// because the one that the starts have shown is better than the one a declaration assumes.
+    fn has_times_of(&self, declared: &Due) -> bool {
+        match (&self.calendar, declared.calendar()) {
+            (Some(stored), Some(declared)) => stored.fields() == declared.fields(),
+            (None, None) => self.interval() == declared.period(),
+            (Some(_), None) | (None, Some(_)) => false,
+        }
+    }
+
+    /// Returns the checksum of the crontab that declared the job last.
+    pub(crate) fn declaring_crontab(&self) -> Option<u32> {
+        Some(self.journal.declared?.crontab)
+    }
+
+    /// Returns whether a host has declared the job, and no other is known to have declared or
+    /// started it.
+    pub(crate) fn is_known_only_to(&self, declarer: &Declarer) -> bool {
+        let declared_on = self.journal.declared.and_then(|declared| declared.host);
+        let short_name = identity::short_host(&declarer.host);
+        declared_on == Some(declarer.host_checksum())
+            && self.last_host().is_none_or(|host| host == declarer.host)
+            && self.journal.dues.iter().all(|due| due.host == short_name)
+    }
+
+    /// Returns the first due time of a declared job, until it has had a success since.
+    pub(super) fn first_declared(&self) -> Option<i64> {
+        let declared_at = self.journal.declared?.since?;
+        let has_succeeded_since = self.has_ever_succeeded() && self.since() >= declared_at;
+        if has_succeeded_since {
+            return None;
+        }
+        Some(self.next_due(declared_at))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::fixtures::{self, TestKey, at, hourly, now, start};
+
+    const HOURLY: &str = "CRON_TZ=UTC 0 * * * *";
+    const AT_HALF_PAST: &str = "CRON_TZ=UTC 30 * * * *";
+
+    fn crontab_on(host: &str) -> Declarer {
+        Declarer::new("", "root", host.into())
+    }
+
+    fn declare_on(key: &mut TestKey, host: &str, calendar: &str, minute: u32) {
+        let every = Every::Calendar(calendar.parse().expect("a calendar"));
+        let name = fixtures::key_name();
+        let declarer = crontab_on(host);
+        declare(&mut key.rows, &name, &every, None, &declarer, now(minute));
+    }
+
+    #[test]
+    fn a_declared_job_is_overdue_if_its_first_due_time_passes() {
+        let mut key = TestKey::default();
+        declare_on(&mut key, "web-1", HOURLY, 70);
+        assert_eq!(key.state(70).due_at(), at(120));
+        assert!(!key.state(135).is_overdue());
+        assert!(key.state(136).is_overdue());
+    }
+
+    #[test]
+    fn the_same_fields_change_nothing_even_in_another_zone() {
+        let mut key = TestKey::default();
+        declare_on(&mut key, "web-1", HOURLY, 70);
+        let before = key.rows.clone();
+        declare_on(&mut key, "web-1", "CRON_TZ=Asia/Kolkata 0 * * * *", 200);
+        assert_eq!(key.rows, before);
+    }
+
+    #[test]
+    fn new_times_begin_when_they_are_declared() {
+        let mut key = TestKey::default();
+        key.run(&hourly(60), 0);
+        declare_on(&mut key, "web-1", AT_HALF_PAST, 110);
+        assert_eq!(key.state(110).due_at(), at(150));
+        assert_eq!(key.state(110).last_host(), Some("web-1"));
+    }
+
+    #[test]
+    fn new_times_do_not_excuse_a_job_that_is_overdue() {
+        let mut key = TestKey::default();
+        key.run(&hourly(60), 0);
+        declare_on(&mut key, "web-1", AT_HALF_PAST, 200);
+        assert!(key.state(200).is_overdue());
+    }
+
+    #[test]
+    fn a_job_is_known_only_to_one_host_until_another_declares_or_starts_it() {
+        let is_private = |key: &TestKey| key.state(120).is_known_only_to(&crontab_on("web-1"));
+        let mut declared_twice = TestKey::default();
+        declare_on(&mut declared_twice, "web-1", HOURLY, 70);
+        assert!(is_private(&declared_twice));
+        declare_on(&mut declared_twice, "web-2", HOURLY, 71);
+        declare_on(&mut declared_twice, "web-1", HOURLY, 72);
+        assert!(!is_private(&declared_twice));
+
+        let mut started_elsewhere = TestKey::default();
+        declare_on(&mut started_elsewhere, "web-1", HOURLY, 70);
+        started_elsewhere.arrive(&start("web-2", "report", 120));
+        assert!(!is_private(&started_elsewhere));
+    }
+}

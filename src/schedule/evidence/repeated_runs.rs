@@ -1,0 +1,90 @@
+//! Evidence that hosts disagree about the due times, so that each runs the job for its own.
+
+use crate::lock::millis;
+use crate::records::Stamp;
+use crate::records::journal::DueRecord;
+use crate::schedule::due::{HOUR, default_grace};
+use crate::schedule::mismatch::Mismatch;
+use crate::schedule::state::ScheduleState;
+
+impl ScheduleState {
+    /// One run that comes too soon after another is an edit or a move to another zone. Two are a
+    /// disagreement, as long as one of them is among the last two runs.
+    pub(super) fn repeated_runs(&self) -> Option<Mismatch> {
+        // An interval has no due times to disagree about.
+        self.calendar.as_ref()?;
+        let successes = self.scheduled_successes();
+        let pairs = successes.windows(2);
+        let is_repeat = |pair: &[&DueRecord]| comes_too_soon(pair[0].stamp, pair[1].stamp);
+        if pairs.clone().filter(|pair| is_repeat(pair)).count() < 2 {
+            return None;
+        }
+        let latest = pairs.rev().take(2).find(|pair| is_repeat(pair))?;
+        let runs = latest.iter().map(|run| (run.host.clone(), run.stamp.at));
+        Some(Mismatch::Hosts {
+            runs: runs.collect(),
+            have_same_fields: latest[0].stamp.line == latest[1].stamp.line,
+        })
+    }
+
+    /// Returns the due times with a success, apart from those that a person or a wrong clock began.
+    fn scheduled_successes(&self) -> Vec<&DueRecord> {
+        let store_is_right = self.is_store_clock_confirmed();
+        let counts = |record: &&DueRecord| {
+            let has_wrong_clock = store_is_right && record.skew != 0;
+            record.done && !record.manual && !has_wrong_clock
+        };
+        self.journal.dues.iter().filter(counts).collect()
+    }
+}
+
+/// Returns whether the due time `second` follows `first` sooner than the line of `first` allows.
+fn comes_too_soon(first: Stamp, second: Stamp) -> bool {
+    let apart = millis(second.at.saturating_sub(first.at));
+    // A stamp reaches halfway to the nearer neighbour of its due time.
+    let spacing = millis(first.until.saturating_sub(first.at)) * 2;
+    if first.line == second.line {
+        // A change of the clocks takes an hour from a day.
+        let allowance = (spacing / 4).min(HOUR);
+        apart + allowance < spacing
+    } else {
+        apart <= default_grace(spacing)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::fixtures::{TestKey, at};
+    use crate::schedule::{Due, Every};
+
+    /// Runs a job at 0:00 and 2:00, in a zone whose name is also that of the host.
+    fn run_in(key: &mut TestKey, zone: &str, hour: u32) {
+        let calendar = format!("CRON_TZ={zone} 0 0,2 * * *");
+        let every = Every::Calendar(calendar.parse().expect("a calendar"));
+        let mut due = Due::new(every, at(hour * 60));
+        due.job.host = zone.into();
+        key.run(&due, 0);
+    }
+
+    #[test]
+    fn one_run_too_soon_is_a_move_and_two_are_a_disagreement() {
+        let mut key = TestKey::default();
+        run_in(&mut key, "UTC", 24);
+        run_in(&mut key, "Etc/GMT+1", 25);
+        assert_eq!(key.state(25 * 60).repeated_runs(), None);
+        run_in(&mut key, "UTC", 26);
+        let expected = Mismatch::Hosts {
+            runs: vec![
+                ("Etc/GMT+1".into(), at(25 * 60)),
+                ("UTC".into(), at(26 * 60)),
+            ],
+            have_same_fields: true,
+        };
+        assert_eq!(key.state(26 * 60).repeated_runs(), Some(expected));
+
+        run_in(&mut key, "UTC", 48);
+        run_in(&mut key, "UTC", 50);
+        assert_eq!(key.state(50 * 60).repeated_runs(), None);
+    }
+}

@@ -1,0 +1,217 @@
+//! Evidence that the scheduler starts a job at other times than `--every` says: too often, too
+//! late or too rarely.
+
+use std::time::Duration;
+
+use jiff::tz::{Offset, TimeZone};
+
+use crate::lock::{after, millis, to_signed_millis};
+use crate::records::journal::{DueRecord, keep_last};
+use crate::schedule::calendar::Calendar;
+use crate::schedule::due::{DAY, HOUR, MINUTE};
+use crate::schedule::mismatch::Mismatch;
+use crate::schedule::state::ScheduleState;
+
+/// How many due times a description looks at, and how many starts it shows.
+const EXAMPLES: usize = 4;
+
+impl ScheduleState {
+    /// Describes the starts if they keep coming at the wrong times.
+    pub(super) fn starts_at_wrong_times(&self) -> Option<Mismatch> {
+        if !self.are_starts_wrong() {
+            return None;
+        }
+        Some(self.describe_starts(self.calendar.as_ref()))
+    }
+
+    /// Describes the starts if even one was dropped at the last two due times.
+    pub(super) fn dropped_start(&self) -> Option<Mismatch> {
+        if count_dropped(&self.latest_records(2)) == 0 {
+            return None;
+        }
+        Some(self.describe_starts(self.calendar.as_ref()))
+    }
+
+    /// Dropped starts are a mismatch as soon as they recur. Late or rare starts that ran the job
+    /// only explain why it is overdue.
+    fn are_starts_wrong(&self) -> bool {
+        let last_two = self.latest_records(2);
+        let are_dropped = count_dropped(&last_two) >= 2;
+        if !self.is_overdue() {
+            return are_dropped;
+        }
+        let [previous, last] = last_two[..] else {
+            return false;
+        };
+        // If the starts have stopped altogether, that is why the job is overdue.
+        let usual_pause = millis(last.started().saturating_sub(previous.started())).max(DAY);
+        let have_stopped = self.now > after(last.last_start(), usual_pause + HOUR);
+        let are_late = self.is_late(previous) && self.is_late(last);
+        !have_stopped && (are_dropped || are_late || self.are_starts_rare())
+    }
+
+    /// Returns the records of the last due times under the latest line, the oldest first.
+    fn latest_records(&self, count: usize) -> Vec<&DueRecord> {
+        let Some(last) = self.journal.dues.last() else {
+            return Vec::new();
+        };
+        let mut records = Vec::from_iter(&self.journal.dues);
+        records.retain(|record| record.stamp.line == last.stamp.line);
+        keep_last(&mut records, count);
+        records
+    }
+
+    /// Returns whether the first start of a due time came from the scheduler, and after the grace.
+    fn is_late(&self, record: &DueRecord) -> bool {
+        !record.manual && self.is_past_grace(record.stamp.at, record.started())
+    }
+
+    /// Returns whether the last start was late, which may explain why the next has not come yet.
+    pub(crate) fn was_started_late(&self) -> bool {
+        let last = self.journal.dues.last();
+        last.is_some_and(|record| self.is_late(record))
+    }
+
+    /// Returns whether the last due time, if there is one, had a start within its grace. A late
+    /// start by a person makes both this and [`Self::was_started_late`] false.
+    pub(in crate::schedule) fn was_started_on_time(&self) -> bool {
+        let last = self.journal.dues.last();
+        last.is_none_or(|record| !self.is_past_grace(record.stamp.at, record.started()))
+    }
+
+    /// Returns whether each of the last two starts came after a due time without one.
+    fn are_starts_rare(&self) -> bool {
+        let [first, second, third] = self.latest_records(3)[..] else {
+            return false;
+        };
+        let skips_a_due_time = |earlier: &DueRecord, later: &DueRecord| {
+            self.is_past_grace(self.next_due(earlier.stamp.at), later.stamp.at)
+        };
+        skips_a_due_time(first, second) && skips_a_due_time(second, third)
+    }
+
+    /// Describes the scheduler's last starts, and looks for a zone in which `calendar` explains
+    /// them.
+    pub(in crate::schedule) fn describe_starts(&self, calendar: Option<&Calendar>) -> Mismatch {
+        let records = self.latest_records(EXAMPLES);
+        let mut starts = Vec::new();
+        let mut longest_delay = Duration::ZERO;
+        for record in &records {
+            for started in record.starts_by_scheduler() {
+                starts.push(started);
+                longest_delay = longest_delay.max(millis(started.saturating_sub(record.stamp.at)));
+            }
+        }
+        starts.dedup();
+        let offset = match calendar {
+            Some(calendar) if longest_delay > MINUTE => offset_that_explains(&starts, calendar),
+            _ => None,
+        };
+        let last_is_late = records.last().is_some_and(|record| self.is_late(record));
+        keep_last(&mut starts, EXAMPLES);
+        Mismatch::Starts {
+            seen: starts,
+            delay: longest_delay,
+            are_late: last_is_late && count_dropped(&records) == 0,
+            offset,
+        }
+    }
+}
+
+impl DueRecord {
+    /// Returns the first start, unless a person made it, and then the dropped ones.
+    fn starts_by_scheduler(&self) -> impl Iterator<Item = i64> {
+        let first = (!self.manual).then(|| self.started());
+        first.into_iter().chain(self.dropped.iter().copied())
+    }
+}
+
+fn count_dropped(records: &[&DueRecord]) -> usize {
+    records.iter().map(|record| record.dropped.len()).sum()
+}
+
+/// Returns the nearest other offset from UTC, in seconds, at which each start is punctual. Whole
+/// hours come before half hours.
+fn offset_that_explains(starts: &[i64], calendar: &Calendar) -> Option<i32> {
+    let own = calendar.offset(*starts.last()?);
+    // The zones of the world lie between -12:00 and +14:00.
+    let mut offsets = Vec::from_iter((-24..=28).map(|half_hours| half_hours * 1800));
+    offsets.retain(|offset| *offset != own);
+    offsets.sort_by_key(|offset: &i32| {
+        let is_half_hour = offset % 3600 != 0;
+        (is_half_hour, (offset - own).abs())
+    });
+    offsets.into_iter().find(|&seconds| {
+        let Ok(offset) = Offset::from_seconds(seconds) else {
+            return false;
+        };
+        let there = calendar.in_zone(TimeZone::fixed(offset));
+        starts.iter().all(|started| is_punctual(*started, &there))
+    })
+}
+
+/// Returns whether a start came within a minute of a due time. It may be early, because its clock
+/// may be a little behind the scheduler's.
+fn is_punctual(started: i64, calendar: &Calendar) -> bool {
+    let a_minute_earlier = started.saturating_sub(to_signed_millis(MINUTE));
+    calendar.next(a_minute_earlier) <= after(started, MINUTE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::fixtures::{TestKey, at, hourly};
+
+    #[test]
+    fn one_dropped_start_is_an_incident_and_two_are_a_mismatch() {
+        let mut key = TestKey::with_successes(&[60]);
+        key.arrive(&hourly(80));
+        assert_eq!(key.state(80).mismatch(), None);
+        assert!(key.state(80).incident().is_some());
+        key.arrive(&hourly(100));
+        let expected = Mismatch::Starts {
+            seen: vec![at(60), at(80), at(100)],
+            delay: 40 * MINUTE,
+            are_late: false,
+            offset: None,
+        };
+        assert_eq!(key.state(100).mismatch(), Some(expected));
+    }
+
+    #[test]
+    fn late_starts_are_a_mismatch_only_while_the_job_is_overdue() {
+        let key = TestKey::with_successes(&[80, 140]);
+        assert_eq!(key.state(150).mismatch(), None);
+        let mismatch = key.state(196).mismatch();
+        assert!(matches!(mismatch, Some(Mismatch::Starts { are_late, .. }) if are_late));
+    }
+
+    #[test]
+    fn starts_that_have_stopped_for_a_day_and_an_hour_explain_nothing() {
+        let key = TestKey::with_successes(&[80, 140]);
+        assert!(key.state(140 + 25 * 60).mismatch().is_some());
+        assert_eq!(key.state(141 + 25 * 60).mismatch(), None);
+    }
+
+    #[test]
+    fn starts_are_rare_once_they_have_skipped_a_due_time_twice() {
+        assert_eq!(
+            TestKey::with_successes(&[60, 180]).state(260).mismatch(),
+            None
+        );
+        assert!(
+            TestKey::with_successes(&[60, 180, 300])
+                .state(380)
+                .mismatch()
+                .is_some()
+        );
+    }
+
+    #[test]
+    fn the_nearest_zone_in_which_all_starts_are_punctual_is_suggested() {
+        let nightly = "CRON_TZ=UTC 0 2 * * *".parse().expect("a calendar");
+        let offset = |minutes: [u32; 2]| offset_that_explains(&minutes.map(at), &nightly);
+        assert_eq!(offset([60, 25 * 60]), Some(3600));
+        assert_eq!(offset([60, 25 * 60 + 10]), None);
+    }
+}

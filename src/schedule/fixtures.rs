@@ -1,0 +1,149 @@
+//! What the tests of the scheduling rules share: an hourly job, and the rows of its key. Times are
+//! minutes since 1970.
+
+use std::time::Duration;
+
+use super::due::{HOUR, MINUTE};
+use super::{CheckIn, Decision, Due, Every, ScheduleState, Stage, note_run};
+use crate::lock::rules::Rows;
+use crate::lock::{
+    Claimant, Ending, Entry, Grant, Holder, Key, Kind, Now, Owner, Phase, Row, State, Token,
+};
+use crate::records::JobIdentity;
+
+pub(super) fn at(minute: u32) -> i64 {
+    i64::from(minute) * 60_000
+}
+
+pub(super) fn now(minute: u32) -> Now {
+    store_time(at(minute))
+}
+
+fn store_time(day: i64) -> Now {
+    Now { clock: day, day }
+}
+
+pub(super) fn key_name() -> Key {
+    Key::from_store("k".into())
+}
+
+/// Returns a start of a job that is due at each full hour.
+pub(super) fn start(host: &str, command: &str, minute: u32) -> Due {
+    let calendar = "CRON_TZ=UTC 0 * * * *".parse().expect("a calendar");
+    let who = Claimant {
+        host: host.into(),
+        command: command.into(),
+        ..Claimant::default()
+    };
+    let mut due = Due::new(Every::Calendar(calendar), at(minute));
+    due.job = JobIdentity::new(&who, None);
+    due
+}
+
+/// Returns such a start of `report` on web-1.
+pub(super) fn hourly(minute: u32) -> Due {
+    start("web-1", "report", minute)
+}
+
+/// Returns a start of a job with an interval of one hour.
+pub(super) fn interval(minute: u32) -> Due {
+    Due::new(Every::Interval(HOUR), at(minute))
+}
+
+/// Returns the lease of a run on web-1 that has been going for some minutes.
+pub(super) fn lease(token: u64, minutes: u32) -> Holder {
+    Holder {
+        grant: Grant {
+            key: key_name(),
+            slot: 0,
+            owner: Owner::generate(),
+            token: Token(token),
+        },
+        state: State::Held,
+        kind: Kind::Run,
+        slots: 1,
+        claimant: Claimant {
+            host: "web-1".into(),
+            ..Claimant::default()
+        },
+        acquired_at: None,
+        held: minutes * MINUTE,
+        remaining: MINUTE,
+        ttl: MINUTE,
+        renewals: 0,
+        revocation: None,
+    }
+}
+
+pub(super) fn exited(run: &Holder, status: u8) -> Entry {
+    Entry {
+        status: Some(status),
+        ..Entry::reported_by_others(run, Ending::Exited, None)
+    }
+}
+
+/// The rows of one key, with the calls that a store would apply to them.
+#[derive(Default)]
+pub(super) struct TestKey {
+    pub rows: Rows,
+    last_token: u64,
+}
+
+impl TestKey {
+    /// Returns a key whose hourly job was started at these minutes, and succeeded each time.
+    pub(super) fn with_successes(minutes: &[u32]) -> Self {
+        let mut key = Self::default();
+        for minute in minutes {
+            key.run(&hourly(*minute), 0);
+        }
+        key
+    }
+
+    pub(super) fn state(&self, minute: u32) -> ScheduleState {
+        ScheduleState::of(&self.rows, now(minute)).expect("a schedule")
+    }
+
+    /// Lets a start arrive whose host agrees with the store about the time.
+    pub(super) fn arrive(&mut self, due: &Due) -> Decision {
+        self.apply(due, Stage::Arriving, store_time(due.started))
+    }
+
+    /// Lets a start check in at a minute of the store's clock.
+    pub(super) fn check_in(&mut self, due: &Due, stage: Stage, minute: u32) -> Decision {
+        self.apply(due, stage, now(minute))
+    }
+
+    pub(super) fn check_out(&mut self, run: &Holder, status: u8, due: &Due, minute: u32) {
+        note_run(&mut self.rows, &exited(run, status), due, now(minute));
+    }
+
+    /// Lets a start arrive, get the key, and exit at once with `status`.
+    pub(super) fn run(&mut self, due: &Due, status: u8) {
+        self.last_token += 1;
+        let run = lease(self.last_token, 0);
+        let now = store_time(due.started);
+        let due = self.arrive(due).due;
+        let decision = self.apply(&due, Stage::Granted(run.grant.token), now);
+        assert_eq!(decision.skip_reason, None);
+        note_run(&mut self.rows, &exited(&run, status), &due, now);
+    }
+
+    /// Gives the key to somebody else for one minute.
+    pub(super) fn hold(&mut self, minute: u32) {
+        let mut row = Row::released(lease(1, 0).grant, Claimant::default(), now(minute));
+        row.phase = Phase::Held;
+        row.expires_at = at(minute + 1);
+        self.rows.insert(row.grant.slot, row);
+    }
+
+    fn apply(&mut self, due: &Due, stage: Stage, now: Now) -> Decision {
+        let call = CheckIn {
+            key: key_name(),
+            due: due.clone(),
+            waited: Duration::ZERO,
+            stage,
+        };
+        let state = call.apply(&mut self.rows, now);
+        *state.decision.expect("a decision")
+    }
+}

@@ -1,0 +1,159 @@
+//! The due times that passed without a success. A *gap* is a series of them, and the success that
+//! ends a gap records it.
+
+use std::iter::successors;
+
+use super::due::Due;
+use super::state::ScheduleState;
+use crate::lock::rules::Rows;
+use crate::lock::{Now, after};
+use crate::records::Journal;
+use crate::records::journal::{GAPS_MAX, Missed, keep_last};
+
+/// The most due times that are counted as missed in one gap. Each takes a search in the calendar.
+const MISSED_MAX: usize = 1000;
+
+/// Records that somebody has been told of the gap that ends with the due time `last`.
+pub(crate) fn note_told(rows: &mut Rows, last: i64, now: Now) {
+    let mut journal = Journal::read(rows);
+    if let Some(missed) = &mut journal.missed
+        && missed.last == last
+        && !missed.told
+    {
+        missed.told = true;
+        journal.write(rows, now);
+    }
+}
+
+impl Journal {
+    /// Records a new gap. Of the one before it, only the first and the last due time are kept.
+    pub(super) fn add_gap(&mut self, gap: Missed) {
+        if let Some(previous) = self.missed {
+            self.gaps.push((previous.first, previous.last));
+            keep_last(&mut self.gaps, GAPS_MAX);
+        }
+        self.missed = Some(gap);
+    }
+}
+
+impl ScheduleState {
+    /// Returns the due times that were missed before a later success.
+    pub(crate) fn missed(&self) -> Option<Missed> {
+        self.journal.missed
+    }
+
+    /// Returns the first and the last due time of each known gap, including the current one.
+    pub(crate) fn gaps(&self) -> impl Iterator<Item = (i64, i64)> {
+        let last = self.missed().map(|gap| (gap.first, gap.last));
+        let current = self.is_overdue().then(|| (self.due_at(), self.now));
+        self.journal.gaps.iter().copied().chain(last).chain(current)
+    }
+
+    /// Returns the gap between the last success and a success for `due`, if there is a new one.
+    pub(super) fn missed_before(&self, due: &Due) -> Option<Missed> {
+        // With a wrong clock, the two times cannot be compared.
+        if due.skew != 0 {
+            return None;
+        }
+        // The line may have been edited. The gap begins once both the old and the new one were due.
+        let first = match due.calendar() {
+            Some(calendar) => calendar.next(self.due_at().saturating_sub(1)),
+            None => self.due_at(),
+        };
+        let (count, last) = count_due_times(first, due)?;
+        let known = self.missed().unwrap_or_default();
+        // A repeated call brings the same gap again.
+        if last <= known.last {
+            return None;
+        }
+        Some(Missed {
+            count,
+            first,
+            last,
+            total: known.total.saturating_add(count),
+            told: false,
+        })
+    }
+}
+
+/// Returns how many due times from `first` on lie before `due`, and the last of them. Returns
+/// `None` if there are none.
+fn count_due_times(first: i64, due: &Due) -> Option<(u64, i64)> {
+    let end = due.earliest();
+    let next = |at: &i64| match due.calendar() {
+        Some(calendar) => Some(calendar.next(*at)),
+        None => Some(after(*at, due.period())),
+    };
+    let due_times = successors(Some(first), next).take_while(|at| *at <= end);
+    let (count, last_counted) = (1..).zip(due_times.take(MISSED_MAX)).last()?;
+    // A calendar knows the last one even if the count has stopped short of it.
+    let last = match due.calendar() {
+        Some(calendar) => calendar.last(end),
+        None => last_counted,
+    };
+    Some((count, last))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::check_out::note_unscheduled;
+    use crate::schedule::fixtures::{TestKey, at, exited, lease, now};
+
+    #[test]
+    fn successes_in_a_row_leave_no_gap() {
+        assert_eq!(
+            TestKey::with_successes(&[60, 120, 180]).state(180).missed(),
+            None
+        );
+    }
+
+    #[test]
+    fn a_success_records_the_due_times_since_the_last_one() {
+        let expected = Missed {
+            count: 2,
+            first: at(120),
+            last: at(180),
+            total: 2,
+            told: false,
+        };
+        assert_eq!(
+            TestKey::with_successes(&[60, 240]).state(240).missed(),
+            Some(expected)
+        );
+    }
+
+    #[test]
+    fn earlier_gaps_stay_and_count_in_the_total() {
+        let state = TestKey::with_successes(&[60, 240, 360]).state(440);
+        assert_eq!(state.missed().map(|gap| gap.total), Some(3));
+        let gaps = [(120, 180), (300, 300), (420, 440)].map(|(first, last)| (at(first), at(last)));
+        assert_eq!(Vec::from_iter(state.gaps()), gaps);
+    }
+
+    #[test]
+    fn a_long_gap_is_counted_up_to_a_thousand_and_keeps_its_true_end() {
+        let state = TestKey::with_successes(&[60, 2000 * 60]).state(2000 * 60);
+        let gap = state.missed().expect("a gap");
+        assert_eq!(gap.count, 1000);
+        assert_eq!(gap.last, at(1999 * 60));
+    }
+
+    #[test]
+    fn a_success_without_a_due_time_makes_up_only_for_the_last_one() {
+        let mut key = TestKey::with_successes(&[60]);
+        note_unscheduled(&mut key.rows, &exited(&lease(9, 1), 0), now(200));
+        let gap = key.state(200).missed().expect("a gap");
+        assert_eq!((gap.first, gap.last), (at(120), at(120)));
+    }
+
+    #[test]
+    fn only_the_gap_that_was_reported_is_marked_as_told() {
+        let mut key = TestKey::with_successes(&[60, 240]);
+        let is_told = |key: &TestKey| key.state(250).missed().is_some_and(|gap| gap.told);
+        note_told(&mut key.rows, at(120), now(250));
+        assert!(!is_told(&key));
+        note_told(&mut key.rows, at(180), now(250));
+        assert!(is_told(&key));
+    }
+}

@@ -1,0 +1,165 @@
+//! When a job is due next, and when it is overdue. Times are by the store's clock.
+
+use std::time::Duration;
+
+use super::calendar::Calendar;
+use super::due::{DAY, Due, MINUTE, default_grace};
+use super::state::ScheduleState;
+use crate::lock::{after, millis};
+
+/// Returns whether `held` is a normal duration for a job that `usually` takes the given time.
+pub(crate) fn is_usual(held: Duration, usually: Option<Duration>) -> bool {
+    held <= usually.map_or(DAY, |usual| usual * 3 + MINUTE)
+}
+
+impl ScheduleState {
+    /// Returns whether the job is overdue.
+    pub(crate) fn is_overdue(&self) -> bool {
+        self.late().is_some()
+    }
+
+    /// Returns the time since the job was due, if it is overdue.
+    pub(crate) fn late(&self) -> Option<Duration> {
+        let due = self.late_from()?;
+        let late = millis(self.now.saturating_sub(due));
+        if !self.is_past_grace(due, self.now) || self.is_under_way(due, late) {
+            return None;
+        }
+        Some(late)
+    }
+
+    /// Returns the moment from which the job counts as late. May return `None` if that lies in the
+    /// future.
+    fn late_from(&self) -> Option<i64> {
+        if let Some(first) = self.first_declared() {
+            return Some(first);
+        }
+        if self.is_new() {
+            // The first start may come at any time, so its due time says nothing.
+            return Some(self.since());
+        }
+        let next = self.next_due(self.since());
+        if self.calendar.is_none() {
+            return Some(next);
+        }
+        // Searching a calendar is slow, and this one search rules out most jobs in a long list.
+        if self.has_ever_succeeded() && next > self.now {
+            return None;
+        }
+        Some(self.due_at())
+    }
+
+    /// Returns whether a run is in progress that began within half a period after `due`, and is
+    /// within its normal duration. The due time was `late` ago.
+    fn is_under_way(&self, due: i64, late: Duration) -> bool {
+        let Some(held) = self.running else {
+            return false;
+        };
+        let began_in_time = late < held + self.period(due) / 2;
+        began_in_time && is_usual(held, self.took())
+    }
+
+    /// Returns the first due time without a success, which may lie in the future.
+    pub(crate) fn due_at(&self) -> i64 {
+        if let Some(first) = self.first_declared() {
+            return first;
+        }
+        match &self.calendar {
+            Some(calendar) => self.calendar_due_at(calendar),
+            None => self.interval_due_at(),
+        }
+    }
+
+    fn interval_due_at(&self) -> i64 {
+        if self.is_new() {
+            return self.since();
+        }
+        // An interval counts from the start of a run, unless the run has outlasted it.
+        let rest = match self.took() {
+            Some(took) if took < self.interval() => self.interval() - took,
+            _ => self.interval(),
+        };
+        after(self.since(), rest)
+    }
+
+    fn calendar_due_at(&self, calendar: &Calendar) -> i64 {
+        if !self.has_ever_succeeded() {
+            return Due::new(self.every(), self.since()).at;
+        }
+        let first = Due::new(self.every(), calendar.next(self.since()));
+        // A host with a fast clock may finish before the job is due by the store's.
+        let is_done = self.note.done && self.note.due.is_some_and(|stamp| first.matches(stamp));
+        if is_done { first.next } else { first.at }
+    }
+
+    /// Returns whether a host should have started the job again since `moment`.
+    pub(crate) fn was_due_after(&self, moment: i64) -> bool {
+        self.is_past_grace(self.next_due(moment), self.now)
+    }
+
+    /// Returns the first due time after `moment`.
+    pub(crate) fn next_due(&self, moment: i64) -> i64 {
+        match &self.calendar {
+            Some(calendar) => calendar.next(moment),
+            None => after(moment, self.interval()),
+        }
+    }
+
+    /// Returns whether `moment` is later than a due time and its grace.
+    pub(super) fn is_past_grace(&self, due: i64, moment: i64) -> bool {
+        moment > due && millis(moment.saturating_sub(due)) > self.grace(due)
+    }
+
+    fn grace(&self, due: i64) -> Duration {
+        match (self.journal.grace, &self.calendar) {
+            (Some(given), _) => Duration::from_millis(given),
+            (None, Some(_)) => default_grace(self.period(due)),
+            (None, None) => self.interval() / 4,
+        }
+    }
+
+    /// Returns the time from a due time to the next.
+    fn period(&self, due: i64) -> Duration {
+        millis(self.next_due(due).saturating_sub(due))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::fixtures::{TestKey, at, hourly, interval, lease};
+
+    #[test]
+    fn a_job_is_overdue_once_the_grace_of_its_next_due_time_has_passed() {
+        let mut key = TestKey::default();
+        key.run(&hourly(60), 0);
+        assert_eq!(key.state(135).due_at(), at(120));
+        assert_eq!(key.state(135).late(), None);
+        assert_eq!(key.state(136).late(), Some(16 * MINUTE));
+    }
+
+    #[test]
+    fn an_interval_is_due_from_the_start_of_a_run_and_late_from_its_end() {
+        let mut key = TestKey::default();
+        key.check_out(&lease(1, 10), 0, &interval(60), 70);
+        assert_eq!(key.state(145).due_at(), at(120));
+        assert_eq!(key.state(145).late(), None);
+        assert_eq!(key.state(146).late(), Some(16 * MINUTE));
+    }
+
+    #[test]
+    fn a_job_that_has_never_ended_is_late_from_its_first_start() {
+        let mut key = TestKey::default();
+        key.arrive(&hourly(100));
+        // The grace is a quarter of the 20 minutes until the next due time.
+        assert_eq!(key.state(105).late(), None);
+        assert_eq!(key.state(106).late(), Some(6 * MINUTE));
+    }
+
+    #[test]
+    fn a_success_a_little_ahead_of_time_raises_no_alarm() {
+        let mut key = TestKey::default();
+        key.check_out(&lease(1, 1), 0, &hourly(60), 56);
+        assert!(!key.state(119).is_overdue());
+    }
+}

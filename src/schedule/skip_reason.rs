@@ -1,0 +1,228 @@
+//! Whether a start has to run its job.
+
+use std::time::Duration;
+
+use super::decision::SkipReason;
+use super::due::{Due, Every, TRIAL};
+use super::overdue::is_usual;
+use super::state::ScheduleState;
+use crate::lock::{Holder, Kind, State, millis};
+
+impl ScheduleState {
+    /// Decides whether to run the job, after waiting for `waited`: `None` means that it still has
+    /// to run. `rows` are the rows that prevent a grant.
+    pub(crate) fn skip_reason(
+        &self,
+        due: &Due,
+        rows: &[Holder],
+        waited: Duration,
+    ) -> Option<SkipReason> {
+        self.success(due, rows, waited)
+            .or_else(|| self.out_of_tries(due, rows))
+            .or_else(|| self.run_in_progress(due, rows, waited))
+    }
+
+    /// Finds a success that counts for this start. For an interval, only a `done` row can show one.
+    fn success(&self, due: &Due, rows: &[Holder], waited: Duration) -> Option<SkipReason> {
+        let mut done_rows = rows.iter().filter(|row| row.state == State::Done);
+        let done_row = done_rows.find(|row| self.done_row_covers(due, row, waited));
+        let next_in = match due.every {
+            Every::Interval(_) => done_row?.remaining,
+            Every::Calendar(_) => {
+                if done_row.is_none() && !self.has_recorded_success(due) {
+                    return None;
+                }
+                due.remaining().saturating_sub(waited)
+            }
+        };
+        let (host, ago) = match (self.last_host(), done_row) {
+            (Some(host), _) => (host.to_owned(), self.age()),
+            (None, Some(row)) => (row.claimant.host.clone(), row.held),
+            (None, None) => (String::new(), Duration::ZERO),
+        };
+        Some(SkipReason::Done { host, ago, next_in })
+    }
+
+    fn has_recorded_success(&self, due: &Due) -> bool {
+        let is_in_note = self.note.done && self.note_covers(due);
+        is_in_note || self.journal.record(due).is_some_and(|record| record.done)
+    }
+
+    /// Returns whether a `done` row covers a start. Version 0.1 reads and writes only these rows.
+    fn done_row_covers(&self, due: &Due, row: &Holder, waited: Duration) -> bool {
+        let is_in_note = self.note.token == row.grant.token.0;
+        match due.every {
+            Every::Interval(length) => {
+                // The first age survives a reboot, the second a change of the interval.
+                let age = length.saturating_sub(row.remaining).max(row.held);
+                let age_at_start = age.saturating_sub(waited);
+                // A person who tries the job out must not cancel the scheduler's next run.
+                let was_trial = is_in_note && self.note.attended && !due.attended;
+                let counts_for = if was_trial {
+                    TRIAL.min(length / 2)
+                } else {
+                    length / 2
+                };
+                age_at_start < counts_for
+            }
+            // If the note has the run, it knows the due time, and the row's age is only a guess.
+            Every::Calendar(_) => !is_in_note && row.acquired_at > Some(due.earliest()),
+        }
+    }
+
+    fn out_of_tries(&self, due: &Due, rows: &[Holder]) -> Option<SkipReason> {
+        if due.attended {
+            return None;
+        }
+        let tries = due.tries?;
+        let has_failed = self.note_covers(due) && !self.note.done;
+        let failures = if has_failed { self.note.failures } else { 0 };
+        // A run that has not ended is dead, unless it still has its lease.
+        let is_one_alive = rows.iter().any(|row| row.state.is_live());
+        let unfinished = self.journal.unfinished_runs(due);
+        let deaths = unfinished.saturating_sub(u16::from(is_one_alive));
+        // The first death uses up no try, because it need not be the job's fault.
+        let used = failures.saturating_add(deaths.saturating_sub(1));
+        if used < tries {
+            return None;
+        }
+        Some(SkipReason::OutOfTries(failures.saturating_add(deaths)))
+    }
+
+    fn run_in_progress(&self, due: &Due, rows: &[Holder], waited: Duration) -> Option<SkipReason> {
+        let run = rows.iter().find(|row| row.is_running())?;
+        // A run that started well before this due time may be a late run for the previous one.
+        let is_recent = due.is_interval() || run.held < waited + due.delay() + due.period() / 10;
+        if is_recent && due.is_run_by(run, waited) {
+            Some(SkipReason::Running)
+        } else if is_usual(run.held, self.took()) {
+            Some(SkipReason::Overrun)
+        } else {
+            None
+        }
+    }
+}
+
+impl Due {
+    /// Returns whether a lease was granted to a run for this due time.
+    pub(crate) fn is_run_by(&self, row: &Holder, waited: Duration) -> bool {
+        let window = waited + millis(self.started - self.earliest());
+        row.state == State::Held && row.kind == Kind::Run && row.held < window
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::lock::Token;
+    use crate::schedule::Stage;
+    use crate::schedule::due::{HOUR, MINUTE};
+    use crate::schedule::fixtures::{TestKey, hourly, interval, lease, start};
+
+    fn without_records() -> ScheduleState {
+        let mut key = TestKey::default();
+        key.arrive(&hourly(0));
+        key.state(0)
+    }
+
+    fn with_tries(mut due: Due, tries: u16) -> Due {
+        due.tries = Some(tries);
+        due
+    }
+
+    #[test]
+    fn a_success_serves_its_due_time_and_not_the_next() {
+        let mut key = TestKey::default();
+        key.run(&hourly(60), 0);
+        let done = SkipReason::Done {
+            host: "web-1".into(),
+            ago: 10 * MINUTE,
+            next_in: 50 * MINUTE,
+        };
+        assert_eq!(key.arrive(&hourly(70)).skip_reason, Some(done));
+        assert_eq!(key.arrive(&hourly(120)).skip_reason, None);
+    }
+
+    #[test]
+    fn failures_use_up_the_tries_of_the_scheduler_but_not_of_a_person() {
+        let mut key = TestKey::default();
+        let mut due = with_tries(hourly(60), 2);
+        key.run(&due, 3);
+        assert_eq!(key.arrive(&due).skip_reason, None);
+        key.run(&due, 3);
+        assert_eq!(
+            key.arrive(&due).skip_reason,
+            Some(SkipReason::OutOfTries(2))
+        );
+        due.attended = true;
+        assert_eq!(key.arrive(&due).skip_reason, None);
+    }
+
+    #[test]
+    fn the_first_death_uses_up_no_try() {
+        let mut key = TestKey::default();
+        let mut begin = |host, token| {
+            let due = with_tries(start(host, "report", 60), 1);
+            key.check_in(&due, Stage::Granted(Token(token)), 60)
+                .skip_reason
+        };
+        assert_eq!(begin("web-1", 1), None);
+        assert_eq!(begin("web-2", 2), None);
+        assert_eq!(begin("web-3", 3), Some(SkipReason::OutOfTries(2)));
+    }
+
+    #[test]
+    fn a_long_run_of_usual_length_is_healthy() {
+        let mut key = TestKey::default();
+        key.check_out(&lease(1, 100), 0, &hourly(60), 160);
+        for (minute, skip_reason) in [
+            (180, Some(SkipReason::Running)),
+            (240, Some(SkipReason::Overrun)),
+            (480, None),
+        ] {
+            let running = lease(2, minute + 30 - 180);
+            let mut state = key.state(minute + 30);
+            assert!(state.is_overdue(), "without the run");
+            state.running = Some(running.held);
+            assert_eq!(state.is_overdue(), skip_reason.is_none());
+            assert_eq!(
+                state.skip_reason(&hourly(minute), &[running], 30 * MINUTE),
+                skip_reason
+            );
+        }
+    }
+
+    #[test]
+    fn a_silent_holder_does_not_serve_a_due_time() {
+        let mut dying = lease(1, 30);
+        dying.remaining = MINUTE / 10;
+        let skip_reason = without_records().skip_reason(&hourly(60), &[dying], 30 * MINUTE);
+        assert_eq!(skip_reason, None);
+    }
+
+    #[test]
+    fn a_late_run_for_the_last_due_time_does_not_serve_this_one() {
+        let skip_reason = without_records().skip_reason(&hourly(120), &[lease(1, 45)], 30 * MINUTE);
+        assert_eq!(skip_reason, Some(SkipReason::Overrun));
+    }
+
+    #[test]
+    fn a_success_by_a_broken_clock_cancels_no_run() {
+        let mut key = TestKey::default();
+        key.check_out(&lease(1, 1), 0, &hourly(60), 56);
+        key.check_out(&lease(2, 1), 0, &hourly(600_000), 119);
+        let skip_reason = key
+            .state(120)
+            .skip_reason(&hourly(120), &[], Duration::ZERO);
+        assert_eq!(skip_reason, None);
+    }
+
+    #[test]
+    fn a_shorter_interval_takes_effect_at_once() {
+        let mut success = lease(1, 60);
+        success.state = State::Done;
+        success.remaining = 23 * HOUR;
+        let skip_reason = without_records().skip_reason(&interval(0), &[success], Duration::ZERO);
+        assert_eq!(skip_reason, None);
+    }
+}
