@@ -55,6 +55,3 @@ pub use store::{LogFormat, SslModeArg, StoreArgs};
 // These are public paths of items that are defined elsewhere. dblock does not use them.
 pub use crate::compat::command_line::{AcquireArgs, Cli, Command, InitArgs, RunArgs};
 pub use crate::durations::{duration, positive_duration};
-
-// FORWARD: crate::durations
-pub(crate) use crate::durations::{FOREVER, lacks_unit, retention};

@@ -1,32 +1,32 @@
 //! `dblock alert`: tells a receiver what has changed, once for all hosts.
 //!
-//! Every host compares the keys with the receiver's ledger. One that finds news takes the
+//! Every host compares the keys with the receiver's ledger. One that finds a change takes the
 //! ledger's lock, delivers the message, and only then writes the ledger. So a host that dies
 //! or fails in between causes a second message at worst, and never the loss of one.
 
+mod ledger_lock;
 mod outage;
 mod receiver;
-mod turn;
 
 use std::time::Duration;
 
 use anyhow::Error;
 
+use self::ledger_lock::LedgerLock;
 use self::outage::OutageMark;
 use self::receiver::{Receiver, Undelivered};
-use self::turn::Turn;
 use super::listing::{RowFilter, survey_with_output};
 use super::session::{Session, TOLERATED_OUTAGE};
 use crate::cli::AlertArgs;
 use crate::exit::{Exit, Status};
+use crate::health::{Overview, PendingAlerts};
 use crate::lock::Key;
 use crate::output;
 use crate::records::Ledger;
-use crate::schedule::state;
+use crate::schedule;
 use crate::store::{self, Store, StoreError};
 use crate::system::clock::{self, Tick};
-use crate::views::Overview;
-use crate::views::alert::{Message, News};
+use crate::views::alert::Message;
 
 const RETRY: Duration = Duration::from_secs(2);
 
@@ -47,16 +47,14 @@ pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Erro
         receiver,
         session,
     };
-    let told = alert.tell_or_wait_for_store(&outage);
-    let Some(why) = told
-        .as_ref()
-        .err()
-        .and_then(Error::downcast_ref::<Undelivered>)
-    else {
-        return told;
-    };
-    alert.session.console.warn(why);
-    Ok(Status::Unavailable.into())
+    let result = alert.report_or_wait_for_store(&outage);
+    if let Err(error) = &result
+        && let Some(why) = error.downcast_ref::<Undelivered>()
+    {
+        alert.session.console.warn(why);
+        return Ok(Status::Unavailable.into());
+    }
+    result
 }
 
 struct Alert {
@@ -68,29 +66,36 @@ struct Alert {
     started: Tick,
 }
 
+/// The outcome of comparing the keys with the ledger once.
+enum Round {
+    Finished(Exit),
+    /// Another host has reported something meanwhile, so the comparison is out of date.
+    Outdated,
+}
+
 impl Alert {
-    fn tell_or_wait_for_store(&mut self, outage: &OutageMark) -> Result<Exit, Error> {
-        let (was_away, mut first_error) = (self.away_since.is_some(), None);
+    fn report_or_wait_for_store(&mut self, outage: &OutageMark) -> Result<Exit, Error> {
+        let was_away = self.away_since.is_some();
+        let mut first_failure = None;
         let (since, error) = loop {
-            let error = match self.tell() {
-                Ok(Some(exit)) => {
+            let error = match self.report() {
+                Ok(Round::Finished(exit)) => {
                     if was_away && self.away_since.is_none() {
                         outage.clear();
                     }
                     return Ok(exit);
                 }
-                Ok(None) => continue,
+                Ok(Round::Outdated) => continue,
                 Err(error) => error.downcast::<StoreError>()?,
             };
             if was_away {
-                self.session
-                    .console
-                    .info(&format_args!("the store is still down: {error}"));
+                let line = format!("the store is still down: {error}");
+                self.session.console.info(&line);
                 return Ok(Exit::SUCCESS);
             }
-            let (began, since) = *first_error.get_or_insert((clock::now(), output::now()));
-            let may_pass = error.may_pass() || matches!(error, StoreError::ReadOnly(_));
-            if !may_pass || clock::now() - began >= TOLERATED_OUTAGE {
+            let (began, since) = *first_failure.get_or_insert((clock::now(), output::now()));
+            let is_retryable = error.may_pass() || matches!(error, StoreError::ReadOnly(_));
+            if !is_retryable || clock::now() - began >= TOLERATED_OUTAGE {
                 break (since, error);
             }
             clock::pause(RETRY);
@@ -104,54 +109,57 @@ impl Alert {
         Ok(Exit::SUCCESS)
     }
 
-    /// Tells the news, if there is any. Returns `None` if another host has told some meanwhile.
-    fn tell(&mut self) -> Result<Option<Exit>, Error> {
+    /// Reports what has changed, if anything has.
+    fn report(&mut self) -> Result<Round, Error> {
         let key = self.receiver.key.clone();
         let (mut ledger, now) = self.session.ask(|store| read_ledger(store, &key))?;
-        let (known, seen) = (ledger.entries(), self.survey()?);
-        let news = News::of(&seen, &known, now);
-        // The lease of a host that has died would stay in `status`.
-        if news.known == known && self.session.rows(&key)?.is_empty() {
-            self.deliver(&news, || {})?;
-            return Ok(Some(Exit::SUCCESS));
+        let known = ledger.entries();
+        let pending = PendingAlerts::of(&self.survey()?, &known, now);
+        // If a host has died with the lock, it is taken over, or its lease would stay in `status`.
+        if pending.known == known && self.session.rows(&key)?.is_empty() {
+            self.deliver(&pending, || {})?;
+            return Ok(Round::Finished(Exit::SUCCESS));
         }
         let settings = self.session.settings()?;
-        let mut turn = match Turn::take(&key, settings, self.started + TIMEOUT)? {
-            Ok(turn) => turn,
-            Err(holders) => return Ok(Some(turn::gave_up(&key, &holders, self.session.console))),
+        let mut lock = match LedgerLock::take(&key, settings, self.started + TIMEOUT)? {
+            Ok(lock) => lock,
+            Err(holders) => {
+                let exit = ledger_lock::gave_up(&key, &holders, self.session.console);
+                return Ok(Round::Finished(exit));
+            }
         };
-        if self.session.ask(|store| read_ledger(store, &key))?.0 != ledger {
-            return Ok(None);
+        let (current, _) = self.session.ask(|store| read_ledger(store, &key))?;
+        if current != ledger {
+            return Ok(Round::Outdated);
         }
-        self.deliver(&news, || turn.keep())?;
-        let changed = ledger.replace(news.known);
-        let marked = changed.chunks(PAGES_PER_CALL).try_for_each(|slots| {
-            turn.keep();
+        self.deliver(&pending, || lock.keep())?;
+        let changed = ledger.replace(pending.known);
+        let written = changed.chunks(PAGES_PER_CALL).try_for_each(|slots| {
+            lock.keep();
             let write = |rows: &mut _, now| ledger.write(&key, slots, rows, now);
             self.session.ask(|store| store.amend(&key, &write))
         });
-        drop(turn);
-        if let Err(error) = marked.and_then(|()| self.mark_misses(&news.misses)) {
-            let warning = "warning: the message was delivered, but may be repeated";
-            self.session
-                .console
-                .warn(&format_args!("{warning}: {error:#}"));
+        drop(lock);
+        if let Err(error) = written.and_then(|()| self.mark_misses(&pending.misses)) {
+            let line =
+                format!("warning: the message was delivered, but may be repeated: {error:#}");
+            self.session.console.warn(&line);
         }
-        Ok(Some(Exit::SUCCESS))
+        Ok(Round::Finished(Exit::SUCCESS))
     }
 
     fn survey(&mut self) -> Result<Overview, Error> {
-        let mut seen = survey_with_output(&mut self.session, &self.filter)?;
-        if let Some(gap) = &seen.gap {
+        let mut overview = survey_with_output(&mut self.session, &self.filter)?;
+        if let Some(gap) = &overview.gap {
             // Keys in trouble would seem to have recovered.
             return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());
         }
-        seen.diagnoses.retain(|key, _| !Receiver::owns(key));
-        Ok(seen)
+        overview.diagnoses.retain(|key, _| !Receiver::owns(key));
+        Ok(overview)
     }
 
-    fn deliver(&mut self, news: &News, meanwhile: impl FnMut()) -> Result<(), Error> {
-        match Message::of(&self.receiver.host, news, self.away_since) {
+    fn deliver(&mut self, pending: &PendingAlerts, meanwhile: impl FnMut()) -> Result<(), Error> {
+        match Message::of(&self.receiver.host, pending, self.away_since) {
             Some(message) => self.receiver.deliver(&message, meanwhile)?,
             None => self.session.console.info(&"nothing has changed"),
         }
@@ -159,10 +167,10 @@ impl Alert {
         Ok(())
     }
 
-    /// Takes misses that have been told off the list of `status`.
+    /// Takes misses that have been reported off the list of `status`.
     fn mark_misses(&mut self, misses: &[(Key, i64)]) -> Result<(), Error> {
         misses.iter().try_for_each(|(key, last)| {
-            let mark = |rows: &mut _, now| state::note_told(rows, *last, now);
+            let mark = |rows: &mut _, now| schedule::note_told(rows, *last, now);
             self.session.ask(|store| store.amend(key, &mark))
         })
     }

@@ -1,7 +1,7 @@
 //! `dblock acquire`, `renew` and `release`: leases that a script holds.
 
 mod keeper;
-mod keeping;
+mod kept_lease;
 
 use std::time::Duration;
 

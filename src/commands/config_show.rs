@@ -6,8 +6,9 @@ use anyhow::Error;
 
 use super::destination::screen;
 use super::session::Session;
-use crate::cli::{ConfigArgs, ConfigCommand, FOREVER};
+use crate::cli::{ConfigArgs, ConfigCommand};
 use crate::config::{self, HistoryKeep, Settings};
+use crate::durations::FOREVER;
 use crate::exit::Exit;
 use crate::output;
 use crate::store::Feature;

@@ -11,7 +11,6 @@ use super::{
 use crate::cli::{self, Invocation, LogFormat, StoreArgs};
 use crate::config::{self, Sources};
 use crate::exit::{Exit, Status};
-use crate::health;
 use crate::lock::{Key, Owner};
 use crate::output::{self, Console, JsonLog};
 
@@ -61,7 +60,7 @@ fn execute(invocation: &Invocation, session: Session) -> Result<Exit, Error> {
 }
 
 fn set_up_output(store: &StoreArgs, key: Option<&Key>) {
-    health::diagnosis::suggest_with(store);
+    output::suggest_with(store);
     if store.log_format == LogFormat::Json {
         output::log_as_json(JsonLog {
             run: Owner::generate().to_string(),

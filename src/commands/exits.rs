@@ -4,10 +4,10 @@ use anyhow::Error;
 
 use crate::config::ConfigError;
 use crate::exit::{Exit, Status};
+use crate::health::Level;
 use crate::job::outcome::{Outcome, Unstarted};
 use crate::store::StoreError;
 use crate::system::processes::Ended;
-use crate::views::check::Level;
 
 impl Exit {
     /// Returns the exit status for a run with this outcome.

@@ -7,12 +7,11 @@ use super::listing::{RowFilter, survey};
 use super::session::Session;
 use crate::config;
 use crate::exit::{Exit, Status};
-use crate::health;
 use crate::health::Diagnosis;
-use crate::health::diagnosis::{on_key, run_line};
+use crate::health::mismatch::dropped;
 use crate::lease::acquire::{Refusal, WaitLimit};
 use crate::lock::{Holder, Key, State, Who, foremost};
-use crate::output::{self, Console};
+use crate::output::{self, Console, on_key, run_line};
 use crate::records::{Mark, MarkKind};
 use crate::schedule::{Due, Mismatch, SkipReason};
 use crate::store::StoreError;
@@ -140,7 +139,14 @@ impl Refused {
         if !skip_reason.is_served() {
             return None;
         }
-        let reason = health::dropped(&claim.key, due, skip_reason, rows, &mismatch?);
+        let reason = dropped(
+            &claim.key,
+            due,
+            skip_reason,
+            rows,
+            &mismatch?,
+            output::now(),
+        );
         Some(Self {
             kind: RefusalKind::Dropped,
             exit: Exit::SUCCESS,

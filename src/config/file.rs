@@ -13,7 +13,8 @@ use super::access::why_unreadable;
 use super::environment::Environment;
 use super::layer::Layer;
 use super::sourced::{ConfigError, Sourced, invalid, unknown};
-use crate::cli::{self, StoreArgs};
+use crate::cli::StoreArgs;
+use crate::durations;
 use crate::store::AnyField;
 use crate::system::files::{expand_home, read_string};
 
@@ -81,7 +82,7 @@ impl FileEntry {
     }
 
     pub(super) fn duration(&self) -> Result<Duration, ConfigError> {
-        cli::positive_duration(&self.text).map_err(|why| self.invalid(why))
+        durations::positive_duration(&self.text).map_err(|why| self.invalid(why))
     }
 
     pub(super) fn invalid(&self, why: impl Display) -> ConfigError {

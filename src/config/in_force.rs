@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::defaults::{RUN, defaults, options};
 use super::file::ConfigFile;
 use super::{ConfigError, Settings};
-use crate::cli::FOREVER;
+use crate::durations::FOREVER;
 use crate::lock::Key;
 use crate::store::{AnyField, Extra, Field};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::secret::read_password;
 use super::sourced::{ConfigError, Sourced, invalid};
-use crate::cli;
+use crate::durations;
 use crate::store::{Extra, Field, Fields};
 
 /// The connection settings of one source, or of several merged ones.
@@ -62,7 +62,7 @@ impl Layer {
         let given = self.fields.with_origin(Extra::ConnectTimeout);
         if let Some((text, origin)) = given.filter(|(text, _)| *text != "0") {
             let why = "connect_timeout must be a number of seconds";
-            let limit = cli::positive_duration(text).map_err(|_| invalid(origin, why))?;
+            let limit = durations::positive_duration(text).map_err(|_| invalid(origin, why))?;
             self.connect_timeout = Some(Sourced::new(limit, origin));
         }
         Ok(())

@@ -7,7 +7,8 @@ use super::environment::Environment;
 use super::layer::Layer;
 use super::option_file::{Found, OptionFileError, Setting};
 use super::sourced::{ConfigError, Sourced, invalid, unknown};
-use crate::cli::{self, StoreArgs};
+use crate::cli::StoreArgs;
+use crate::durations;
 use crate::store::{Address, Extra, Field, Login};
 
 /// The groups to read. All but dblock's own may contain options of other programs.
@@ -177,7 +178,7 @@ impl MysqlOptions {
             // The clients' 0, for no limit, selects dblock's default.
             (.., Some("0")) if name == "connect-timeout" => layer.connect_timeout = None,
             _ if name == "connect-timeout" => {
-                let limit = cli::positive_duration(value.unwrap_or_default());
+                let limit = durations::positive_duration(value.unwrap_or_default());
                 let limit = limit.map_err(|why| format!("{name}: {why}"))?;
                 layer.connect_timeout = Some(Sourced::new(limit, origin));
             }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::file::ConfigFile;
 use super::layer::Layer;
 use super::sourced::ConfigError;
-use crate::cli;
+use crate::durations;
 use crate::store::{Address, Endpoint, Field, Limits, Store};
 
 /// The result of merging all sources.
@@ -79,10 +79,10 @@ impl HistoryKeep {
         let Some(entry) = file.get("history-keep") else {
             return Ok(Self::Unset);
         };
-        let keep = cli::retention(&entry.text).map_err(|why| entry.invalid(why))?;
+        let keep = durations::retention(&entry.text).map_err(|why| entry.invalid(why))?;
         Ok(if is_ambiguous(&entry.text) {
             Self::Ambiguous
-        } else if cli::lacks_unit(&entry.text) {
+        } else if durations::lacks_unit(&entry.text) {
             Self::Doubtful(keep)
         } else {
             Self::For(keep)
@@ -95,7 +95,7 @@ impl HistoryKeep {
         match self {
             Self::Unset => Duration::from_secs(731 * 86_400),
             Self::For(keep) => *keep,
-            Self::Doubtful(_) | Self::Ambiguous => cli::FOREVER,
+            Self::Doubtful(_) | Self::Ambiguous => durations::FOREVER,
         }
     }
 
@@ -104,7 +104,7 @@ impl HistoryKeep {
         match self {
             Self::Unset => Duration::from_secs(90 * 86_400),
             Self::For(keep) | Self::Doubtful(keep) => *keep,
-            Self::Ambiguous => cli::FOREVER,
+            Self::Ambiguous => durations::FOREVER,
         }
     }
 }

@@ -3,10 +3,10 @@
 use clap::FromArgMatches as _;
 
 use super::command::simple_commands;
+use super::job_line::JobLine;
 use super::locked::Locked;
-use super::shell::Token;
+use super::shell::ShellToken;
 use super::steps::is_among;
-use super::table::Job;
 use super::variables::Variables;
 use crate::cli::{self, CrontabFormat as Format, RunOptions, StoreArgs};
 use crate::lock::Ttl;
@@ -37,7 +37,7 @@ pub(crate) struct Launch<'a> {
 
 impl<'a> Launch<'a> {
     /// Returns `None` if that is known only when cron runs the line.
-    pub(super) fn of(job: &Job<'a>, locked: &Locked<'_>) -> Option<Self> {
+    pub(super) fn of(job: &JobLine<'a>, locked: &Locked<'_>) -> Option<Self> {
         let may_change_settings = !simple_commands(locked.before).all(keeps_settings);
         if may_change_settings || locked.program.has_substitution() {
             return None;
@@ -67,12 +67,12 @@ impl<'a> Launch<'a> {
     }
 
     /// Returns the launch that a job would have with these options for the store.
-    pub(super) fn planned(job: &Job<'a>, store_options: &[Token]) -> Option<Self> {
+    pub(super) fn planned(job: &JobLine<'a>, store_options: &[ShellToken]) -> Option<Self> {
         let words = store_options.iter().map(|word| word.text.clone());
         Self::with_options(job, "dblock", words.collect())
     }
 
-    fn with_options(job: &Job<'a>, program: &str, options: Vec<String>) -> Option<Self> {
+    fn with_options(job: &JobLine<'a>, program: &str, options: Vec<String>) -> Option<Self> {
         let mut store = StoreArgs::default();
         let mut ttl = None;
         // Most lines have none, and clap takes longer than all the rest.
@@ -162,9 +162,9 @@ fn needs_shell(value: &str) -> bool {
 }
 
 /// Returns whether a command before dblock leaves its user and its variables as they are.
-fn keeps_settings(command: &[Token]) -> bool {
+fn keeps_settings(command: &[ShellToken]) -> bool {
     const PROGRAMS: &str = "cd chronic flock ionice nice nohup sleep timeout";
-    let changes = |word: &Token| {
+    let changes = |word: &ShellToken| {
         word.is_assignment() || is_among("doas env runuser su sudo", word.file_name())
     };
     is_among(PROGRAMS, command[0].file_name()) && !command.iter().any(changes)

@@ -12,6 +12,7 @@ use super::note::LineNote;
 use super::table::Table;
 use super::times::{self, Times};
 use crate::cli;
+use crate::durations;
 use crate::lock::Key;
 use crate::schedule::Every;
 
@@ -37,7 +38,7 @@ pub(super) fn scheduled<'a>(table: &'a Table<'a>) -> Result<Vec<Vec<ScheduledLin
             continue;
         };
         if let Some(delay) = random_delay(&job.tokens) {
-            times = times.delayed(delay.longest.min(cli::FOREVER));
+            times = times.delayed(delay.longest.min(durations::FOREVER));
         }
         let key = named_key(job).or(locked.value("key").map(str::to_owned));
         let identity = (key, locked.identity());
@@ -108,7 +109,7 @@ fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<Ex
         every: cli::every(&every).ok()?,
         grace: locked
             .value("grace")
-            .and_then(|grace| cli::duration(grace).ok()),
+            .and_then(|grace| durations::duration(grace).ok()),
         lines: lines.iter().map(|line| line.job.line).collect(),
         is_converted: locked.is_converted(job, named),
         is_named: lines.iter().any(|line| named_key(line.job).is_some()),

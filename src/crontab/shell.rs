@@ -4,9 +4,6 @@ use std::iter::Peekable;
 use std::ops::Range;
 use std::str::CharIndices;
 
-// FORWARD: super::shell::ShellToken
-pub(super) type Token = ShellToken;
-
 /// Redirections and control operators, each before those that it begins with.
 const OPERATORS: [&str; 20] = [
     "&>>", "<<<", "&&", "||", "|&", "&>", ">>", ">&", ">|", "<<", "<&", "<>", ";;", ";", "|", "&",

@@ -9,9 +9,6 @@ use super::shell::TokenKind;
 use super::variables::{Assignments, Variables};
 use crate::cli::CrontabFormat as Format;
 
-// FORWARD: super::job_line::JobLine
-pub(super) type Job<'a> = JobLine<'a>;
-
 /// What it takes to tell a user from a program.
 pub(crate) trait NameLookup {
     fn has_user(&self, name: &str) -> bool;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::job_line::JobLine;
 use crate::cli::{self, CrontabFormat as Format};
+use crate::durations;
 use crate::schedule::{Calendar, Every, default_grace};
 
 /// The schedule of one line.
@@ -89,7 +90,7 @@ pub(super) fn fits(lines: &str, every: &str, grace: Option<&str>) -> bool {
         return true;
     };
     let grace = grace
-        .and_then(|text| cli::duration(text).ok())
+        .and_then(|text| durations::duration(text).ok())
         .unwrap_or_default();
     match cli::every(every) {
         Ok(Every::Calendar(due)) => {

@@ -11,7 +11,7 @@ use super::past::Success;
 use super::rules::describe_misses;
 use super::trouble::{Alerting, Trouble};
 use crate::lock::{Key, millis};
-use crate::records::Told;
+use crate::records::LedgerEntry;
 use crate::schedule::ScheduleState;
 
 /// How long trouble may last before it is reported again.
@@ -47,7 +47,7 @@ pub(crate) struct PendingAlerts {
     /// Sorted by key.
     pub notices: Vec<(Key, Notice)>,
     /// What the receiver will know after these notices.
-    pub known: BTreeMap<Key, Told>,
+    pub known: BTreeMap<Key, LedgerEntry>,
     /// The keys whose misses are among the notices, each with its last missed due time.
     pub misses: Vec<(Key, i64)>,
     /// This host's time of day when the keys were read.
@@ -56,7 +56,7 @@ pub(crate) struct PendingAlerts {
 
 impl PendingAlerts {
     /// Compares the state of the keys with what is `known`. `now` is the store's time.
-    pub(crate) fn of(overview: &Overview, known: &BTreeMap<Key, Told>, now: i64) -> Self {
+    pub(crate) fn of(overview: &Overview, known: &BTreeMap<Key, LedgerEntry>, now: i64) -> Self {
         let mut pending = Self {
             notices: Vec::new(),
             known: BTreeMap::new(),
@@ -87,7 +87,7 @@ impl PendingAlerts {
         key: &Key,
         diagnosis: &Diagnosis,
         output: Option<&String>,
-        record: &mut Told,
+        record: &mut LedgerEntry,
         now: i64,
     ) {
         let is_new = match &record.trouble {
@@ -111,7 +111,7 @@ impl PendingAlerts {
     }
 
     /// Reports the end of the trouble that the receiver knows of, if there is any.
-    fn add_recovery(&mut self, facts: Facts<'_>, record: &mut Told) {
+    fn add_recovery(&mut self, facts: Facts<'_>, record: &mut LedgerEntry) {
         let Some(from) = record.trouble.clone() else {
             return;
         };
@@ -127,7 +127,7 @@ impl PendingAlerts {
     }
 
     /// Reports the last gap of missed due times, unless the receiver knows of it.
-    fn add_misses(&mut self, facts: Facts<'_>, record: &mut Told) {
+    fn add_misses(&mut self, facts: Facts<'_>, record: &mut LedgerEntry) {
         let (reported_last, reported_total) = record.missed.unwrap_or_default();
         let Some(missed) = facts.schedule.and_then(ScheduleState::missed) else {
             record.missed = None;
@@ -152,7 +152,7 @@ impl PendingAlerts {
 /// Returns the keys that have trouble or misses, and those that the receiver knows of.
 fn keys_to_compare<'a>(
     overview: &'a Overview,
-    known: &'a BTreeMap<Key, Told>,
+    known: &'a BTreeMap<Key, LedgerEntry>,
 ) -> BTreeSet<&'a Key> {
     let schedules = overview.schedules.iter();
     let with_misses = schedules.filter(|schedule| schedule.missed().is_some());

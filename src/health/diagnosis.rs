@@ -4,8 +4,6 @@ use std::fmt;
 
 use super::trouble::Trouble;
 use crate::output::text::plain;
-// FORWARD: crate::output::{on_key, run_line, store_options, suggest_with}
-pub(crate) use crate::output::{on_key, run_line, store_options, suggest_with};
 
 /// What to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]

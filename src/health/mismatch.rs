@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use crate::lock::{Holder, Key, millis, to_millis};
 use crate::output::text::{moment_in_zone, rough};
-use crate::schedule::{Due, Job, Mismatch, SkipReason};
+use crate::records::JobIdentity;
+use crate::schedule::{Due, Mismatch, SkipReason};
 
 /// Returns what is wrong, and the next step.
 pub(super) fn describe(mismatch: &Mismatch, now: i64) -> (String, String) {
@@ -106,7 +107,7 @@ pub(crate) fn dropped(
     )
 }
 
-fn describe_job(job: &Job) -> String {
+fn describe_job(job: &JobIdentity) -> String {
     let schema = job.schema.as_ref().map(|name| format!(", schema {name}"));
     let schema = schema.unwrap_or_default();
     format!("{} (on {}{schema})", job.command, job.host)

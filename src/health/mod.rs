@@ -6,7 +6,7 @@
 mod alerts;
 mod check;
 mod deadlock;
-pub(crate) mod diagnosis;
+mod diagnosis;
 mod facts;
 pub(crate) mod mismatch;
 mod overview;
@@ -26,14 +26,3 @@ pub(crate) use past::{Past, RUNS, Success};
 #[cfg(test)]
 pub(crate) use rules::tests;
 pub(crate) use trouble::{Gravity, Trouble};
-
-// FORWARD: crate::health::mismatch::dropped, with output::now() as its last argument
-pub(crate) fn dropped(
-    key: &crate::lock::Key,
-    due: &crate::schedule::Due,
-    skip_reason: &crate::schedule::SkipReason,
-    rows: &[crate::lock::Holder],
-    mismatch: &crate::schedule::Mismatch,
-) -> String {
-    mismatch::dropped(key, due, skip_reason, rows, mismatch, crate::output::now())
-}

@@ -13,8 +13,8 @@ use super::trouble::Trouble;
 use crate::lock::{Ending, Entry, Holder, Kind, State, millis};
 use crate::output::sentences::{at_host, missed_times, note, obstacle};
 use crate::output::text::rough;
-use crate::schedule::state::is_usual;
-use crate::schedule::{Mismatch, Missed, ScheduleState};
+use crate::records::journal::Missed;
+use crate::schedule::{Mismatch, ScheduleState, is_usual};
 use crate::system::signals;
 
 /// How long past trouble is listed: missed due times, and the failures of a job without a

@@ -6,8 +6,9 @@ use super::text::{after, moment_in_zone, now, plain, rough};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
 use crate::lock::{Claimant, Holder, Key, Kind, State, Waiter, Who, foremost, to_millis};
+use crate::records::journal::Missed;
 use crate::records::{Mark, MarkKind};
-use crate::schedule::{Due, Every, Missed, ScheduleState, SkipReason};
+use crate::schedule::{Due, Every, ScheduleState, SkipReason};
 use crate::store::{Place, StoreError};
 use crate::system::processes::Ended;
 

@@ -28,6 +28,3 @@ pub(crate) use note::ScheduleNote;
 pub use retire::retire;
 pub(crate) use schedule_row::ScheduleRow;
 pub(crate) use stamp::Stamp;
-
-// FORWARD: crate::records::LedgerEntry
-pub(crate) use LedgerEntry as Told;

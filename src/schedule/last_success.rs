@@ -7,8 +7,6 @@ use super::due::Due;
 use crate::lock::rules::Rows;
 use crate::lock::{Entry, Key, Now, Row, millis};
 use crate::records::ScheduleRow;
-// FORWARD: crate::records::retire
-pub(crate) use crate::records::retire;
 
 /// A job that is due at regular intervals.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

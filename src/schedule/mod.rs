@@ -32,7 +32,7 @@ mod mismatch;
 mod missed;
 mod overdue;
 mod skip_reason;
-pub(crate) mod state;
+mod state;
 #[cfg(test)]
 mod stored_format;
 
@@ -52,8 +52,3 @@ pub(crate) use mismatch::Mismatch;
 pub(crate) use missed::note_told;
 pub(crate) use overdue::is_usual;
 pub use state::ScheduleState;
-
-// FORWARD: crate::records::JobIdentity
-pub(crate) use crate::records::JobIdentity as Job;
-// FORWARD: crate::records::journal::Missed
-pub(crate) use crate::records::journal::Missed;

@@ -6,11 +6,6 @@ use super::calendar::Calendar;
 use super::decision::Decision;
 use super::due::{Due, Every};
 use super::last_success::Schedule;
-// FORWARD: crate::schedule::note_unscheduled
-#[cfg(any(feature = "mysql", feature = "postgres"))]
-pub(crate) use super::note_unscheduled;
-// FORWARD: crate::schedule::{Declarer, declare, is_usual, note_run, note_told, release}
-pub(crate) use super::{Declarer, declare, is_usual, note_run, note_told, release};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now, Row, after, to_millis};
 use crate::records::{Journal, ScheduleNote, ScheduleRow};

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::mem::take;
 use std::time::Duration;
 
-use super::run::{FakeJob, Machine, Run, Truth};
+use super::run::{FakeJob, Run, StateMachine, Truth};
 use super::world::{Happening, MILLI, World, key};
 use crate::exit::Exit;
 use crate::job::supervisor::{Action, Event, Leftovers, Note, Supervisor};
@@ -54,8 +54,8 @@ impl Run {
     pub(super) fn timer(&self) -> Option<(Duration, Happening)> {
         let own = match self.machine.as_ref()? {
             _ if self.is_paused => None,
-            Machine::Acquiring(machine) => machine.wake_at(),
-            Machine::Supervising(machine) => machine.wake_at(),
+            StateMachine::Acquiring(machine) => machine.wake_at(),
+            StateMachine::Supervising(machine) => machine.wake_at(),
         };
         let guard = self
             .job
@@ -86,7 +86,8 @@ impl Run {
             self.calls.push_back(Call::Forget(key(), former));
         }
         let grant = self.grant().clone();
-        let (Some(due), Some(Machine::Supervising(machine))) = (&self.wanted.due, &self.machine)
+        let (Some(due), Some(StateMachine::Supervising(machine))) =
+            (&self.wanted.due, &self.machine)
         else {
             return self.calls.push_back(Call::Release(grant, end, None));
         };
@@ -112,7 +113,7 @@ impl World {
         let run = &mut self.runs[id];
         let rng = AcquireRng::with_seed(run.start.as_nanos() << 8 | id as u128);
         let (machine, step) = Acquisition::begin(run.wanted.clone(), rng, run.clock(self.now));
-        run.machine = Some(Machine::Acquiring(Box::new(machine)));
+        run.machine = Some(StateMachine::Acquiring(Box::new(machine)));
         self.follow(id, step);
         self.send(id);
     }
@@ -169,12 +170,12 @@ impl World {
         run.is_calling &= !events.iter().any(|one| matches!(one, Event::Answer(..)));
         match &mut run.machine {
             None => {}
-            Some(Machine::Supervising(machine)) => {
+            Some(StateMachine::Supervising(machine)) => {
                 for action in machine.handle_all(events, now) {
                     self.execute(id, action);
                 }
             }
-            Some(Machine::Acquiring(machine)) => {
+            Some(StateMachine::Acquiring(machine)) => {
                 let events = events.into_iter().map(|event| match event {
                     Event::Signal(sig) => AcquireEvent::Signal(sig),
                     Event::Answer(sent, reply) => AcquireEvent::Answer(sent, reply),
@@ -203,12 +204,12 @@ impl World {
                 if let Some(waiter) = granted.waiter.take() {
                     run.calls.push_back(Call::Forget(key(), vec![waiter]));
                 }
-                if let Some(Machine::Acquiring(machine)) = &run.machine {
+                if let Some(StateMachine::Acquiring(machine)) = &run.machine {
                     run.wanted.due = machine.due().cloned();
                 }
                 let now = run.clock(self.now);
                 let (machine, actions) = Supervisor::begin(self.options.plan, granted.sent, now);
-                run.machine = Some(Machine::Supervising(Box::new(machine)));
+                run.machine = Some(StateMachine::Supervising(Box::new(machine)));
                 run.granted = Some(granted);
                 for action in actions {
                     self.execute(id, action);

@@ -18,7 +18,7 @@ pub(super) struct Run {
     pub(super) round: u32,
     /// How far its clock advances in a thousand units of true time.
     pub(super) pace: u32,
-    pub(super) machine: Option<Machine>,
+    pub(super) machine: Option<StateMachine>,
     pub(super) calls: VecDeque<Call>,
     pub(super) is_calling: bool,
     pub(super) is_paused: bool,
@@ -29,7 +29,7 @@ pub(super) struct Run {
 }
 
 #[derive(Clone, Hash)]
-pub(super) enum Machine {
+pub(super) enum StateMachine {
     Acquiring(Box<Acquisition>),
     Supervising(Box<Supervisor>),
 }

@@ -17,8 +17,9 @@ use crate::lock::{
     Claimant, Entry, Grant, Holder, Key, Now, Owner, Request, Revocation, Row, Token, Ttl, Waiter,
     millis, rules,
 };
+use crate::records;
 use crate::records::Mark;
-use crate::schedule::{ScheduleState, last_success, state};
+use crate::schedule::{self, ScheduleState};
 
 /// The whole state of the store.
 #[derive(Clone, Debug, Default, Hash)]
@@ -61,7 +62,7 @@ impl Memory {
     fn queue(&self, key: Option<&Key>) -> Vec<Waiter> {
         self.waiters
             .iter()
-            .filter(|(_, seen)| millis(self.now.clock - seen) < WAITER_FORGOTTEN)
+            .filter(|(_, last_call)| millis(self.now.clock - last_call) < WAITER_FORGOTTEN)
             .filter(|(waiter, _)| key.is_none_or(|key| waiter.key == *key))
             .map(|(waiter, _)| waiter.clone())
             .collect()
@@ -95,7 +96,7 @@ impl<A: Access> Locks for MemoryStore<A> {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let release = |rows: &mut Rows, now| state::release(rows, grant, end, entry, now);
+        let release = |rows: &mut Rows, now| schedule::release(rows, grant, end, entry, now);
         self.0.lock().apply(&grant.key, release)
     }
 
@@ -175,9 +176,7 @@ impl<A: Access> Records for MemoryStore<A> {
     fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        self.0
-            .lock()
-            .apply(key, |rows, _| last_success::retire(rows))
+        self.0.lock().apply(key, |rows, _| records::retire(rows))
     }
 }
 

@@ -19,7 +19,7 @@ use crate::lock::{
     Request, Revive, Revocation, Skip, Skips, Ttl, Waiter,
 };
 use crate::records::Mark;
-use crate::schedule::state;
+use crate::schedule;
 use crate::schedule::{CheckIn, Due, ScheduleState};
 
 /// A built-in store.
@@ -200,7 +200,7 @@ impl<B: Backend> Store for B {
     }
 
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
-        let rule = |rows: &mut Rows, now| state::note_run(rows, entry, due, now);
+        let rule = |rows: &mut Rows, now| schedule::note_run(rows, entry, due, now);
         Records::amend(self, &entry.grant.key, Amendment::EndOfRun, rule).map(drop)
     }
 

@@ -6,8 +6,6 @@ use serde::Serialize;
 
 use self::item::{AlertEvent, AlertItem};
 use crate::health::PendingAlerts;
-// FORWARD: crate::health::PendingAlerts
-pub(crate) use crate::health::PendingAlerts as News;
 use crate::output::text::{moment_in_zone, now, plain};
 
 /// How many items the text describes in full.

@@ -1,11 +1,7 @@
 //! The line of `status --check`, in the format of monitoring plug-ins.
 
 use crate::health::CheckResult;
-// FORWARD: crate::health::CheckResult
-#[cfg(test)]
-pub(crate) use crate::health::CheckResult as Verdict;
-// FORWARD: crate::health::Level (this file needs a private import of it)
-pub(crate) use crate::health::Level;
+use crate::health::Level;
 use crate::output::plain;
 
 /// Maximum number of findings in the line.

@@ -17,6 +17,3 @@ pub(crate) use json::{
     AcquiredReport, Details, DueTimes, HistoryRow, RunReport, SkipsRow, StatusRow,
 };
 pub(crate) use tables::{config_table, findings};
-
-// FORWARD: crate::health::Overview
-pub(crate) use crate::health::Overview;

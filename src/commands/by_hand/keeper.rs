@@ -21,7 +21,7 @@ use nix::unistd::{Pid, getpid};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::keeping::{Keeping, Orders};
+use super::kept_lease::{KeeperPlan, KeptLease};
 use crate::cli::AcquireOptions;
 use crate::commands::claim::Claim;
 use crate::config::{self, ConfigError, Settings};
@@ -32,7 +32,7 @@ use crate::lock::{Claimant, Grant, Key, Owner, Token};
 use crate::output::Console;
 use crate::system::clock::{self, Tick};
 use crate::system::fork::{self, Channel};
-use crate::system::knock::{Door, knock};
+use crate::system::notice::{NoticeListener, notify};
 use crate::system::watched::Watched;
 use crate::system::{shell, signals};
 
@@ -72,11 +72,11 @@ pub(super) fn watch(pid: i32) -> Result<Watched, ConfigError> {
 
 /// Makes the keeper of this lease exit and leave its process alone, if it is on this host.
 pub(super) fn dismiss(key: &Key, owner: &Owner) {
-    knock(&door_name(key, owner));
+    notify(&listener_name(key, owner));
 }
 
 /// A key can be too long for the name of a socket.
-fn door_name(key: &Key, owner: &Owner) -> String {
+fn listener_name(key: &Key, owner: &Owner) -> String {
     format!("{owner}/{:08x}", crc32fast::hash(key.as_str().as_bytes()))
 }
 
@@ -97,9 +97,9 @@ impl Keeper {
             ..claimant.clone()
         }
         .fitted();
-        let orders = Orders {
+        let plan = KeeperPlan {
             process: &process,
-            plan: LeasePlan {
+            lease: LeasePlan {
                 line: Timeline::new(claim.ttl, None)?,
                 delays_after_loss: !claim.terms.lock_delay.is_zero(),
             },
@@ -113,7 +113,7 @@ impl Keeper {
             // If SIGCHLD were ignored, the pid of a dead keeper could be reused.
             signals::heed_children()?;
             let (near, far) = Channel::pair()?;
-            let body = |mask| serve(far, mask, orders, claim, settings);
+            let body = |mask| serve(far, mask, plan, claim, settings);
             let started = fork::spawn(c"lock-keeper", near, body)?;
             signals::heed_alarm().map(|()| started)
         };
@@ -188,7 +188,7 @@ fn receive<T: DeserializeOwned>(channel: &Channel, limit: Duration) -> io::Resul
 fn serve(
     channel: Channel,
     mask: SigSet,
-    orders: Orders<'_>,
+    plan: KeeperPlan<'_>,
     claim: &Claim,
     settings: &Settings,
 ) -> io::Result<()> {
@@ -207,22 +207,22 @@ fn serve(
             owner: lease.owner.parse()?,
             token: Token(lease.token),
         };
-        let door = Door::new(&door_name(&grant.key, &grant.owner))?;
-        let events = claim.open_store(settings, orders.plan.line.call_limit())?;
+        let release_notices = NoticeListener::new(&listener_name(&grant.key, &grant.owner))?;
+        let events = claim.open_store(settings, plan.lease.line.call_limit())?;
         // The handlers now absorb the signals, and a hook must not inherit them blocked.
         mask.thread_set_mask()?;
         let sent = Tick::from_boot(lease.sent);
-        Ok(Keeping::new(
-            orders,
+        Ok(KeptLease::new(
+            plan,
             grant,
             sent,
             lease.waited,
-            door,
+            release_notices,
             events,
         )?)
     };
-    let keeping = prepare().map_err(|error| format!("{error:#}"));
-    channel.send(&keeping.as_ref().map(drop));
+    let kept = prepare().map_err(|error| format!("{error:#}"));
+    channel.send(&kept.as_ref().map(drop));
     drop(channel);
-    keeping.map_err(io::Error::other)?.run()
+    kept.map_err(io::Error::other)?.run()
 }

@@ -7,8 +7,7 @@ use crate::config;
 use crate::crontab::{ExpectedJob, KeyConflict, StoredJob, StoredJobs};
 use crate::lock::Key;
 use crate::output::on_key;
-use crate::schedule::state::Declarer;
-use crate::schedule::{Every, ScheduleState, state};
+use crate::schedule::{self, Declarer, Every, ScheduleState};
 
 /// Returns this host and a crontab on it, which has this `--prefix` and name.
 pub(super) fn declarer(prefix: Option<&str>, name: &str) -> Declarer {
@@ -48,7 +47,7 @@ pub(super) fn declare<'a>(
         };
         let key = &job.key;
         let grace = job.grace;
-        let rule = |rows: &mut _, now| state::declare(rows, key, &every, grace, declarer, now);
+        let rule = |rows: &mut _, now| schedule::declare(rows, key, &every, grace, declarer, now);
         session.ask(|store| store.amend(key, &rule))?;
     }
     Ok(())

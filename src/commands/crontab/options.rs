@@ -7,7 +7,7 @@ use anyhow::{Context as _, Error};
 use crate::cli::CrontabArgs;
 use crate::config::{self, ConfigError};
 use crate::crontab::{ConvertOptions, Mode};
-use crate::health::diagnosis;
+use crate::output;
 
 /// Returns the path of this program.
 pub(super) fn program() -> Result<String, Error> {
@@ -29,7 +29,7 @@ pub(super) fn options<'a>(
     Ok(ConvertOptions {
         prefix: args.prefix.as_deref().unwrap_or_default(),
         program,
-        store: diagnosis::store_options(),
+        store: output::store_options(),
         has_password,
         mode,
     })

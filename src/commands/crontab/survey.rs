@@ -19,7 +19,7 @@ use crate::crontab::{
 use crate::job::child;
 use crate::lock::{Grant, Query};
 use crate::output::Console;
-use crate::schedule::state::Declarer;
+use crate::schedule::Declarer;
 use crate::store::retry;
 use crate::system::files::expand_home;
 use crate::system::fork;

@@ -16,8 +16,8 @@ use crate::lease::Timeline;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Kind};
 use crate::output;
-use crate::records::Condition;
-use crate::schedule::{Due, Every, Job};
+use crate::records::{Condition, JobIdentity};
+use crate::schedule::{Due, Every};
 use crate::system::signals::Inherited;
 use crate::system::{processes, terminal};
 
@@ -122,7 +122,7 @@ impl RunSpec {
             None => output::is_attended(),
         };
         due.catches_up = processes::is_reboot_job();
-        due.job = Job::new(who, settings.schema.as_deref());
+        due.job = JobIdentity::new(who, settings.schema.as_deref());
         Some(due.in_one_of(&config::cron_zones()))
     }
 

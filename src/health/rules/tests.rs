@@ -3,7 +3,7 @@ use crate::health::{Overview, Past};
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, Token, Waiter};
 use crate::output::text::moment_in_zone;
-use crate::schedule::{Due, Every, state};
+use crate::schedule::{self, Due, Every};
 
 /// 08:00 UTC.
 const NOW: i64 = 1_800_000_000_000;
@@ -122,7 +122,7 @@ fn add_story(overview: &mut Overview, name: &str, story: &str) {
                 entry.grant.token = Token(token);
                 entry.ended_at = Some(ago(age));
                 if let Some(every) = every.clone() {
-                    state::note_run(
+                    schedule::note_run(
                         &mut noted,
                         &entry,
                         &Due::new(every, ago(age)),

@@ -5,20 +5,20 @@ use std::time::Duration;
 
 use super::scheduler::MINUTE;
 use super::story::{BEGIN, END, Intent, Start, Story};
-use crate::health;
+use crate::health::mismatch::dropped;
+use crate::health::{CheckResult, Level, Overview};
 use crate::lease::acquire::{
     AcquireEvent, AcquireRng, Acquisition, Refusal, Step, WaitLimit, Wanted,
 };
 use crate::lease::call::{Call, Reply};
 use crate::lock::{Claimant, End, Ending, Entry, Grant, Kind, Now, Terms, Ttl, millis};
-use crate::schedule::{Due, Every, Job};
+use crate::records::JobIdentity;
+use crate::schedule::{Due, Every};
 use crate::simulation::network::failure;
 use crate::simulation::world::key;
 use crate::store::memory::{Memory, MemoryStore};
 use crate::store::{Store, StoreError};
 use crate::system::clock::Tick;
-use crate::views::Overview;
-use crate::views::check::{Level, Verdict};
 
 /// What people and monitoring could see. Times are true ones.
 #[derive(Default)]
@@ -159,24 +159,24 @@ impl Player<'_> {
 
     /// Does what `dblock status --check` does.
     fn check(&mut self) {
-        let mut seen = Overview {
+        let mut overview = Overview {
             now: self.now(),
             ..Overview::default()
         };
         let mut store = MemoryStore(&mut self.memory);
-        seen.rows = store.holders(None).expect("rows");
-        seen.schedules = store.logbooks(None).expect("schedules");
-        let run = seen.rows.iter().find(|row| row.is_running());
-        for schedule in &mut seen.schedules {
+        overview.rows = store.holders(None).expect("rows");
+        overview.schedules = store.logbooks(None).expect("schedules");
+        let run = overview.rows.iter().find(|row| row.is_running());
+        for schedule in &mut overview.schedules {
             schedule.running = run.map(|row| row.held);
         }
-        seen.judge();
-        let mut verdict = Verdict::default();
-        verdict.add_troubles(&seen, None);
-        if let Some(found) = seen.diagnoses.get(&key()) {
-            let is_alarm = verdict.level() > Level::Ok;
+        overview.judge();
+        let mut result = CheckResult::default();
+        result.add_troubles(&overview, None);
+        if let Some(diagnosis) = overview.diagnoses.get(&key()) {
+            let is_alarm = result.level() > Level::Ok;
             let diagnoses = &mut self.record.diagnoses;
-            diagnoses.push((seen.now, found.to_string(), is_alarm));
+            diagnoses.push((overview.now, diagnosis.to_string(), is_alarm));
         }
     }
 }
@@ -186,8 +186,16 @@ fn mail(machine: &Acquisition, refusal: Refusal) -> Option<String> {
     let Refusal::Skipped(skip_reason, rows) = refusal else {
         return Some(format!("did not run here: {refusal:?}"));
     };
-    let (due, mismatch) = (machine.due()?, machine.mismatch()?);
-    Some(health::dropped(&key(), due, &skip_reason, &rows, mismatch))
+    let due = machine.due()?;
+    let mismatch = machine.mismatch()?;
+    Some(dropped(
+        &key(),
+        due,
+        &skip_reason,
+        &rows,
+        mismatch,
+        due.started,
+    ))
 }
 
 fn claimant(start: &Start) -> Claimant {
@@ -205,7 +213,8 @@ fn wanted(start: &Start) -> Wanted {
         Err(_) => Every::Calendar(line.every.parse().expect("a calendar")),
     };
     let mut due = Due::new(every, start.at + line.clock);
-    (due.grace, due.job) = (line.grace, Job::new(&claimant(start), None));
+    due.grace = line.grace;
+    due.job = JobIdentity::new(&claimant(start), None);
     let wanted = Wanted {
         key: key(),
         ttl: Ttl::new(Duration::from_secs(60)).expect("a TTL"),

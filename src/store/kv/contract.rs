@@ -18,8 +18,8 @@ pub(crate) trait KvBackend: Debug + Send {
 
     fn dialer_mut(&mut self) -> Option<&mut Dialer>;
 
-    /// Makes all changes to the key that was `seen`, or none: if a cell is not as expected, if
-    /// `seen` is too old to rely on, or if a lease is to be granted while the server is
+    /// Makes all changes to the key of `snapshot`, or none: if a cell is not as expected, if the
+    /// snapshot is too old to rely on, or if a lease is to be granted while the server is
     /// [closed](Snapshot::closed). Without changes, it reads the key.
     fn change(&mut self, snapshot: &Snapshot, changes: &[Change]) -> Result<Changed>;
 

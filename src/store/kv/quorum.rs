@@ -15,7 +15,7 @@ use std::thread;
 use std::time::Duration;
 
 use super::contract::{KvBackend, Snapshot};
-use super::state::Remembered;
+use super::state::RecordKind;
 use super::store::KvStore;
 use crate::lock::rules::Rows;
 use crate::lock::{
@@ -104,11 +104,13 @@ impl<C: KvBackend> Quorum<C> {
     /// Returns the answers if a majority has answered.
     fn agreed<T>(&self, answers: Vec<Result<T>>) -> Result<Vec<T>> {
         let errors = || answers.iter().filter_map(|answer| answer.as_ref().err());
-        let (all, failed) = (answers.len(), errors().count());
+        let all = answers.len();
+        let failed = errors().count();
         // A permanent error is the most informative.
         let worst = errors().min_by_key(|error| error.may_pass());
-        let Some(worst) = worst.filter(|_| all - failed < self.needed()) else {
-            return Ok(answers.into_iter().flatten().collect());
+        let worst = match worst {
+            Some(worst) if all - failed < self.needed() => worst,
+            _ => return Ok(answers.into_iter().flatten().collect()),
         };
         let text = format!("{failed} of {all} servers have failed: {worst}");
         Err(match worst {
@@ -154,13 +156,15 @@ impl<C: KvBackend> Quorum<C> {
         call: impl Fn(&mut KvStore<C>) -> Result<T> + Sync,
     ) -> Result<Vec<T>> {
         let answers = self.each(|_, server| call(server));
-        self.share_memories(key, &answering(&answers));
+        self.share_records(key, &answering(&answers));
         self.agreed(answers)
     }
 
-    /// Works from what these servers have just answered, so it costs nothing while they agree.
-    fn share_memories(&mut self, key: &Key, servers: &[usize]) {
-        if self.lagging(key, servers).0.is_empty() {
+    /// Copies a key's records to those of these servers that are behind. It works from what they
+    /// have just answered, so it costs nothing while they agree.
+    fn share_records(&mut self, key: &Key, servers: &[usize]) {
+        let (lagging, _) = self.lagging(key, servers);
+        if lagging.is_empty() {
             return;
         }
         // Their answers may be old, or from the middle of a `retire`.
@@ -171,25 +175,26 @@ impl<C: KvBackend> Quorum<C> {
     }
 
     /// Returns those of these servers that remember less than another, and what they have to copy.
-    fn lagging(&self, key: &Key, servers: &[usize]) -> (Vec<usize>, Vec<(Remembered, Snapshot)>) {
-        let remembered = |at: &usize| (*at, self.servers[*at].remembered(key));
-        let snapshot = Vec::from_iter(servers.iter().map(remembered));
-        let latest = |memory: Remembered| {
-            let (_, source) = snapshot
+    fn lagging(&self, key: &Key, servers: &[usize]) -> (Vec<usize>, Vec<(RecordKind, Snapshot)>) {
+        let snapshot_of = |server: &usize| self.servers[*server].remembered(key);
+        let snapshots = Vec::from_iter(servers.iter().map(snapshot_of));
+        let latest = |record: RecordKind| {
+            let source = snapshots
                 .iter()
-                .max_by_key(|(_, snapshot)| memory.rank(snapshot))?;
-            Some((memory, source.clone()))
+                .max_by_key(|snapshot| record.rank(snapshot))?;
+            Some((record, source.clone()))
         };
-        let sources = Vec::from_iter(Remembered::ALL.into_iter().filter_map(latest));
-        let lags = |own: &Snapshot| {
-            let mut sources = sources.iter();
-            sources.any(|(memory, source)| !memory.copy(source, own).is_empty())
-        };
-        let lagging = snapshot
-            .iter()
-            .filter(|(_, own)| lags(own))
-            .map(|(at, _)| *at);
-        (lagging.collect(), sources)
+        let sources = Vec::from_iter(RecordKind::ALL.into_iter().filter_map(latest));
+        let mut lagging = Vec::new();
+        for (server, own) in servers.iter().zip(&snapshots) {
+            if sources
+                .iter()
+                .any(|(record, source)| !record.copy(source, own).is_empty())
+            {
+                lagging.push(*server);
+            }
+        }
+        (lagging, sources)
     }
 
     /// Returns the answer of the first server that has one.
@@ -314,7 +319,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
             let snapshot = self.each(|_, server| server.holders(Some(&request.key)));
             let there = answering(&snapshot);
             self.check_distinct()?;
-            self.share_memories(&request.key, &there);
+            self.share_records(&request.key, &there);
             let snapshot = self.agreed(snapshot)?;
             let rows = common(snapshot.concat(), self.majority_of(&snapshot));
             let excludes = |row: &Holder| {
@@ -362,7 +367,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
         }
         if extended >= self.needed() {
             self.spread(grant, &lacking);
-            self.share_memories(&grant.key, &answering(&renewed));
+            self.share_records(&grant.key, &answering(&renewed));
             return Ok(Renewed::Extended);
         }
         // The silent servers may still have it.
@@ -463,7 +468,8 @@ impl<C: KvBackend> Records for Quorum<C> {
         let retired = self.agreed(answers)?.concat();
         // A run that reads the key meanwhile takes the cleared servers for ones that have lost their
         // data, and copies the rows back to them. What it writes itself has new ids, and stays.
-        for _ in (0..RETIRE_ROUNDS).take_while(|_| !retired.is_empty()) {
+        let rounds = if retired.is_empty() { 0 } else { RETIRE_ROUNDS };
+        for _ in 0..rounds {
             clock::pause(COPY_TIME);
             let is_copy = |owner: &Owner| retired.contains(owner);
             let answers = self.each_of(&reached, |server| server.retire_rows(key, is_copy));
@@ -472,7 +478,8 @@ impl<C: KvBackend> Records for Quorum<C> {
                 break;
             }
         }
-        let (all, missed) = (self.servers.len(), self.servers.len() - reached.len());
+        let all = self.servers.len();
+        let missed = all - reached.len();
         self.advice = (missed > 0).then(|| {
             format!(
                 "{missed} of {all} servers did not answer, and may bring \"{key}\" back; retire it \

@@ -5,15 +5,15 @@ use crate::lock::{JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, Phase, SCHEDULE_SLOT};
 use crate::records::{Mark, MarkKind};
 use crate::schedule::ScheduleState;
 
-/// Something that a key remembers.
+/// A kind of record that a key keeps.
 #[derive(Clone, Copy)]
-pub(super) enum Remembered {
+pub(super) enum RecordKind {
     Once,
     Order,
     Schedule,
 }
 
-impl Remembered {
+impl RecordKind {
     pub(super) const ALL: [Self; 3] = [Self::Once, Self::Order, Self::Schedule];
 
     fn slots(self) -> &'static [u16] {

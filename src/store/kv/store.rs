@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use super::contract::{Basis, Cell, Change, KvBackend, Snapshot};
 use super::record::UNKNOWN;
-use super::state::Remembered;
+use super::state::RecordKind;
 use crate::lock::rules::Rows;
 use crate::lock::{
     Claimant, Entry, Grant, Holder, Key, Kind, Now, Owner, RETIRED_SLOTS, Request, Revocation, Row,
     State, Token, Ttl, Waiter, is_state_slot, rules, to_millis,
 };
 use crate::records::Mark;
-use crate::schedule::{ScheduleState, state};
+use crate::schedule::{self, ScheduleState};
 use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
 use crate::store::{
@@ -72,12 +72,9 @@ impl<C: KvBackend> KvStore<C> {
     /// Returns the key as it was last seen, or unused. Its clock has advanced, and is never
     /// ahead of the server's.
     pub(super) fn remembered(&self, key: &Key) -> Snapshot {
-        let Some((mut snapshot, at)) = self
-            .last
-            .clone()
-            .filter(|(snapshot, _)| snapshot.key == *key)
-        else {
-            return Snapshot::unused(key);
+        let (mut snapshot, at) = match &self.last {
+            Some((snapshot, at)) if snapshot.key == *key => (snapshot.clone(), *at),
+            _ => return Snapshot::unused(key),
         };
         if snapshot.basis != Basis::Current {
             let passed = to_millis(clock::now() - at);
@@ -152,7 +149,8 @@ impl<C: KvBackend> KvStore<C> {
     pub(super) fn adopt(&mut self, row: &Row) -> Result<()> {
         let slot = row.grant.slot;
         let ((), snapshot) = self.decide(&row.grant.key, |snapshot| {
-            let (mut rows, now) = (snapshot.rows(), snapshot.moment());
+            let mut rows = snapshot.rows();
+            let now = snapshot.moment();
             if rows.get(&slot).is_none_or(|old| is_over(old, now)) {
                 let mut new = row.clone();
                 new.expires_at = now.clock.saturating_add_unsigned(to_millis(row.ttl));
@@ -172,11 +170,11 @@ impl<C: KvBackend> KvStore<C> {
     }
 
     /// Takes over what other servers remember of a key, as far as it is later than its own.
-    pub(super) fn catch_up(&mut self, key: &Key, sources: &[(Remembered, Snapshot)]) -> Result<()> {
+    pub(super) fn catch_up(&mut self, key: &Key, sources: &[(RecordKind, Snapshot)]) -> Result<()> {
         let changes = |snapshot: &Snapshot| {
             let copies = sources
                 .iter()
-                .map(|(memory, source)| memory.copy(source, snapshot));
+                .map(|(record, source)| record.copy(source, snapshot));
             copies.flatten().collect()
         };
         self.begin()
@@ -275,7 +273,8 @@ impl<C: KvBackend> Locks for KvStore<C> {
         let is_by_hand = request.kind == Kind::Acquire && is_only_slot;
         let overtaken = self.ahead.clone();
         let (answer, snapshot) = self.decide(&request.key, |snapshot| {
-            let (mut rows, now) = (snapshot.rows(), snapshot.moment());
+            let mut rows = snapshot.rows();
+            let now = snapshot.moment();
             let (answer, _) = rules::acquire(&mut rows, request, UNKNOWN, now);
             if !snapshot.closed.is_zero() && !matches!(answer, Acquired::Busy(_)) {
                 let mut rows = snapshot.rows();
@@ -342,7 +341,7 @@ impl<C: KvBackend> Locks for KvStore<C> {
         };
         let (released, _) = self.begin().decide(&grant.key, |snapshot| {
             let mut rows = snapshot.rows();
-            let released = state::release(&mut rows, grant, end, entry, snapshot.moment());
+            let released = schedule::release(&mut rows, grant, end, entry, snapshot.moment());
             let dead = snapshot.without_dead(&overtaken);
             (released, [snapshot.changes(&rows), dead].concat())
         })?;

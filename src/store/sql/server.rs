@@ -186,7 +186,8 @@ const OVERDUE: Duration = Duration::from_millis(500);
 pub(crate) fn still_held(mut rows: Vec<Holder>, slot: u16) -> Vec<Holder> {
     let expired = |row: &&mut Holder| row.grant.slot == slot && row.state == State::Expired;
     if let Some(row) = rows.iter_mut().find(expired) {
-        (row.state, row.remaining) = (State::Held, OVERDUE);
+        row.state = State::Held;
+        row.remaining = OVERDUE;
     }
     rows
 }
@@ -228,7 +229,8 @@ pub(crate) fn after_grant(error: StoreError) -> StoreError {
 /// Returns the age of the rows to delete, if it is this call's turn. One call in 16 deletes a
 /// batch, which outpaces the growth and costs the others nothing.
 pub(crate) fn turn_to_trim(retention: Retention) -> Option<Duration> {
-    retention.limit().filter(|_| fastrand::u8(..16) == 0)
+    let limit = retention.limit()?;
+    (fastrand::u8(..16) == 0).then_some(limit)
 }
 
 /// Splits a schema file into statements, without comments.

@@ -10,7 +10,7 @@ use super::tables::Tables;
 use crate::lock::rules::Rows;
 use crate::lock::{Ending, Entry, Grant, Key, Now, Query, RETIRED_SLOTS, Row, Skip, Skips};
 use crate::records::Mark;
-use crate::schedule::{ScheduleState, state};
+use crate::schedule::{self, ScheduleState};
 use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
 use crate::store::{HistoryPage, Recent, Result, Retention, RunContext, Span};
@@ -91,7 +91,7 @@ pub(in crate::store) trait SqlStore:
     /// The lease is released, even if this fails.
     fn note_release(&mut self, key: &Key, entry: &Entry) {
         if self.state().is_scheduled || entry.every.is_some() {
-            let rule = |rows: &mut _, now| state::note_unscheduled(rows, entry, now);
+            let rule = |rows: &mut _, now| schedule::note_unscheduled(rows, entry, now);
             self.client().change_state(key, rule).ok();
         }
     }

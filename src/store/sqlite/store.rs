@@ -18,8 +18,9 @@ use crate::lock::{
     Claimant, Ending, Entry, Grant, Holder, Key, Now, Owner, Query, Request, Revocation, Row, Skip,
     Skips, Ttl, Waiter, rules,
 };
+use crate::records;
 use crate::records::Mark;
-use crate::schedule::{ScheduleState, last_success, state};
+use crate::schedule::{self, ScheduleState};
 use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
 use crate::store::sql::{Result, Tables};
@@ -203,7 +204,7 @@ impl Locks for SqliteStore {
             if let Some(entry) = entry.filter(|_| history) {
                 tx.record_release(entry, retention)?;
             }
-            let rule = |rows: &mut _, now| state::release(rows, grant, end, entry, now);
+            let rule = |rows: &mut _, now| schedule::release(rows, grant, end, entry, now);
             tx.apply(&grant.key, rule)
         })
     }
@@ -286,7 +287,7 @@ impl Records for SqliteStore {
     fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {
-        self.locked(false, |tx| tx.change(key, last_success::retire))
+        self.locked(false, |tx| tx.change(key, records::retire))
     }
 }
 

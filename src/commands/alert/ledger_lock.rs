@@ -23,12 +23,12 @@ const TTL: Duration = Duration::from_secs(12);
 /// lost: that only risks a second message.
 ///
 /// It is renewed only through [`Self::keep`], so a host that hangs loses it like one that dies.
-pub(super) struct Turn {
+pub(super) struct LedgerLock {
     lease: HeldLease,
     renewer: Renewer,
 }
 
-impl Turn {
+impl LedgerLock {
     /// Waits for the key. Returns its holders if it is still busy at `give_up`.
     pub(super) fn take(
         key: &Key,
@@ -103,7 +103,7 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for LedgerLock {
     fn drop(&mut self) {
         // If this fails, the lease expires.
         self.release().ok();
@@ -111,7 +111,7 @@ impl Drop for Turn {
     }
 }
 
-/// Returns the status of a host that never had its turn.
+/// Returns the status of a host that did not get the lock.
 pub(super) fn gave_up(key: &Key, holders: &[Holder], console: Console) -> Exit {
     let why = output::held_by(key, holders);
     if holders.iter().any(|row| row.state == State::Blocked) {

@@ -1,7 +1,7 @@
 //! Tells a process on this host, known only by a name, that something is about to happen.
 //!
-//! A door is an abstract socket (unix(7)), as a wake socket is. But a knock is a connection, so the
-//! kernel says who has knocked, and the knock is there to be seen as soon as [`knock`] returns.
+//! It uses an abstract socket (unix(7)), as a wake socket does. But a notice is a connection, so the
+//! kernel says who has sent it, and it is there to be seen as soon as [`notify`] returns.
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
@@ -10,11 +10,11 @@ use std::os::unix::net::UnixListener;
 use nix::sys::socket::{self, AddressFamily, Backlog, SockFlag, SockType, UnixAddr, sockopt};
 use nix::unistd::geteuid;
 
-/// A descriptor that is readable after a knock.
+/// A descriptor that is readable once a notice has come.
 #[derive(Debug)]
-pub(crate) struct Door(UnixListener);
+pub(crate) struct NoticeListener(UnixListener);
 
-impl Door {
+impl NoticeListener {
     pub(crate) fn new(name: &str) -> io::Result<Self> {
         let (own, address) = endpoint(name)?;
         socket::bind(own.as_raw_fd(), &address)?;
@@ -22,8 +22,8 @@ impl Door {
         Ok(Self(own.into()))
     }
 
-    /// Returns whether this user or root has knocked since the last call.
-    pub(crate) fn has_visitor(&self) -> bool {
+    /// Returns whether this user or root has sent a notice since the last call.
+    pub(crate) fn take_notice(&self) -> bool {
         // Bounded, so that strangers cannot keep the caller from its work.
         let connections = self.0.incoming().map_while(Result::ok).take(64);
         let mut peers =
@@ -32,14 +32,14 @@ impl Door {
     }
 }
 
-impl AsFd for Door {
+impl AsFd for NoticeListener {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.0.as_fd()
     }
 }
 
-/// Knocks at the named door, if there is one. Never blocks.
-pub(crate) fn knock(name: &str) {
+/// Sends a notice to the named listener, if there is one. Never blocks.
+pub(crate) fn notify(name: &str) {
     if let Ok((own, address)) = endpoint(name) {
         socket::connect(own.as_raw_fd(), &address).ok();
     }
@@ -48,6 +48,7 @@ pub(crate) fn knock(name: &str) {
 fn endpoint(name: &str) -> nix::Result<(OwnedFd, UnixAddr)> {
     let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
     let own = socket::socket(AddressFamily::Unix, SockType::Stream, flags, None)?;
+    // Other versions of dblock use the same name.
     let address = UnixAddr::new_abstract(format!("dblock/door/{name}").as_bytes())?;
     Ok((own, address))
 }

@@ -1,5 +1,4 @@
-//! The keeper's work: it executes the requests of [`HeldLease`] while a process lives, and tells
-//! that process of a loss.
+//! The keeper's work: it renews a lease while a process lives, and tells that process of a loss.
 
 use std::ffi::OsStr;
 use std::io;
@@ -15,15 +14,15 @@ use crate::lease::renewer::{Renewer, Tenure, ending_after};
 use crate::lock::{Claimant, End, Grant, Ttl, to_millis};
 use crate::output::{Console, rough};
 use crate::system::clock::{self, Tick};
-use crate::system::knock::Door;
+use crate::system::notice::NoticeListener;
 use crate::system::signals::Sig;
 use crate::system::watched::{POLL, Watched};
 
 /// What the keeper knows before there is a lease.
 #[derive(Clone, Copy)]
-pub(super) struct Orders<'a> {
+pub(super) struct KeeperPlan<'a> {
     pub process: &'a Watched,
-    pub plan: LeasePlan,
+    pub lease: LeasePlan,
     pub ttl: Ttl,
     pub claimant: &'a Claimant,
     pub on_lost: Option<&'a OsStr>,
@@ -32,12 +31,12 @@ pub(super) struct Orders<'a> {
     pub console: Console,
 }
 
-pub(super) struct Keeping<'a> {
-    orders: Orders<'a>,
+pub(super) struct KeptLease<'a> {
+    plan: KeeperPlan<'a>,
     granted_at: Tick,
     lease: HeldLease,
     renewer: Renewer,
-    door: Door,
+    release_notices: NoticeListener,
     /// Readable once the lease is released by hand, or the process has ended.
     wake_ups: Epoll,
     /// Whether the process has been told of a loss.
@@ -45,33 +44,33 @@ pub(super) struct Keeping<'a> {
     hook: Option<RunningHook>,
 }
 
-impl<'a> Keeping<'a> {
+impl<'a> KeptLease<'a> {
     /// Takes charge of a lease whose request was sent at `sent`.
     pub(super) fn new(
-        orders: Orders<'a>,
+        plan: KeeperPlan<'a>,
         grant: Grant,
         sent: Tick,
         waited: Duration,
-        door: Door,
+        release_notices: NoticeListener,
         events: Events,
     ) -> io::Result<Self> {
         let wake_ups = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
-        let process = orders.process.descriptor();
-        for source in process.into_iter().chain([door.as_fd()]) {
+        let process = plan.process.descriptor();
+        for source in process.into_iter().chain([release_notices.as_fd()]) {
             wake_ups.add(source, EpollEvent::new(EpollFlags::EPOLLIN, 0))?;
         }
         let tenure = Tenure {
-            claimant: orders.claimant.clone(),
+            claimant: plan.claimant.clone(),
             granted_at: sent,
             waited,
         };
         Ok(Self {
-            orders,
+            plan,
             granted_at: sent,
             // `acquire` has checked that enough of it is left, so it needs no confirmation.
-            lease: HeldLease::begin(orders.plan, sent, sent),
-            renewer: Renewer::new(events, grant, orders.ttl, Some(tenure)),
-            door,
+            lease: HeldLease::begin(plan.lease, sent, sent),
+            renewer: Renewer::new(events, grant, plan.ttl, Some(tenure)),
+            release_notices,
             wake_ups,
             has_reported_loss: false,
             hook: None,
@@ -98,7 +97,7 @@ impl<'a> Keeping<'a> {
             let now = clock::now();
             // This comes after the store's answers, because a release tells the keeper before it
             // removes the row.
-            if !self.lease.is_given_back() && self.door.has_visitor() {
+            if !self.lease.is_given_back() && self.release_notices.take_notice() {
                 if self.has_reported_loss {
                     self.renewer.record_end(&mut self.lease, now);
                 }
@@ -119,7 +118,7 @@ impl<'a> Keeping<'a> {
         if self.lease.is_given_back() {
             return;
         }
-        if self.orders.process.has_ended() {
+        if self.plan.process.has_ended() {
             // Only its parent learns how it has ended.
             self.lease.release(End::Finished { succeeded: false }, now);
         } else if let Some(loss) = self.lease.loss(now).cloned() {
@@ -133,7 +132,7 @@ impl<'a> Keeping<'a> {
 
     fn wait(&mut self, now: Tick) -> io::Result<()> {
         let is_held = !self.lease.is_given_back();
-        let must_look = self.hook.is_some() || self.orders.process.descriptor().is_none();
+        let must_look = self.hook.is_some() || self.plan.process.descriptor().is_none();
         let moments = [
             self.lease.wake_at(),
             must_look.then(|| now + POLL),
@@ -156,7 +155,7 @@ impl<'a> Keeping<'a> {
         let grant = self.renewer.grant();
         let reason = format!("\"{}\" is lost ({loss})", grant.key);
         let outcome = ending_after(loss).as_str();
-        if let Some(command) = self.orders.on_lost {
+        if let Some(command) = self.plan.on_lost {
             let ran = to_millis(clock::now() - self.granted_at);
             let variables = [
                 ("DBLOCK_KEY", grant.key.to_string()),
@@ -167,7 +166,7 @@ impl<'a> Keeping<'a> {
                 ("DBLOCK_TOKEN", grant.token.to_string()),
                 ("DBLOCK_RAN_MS", ran.to_string()),
             ];
-            match RunningHook::start(command, self.orders.hidden, &variables) {
+            match RunningHook::start(command, self.plan.hidden, &variables) {
                 Ok(hook) => {
                     self.hook = Some(hook);
                     return;
@@ -176,9 +175,9 @@ impl<'a> Keeping<'a> {
                 Err(error) => self.warn_of_hook(&error),
             }
         }
-        let Orders {
+        let KeeperPlan {
             console, process, ..
-        } = self.orders;
+        } = self.plan;
         let pid = process.pid();
         console.warn(&format_args!("{reason}, sending SIGTERM to process {pid}"));
         // A stopped process would not act on it.
@@ -198,7 +197,7 @@ impl<'a> Keeping<'a> {
 
     fn warn_of_hook(&self, problem: &HookError) {
         let line = format!("warning: the --on-lost command {problem}");
-        self.orders.console.warn(&line);
+        self.plan.console.warn(&line);
     }
 
     fn report_failed_release(&self, now: Tick) {
@@ -207,7 +206,7 @@ impl<'a> Keeping<'a> {
         {
             let key = &self.renewer.grant().key;
             let left = rough(self.lease.expires_at() - now);
-            self.orders.console.warn(&format_args!(
+            self.plan.console.warn(&format_args!(
                 "warning: \"{key}\" could not be released and expires in {left}: {why}"
             ));
         }
