@@ -94,7 +94,7 @@ impl Alert {
                 return Ok(Exit::SUCCESS);
             }
             let (began, since) = *first_failure.get_or_insert((clock::now(), output::now()));
-            let is_retryable = error.may_pass() || matches!(error, StoreError::ReadOnly(_));
+            let is_retryable = error.is_retryable() || matches!(error, StoreError::ReadOnly(_));
             if !is_retryable || clock::now() - began >= TOLERATED_OUTAGE {
                 break (since, error);
             }

@@ -7,6 +7,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use super::crontab::pass_through;
 use crate::exit::{Exit, Status};
 use crate::output::{self, Console};
+use crate::store::url;
 use crate::{cli, config};
 
 /// Prints the requested help, or one line about what is wrong with the command line.
@@ -89,10 +90,11 @@ fn suggestion(error: &clap::Error) -> Option<String> {
 /// Masks the text between `://` and `@`: clap quotes unexpected arguments, and a misplaced
 /// URL may contain a password.
 fn redacted(line: &str) -> String {
-    if let Some((before, url)) = line.split_once("://")
-        && let Some(end @ 1..) = url.rfind('@')
+    if let Some((before, rest)) = url::split_scheme(line)
+        && let Some(login) = url::longest_login(rest.as_bytes())
+        && !login.is_empty()
     {
-        return format!("{before}://***{}", &url[end..]);
+        return format!("{before}://***{}", &rest[login.len()..]);
     }
     line.to_owned()
 }

@@ -8,6 +8,7 @@ use super::file::{ConfigFile, FileEntry};
 use super::key_lints::pattern;
 use super::settings::is_ambiguous;
 use crate::durations::{has_months, lacks_unit};
+use crate::store::url::{self, UrlParts};
 use crate::store::{Address, Field, Login, Secret};
 
 /// Returns advice about the whole configuration file, whichever keys it concerns.
@@ -58,10 +59,10 @@ pub(super) fn password(address: &Address) -> Option<String> {
 /// Checks the URL of a server. The advice quotes nothing, because any part may be a password.
 pub(super) fn url(url: &str) -> Option<&'static str> {
     let (_, rest) = url.trim().split_once("//")?;
-    let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let (authority, path) = place.split_once('/').unwrap_or((place, ""));
-    let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
-    let parameters = parameters(query);
+    let parts = UrlParts::of(rest);
+    let parameters =
+        url::parameters(parts.query).map(|(name, value)| (url::normalise(name), value));
+    let parameters = Vec::from_iter(parameters);
     let last_values: HashMap<&str, &str> = parameters
         .iter()
         .map(|(name, value)| (name.as_str(), *value))
@@ -69,13 +70,13 @@ pub(super) fn url(url: &str) -> Option<&'static str> {
     let has_two_values = parameters
         .iter()
         .any(|(name, value)| last_values[name.as_str()] != *value);
-    let has_remote_host = !hosts.is_empty() && !hosts.split(',').all(is_local);
-    if is_repeated(login) {
+    let has_remote_host = !parts.hosts.is_empty() && !parts.hosts.split(',').all(is_local);
+    if has_repeated_login(parts) {
         Some(
             "everything before the last '@' is one login: write the login once, as in //USER@a,b; a \
              ',' that belongs to it is %2C",
         )
-    } else if path.contains([',', ';', '@']) {
+    } else if parts.path.contains([',', ';', '@']) {
         Some(
             "everything after the first '/' is one path: write the path once, after the last host; \
              a ',', ';' or '@' that belongs to it is %2C, %3B or %40",
@@ -89,18 +90,10 @@ pub(super) fn url(url: &str) -> Option<&'static str> {
     }
 }
 
-/// Returns the parameters of a query. Their names are in lower case and have no separators.
-fn parameters(query: &str) -> Vec<(String, &str)> {
-    let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
-    pairs
-        .map(|(name, value)| (name.to_ascii_lowercase().replace(['-', '_'], ""), value))
-        .collect()
-}
-
 /// Returns whether the login seems to be written before each host, as in `me@a,me@b`.
-fn is_repeated(login: &str) -> bool {
-    let user = login.split(':').next().unwrap_or_default();
-    let (_, after_first) = login.split_once('@').unwrap_or_default();
+fn has_repeated_login(parts: UrlParts<'_>) -> bool {
+    let user = parts.user();
+    let (_, after_first) = parts.login.split_once('@').unwrap_or_default();
     user.contains(',') || after_first.contains(&format!(",{user}:"))
 }
 

@@ -510,7 +510,7 @@ impl HeldLease {
             Err(error) => {
                 // After a failover another server will accept the write.
                 let failover = matches!(error, StoreError::ReadOnly(_));
-                if error.may_pass() || failover {
+                if error.is_retryable() || failover {
                     releasing.outcome_unknown |= error.outcome_unknown();
                     releasing.retry_at = Some(now + self.plan.line.retry_pause());
                     releasing.last_error = Some(error);

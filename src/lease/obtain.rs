@@ -211,7 +211,7 @@ pub(crate) fn give_back_unused(grant: &Grant, events: &mut Events, limit: Durati
             match reply {
                 // A missing row means that an earlier attempt succeeded.
                 Reply::Released(Ok(_)) => return true,
-                Reply::Released(Err(error)) if error.may_pass() => {
+                Reply::Released(Err(error)) if error.is_retryable() => {
                     ask_at = Some(clock::now() + RELEASE_RETRY);
                 }
                 Reply::Released(Err(_)) | Reply::Gone => return false,

@@ -78,7 +78,7 @@ pub(super) fn visit(
             is_usable = false;
         }
         // For example, a backup has locked the tables. The trial will identify it.
-        Err(error) if error.may_pass() && !host.findings.is_empty() => {
+        Err(error) if error.is_retryable() && !host.findings.is_empty() => {
             host.findings.push(Finding::warning(
                 "examination",
                 error.to_string(),

@@ -96,7 +96,7 @@ impl Acquisition {
             StoreError::Unreachable(_) => does_not_wait && self.contact.is_first_call(),
             // A failover may be under way.
             StoreError::ReadOnly(_) => does_not_wait && !self.contact.has_returned_rows(),
-            other => !other.may_pass(),
+            other => !other.is_retryable(),
         }
     }
 
@@ -173,7 +173,7 @@ impl Acquisition {
         now: Tick,
     ) -> Step {
         if let Reply::Released(Err(error)) | Reply::Forgot(Err(error)) = reply
-            && error.may_pass()
+            && error.is_retryable()
             && cleanup.retries_left > 0
         {
             cleanup.retries_left -= 1;

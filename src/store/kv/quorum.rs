@@ -107,7 +107,7 @@ impl<C: KvBackend> Quorum<C> {
         let all = answers.len();
         let failed = errors().count();
         // A permanent error is the most informative.
-        let worst = errors().min_by_key(|error| error.may_pass());
+        let worst = errors().min_by_key(|error| error.is_retryable());
         let worst = match worst {
             Some(worst) if all - failed < self.needed() => worst,
             _ => return Ok(answers.into_iter().flatten().collect()),
@@ -202,7 +202,7 @@ impl<C: KvBackend> Quorum<C> {
         let mut last = Unreachable("there is no server".to_owned());
         for server in &mut self.servers {
             match call(server) {
-                Err(error) if error.may_pass() => last = error,
+                Err(error) if error.is_retryable() => last = error,
                 answer => return answer,
             }
         }
@@ -339,7 +339,7 @@ impl<C: KvBackend> Locks for Quorum<C> {
             match &answer {
                 Ok(rows @ Acquired::Busy(_)) => busy = Some(rows.clone()),
                 // Another server may have room.
-                Err(error) if error.may_pass() && !error.outcome_unknown() => {}
+                Err(error) if error.is_retryable() && !error.outcome_unknown() => {}
                 _ => return answer,
             }
             let pause = Duration::from_millis(fastrand::u64(5..30));

@@ -500,7 +500,7 @@ fn majority_grants_a_lease() {
     assert!(next.token > grant.token);
     servers[1].fail(&[Some(InjectedFault::Unheard); 50]);
     let renewed = other.renew(&next, ttl(10), Revive::Allowed);
-    assert!(renewed.expect_err("one is left").may_pass());
+    assert!(renewed.expect_err("one is left").is_retryable());
 }
 
 /// Returns servers, a holder, and its lease, which the last server has missed until it was

@@ -263,7 +263,7 @@ pub(crate) fn schema_finding(found: Result<Option<String>>) -> Result<Finding> {
             "dblock refuses all locks, because they might not exclude",
             "run 'dblock init' with an account that may create and alter tables",
         ),
-        Err(error) if error.may_pass() => Finding::warning(
+        Err(error) if error.is_retryable() => Finding::warning(
             "schema",
             error.to_string(),
             "the tables could not be checked",

@@ -396,7 +396,7 @@ impl Admin for SqliteStore {
         // Changes nothing, but fails for a user who may only read.
         let write = "DELETE FROM dblock_lock WHERE 0";
         match self.transact(Immediate, |tx| tx.write(write).map(|_| tx.file.is_indexed)) {
-            Err(error) if !error.may_pass() => Ok(vec![Finding::failure(
+            Err(error) if !error.is_retryable() => Ok(vec![Finding::failure(
                 WRITABLE,
                 error.to_string(),
                 "no lock can be acquired",
