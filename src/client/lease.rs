@@ -288,6 +288,7 @@ pub(super) fn acquire(
 struct LeaseThread {
     shared: Arc<Shared>,
     renewer: Renewer,
+    events: Events,
 }
 
 impl Drop for LeaseThread {
@@ -323,9 +324,13 @@ impl LeaseThread {
             granted_at: granted.sent,
             waited: granted.sent - requested_at,
         };
-        let renewer = Renewer::new(events, granted.grant, wanted.ttl, Some(tenure))
+        let renewer = Renewer::new(granted.grant, wanted.ttl, Some(tenure))
             .with_former_attempts(granted.former);
-        Ok(Ok(Self { shared, renewer }))
+        Ok(Ok(Self {
+            shared,
+            renewer,
+            events,
+        }))
     }
 
     /// Hands the lease to the caller once it is confirmed, and renews it until it is over.
@@ -334,7 +339,9 @@ impl LeaseThread {
         loop {
             let mut machine = self.shared.lock();
             let now = clock::now();
-            self.renewer.send_due_calls(&mut machine, now);
+            for call in self.renewer.due_calls(&mut machine, now) {
+                self.events.ask(call);
+            }
             let is_confirmed = !machine.is_being_proven() && machine.unproven(now).is_none();
             let is_over = machine.is_over();
             let until = machine.wake_at();
@@ -349,11 +356,14 @@ impl LeaseThread {
                 return Ok(());
             }
             let bell = &self.shared.bell;
-            let answers = self.renewer.await_answers(until, Some(bell.as_fd()))?;
+            let answers = self.events.await_answers(until, Some(bell.as_fd()))?;
             // Whoever rings has changed the machine first, so the next round sees that change.
             bell.read().ok();
-            self.renewer
-                .handle_answers(answers, &mut self.shared.lock());
+            for answer in answers {
+                let machine = &mut self.shared.lock();
+                self.renewer
+                    .answer(machine, answer.sent, answer.reply, clock::now());
+            }
         }
     }
 

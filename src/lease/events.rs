@@ -156,6 +156,20 @@ impl Events {
         self.wait_or_ring(moment, watched, None)
     }
 
+    /// Like [`Events::wait`], for a caller that needs only the store's answers.
+    pub(crate) fn await_answers(
+        &mut self,
+        moment: Option<Tick>,
+        watched: Option<BorrowedFd<'_>>,
+    ) -> io::Result<Vec<Answer>> {
+        let happened = self.wait(moment, watched)?;
+        let answers = happened.into_iter().filter_map(|incoming| match incoming {
+            Incoming::Answer(answer) => Some(answer),
+            Incoming::Signal(_) | Incoming::Readable | Incoming::Timer => None,
+        });
+        Ok(answers.collect())
+    }
+
     /// Like [`Events::wait`], but also returns when `wake_socket` rings, possibly with no events.
     pub(super) fn wait_or_ring(
         &mut self,

@@ -1,16 +1,14 @@
-//! Makes the calls that a [`HeldLease`] asks for, and brings their answers back to it. The library,
-//! `acquire --while-pid` and `alert` keep their leases with this. `run` has a supervisor between
-//! the lease and the store, because its job must die before the release.
+//! Turns the requests of a [`HeldLease`] into calls to the store, and brings the answers back. Pure.
+//!
+//! The library, `acquire --while-pid` and `alert` keep their leases with this. `run` has a
+//! supervisor between the lease and the store, because its job must die before the release.
 
-use std::io;
-use std::os::fd::BorrowedFd;
 use std::time::Duration;
 
-use super::call::{Answer, Call};
-use super::events::{Events, Incoming};
+use super::call::{Call, Reply};
 use super::hold::{HeldLease, Loss, Renewal, StoreRequest};
 use crate::lock::{Claimant, Ending, Entry, Grant, Kind, Owner, Ttl, fit};
-use crate::system::clock::{self, Tick};
+use crate::system::clock::Tick;
 
 /// What the history says about a lease, apart from its end.
 #[derive(Debug)]
@@ -20,11 +18,10 @@ pub(crate) struct Tenure {
     pub waited: Duration,
 }
 
-/// The connection of a lease to its store. It does not own the [`HeldLease`], so that other threads
-/// can use that while this one waits.
+/// What the calls of a lease need to know. It does not own the [`HeldLease`], which the library
+/// shares between threads.
 #[derive(Debug)]
 pub(crate) struct Renewer {
-    events: Events,
     grant: Grant,
     ttl: Ttl,
     /// `None` keeps the lease out of the history.
@@ -35,9 +32,8 @@ pub(crate) struct Renewer {
 }
 
 impl Renewer {
-    pub(crate) fn new(events: Events, grant: Grant, ttl: Ttl, tenure: Option<Tenure>) -> Self {
+    pub(crate) fn new(grant: Grant, ttl: Ttl, tenure: Option<Tenure>) -> Self {
         Self {
-            events,
             grant,
             ttl,
             tenure,
@@ -55,56 +51,36 @@ impl Renewer {
         &self.grant
     }
 
-    /// Sends the calls that are due. Never blocks.
-    pub(crate) fn send_due_calls(&mut self, lease: &mut HeldLease, now: Tick) {
+    /// Returns the calls that are due, in their order.
+    pub(crate) fn due_calls(&mut self, lease: &mut HeldLease, now: Tick) -> Vec<Call> {
+        let mut calls = Vec::new();
         while let Some(request) = lease.next_step(now) {
+            let grant = self.grant.clone();
             match request {
-                StoreRequest::Renew => self.events.ask(Call::Renew(self.grant.clone(), self.ttl)),
+                StoreRequest::Renew => calls.push(Call::Renew(grant, self.ttl)),
                 StoreRequest::Release(end) => {
-                    let former = std::mem::take(&mut self.former);
-                    self.events.forget(&self.grant.key, former);
-                    let entry = self.entry(lease, now);
-                    self.events
-                        .ask(Call::Release(self.grant.clone(), end, entry));
+                    if !self.former.is_empty() {
+                        let former = std::mem::take(&mut self.former);
+                        calls.push(Call::Forget(grant.key.clone(), former));
+                    }
+                    calls.push(Call::Release(grant, end, self.entry(lease, now)));
                 }
-                StoreRequest::Record => self.record_end(lease, now),
+                StoreRequest::Record => calls.extend(self.record_end(lease, now)),
             }
         }
+        calls
     }
 
-    /// Records the end of the lease in the history, and leaves its row alone.
-    pub(crate) fn record_end(&self, lease: &mut HeldLease, now: Tick) {
-        if let Some(entry) = self.entry(lease, now) {
-            self.events.ask(Call::Record(entry));
+    /// Returns the call that records the end of the lease in the history, and leaves its row alone.
+    pub(crate) fn record_end(&self, lease: &mut HeldLease, now: Tick) -> Option<Call> {
+        self.entry(lease, now).map(Call::Record)
+    }
+
+    /// Handles the reply to a call that was sent at `sent`.
+    pub(crate) fn answer(&mut self, lease: &mut HeldLease, sent: Tick, reply: Reply, now: Tick) {
+        if let Some(Renewal::Renewed { .. }) = lease.answer(sent, reply, now) {
+            self.renewals += 1;
         }
-    }
-
-    /// Waits for answers, but no longer than until `moment`, or until `watched` is readable.
-    pub(crate) fn await_answers(
-        &mut self,
-        moment: Option<Tick>,
-        watched: Option<BorrowedFd<'_>>,
-    ) -> io::Result<Vec<Answer>> {
-        let happened = self.events.wait(moment, watched)?;
-        let answers = happened.into_iter().filter_map(|incoming| match incoming {
-            Incoming::Answer(answer) => Some(answer),
-            Incoming::Signal(_) | Incoming::Readable | Incoming::Timer => None,
-        });
-        Ok(answers.collect())
-    }
-
-    pub(crate) fn handle_answers(&mut self, answers: Vec<Answer>, lease: &mut HeldLease) {
-        for answer in answers {
-            let renewal = lease.answer(answer.sent, answer.reply, clock::now());
-            if let Some(Renewal::Renewed { .. }) = renewal {
-                self.renewals += 1;
-            }
-        }
-    }
-
-    /// See [`Events::dismiss_store`].
-    pub(crate) fn dismiss_store(&mut self) {
-        self.events.dismiss_store();
     }
 
     fn entry(&self, lease: &mut HeldLease, now: Tick) -> Option<Box<Entry>> {

@@ -1,6 +1,5 @@
 //! The lease under which one host at a time tells a receiver.
 
-use std::io;
 use std::time::Duration;
 
 use anyhow::Error;
@@ -8,12 +7,11 @@ use anyhow::Error;
 use crate::config::{self, Settings};
 use crate::exit::{Exit, Status};
 use crate::lease::Timeline;
-use crate::lease::events::Events;
 use crate::lease::hold::{HeldLease, LeasePlan};
 use crate::lease::renewer::Renewer;
 use crate::lock::{Holder, Key, Kind, Owner, Request, State, Terms, Ttl};
 use crate::output::{self, Console};
-use crate::store::{Acquired, End, Limits, retry};
+use crate::store::{Acquired, End, Limits, Store, retry};
 use crate::system::clock::{self, Tick};
 
 /// How long a host that dies while it tells holds up the others.
@@ -23,7 +21,9 @@ const TTL: Duration = Duration::from_secs(12);
 /// lost: that only risks a second message.
 ///
 /// It is renewed only through [`Self::keep`], so a host that hangs loses it like one that dies.
+/// That also needs no thread, which a host in trouble may be unable to start.
 pub(super) struct LedgerLock {
+    store: Box<dyn Store>,
     lease: HeldLease,
     renewer: Renewer,
 }
@@ -62,8 +62,9 @@ impl LedgerLock {
                         delays_after_loss: false,
                     };
                     return Ok(Ok(Self {
+                        store,
                         lease: HeldLease::begin(plan, asked, asked),
-                        renewer: Renewer::new(Events::new(store)?, grant, request.ttl, None),
+                        renewer: Renewer::new(grant, request.ttl, None),
                     }));
                 }
                 Acquired::Contested(grant, holders) => {
@@ -79,35 +80,26 @@ impl LedgerLock {
         }
     }
 
-    /// Renews the lease if that is due, without waiting for the store.
+    /// Renews the lease if that is due.
     pub(super) fn keep(&mut self) {
-        self.take_answers(Some(clock::now())).ok();
-        self.renewer.send_due_calls(&mut self.lease, clock::now());
+        self.make_due_calls();
     }
 
-    fn release(&mut self) -> io::Result<()> {
-        self.lease.give_back(End::Dropped, false, clock::now());
-        loop {
-            self.renewer.send_due_calls(&mut self.lease, clock::now());
-            if self.lease.is_over() {
-                return Ok(());
-            }
-            self.take_answers(self.lease.wake_at())?;
+    fn make_due_calls(&mut self) {
+        for call in self.renewer.due_calls(&mut self.lease, clock::now()) {
+            let sent = clock::now();
+            let reply = call.make(&mut *self.store);
+            self.renewer
+                .answer(&mut self.lease, sent, reply, clock::now());
         }
-    }
-
-    fn take_answers(&mut self, until: Option<Tick>) -> io::Result<()> {
-        let answers = self.renewer.await_answers(until, None)?;
-        self.renewer.handle_answers(answers, &mut self.lease);
-        Ok(())
     }
 }
 
 impl Drop for LedgerLock {
     fn drop(&mut self) {
-        // If this fails, the lease expires.
-        self.release().ok();
-        self.renewer.dismiss_store();
+        self.lease.give_back(End::Dropped, false, clock::now());
+        // There is only one attempt. If it fails, the lease expires.
+        self.make_due_calls();
     }
 }
 

@@ -36,6 +36,7 @@ pub(super) struct KeptLease<'a> {
     granted_at: Tick,
     lease: HeldLease,
     renewer: Renewer,
+    events: Events,
     release_notices: NoticeListener,
     /// Readable once the lease is released by hand, or the process has ended.
     wake_ups: Epoll,
@@ -69,7 +70,8 @@ impl<'a> KeptLease<'a> {
             granted_at: sent,
             // `acquire` has checked that enough of it is left, so it needs no confirmation.
             lease: HeldLease::begin(plan.lease, sent, sent),
-            renewer: Renewer::new(events, grant, plan.ttl, Some(tenure)),
+            renewer: Renewer::new(grant, plan.ttl, Some(tenure)),
+            events,
             release_notices,
             wake_ups,
             has_reported_loss: false,
@@ -88,7 +90,7 @@ impl<'a> KeptLease<'a> {
         {
             self.warn_of_hook(&error);
         }
-        self.renewer.dismiss_store();
+        self.events.dismiss_store();
         result
     }
 
@@ -98,14 +100,18 @@ impl<'a> KeptLease<'a> {
             // This comes after the store's answers, because a release tells the keeper before it
             // removes the row.
             if !self.lease.is_given_back() && self.release_notices.take_notice() {
-                if self.has_reported_loss {
-                    self.renewer.record_end(&mut self.lease, now);
+                if self.has_reported_loss
+                    && let Some(call) = self.renewer.record_end(&mut self.lease, now)
+                {
+                    self.events.ask(call);
                 }
                 return Ok(());
             }
             self.decide(now);
             self.poll_hook();
-            self.renewer.send_due_calls(&mut self.lease, now);
+            for call in self.renewer.due_calls(&mut self.lease, now) {
+                self.events.ask(call);
+            }
             if self.lease.is_over() {
                 self.report_failed_release(now);
                 return Ok(());
@@ -141,8 +147,11 @@ impl<'a> KeptLease<'a> {
         let until = moments.into_iter().flatten().min();
         let wake_ups = is_held.then(|| self.wake_ups.0.as_fd());
         // Signals are ignored: whatever ends the process must leave the keeper to release.
-        let answers = self.renewer.await_answers(until, wake_ups)?;
-        self.renewer.handle_answers(answers, &mut self.lease);
+        let answers = self.events.await_answers(until, wake_ups)?;
+        for answer in answers {
+            self.renewer
+                .answer(&mut self.lease, answer.sent, answer.reply, clock::now());
+        }
         Ok(())
     }
 
