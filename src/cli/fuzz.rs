@@ -6,6 +6,7 @@ use super::{Since, values};
 use crate::durations::{duration, retention};
 use crate::fuzz;
 use crate::schedule::{Due, Every};
+use crate::system::moment::HostTime;
 
 const NOW: i64 = 1_800_000_000_000;
 
@@ -63,7 +64,8 @@ fn schedules() {
                 let again: crate::schedule::Calendar =
                     calendar.to_string().parse().expect("its own text");
                 assert_eq!(again.to_string(), calendar.to_string());
-                assert!(calendar.last(NOW) <= NOW && NOW < calendar.next(NOW));
+                let now = HostTime::from_unix_millis(NOW);
+                assert!(calendar.last(now) <= now && now < calendar.next(now));
             }
             every.map(|every| Due::new(every, NOW).period()).is_ok()
         },

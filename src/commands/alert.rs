@@ -21,11 +21,11 @@ use crate::cli::AlertArgs;
 use crate::exit::{Exit, Status};
 use crate::health::{Overview, PendingAlerts};
 use crate::lock::Key;
-use crate::output;
 use crate::records::Ledger;
 use crate::schedule;
 use crate::store::{self, Store, StoreError};
 use crate::system::clock::{self, Tick};
+use crate::system::moment::{HostTime, StoreTime};
 use crate::views::alert::Message;
 
 const RETRY: Duration = Duration::from_secs(2);
@@ -62,7 +62,7 @@ struct Alert {
     receiver: Receiver,
     filter: RowFilter,
     /// The beginning of an outage that the receiver has been told of.
-    away_since: Option<i64>,
+    away_since: Option<HostTime>,
     started: Tick,
 }
 
@@ -93,7 +93,7 @@ impl Alert {
                 self.session.console.info(&line);
                 return Ok(Exit::SUCCESS);
             }
-            let (began, since) = *first_failure.get_or_insert((clock::now(), output::now()));
+            let (began, since) = *first_failure.get_or_insert((clock::now(), clock::host_time()));
             let is_retryable = error.is_retryable() || matches!(error, StoreError::ReadOnly(_));
             if !is_retryable || clock::now() - began >= TOLERATED_OUTAGE {
                 break (since, error);
@@ -168,7 +168,7 @@ impl Alert {
     }
 
     /// Takes misses that have been reported off the list of `status`.
-    fn mark_misses(&mut self, misses: &[(Key, i64)]) -> Result<(), Error> {
+    fn mark_misses(&mut self, misses: &[(Key, StoreTime)]) -> Result<(), Error> {
         misses.iter().try_for_each(|(key, last)| {
             let mark = |rows: &mut _, now| schedule::note_told(rows, *last, now);
             self.session.ask(|store| store.amend(key, &mark))
@@ -177,12 +177,14 @@ impl Alert {
 }
 
 /// Returns a ledger, and the store's time.
-fn read_ledger(store: &mut dyn Store, key: &Key) -> Result<(Ledger, i64), StoreError> {
+fn read_ledger(store: &mut dyn Store, key: &Key) -> Result<(Ledger, StoreTime), StoreError> {
     let copies = store::amend(store, key, |rows, now| (rows.clone(), now))?;
     let mut ledger = Ledger::default();
     for (rows, _) in &copies {
         ledger.merge(rows);
     }
-    let now = copies.last().map_or(0, |(_, now)| now.day);
+    let now = copies
+        .last()
+        .map_or(StoreTime::EPOCH, |(_, now)| now.store_time());
     Ok((ledger, now))
 }

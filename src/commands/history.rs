@@ -8,7 +8,6 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use anyhow::{Context, Error};
-use jiff::ZonedDateTime;
 
 use self::footer::{CURRENT_ROWS_MAX, footer, is_shown};
 use self::reader::Matches;
@@ -17,9 +16,10 @@ use super::listing::{self, RowFilter};
 use super::session::Session;
 use crate::cli::{HistoryArgs, LanesArg, Since};
 use crate::exit::Exit;
-use crate::lock::{Ends, Entry, Grant, Key, Query, Skips, millis};
+use crate::lock::{Ends, Entry, Grant, Key, Query, Skips};
 use crate::output::{self, JsonArray};
 use crate::system::clock::{self, Tick};
+use crate::system::moment::HostTime;
 use crate::system::signals::Interrupt;
 use crate::views::history::{self as view, HistoryChart, HistoryTable};
 use crate::views::{Details, HistoryRow, SkipsRow};
@@ -37,9 +37,12 @@ const PAGE: u32 = 5000;
 pub(super) fn history(session: Session, args: &HistoryArgs) -> Result<Exit, Error> {
     // A duration is measured by the store's clock.
     let (since, from) = match args.since {
-        None => (None, 0),
-        Some(Since::Ago(ago)) => (Some(ago), 0),
-        Some(time) => (None, time.moment(&ZonedDateTime::now()).unwrap_or(i64::MAX)),
+        None => (None, HostTime::EPOCH),
+        Some(Since::Ago(ago)) => (Some(ago), HostTime::EPOCH),
+        Some(time) => {
+            let from = time.moment(&clock::local_time());
+            (None, from.map_or(HostTime::MAX, HostTime::from_unix_millis))
+        }
     };
     let query = Query {
         keys: args.keys.get(),
@@ -85,7 +88,12 @@ fn default_limit(args: &HistoryArgs) -> u32 {
     }
 }
 
-fn table(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Result<(), Error> {
+fn table(
+    mut session: Session,
+    args: &HistoryArgs,
+    query: &Query,
+    from: HostTime,
+) -> Result<(), Error> {
     let mut table = HistoryTable::new(screen());
     let matches = Matches::search(&mut session, query, from, ROOM, |page| table.measure(page))?;
     matches.each_page(&mut session, |session, entries| {
@@ -101,7 +109,7 @@ fn table(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> 
     Ok(())
 }
 
-fn json(mut session: Session, query: &Query, from: i64) -> Result<(), Error> {
+fn json(mut session: Session, query: &Query, from: HostTime) -> Result<(), Error> {
     let mut array = JsonArray::default();
     let matches = Matches::search(&mut session, query, from, ROOM, |_| ())?;
     matches.each_page(&mut session, |session, entries| {
@@ -129,7 +137,12 @@ fn details(session: &mut Session, entries: &[Entry]) -> Result<Details, Error> {
     })
 }
 
-fn skips(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Result<(), Error> {
+fn skips(
+    mut session: Session,
+    args: &HistoryArgs,
+    query: &Query,
+    from: HostTime,
+) -> Result<(), Error> {
     let skips = read_skips(&mut session, query, from)?;
     let text = if args.json {
         output::json(&skips.iter().map(SkipsRow::new).collect::<Vec<_>>())?
@@ -139,19 +152,24 @@ fn skips(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> 
     Ok(output::deliver(&text)?)
 }
 
-fn read_skips(session: &mut Session, query: &Query, from: i64) -> Result<Vec<Skips>, Error> {
+fn read_skips(session: &mut Session, query: &Query, from: HostTime) -> Result<Vec<Skips>, Error> {
     session.ask(|store| store.skips(&query.keys, reach(query, from), query.limit))
 }
 
 /// Returns how far back `--since` reaches.
-fn reach(query: &Query, from: i64) -> Option<Duration> {
-    query
-        .since
-        .or((from > 0).then(|| millis(output::now() - from)))
+fn reach(query: &Query, from: HostTime) -> Option<Duration> {
+    let has_start = from > HostTime::EPOCH;
+    let since_start = has_start.then(|| clock::host_time().since(from));
+    query.since.or(since_start)
 }
 
 /// Prints the timeline, or writes the HTML page.
-fn draw(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Result<(), Error> {
+fn draw(
+    mut session: Session,
+    args: &HistoryArgs,
+    query: &Query,
+    from: HostTime,
+) -> Result<(), Error> {
     let entries = Matches::search(&mut session, query, from, u32::MAX, |_| ())?.entries;
     let skips = if args.host.is_some() {
         // Skips are not counted by host.
@@ -172,7 +190,7 @@ fn draw(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> R
     // If the limit has cut off older entries, the chart starts after them.
     let is_whole = (entries.len() as u64) < query.limit.into();
     let since = if is_whole { reach(query, from) } else { None };
-    let now = output::now();
+    let now = clock::host_time().taken_as_store_time().unix_millis();
     let mut timeline = HistoryChart::new(&entries, &rows, &skips, grouping, now, since);
     // A due time belongs to no host.
     if grouping == LanesArg::Key && query.host.is_none() {
@@ -193,7 +211,12 @@ fn draw(mut session: Session, args: &HistoryArgs, query: &Query, from: i64) -> R
 }
 
 /// Prints one line for each entry, then polls for new ones.
-fn follow(session: Session, args: &HistoryArgs, query: &Query, from: i64) -> Result<(), Error> {
+fn follow(
+    session: Session,
+    args: &HistoryArgs,
+    query: &Query,
+    from: HostTime,
+) -> Result<(), Error> {
     let interrupt = Interrupt::install().context("cannot install a signal handler")?;
     let mut session = session.without_retries()?;
     // Entries that have ended since a poll, or may not have been visible to it.

@@ -10,13 +10,14 @@ use crate::exit::Exit;
 use crate::lock::{Ends, Query};
 use crate::output;
 use crate::store::StoreError;
+use crate::system::clock;
 use crate::views::metrics::{NamedKey, render, render_outage};
 
 pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, Error> {
     let (text, collected) = match collect(&mut session, args) {
         Ok(text) => (text, Ok(Exit::SUCCESS)),
         // The last good file would keep every alert quiet.
-        Err(error) if error.is::<StoreError>() => (render_outage(output::now()), Err(error)),
+        Err(error) if error.is::<StoreError>() => (render_outage(clock::host_time()), Err(error)),
         Err(error) => return Err(error),
     };
     let written = match &args.output {
@@ -42,7 +43,7 @@ fn collect(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {
     for key in &keys {
         let mut last = |ends| {
             let entries = session.optional(|store| store.history(&Query::last(key, ends)));
-            entries.map(|entries| entries.last()?.ended_at)
+            entries.map(|entries| entries.last()?.end_time())
         };
         named.push(NamedKey {
             facts: overview.facts(key),

@@ -15,6 +15,7 @@ use crate::output::{self, Console, on_key, run_line};
 use crate::records::{Mark, MarkKind};
 use crate::schedule::{Due, Mismatch, SkipReason};
 use crate::store::StoreError;
+use crate::system::clock;
 
 /// A refusal as the user sees it.
 pub(super) struct Refused {
@@ -145,7 +146,7 @@ impl Refused {
             skip_reason,
             rows,
             &mismatch?,
-            output::now(),
+            clock::host_time(),
         );
         Some(Self {
             kind: RefusalKind::Dropped,

@@ -13,6 +13,7 @@ use crate::cli::StatusArgs;
 use crate::exit::{Exit, Status};
 use crate::lock::{Claimant, Grant, Query};
 use crate::output;
+use crate::system::clock;
 use crate::views::StatusRow;
 use crate::views::status::{Diagnosed, ScheduleRow};
 
@@ -59,7 +60,7 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
         }
         Ok(output::print(&text)?)
     })?;
-    let now = output::now();
+    let now = clock::host_time();
     for schedule in schedules(session, filter)? {
         let diagnosis = diagnoses.get(schedule.key());
         let row = Diagnosed::new(ScheduleRow::new(&schedule, now), diagnosis);

@@ -10,9 +10,10 @@ use super::overview::Overview;
 use super::past::Success;
 use super::rules::describe_misses;
 use super::trouble::{Alerting, Trouble};
-use crate::lock::{Key, millis};
+use crate::lock::Key;
 use crate::records::LedgerEntry;
 use crate::schedule::ScheduleState;
+use crate::system::moment::{HostTime, StoreTime};
 
 /// How long trouble may last before it is reported again.
 const REMINDER: Duration = Duration::from_secs(86_400);
@@ -49,14 +50,18 @@ pub(crate) struct PendingAlerts {
     /// What the receiver will know after these notices.
     pub known: BTreeMap<Key, LedgerEntry>,
     /// The keys whose misses are among the notices, each with its last missed due time.
-    pub misses: Vec<(Key, i64)>,
+    pub misses: Vec<(Key, StoreTime)>,
     /// This host's time of day when the keys were read.
-    pub surveyed_at: i64,
+    pub surveyed_at: HostTime,
 }
 
 impl PendingAlerts {
-    /// Compares the state of the keys with what is `known`. `now` is the store's time.
-    pub(crate) fn of(overview: &Overview, known: &BTreeMap<Key, LedgerEntry>, now: i64) -> Self {
+    /// Compares the state of the keys with what is `known`.
+    pub(crate) fn of(
+        overview: &Overview,
+        known: &BTreeMap<Key, LedgerEntry>,
+        now: StoreTime,
+    ) -> Self {
         let mut pending = Self {
             notices: Vec::new(),
             known: BTreeMap::new(),
@@ -88,13 +93,13 @@ impl PendingAlerts {
         diagnosis: &Diagnosis,
         output: Option<&String>,
         record: &mut LedgerEntry,
-        now: i64,
+        now: StoreTime,
     ) {
         let is_new = match &record.trouble {
             None => true,
             Some(reported) => is_change_from(reported, diagnosis.kind),
         };
-        let is_reminder_due = millis(now.saturating_sub(record.at)) >= REMINDER;
+        let is_reminder_due = now.since(record.at) >= REMINDER;
         if !is_new && !is_reminder_due {
             return;
         }

@@ -9,6 +9,7 @@ use super::trouble::Gravity;
 use crate::lock::{Key, State, Who};
 use crate::output::sentences::frequency;
 use crate::output::text::{local, rough};
+use crate::system::moment::StoreTime;
 
 /// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,10 +21,10 @@ pub enum Level {
     Unknown,
 }
 
-/// A key's last success as `--max-age` sees it, with its end in milliseconds since 1970 UTC.
+/// A key's last success as `--max-age` sees it, with its end.
 pub(crate) enum SuccessAge {
-    Recent(Option<i64>),
-    OlderThan(Duration, Option<i64>),
+    Recent(Option<StoreTime>),
+    OlderThan(Duration, Option<StoreTime>),
     Never,
 }
 

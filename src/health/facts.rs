@@ -8,6 +8,7 @@ use crate::lock::{Claimant, Holder, Key, State, Waiter};
 use crate::output::Suggester;
 use crate::output::text::moment_in_zone;
 use crate::schedule::ScheduleState;
+use crate::system::moment::{HostTime, StoreTime};
 
 /// Everything known about a key.
 #[derive(Clone, Copy, Debug)]
@@ -20,8 +21,8 @@ pub(crate) struct Facts<'a> {
     pub waiters: &'a [Waiter],
     pub deadlock: Option<&'a Deadlock>,
     pub suggester: Suggester,
-    /// Milliseconds since 1970 UTC.
-    pub now: i64,
+    /// This host's time of day.
+    pub now: HostTime,
 }
 
 impl Facts<'_> {
@@ -75,11 +76,11 @@ impl Facts<'_> {
 
     /// Returns the end of the last run in the history, if it failed and the schedule state knows
     /// of no later success.
-    pub(super) fn recorded_failure(&self) -> Option<i64> {
+    pub(super) fn recorded_failure(&self) -> Option<StoreTime> {
         if self.past.failures == 0 {
             return None;
         }
-        let failed_at = self.past.last.as_ref()?.ended_at?;
+        let failed_at = self.past.last.as_ref()?.end_time()?;
         let has_recovered = self.schedule.is_some_and(|schedule| {
             schedule.last_host().is_some() && schedule.since() >= failed_at
         });
@@ -87,7 +88,7 @@ impl Facts<'_> {
     }
 
     /// Formats a moment for a sentence.
-    pub(super) fn time(&self, moment: i64) -> String {
+    pub(super) fn time(&self, moment: StoreTime) -> String {
         moment_in_zone(moment, self.now)
     }
 }

@@ -2,17 +2,18 @@
 
 use std::time::Duration;
 
-use crate::lock::{Holder, Key, millis, to_millis};
+use crate::lock::{Holder, Key, millis};
 use crate::output::text::{moment_in_zone, rough};
 use crate::records::JobIdentity;
 use crate::schedule::{Due, Mismatch, SkipReason};
+use crate::system::moment::HostTime;
 
 /// Returns what is wrong, and the next step.
-pub(super) fn describe(mismatch: &Mismatch, now: i64) -> (String, String) {
-    let at = |moment: &i64| moment_in_zone(*moment, now);
+pub(super) fn describe(mismatch: &Mismatch, now: HostTime) -> (String, String) {
+    let at = |moment: &HostTime| moment_in_zone(*moment, now);
     match mismatch {
         Mismatch::Starts {
-            seen: starts,
+            starts,
             delay,
             are_late,
             offset,
@@ -86,11 +87,11 @@ pub(crate) fn dropped(
     skip_reason: &SkipReason,
     rows: &[Holder],
     mismatch: &Mismatch,
-    now: i64,
+    now: HostTime,
 ) -> String {
     let mut served = match (skip_reason, rows.first()) {
         (SkipReason::Done { host, ago, .. }, _) => {
-            let ended = moment_in_zone(now.saturating_sub_unsigned(to_millis(*ago)), now);
+            let ended = moment_in_zone(now - *ago, now);
             format!("{host} finished it at {ended}")
         }
         (_, Some(row)) => format!("{} is running it", row.claimant.host),

@@ -12,6 +12,7 @@ use crate::lock::{Holder, Key, State, Waiter};
 use crate::output::Suggester;
 use crate::records::Mark;
 use crate::schedule::ScheduleState;
+use crate::system::moment::HostTime;
 
 /// The state of some locks at one moment.
 #[derive(Debug, Default)]
@@ -41,8 +42,8 @@ pub(crate) struct Overview {
     pub diagnoses: BTreeMap<Key, Diagnosis>,
     /// Writes the commands that the diagnoses suggest.
     pub suggester: Suggester,
-    /// This host's time of day in milliseconds since 1970 UTC.
-    pub now: i64,
+    /// This host's time of day.
+    pub now: HostTime,
 }
 
 impl Overview {

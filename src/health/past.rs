@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::lock::{Ending, Entry, Kind};
+use crate::system::moment::StoreTime;
 
 /// Number of runs by which a key is judged.
 pub(crate) const RUNS: u32 = 20;
@@ -13,8 +14,8 @@ const ENOUGH: usize = 3;
 /// A successful run.
 #[derive(Clone, Debug)]
 pub(crate) struct Success {
-    /// Its end, in milliseconds since 1970 UTC.
-    pub at: i64,
+    /// Its end.
+    pub at: StoreTime,
     pub host: String,
     pub took: Option<Duration>,
 }
@@ -31,9 +32,9 @@ pub(crate) struct Past {
     pub usual: Option<Duration>,
     /// How many runs in a row have failed, and the end of the first of them.
     pub failures: u32,
-    pub failing_since: Option<i64>,
+    pub failing_since: Option<StoreTime>,
     /// When a host last gave up because the key was busy.
-    pub refused_at: Option<i64>,
+    pub refused_at: Option<StoreTime>,
     /// Whether a run used a slot other than the first.
     pub has_slots: bool,
 }
@@ -62,14 +63,14 @@ impl Past {
             last: runs.clone().next().cloned().map(Box::new),
             success: successes.last().and_then(|entry| {
                 Some(Success {
-                    at: entry.ended_at?,
+                    at: entry.end_time()?,
                     host: entry.claimant.host.clone(),
                     took: Some(entry.held),
                 })
             }),
             usual: (lengths.len() >= ENOUGH).then(|| lengths[lengths.len() / 2]),
             failures: u32::try_from(failed.len()).unwrap_or(RUNS),
-            failing_since: failed.last().and_then(|entry| entry.ended_at),
+            failing_since: failed.last().and_then(|entry| entry.end_time()),
             directory: None,
             refused_at: None,
             has_slots: entries.iter().any(|entry| entry.grant.slot > 0),

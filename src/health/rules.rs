@@ -10,11 +10,12 @@ use super::mismatch;
 use super::past::RUNS;
 use super::suggestions::{self, Rerun};
 use super::trouble::Trouble;
-use crate::lock::{Ending, Entry, Holder, Kind, State, millis};
+use crate::lock::{Ending, Entry, Holder, Kind, State};
 use crate::output::sentences::{at_host, missed_times, note, obstacle};
 use crate::output::text::rough;
 use crate::records::journal::Missed;
 use crate::schedule::{Mismatch, ScheduleState, is_usual};
+use crate::system::moment::{HostTime, StoreTime};
 use crate::system::signals;
 
 /// How long past trouble is listed: missed due times, and the failures of a job without a
@@ -128,7 +129,7 @@ fn occasional_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
     Some(describe_mismatch(&facts.schedule?.incident()?, facts.now))
 }
 
-fn describe_mismatch(mismatch: &Mismatch, now: i64) -> Diagnosis {
+fn describe_mismatch(mismatch: &Mismatch, now: HostTime) -> Diagnosis {
     let (headline, step) = mismatch::describe(mismatch, now);
     Diagnosis::new(Trouble::Mismatch, &headline, &step)
 }
@@ -167,7 +168,7 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
 
 /// Returns when a host last tried to run the job without success: it started, failed, or found
 /// the key busy.
-fn last_attempt(facts: Facts<'_>, schedule: &ScheduleState) -> Option<i64> {
+fn last_attempt(facts: Facts<'_>, schedule: &ScheduleState) -> Option<StoreTime> {
     let has_never_succeeded = schedule.last_host().is_none();
     let started_at = schedule.last_start().map(|(_host, at)| at);
     let started_at = started_at.filter(|at| *at > schedule.since() || has_never_succeeded);
@@ -191,13 +192,13 @@ fn failing(facts: Facts<'_>) -> Option<Diagnosis> {
     }
 }
 
-fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: i64) -> Option<Diagnosis> {
+fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: StoreTime) -> Option<Diagnosis> {
     if !failure_matters(facts, run, failed_at) {
         return None;
     }
     let who = &run.claimant;
     if run.ending == Ending::Expired {
-        let start = facts.time(run.acquired_at.unwrap_or(failed_at));
+        let start = facts.time(run.grant_time().unwrap_or(failed_at));
         let headline = format!("started at {start} by {}, then went silent", at_host(who));
         let rerun = Rerun::on_another_host(who);
         return Some(rerun.diagnosis(facts, Trouble::HostDied, &headline));
@@ -218,9 +219,9 @@ fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: i64) -> Option<D
 }
 
 /// Returns whether a failed run still needs attention.
-fn failure_matters(facts: Facts<'_>, failed_run: &Entry, failed_at: i64) -> bool {
+fn failure_matters(facts: Facts<'_>, failed_run: &Entry, failed_at: StoreTime) -> bool {
     let is_scheduled = facts.schedule.is_some();
-    let is_old = millis(facts.now.saturating_sub(failed_at)) > REMEMBERED;
+    let is_old = facts.now.taken_as_store_time().since(failed_at) > REMEMBERED;
     if is_old && !is_scheduled {
         return false;
     }
@@ -273,12 +274,12 @@ fn missed(facts: Facts<'_>) -> Option<Diagnosis> {
     if missed.told {
         return None;
     }
-    let age = millis(schedule.now.saturating_sub(missed.last));
+    let age = schedule.now.since(missed.last);
     let is_recent = age <= REMEMBERED.max(schedule.interval() * 2);
     is_recent.then(|| describe_misses(missed, facts.now))
 }
 
-pub(super) fn describe_misses(missed: Missed, now: i64) -> Diagnosis {
+pub(super) fn describe_misses(missed: Missed, now: HostTime) -> Diagnosis {
     let times = missed_times(missed, now);
     let headline = format!("it runs again, but had no success {times}");
     let step = "check whether that work has to be made up for";

@@ -10,6 +10,7 @@ use std::time::Duration;
 use serde::{Serialize, Serializer};
 
 use crate::lock::{Claimant, Grant, Holder, Key, Kind, State, Token, fit, foremost};
+use crate::system::moment::StoreTime;
 
 /// How a lease ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -178,6 +179,16 @@ impl Entry {
     /// Returns whether it is neither a success nor a release by hand.
     pub(crate) fn failed(&self) -> bool {
         !self.succeeded() && self.ending != Ending::Released
+    }
+
+    /// Returns [`Self::acquired_at`] with the type of its clock.
+    pub(crate) fn grant_time(&self) -> Option<StoreTime> {
+        self.acquired_at.map(StoreTime::from_unix_millis)
+    }
+
+    /// Returns [`Self::ended_at`] with the type of its clock.
+    pub(crate) fn end_time(&self) -> Option<StoreTime> {
+        self.ended_at.map(StoreTime::from_unix_millis)
     }
 }
 
@@ -360,6 +371,11 @@ impl Skips {
         self.token = self.token.max(skip.token);
         self.last_at = now;
         self
+    }
+
+    /// Returns [`Self::last_at`] with the type of its clock.
+    pub(crate) fn last_time(&self) -> StoreTime {
+        StoreTime::from_unix_millis(self.last_at)
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Serialize, Serializer};
 
 use crate::lock::{Claimant, Grant, INTENT_SLOT, Key, Kind, Owner, SHARED, Terms, fit};
+use crate::system::moment::StoreTime;
 
 /// A snapshot of a row in the lock table.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -95,6 +96,11 @@ impl Holder {
     /// Returns whether a job runs under this lease, and no renewal has been missed.
     pub(crate) fn is_running(&self) -> bool {
         self.state == State::Held && self.kind == Kind::Run && self.silent() <= self.ttl * 2 / 3
+    }
+
+    /// Returns [`Self::acquired_at`] with the type of its clock.
+    pub(crate) fn grant_time(&self) -> Option<StoreTime> {
+        self.acquired_at.map(StoreTime::from_unix_millis)
     }
 }
 

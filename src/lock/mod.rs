@@ -22,7 +22,6 @@ pub use key::{KEY_MAX_BYTES, Key, KeyError};
 pub(crate) use request::fit;
 pub use request::{Claimant, Kind, Request, TEXT_MAX_CHARS, Terms, slot_of};
 pub use row::{Moments, Now, Row, millis};
-pub(crate) use row::{after, to_signed_millis};
 pub use slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};
 pub(crate) use slots::{
     INTENT_SLOT, JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, RETIRED_SLOTS, SHARED, SHARED_SLOTS,

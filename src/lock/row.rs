@@ -6,6 +6,7 @@ use crate::lock::{
     BLOCK_SLOT, Claimant, Grant, Holder, Key, Kind, Owner, Phase, Request, Revocation, State,
     Token, is_state_slot, to_millis,
 };
+use crate::system::moment::StoreTime;
 
 /// The store's current time in milliseconds. On a server, both values come from one
 /// clock.
@@ -15,6 +16,13 @@ pub struct Now {
     pub clock: i64,
     /// Unix time, for display and for deadlines that survive a reboot.
     pub day: i64,
+}
+
+impl Now {
+    /// Returns [`Self::day`] with the type of its clock.
+    pub(crate) fn store_time(self) -> StoreTime {
+        StoreTime::from_unix_millis(self.day)
+    }
 }
 
 /// The stored data of a slot. Times are milliseconds on the lease clock unless noted otherwise.
@@ -185,6 +193,11 @@ impl Row {
             revocation: self.revocation,
         }
     }
+
+    /// Returns [`Self::acquired_at`] with the type of its clock.
+    pub(crate) fn grant_time(&self) -> Option<StoreTime> {
+        self.acquired_at.map(StoreTime::from_unix_millis)
+    }
 }
 
 /// The deadlines that decide the state of a row, in milliseconds from now.
@@ -223,12 +236,12 @@ impl Moments {
 }
 
 /// Returns the moment `length` after `start`.
-pub(crate) fn after(start: i64, length: Duration) -> i64 {
+pub(super) fn after(start: i64, length: Duration) -> i64 {
     start.saturating_add_unsigned(to_millis(length))
 }
 
-/// Converts a duration to milliseconds that can be subtracted from a moment.
-pub(crate) fn to_signed_millis(length: Duration) -> i64 {
+/// Converts a duration to the milliseconds of a signed column.
+fn to_signed_millis(length: Duration) -> i64 {
     i64::try_from(length.as_millis()).unwrap_or(i64::MAX)
 }
 

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::after;
+use super::row::after;
 use crate::lock::{
     Acquired, BLOCK_SLOT, Claimant, End, Grant, Holder, Key, Now, Owner, Phase, Released, Renewed,
     Request, Revive, Revocation, Row, State, Token, Ttl,

@@ -20,4 +20,4 @@ pub(crate) use screen::Screen;
 pub(crate) use sentences::{held_by, identify, not_run, not_run_yet, skipped, waiting, why_ended};
 pub(crate) use store_options::{store_options, suggest_with};
 pub(crate) use suggester::{Suggester, on_key, run_line};
-pub(crate) use text::{after, exactly, now, plain, rough, time_of_day};
+pub(crate) use text::{after, exactly, now_in_rfc3339, plain, rough};

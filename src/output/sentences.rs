@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use super::text::{after, moment_in_zone, now, plain, rough};
+use super::text::{after, moment_in_zone, plain, rough};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
-use crate::lock::{Claimant, Holder, Key, Kind, State, Waiter, Who, foremost, to_millis};
+use crate::lock::{Claimant, Holder, Key, Kind, State, Waiter, Who, foremost};
 use crate::records::journal::Missed;
 use crate::records::{Mark, MarkKind};
 use crate::schedule::{Due, Every, ScheduleState, SkipReason};
 use crate::store::{Place, StoreError};
+use crate::system::clock;
+use crate::system::moment::HostTime;
 use crate::system::processes::Ended;
 
 /// Explains an outcome that the exit status alone does not.
@@ -47,9 +49,10 @@ pub(crate) fn skipped(
 ) -> String {
     match skip_reason {
         SkipReason::Done { host, ago, next_in } => {
-            let ended = moment_in_zone(now().saturating_sub_unsigned(to_millis(*ago)), now());
+            let now = clock::host_time();
+            let ended = moment_in_zone(now - *ago, now);
             let next = match due.every {
-                Every::Calendar(_) => moment_in_zone(due.next, now()),
+                Every::Calendar(_) => moment_in_zone(due.next, now),
                 Every::Interval(length) => format!(
                     "{} (a start after {} runs it)",
                     after(*next_in),
@@ -73,13 +76,13 @@ pub(crate) fn skipped(
 
 /// Reports that this host has given up on a due time.
 pub(crate) fn not_run(key: &Key, due: &Due, why: &str) -> String {
-    let at = moment_in_zone(due.at, now());
+    let at = moment_in_zone(due.at, clock::host_time());
     format!("\"{key}\" was due at {at} and did not run here: {why}")
 }
 
 /// Reports that a scheduled job is still waiting for the store.
 pub(crate) fn not_run_yet(key: &Key, due: &Due, error: &StoreError) -> String {
-    let at = moment_in_zone(due.at, now());
+    let at = moment_in_zone(due.at, clock::host_time());
     format!("\"{key}\" was due at {at} and is still waiting for the store: {error}")
 }
 
@@ -198,12 +201,12 @@ pub(crate) fn note(who: &Claimant) -> String {
 }
 
 /// Returns the time of day at which a row's state ends.
-pub(crate) fn end_of(row: &Holder, now: i64) -> String {
-    moment_in_zone(now.saturating_add_unsigned(to_millis(row.remaining)), now)
+pub(crate) fn end_of(row: &Holder, now: HostTime) -> String {
+    moment_in_zone(now + row.remaining, now)
 }
 
 /// Returns `at TIME`, or `at 3 due times from TIME to TIME`.
-pub(crate) fn missed_times(missed: Missed, now: i64) -> String {
+pub(crate) fn missed_times(missed: Missed, now: HostTime) -> String {
     let [first, last] = [missed.first, missed.last].map(|at| moment_in_zone(at, now));
     match missed.count {
         1 => format!("at {first}"),

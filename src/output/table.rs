@@ -6,6 +6,7 @@ use comfy_table::{ColumnConstraint, ContentArrangement, Row};
 
 use super::screen::{Screen, Tone, max_width, shortened, width};
 use super::text::{plain, zone};
+use crate::system::moment::HostTime;
 
 /// The minimum width of a column that is cut only if nothing else can give way.
 pub(crate) const WHOLE: usize = usize::MAX;
@@ -33,7 +34,7 @@ pub(crate) fn column(header: &str, narrowest: usize, rank: u8) -> TableColumn {
 
 impl TableColumn {
     /// Adds the reader's time zone to the header.
-    pub(crate) fn in_zone(mut self, now: i64) -> Self {
+    pub(crate) fn in_zone(mut self, now: HostTime) -> Self {
         self.header += &format!(" ({})", zone(now));
         self
     }

@@ -6,7 +6,8 @@ use std::time::Duration;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
 
-use crate::lock::to_millis;
+use crate::system::clock;
+use crate::system::moment::AnyTime;
 use crate::system::shell::quote;
 
 /// Formats a duration for people: its two largest units, down to seconds, or
@@ -27,24 +28,23 @@ pub(crate) fn rough(length: Duration) -> String {
 }
 
 /// Formats a time for a table whose header names the reader's [`zone`]: with the day if
-/// that is not today, and with its own zone if the clocks were changed in between. Both
-/// arguments are milliseconds since 1970 UTC.
-pub(crate) fn moment(at: i64, now: i64) -> String {
+/// that is not today, and with its own zone if the clocks were changed in between.
+pub(crate) fn moment(at: impl AnyTime, now: impl AnyTime) -> String {
     at_clock(at, now, false)
 }
 
 /// Formats a time like [`moment`], with its zone, for a sentence.
-pub(crate) fn moment_in_zone(at: i64, now: i64) -> String {
+pub(crate) fn moment_in_zone(at: impl AnyTime, now: impl AnyTime) -> String {
     at_clock(at, now, true)
 }
 
 /// Formats the time this far from now, with its zone, for a sentence.
 pub(crate) fn after(length: Duration) -> String {
-    let now = now();
-    moment_in_zone(now.saturating_add_unsigned(to_millis(length)), now)
+    let now = clock::host_time();
+    moment_in_zone(now + length, now)
 }
 
-fn at_clock(at: i64, now: i64, with_zone: bool) -> String {
+fn at_clock(at: impl AnyTime, now: impl AnyTime, with_zone: bool) -> String {
     let (Some(at), Some(now)) = (zoned(at), zoned(now)) else {
         return "an unknown time".to_owned();
     };
@@ -59,34 +59,34 @@ fn at_clock(at: i64, now: i64, with_zone: bool) -> String {
     at.strftime(&format!("{format}{zone}")).to_string()
 }
 
-/// Returns a time in the reader's zone, from milliseconds since 1970 UTC.
-pub(crate) fn zoned(at: i64) -> Option<ZonedDateTime> {
-    let at = Timestamp::from_millisecond(at).ok()?;
+/// Returns a time in the reader's zone.
+pub(crate) fn zoned(at: impl AnyTime) -> Option<ZonedDateTime> {
+    let at = Timestamp::from_millisecond(at.to_unix_millis()).ok()?;
     Some(at.to_zoned_datetime(TimeZone::system()))
 }
 
 /// Returns the name of the reader's time zone at a time, such as `CET`.
-pub(crate) fn zone(at: i64) -> String {
+pub(crate) fn zone(at: impl AnyTime) -> String {
     formatted(Some(at), "%Z")
 }
 
 /// Formats a time to the second, with its zone.
-pub(crate) fn local(at: Option<i64>) -> String {
+pub(crate) fn local(at: Option<impl AnyTime>) -> String {
     formatted(at, "%Y-%m-%d %H:%M:%S %Z")
 }
 
 /// Formats a time to the second, with its weekday and without its zone.
-pub(crate) fn dated(at: i64) -> String {
+pub(crate) fn dated(at: impl AnyTime) -> String {
     formatted(Some(at), "%a %Y-%m-%d %H:%M:%S")
 }
 
-fn formatted(at: Option<i64>, format: &str) -> String {
+fn formatted(at: Option<impl AnyTime>, format: &str) -> String {
     let text = at.and_then(zoned).map(|at| at.strftime(format).to_string());
     text.unwrap_or_else(|| "unknown".to_owned())
 }
 
-pub(crate) fn rfc3339(millis: i64) -> Option<String> {
-    let at = Timestamp::from_millisecond(millis).ok()?;
+pub(crate) fn rfc3339(at: impl AnyTime) -> Option<String> {
+    let at = Timestamp::from_millisecond(at.to_unix_millis()).ok()?;
     Some(at.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string())
 }
 
@@ -138,14 +138,9 @@ pub(super) fn shell_word(text: &str) -> String {
     format!("\"$(printf '{}')\"", String::from_iter(bytes))
 }
 
-/// Returns the current time of day, for people only.
-pub(crate) fn time_of_day() -> String {
-    rfc3339(now()).unwrap_or_default()
-}
-
-/// Returns this host's time of day in milliseconds since 1970 UTC, for people.
-pub(crate) fn now() -> i64 {
-    Timestamp::now().as_millisecond()
+/// Formats this host's time of day for a log or a report.
+pub(crate) fn now_in_rfc3339() -> String {
+    rfc3339(clock::host_time()).unwrap_or_default()
 }
 
 #[cfg(test)]

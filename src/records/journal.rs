@@ -10,6 +10,7 @@ use super::job_identity::JobIdentity;
 use super::stamp::Stamp;
 use crate::lock::rules::Rows;
 use crate::lock::{JOURNAL_SLOT, Now, SCHEDULE_SLOT};
+use crate::system::moment::{HostTime, StoreTime};
 
 /// The most entries in [`Journal::dues`], if there is room.
 const DUE_TIMES_MAX: usize = 6;
@@ -36,7 +37,7 @@ pub(crate) struct Journal {
     pub offset: Option<i32>,
     /// The due time of the last success.
     #[serde(skip_serializing_if = "is_default")]
-    pub last_due: Option<i64>,
+    pub last_due: Option<HostTime>,
     /// The last due times, in the order of their first starts.
     pub dues: Vec<DueRecord>,
     #[serde(skip_serializing_if = "is_default")]
@@ -50,7 +51,7 @@ pub(crate) struct Journal {
     pub missed: Option<Missed>,
     /// The first and the last due time of the gaps before that one.
     #[serde(skip_serializing_if = "is_default")]
-    pub gaps: Vec<(i64, i64)>,
+    pub gaps: Vec<(StoreTime, StoreTime)>,
     #[serde(skip_serializing_if = "is_default")]
     pub declared: Option<Declaration>,
 }
@@ -62,14 +63,14 @@ pub(crate) struct Declaration {
     /// A checksum of what identifies its crontab.
     pub crontab: u32,
     /// When its times became known, if that was not through a start.
-    pub since: Option<i64>,
+    pub since: Option<StoreTime>,
     /// A checksum of the host's name, while only one host has declared the job. Version 0.2.1 drops
     /// it when it writes the journal.
     #[serde(skip_serializing_if = "is_default")]
     pub host: Option<u32>,
 }
 
-/// What happened at one due time. Times are by the clocks of the hosts.
+/// What happened at one due time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct DueRecord {
@@ -95,16 +96,16 @@ pub(crate) struct DueRecord {
     pub done: bool,
     /// The last starts that came outside the grace, and ran nothing.
     #[serde(skip_serializing_if = "is_default")]
-    pub dropped: Vec<i64>,
+    pub dropped: Vec<HostTime>,
 }
 
 /// The last run that has begun.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct RunRecord {
-    pub due: i64,
+    pub due: HostTime,
     /// When its dblock was started.
-    pub started: i64,
+    pub started: HostTime,
     pub token: u64,
     #[serde(flatten)]
     pub job: JobIdentity,
@@ -120,8 +121,8 @@ pub(crate) struct Conflict {
     /// The [ids](JobIdentity::id) of the commands.
     pub ids: Vec<u32>,
     /// The first and the last such due time.
-    pub first: i64,
-    pub last: i64,
+    pub first: HostTime,
+    pub last: HostTime,
     /// The job that ran and one that did not, once it is certain that they are two jobs.
     pub jobs: Option<[JobIdentity; 2]>,
 }
@@ -133,8 +134,8 @@ pub(crate) struct WrongClock {
     pub host: String,
     /// How many milliseconds its clock was ahead; negative if it was behind.
     pub skew: i64,
-    /// When it started, by the store's clock.
-    pub at: i64,
+    /// When it started.
+    pub at: StoreTime,
     /// Whether another start has agreed with the store, which shows that the host is wrong.
     pub refuted: bool,
     /// The token of the last run by a clock that was ahead.
@@ -147,8 +148,8 @@ pub(crate) struct WrongClock {
 pub(crate) struct Missed {
     /// Their number in the last such gap, and the first and the last of these.
     pub count: u64,
-    pub first: i64,
-    pub last: i64,
+    pub first: StoreTime,
+    pub last: StoreTime,
     /// Their number in all gaps. It never falls, so a reader can tell what is new.
     pub total: u64,
     /// Whether `dblock alert` has told somebody of the last gap.
@@ -228,10 +229,10 @@ mod tests {
             host: "h".repeat(25),
             schema: Some("s".repeat(25)),
         };
-        let time = 1_800_000_000_000;
+        let time = HostTime::from_unix_millis(1_800_000_000_000);
         let record = |at| DueRecord {
             stamp: Stamp {
-                at,
+                at: HostTime::from_unix_millis(at),
                 until: time,
                 line: u32::MAX,
             },
@@ -251,8 +252,8 @@ mod tests {
             }),
             clock: Some(WrongClock::default()),
             missed: Some(Missed {
-                first: time,
-                last: time,
+                first: time.taken_as_store_time(),
+                last: time.taken_as_store_time(),
                 ..Missed::default()
             }),
             ..Journal::default()

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::codec::{self, ROW_CHARS};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now, SHARED_SLOTS, SLOTS_MAX};
+use crate::system::moment::StoreTime;
 
 /// The slots of the pages. No lease uses them.
 const PAGE_SLOTS: Range<u16> = SLOTS_MAX..SHARED_SLOTS.start;
@@ -23,11 +24,11 @@ pub(crate) struct LedgerEntry {
     /// The diagnosis, until the key has recovered.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
-    /// When that was last said, by the store's clock.
-    pub at: i64,
+    /// When that was last said.
+    pub at: StoreTime,
     /// The last missed due time, and how many have been missed in all.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub missed: Option<(i64, u64)>,
+    pub missed: Option<(StoreTime, u64)>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -155,8 +156,8 @@ mod tests {
         let mut rows = Rows::new();
         let largest = LedgerEntry {
             trouble: Some("HOST DIED".to_owned()),
-            at: i64::MIN,
-            missed: Some((i64::MIN, u64::MAX)),
+            at: StoreTime::from_unix_millis(i64::MIN),
+            missed: Some((StoreTime::from_unix_millis(i64::MIN), u64::MAX)),
         };
         let key = |number: usize| Key::from_store(format!("{number}{}", "\"".repeat(number % 252)));
         let mut entries =

@@ -10,6 +10,7 @@ use crate::lock::rules::Rows;
 use crate::lock::{
     Claimant, Grant, Key, Now, ONCE_SLOT, ORDER_SLOT, Owner, Phase, Row, Token, millis,
 };
+use crate::system::moment::StoreTime;
 
 /// When a run is still needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -54,8 +55,8 @@ pub struct Mark {
     pub(crate) kind: MarkKind,
     /// The run that has set it.
     pub(crate) setter: Claimant,
-    /// When it was set, in Unix milliseconds; `None` if the stored value is invalid.
-    pub(crate) set_at: Option<i64>,
+    /// When it was set; `None` if the stored value is invalid.
+    pub(crate) set_at: Option<StoreTime>,
     pub(crate) age: Duration,
 }
 
@@ -68,10 +69,10 @@ impl Mark {
             _ => return None,
         };
         Some(Self {
+            set_at: row.grant_time(),
             key: row.grant.key,
             kind,
             setter: row.claimant,
-            set_at: row.acquired_at,
             age: millis(now.clock.saturating_sub(row.granted_at)),
         })
     }

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::codec;
 use super::stamp::Stamp;
 use crate::lock::TEXT_MAX_CHARS;
+use crate::system::moment::StoreTime;
 
 /// The JSON in the column `note` of a schedule's row. Only the end of a run changes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -23,8 +24,8 @@ pub(crate) struct ScheduleNote {
     pub attended: bool,
     /// The length of the last successful run, in milliseconds.
     pub took: Option<u64>,
-    /// The end of the last unsuccessful run, by the store's clock.
-    pub failed_at: Option<i64>,
+    /// The end of the last unsuccessful run.
+    pub failed_at: Option<StoreTime>,
     /// The host of that run, for stores without a history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub on: Option<String>,
@@ -48,10 +49,11 @@ impl ScheduleNote {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::system::moment::HostTime;
 
     #[test]
     fn the_largest_note_fits_into_its_column() {
-        let far_future = 200_000_000_000_000;
+        let far_future = HostTime::from_unix_millis(200_000_000_000_000);
         let note = ScheduleNote {
             token: u64::MAX,
             due: Some(Stamp {
@@ -61,7 +63,7 @@ mod tests {
             }),
             failures: u16::MAX,
             took: Some(u64::MAX),
-            failed_at: Some(i64::MIN),
+            failed_at: Some(StoreTime::from_unix_millis(i64::MIN)),
             on: Some("h".repeat(TEXT_MAX_CHARS)),
             exit: Some(u8::MAX),
             ..ScheduleNote::default()

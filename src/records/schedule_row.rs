@@ -15,6 +15,7 @@ use super::codec;
 use super::note::ScheduleNote;
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Entry, Grant, Key, Now, Owner, Row, SCHEDULE_SLOT, Token};
+use crate::system::moment::StoreTime;
 
 /// A copy of a schedule's row. It wraps the whole row, so that a change leaves all other columns
 /// as they were, including the owner id.
@@ -107,8 +108,8 @@ impl ScheduleRow {
 
     /// Returns the end of the last success, or else when the job became known. Returns `None` if
     /// the stored value is invalid.
-    pub(crate) fn since(&self) -> Option<i64> {
-        self.0.acquired_at
+    pub(crate) fn since(&self) -> Option<StoreTime> {
+        self.0.grant_time()
     }
 
     pub(crate) fn note(&self) -> ScheduleNote {
@@ -161,7 +162,7 @@ mod tests {
         let stored = &rows[&SCHEDULE_SLOT];
         let row = ScheduleRow::after_run(&rows, &run_that_exited_with(0), END);
         assert_eq!(row.last_host(), Some("web-1"));
-        assert_eq!(row.since(), Some(END.day));
+        assert_eq!(row.since(), Some(END.store_time()));
         assert_eq!(row.0.grant.token, Token(7));
         assert_ne!(row.0.grant.owner, stored.grant.owner);
         assert_eq!(row.period(), stored.ttl);

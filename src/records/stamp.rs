@@ -2,12 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::system::moment::HostTime;
+
 /// A due time, with what another host needs to tell whether it is also its own.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Stamp {
-    pub at: i64,
+    pub at: HostTime,
     /// The exclusive upper bound of due times that count as the same one.
-    pub until: i64,
+    pub until: HostTime,
     /// A checksum of the crontab fields; 0 for an interval.
     pub line: u32,
 }

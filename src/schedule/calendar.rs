@@ -1,4 +1,4 @@
-//! Cron schedules. Timestamps are Unix milliseconds.
+//! Cron schedules. A calendar works on either clock, and answers by the one that it is asked with.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -11,10 +11,10 @@ use croner::parser::{CronParser, FixedTimeRule, Seconds, Year};
 use jiff::tz::{Offset, TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ZonedDateTime};
 
-use crate::lock::{after, millis};
+use crate::system::moment::{Clock, HostTime, Moment};
 
 /// The last moment of 2023. Any other would do, if it is the same on every host.
-const SAMPLE_START: i64 = 1_704_067_199_999;
+const SAMPLE_START: HostTime = HostTime::from_unix_millis(1_704_067_199_999);
 
 /// The maximum length in bytes, which leaves room for a zone name in the column.
 const TEXT_MAX: usize = 200;
@@ -64,13 +64,13 @@ impl Calendar {
     }
 
     /// Returns the zone's offset from UTC at a moment, in seconds.
-    pub(super) fn offset(&self, moment: i64) -> i32 {
-        let moment = Timestamp::from_millisecond(moment).unwrap_or(Timestamp::MAX);
+    pub(super) fn offset<C: Clock>(&self, moment: Moment<C>) -> i32 {
+        let moment = Timestamp::from_millisecond(moment.unix_millis()).unwrap_or(Timestamp::MAX);
         self.zone().to_offset(moment).seconds()
     }
 
     /// Returns that offset if the zone has no name by which another host could find it.
-    pub(super) fn nameless_offset(&self, moment: i64) -> Option<i32> {
+    pub(super) fn nameless_offset(&self, moment: HostTime) -> Option<i32> {
         match self.zone().iana_name() {
             Some(_) => None,
             None => Some(self.offset(moment)),
@@ -79,7 +79,7 @@ impl Calendar {
 
     /// Returns it for a reader who knows only the `offset` of its zone at `moment`. The reader's
     /// own zone is better if it agrees, because it also knows when the clocks change.
-    pub(super) fn or_at_offset(self, offset: Option<i32>, moment: i64) -> Self {
+    pub(super) fn or_at_offset(self, offset: Option<i32>, moment: HostTime) -> Self {
         if self.zone.is_none()
             && let Some(seconds) = offset
             && seconds != self.offset(moment)
@@ -91,7 +91,7 @@ impl Calendar {
     }
 
     /// Returns the last due time at or before `moment`.
-    pub(crate) fn last(&self, moment: i64) -> i64 {
+    pub(crate) fn last<C: Clock>(&self, moment: Moment<C>) -> Moment<C> {
         let of_each_line = self.search(moment, |line, from| {
             line.find_previous_occurrence(from, true).ok()
         });
@@ -99,19 +99,17 @@ impl Calendar {
     }
 
     /// Returns the first due time after `moment`.
-    pub(crate) fn next(&self, moment: i64) -> i64 {
+    pub(crate) fn next<C: Clock>(&self, moment: Moment<C>) -> Moment<C> {
         let of_each_line = self.search(moment, |line, from| {
             line.find_next_occurrence(from, false).ok()
         });
-        of_each_line.min().unwrap_or(i64::MAX)
+        of_each_line.min().unwrap_or(Moment::MAX)
     }
 
     /// Returns the shortest and the longest time between two due times, without changes of clocks.
     pub(crate) fn gaps(&self) -> (Duration, Duration) {
         let times = self.in_zone(TimeZone::UTC).sample();
-        let gaps = times
-            .windows(2)
-            .map(|pair| millis(pair[1].saturating_sub(pair[0])));
+        let gaps = times.windows(2).map(|pair| pair[1].since(pair[0]));
         let shortest = gaps.clone().min().unwrap_or_default();
         let longest = gaps.max().unwrap_or_default();
         (shortest, longest)
@@ -123,14 +121,14 @@ impl Calendar {
         let other = other.in_zone(TimeZone::UTC);
         // All days have the same times, and four years have each kind of day.
         let days =
-            (0..1461).map(|day| other.next(after(SAMPLE_START, Duration::from_secs(day * 86_400))));
+            (0..1461).map(|day| other.next(SAMPLE_START + Duration::from_secs(day * 86_400)));
         let mut times = other.sample().into_iter().chain(days);
-        times.all(|time| own.next(time - 1) == time)
+        times.all(|time| own.next(time.just_before()) == time)
     }
 
     /// Returns 25 due times in a row, or more if they lie within eight days.
-    fn sample(&self) -> Vec<i64> {
-        let end = after(SAMPLE_START, Duration::from_secs(8 * 86_400));
+    fn sample(&self) -> Vec<HostTime> {
+        let end = SAMPLE_START + Duration::from_secs(8 * 86_400);
         let times = successors(Some(SAMPLE_START), |time| Some(self.next(*time)));
         let times = times.skip(1).take(1500).enumerate();
         let times = times.take_while(|(count, time)| *count < 25 || *time < end);
@@ -138,18 +136,18 @@ impl Calendar {
     }
 
     /// Returns the due time that `find` finds from `moment` in each line.
-    fn search(
+    fn search<C: Clock>(
         &self,
-        moment: i64,
+        moment: Moment<C>,
         find: impl Fn(&Cron, &ZonedDateTime) -> Option<ZonedDateTime>,
-    ) -> impl Iterator<Item = i64> {
-        let from = Timestamp::from_second(moment.div_euclid(1000)).ok();
+    ) -> impl Iterator<Item = Moment<C>> {
+        let from = Timestamp::from_second(moment.unix_millis().div_euclid(1000)).ok();
         let from = from.map(|from| from.to_zoned_datetime(self.zone()));
         let due_times = self
             .lines
             .iter()
             .filter_map(move |line| find(line, from.as_ref()?));
-        due_times.map(|due| due.timestamp().as_millisecond())
+        due_times.map(|due| Moment::from_unix_millis(due.timestamp().as_millisecond()))
     }
 }
 
@@ -265,7 +263,7 @@ mod tests {
             let calendar = calendar.or_in(&berlin);
             let [start, last, next] = [1, 2, 3].map(|cell| {
                 let moment: Timestamp = format!("2027-{}", cells[cell]).parse().expect(line);
-                moment.as_millisecond()
+                HostTime::from_unix_millis(moment.as_millisecond())
             });
             assert_eq!(
                 (calendar.last(start), calendar.next(start)),

@@ -28,8 +28,9 @@ use super::due::Due;
 use super::last_success;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
-use crate::lock::{Holder, Key, Now, Terms, Token, to_signed_millis};
+use crate::lock::{Holder, Key, Now, Terms, Token};
 use crate::records::{Journal, ScheduleRow};
+use crate::system::moment::HostTime;
 
 /// How many starts of one due time may ask for the key and wait in its queue. The others poll, so
 /// that a large fleet does not use up the store's connections.
@@ -177,8 +178,8 @@ impl ScheduleState {
     }
 
     /// Returns the due time of the last success before that of a start.
-    fn last_success_before(&self, due: &Due) -> Option<i64> {
-        let is_earlier = |at: &i64| *at < due.at;
+    fn last_success_before(&self, due: &Due) -> Option<HostTime> {
+        let is_earlier = |at: &HostTime| *at < due.at;
         let in_note = match self.note.due {
             Some(stamp) if self.note.done => Some(stamp.at),
             _ => None,
@@ -190,12 +191,12 @@ impl ScheduleState {
 
     /// Derives the due time of the last success from its end. Version 0.1 and runs without
     /// `--every` record nothing else.
-    fn estimated_last_due(&self) -> Option<i64> {
+    fn estimated_last_due(&self) -> Option<HostTime> {
         if !self.has_ever_succeeded() {
             return None;
         }
-        let began = self.since() - to_signed_millis(self.took().unwrap_or_default());
-        Some(Due::new(self.every(), began).at)
+        let began = self.since() - self.took().unwrap_or_default();
+        Some(self.every().due_time_of(began).taken_as_host_time())
     }
 }
 

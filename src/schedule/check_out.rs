@@ -4,7 +4,7 @@ use super::due::Due;
 use super::last_success;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
-use crate::lock::{End, Ending, Entry, Grant, Now, Released, to_millis, to_signed_millis};
+use crate::lock::{End, Ending, Entry, Grant, Now, Released, to_millis};
 use crate::records::{Journal, ScheduleNote, ScheduleRow};
 
 /// Records the end of a scheduled run. A duplicate, or a record that arrives after that of a
@@ -112,8 +112,8 @@ impl ScheduleState {
     }
 
     fn journal_after_unscheduled_success(&self, entry: &Entry) -> Journal {
-        let began = self.now - to_signed_millis(entry.held);
-        let due = Due::new(self.every(), began);
+        let began = self.now - entry.held;
+        let due = Due::starting_at(self.every(), began.taken_as_host_time());
         let mut journal = self.journal.clone();
         if let Some(gap) = self.missed_before(&due) {
             journal.add_gap(gap);

@@ -9,6 +9,7 @@ use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
 use crate::records::journal::Declaration;
 use crate::records::{Journal, ScheduleRow};
+use crate::system::moment::StoreTime;
 
 /// A crontab on one host.
 pub(crate) struct Declarer {
@@ -50,7 +51,7 @@ pub(crate) fn declare(
     declarer: &Declarer,
     now: Now,
 ) {
-    let mut due = Due::new(every.clone(), now.day);
+    let mut due = Due::starting_at(every.clone(), now.store_time().taken_as_host_time());
     due.grace = grace;
     let stored = ScheduleState::of(rows, now);
     let stored = stored.as_ref();
@@ -61,7 +62,7 @@ pub(crate) fn declare(
     if !has_same_times {
         // The new times begin now, but a job that is overdue stays so.
         if !stored.is_some_and(ScheduleState::is_overdue) {
-            declaration.since = Some(now.day);
+            declaration.since = Some(now.store_time());
         }
         let mut row =
             ScheduleRow::read(rows).unwrap_or_else(|| last_success::first_row(key, &due, now));
@@ -103,7 +104,7 @@ impl ScheduleState {
     }
 
     /// Returns the first due time of a declared job, until it has had a success since.
-    pub(super) fn first_declared(&self) -> Option<i64> {
+    pub(super) fn first_declared(&self) -> Option<StoreTime> {
         let declared_at = self.journal.declared?.since?;
         let has_succeeded_since = self.has_ever_succeeded() && self.since() >= declared_at;
         if has_succeeded_since {

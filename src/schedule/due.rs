@@ -1,5 +1,5 @@
-//! Maps a start of `run --every` to its due time. Timestamps are Unix milliseconds on the
-//! host's clock, which cron also uses.
+//! Maps a start of `run --every` to its due time. That goes by the host's clock, which cron also
+//! uses.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -8,8 +8,8 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::calendar::Calendar;
-use crate::lock::{after, millis, to_signed_millis};
 use crate::records::{JobIdentity, Stamp};
+use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 
 pub(super) const MINUTE: Duration = Duration::from_secs(60);
 pub(super) const HOUR: Duration = Duration::from_secs(3600);
@@ -31,6 +31,14 @@ pub enum Every {
     Calendar(Calendar),
 }
 
+impl Every {
+    /// Returns the due time of a start, by the same clock.
+    pub(super) fn due_time_of<C: Clock>(&self, started: Moment<C>) -> Moment<C> {
+        let [_previous, at, _next] = due_times(self, started);
+        at
+    }
+}
+
 /// Returns the grace of a cron expression whose due times are `period` apart.
 pub(crate) fn default_grace(period: Duration) -> Duration {
     (period / 4).clamp(MINUTE, HOUR)
@@ -41,11 +49,11 @@ pub(crate) fn default_grace(period: Duration) -> Duration {
 pub struct Due {
     pub(crate) every: Every,
     /// When dblock was started.
-    pub(crate) started: i64,
+    pub(crate) started: HostTime,
     /// The due time of this start, and its neighbours.
-    pub(crate) at: i64,
-    previous: i64,
-    pub(crate) next: i64,
+    pub(crate) at: HostTime,
+    previous: HostTime,
+    pub(crate) next: HostTime,
     /// Whether a person has started it.
     pub(crate) attended: bool,
     /// Whether it makes up for a due time that may have passed while the host was off.
@@ -61,13 +69,18 @@ pub struct Due {
     /// or else 0. Like `last_due`, it is known once the start has checked in.
     pub(super) skew: i64,
     /// The due time of the last success.
-    pub(crate) last_due: Option<i64>,
+    pub(crate) last_due: Option<HostTime>,
 }
 
 impl Due {
     /// Creates a non-interactive invocation with unlimited tries.
     #[must_use]
     pub fn new(every: Every, started: i64) -> Self {
+        Self::starting_at(every, HostTime::from_unix_millis(started))
+    }
+
+    /// Like [`Self::new`], for a [`HostTime`].
+    pub(crate) fn starting_at(every: Every, started: HostTime) -> Self {
         let [previous, at, next] = due_times(&every, started);
         Self {
             every,
@@ -117,7 +130,7 @@ impl Due {
     }
 
     /// Returns the same invocation by another reading of its schedule or its clock.
-    pub(super) fn moved(&self, every: Every, started: i64) -> Self {
+    pub(super) fn moved(&self, every: Every, started: HostTime) -> Self {
         let [previous, at, next] = due_times(&every, started);
         Self {
             every,
@@ -146,11 +159,11 @@ impl Due {
     }
 
     /// Formats a time as in RFC 3339, with the offset of the schedule's zone.
-    pub(crate) fn format(&self, moment: i64) -> Option<String> {
+    pub(crate) fn format(&self, moment: HostTime) -> Option<String> {
         let zone = self
             .calendar()
             .map_or_else(TimeZone::system, Calendar::zone);
-        let moment = Timestamp::from_millisecond(moment)
+        let moment = Timestamp::from_millisecond(moment.unix_millis())
             .ok()?
             .to_zoned_datetime(zone);
         Some(moment.strftime("%Y-%m-%dT%H:%M:%S%:z").to_string())
@@ -158,17 +171,17 @@ impl Due {
 
     /// Returns the time from this due time to the next.
     pub(crate) fn period(&self) -> Duration {
-        millis(self.next.saturating_sub(self.at))
+        self.next.since(self.at)
     }
 
     /// Returns the time to the nearer neighbour of this due time.
     pub(super) fn spacing(&self) -> Duration {
-        self.period().min(millis(self.at - self.previous))
+        self.period().min(self.at.since(self.previous))
     }
 
     /// Returns how long after its due time the start came.
     pub(super) fn delay(&self) -> Duration {
-        millis(self.started - self.at)
+        self.started.since(self.at)
     }
 
     /// Returns how late a start may be.
@@ -186,13 +199,13 @@ impl Due {
         };
         // Some schedulers start a job again when the clocks go back and repeat its time.
         let seconds_set_back = (calendar.offset(self.at) - calendar.offset(self.started)).max(0);
-        let delay = self.started - self.at - i64::from(seconds_set_back) * 1000;
-        millis(delay) <= self.grace()
+        let set_back = Duration::from_secs(seconds_set_back.unsigned_abs().into());
+        self.delay().saturating_sub(set_back) <= self.grace()
     }
 
     /// Returns the time from the start to the next due time.
     pub(crate) fn remaining(&self) -> Duration {
-        millis(self.next.saturating_sub(self.started))
+        self.next.since(self.started)
     }
 
     /// Returns how long to wait for the key and for the store. After that, the next due
@@ -216,18 +229,18 @@ impl Due {
     }
 
     /// Returns the time after which a run under another line counts for this due time.
-    pub(super) fn earliest(&self) -> i64 {
-        let half_period = millis(self.at - self.previous) / 2;
+    pub(super) fn earliest(&self) -> HostTime {
+        let half_period = self.at.since(self.previous) / 2;
         let lead = match self.every {
             Every::Interval(_) => half_period,
             Every::Calendar(_) => half_period.min(self.grace.unwrap_or(STAGGER)),
         };
-        self.at - to_signed_millis(lead)
+        self.at - lead
     }
 
     /// Returns the time from which a run counts for the next due time instead.
-    fn latest(&self) -> i64 {
-        after(self.at, self.spacing() / 2)
+    fn latest(&self) -> HostTime {
+        self.at + self.spacing() / 2
     }
 
     /// Returns a checksum of the crontab fields, or 0 for an interval.
@@ -242,7 +255,7 @@ impl Due {
     pub(super) fn stamp(&self) -> Stamp {
         let is_trial = self.attended && self.is_interval();
         let until = if is_trial {
-            self.latest().min(after(self.at, TRIAL))
+            self.latest().min(self.at + TRIAL)
         } else {
             self.latest()
         };
@@ -271,29 +284,26 @@ impl Due {
 
     /// Returns whether a run for `stamp` counts for this start: it was for the same due time, or
     /// for a later one that has come by the store's time `now`, though not by this host's.
-    pub(super) fn is_covered_by(&self, stamp: Stamp, now: i64) -> bool {
-        let has_come = self.is_interval() || stamp.at <= after(now, MINUTE);
+    pub(super) fn is_covered_by(&self, stamp: Stamp, now: StoreTime) -> bool {
+        let has_come = self.is_interval() || stamp.at.taken_as_store_time() <= now + MINUTE;
         self.matches(stamp) || (self.is_reached_by(stamp) && has_come)
     }
 }
 
 /// Returns the due time of a start, between the previous and the next one.
-fn due_times(every: &Every, started: i64) -> [i64; 3] {
+fn due_times<C: Clock>(every: &Every, started: Moment<C>) -> [Moment<C>; 3] {
     match every {
-        Every::Interval(length) => {
-            let previous = started - to_signed_millis(*length);
-            [previous, started, after(started, *length)]
-        }
+        Every::Interval(length) => [started - *length, started, started + *length],
         Every::Calendar(calendar) => {
             let last = calendar.last(started);
             let next = calendar.next(started);
             // The scheduler may have another clock, which is a little ahead.
-            let lead = (millis(next.saturating_sub(last)) / 10).min(MINUTE);
-            let is_early_for_next = millis(next.saturating_sub(started)) <= lead;
+            let lead = (next.since(last) / 10).min(MINUTE);
+            let is_early_for_next = next.since(started) <= lead;
             if is_early_for_next {
                 [last, next, calendar.next(next)]
             } else {
-                [calendar.last(last - 1), last, next]
+                [calendar.last(last.just_before()), last, next]
             }
         }
     }
@@ -334,7 +344,7 @@ mod tests {
         let nightly: Calendar = "0 2 * * *".parse().expect("a calendar");
         let west = TimeZone::fixed(jiff::tz::offset(-3));
         let due_time = |minute| {
-            let start = Due::new(Every::Calendar(nightly.clone()), at(minute));
+            let start = Due::starting_at(Every::Calendar(nightly.clone()), at(minute));
             let start = start.in_one_of(&[west.clone(), TimeZone::UTC]);
             start.in_best_zone(Some(&nightly.or_in(&TimeZone::UTC))).at
         };

@@ -7,7 +7,6 @@ mod starts;
 use super::due::DAY;
 use super::mismatch::Mismatch;
 use super::state::ScheduleState;
-use crate::lock::after;
 use crate::records::journal::{Conflict, WrongClock};
 
 impl ScheduleState {
@@ -28,7 +27,7 @@ impl ScheduleState {
     pub(super) fn wrong_clock(&self) -> Option<&WrongClock> {
         let remembered_for = (self.interval() * 2).max(DAY);
         let clock = self.journal.clock.as_ref();
-        clock.filter(|clock| self.now <= after(clock.at, remembered_for))
+        clock.filter(|clock| self.now <= clock.at + remembered_for)
     }
 
     /// Returns whether any recorded start has agreed with the store about the time.
@@ -51,7 +50,7 @@ impl ScheduleState {
     /// Names that host only if it has started the job within the last two periods.
     fn current_clock_mismatch(&self) -> Option<Mismatch> {
         let clock = self.wrong_clock()?;
-        if self.now > after(clock.at, self.interval() * 2) {
+        if self.now > clock.at + self.interval() * 2 {
             return None;
         }
         self.clock_mismatch()

@@ -10,16 +10,23 @@ use crate::lock::{
     Claimant, Ending, Entry, Grant, Holder, Key, Kind, Now, Owner, Phase, Row, State, Token,
 };
 use crate::records::JobIdentity;
+use crate::system::moment::{Clock, Moment, StoreTime};
 
-pub(super) fn at(minute: u32) -> i64 {
-    i64::from(minute) * 60_000
+pub(super) fn at<C: Clock>(minute: u32) -> Moment<C> {
+    Moment::EPOCH + minute * MINUTE
+}
+
+/// Returns the skew of a clock that is some minutes ahead.
+pub(super) fn skew_of(minutes: u32) -> i64 {
+    i64::from(minutes) * 60_000
 }
 
 pub(super) fn now(minute: u32) -> Now {
     store_time(at(minute))
 }
 
-fn store_time(day: i64) -> Now {
+fn store_time(time: StoreTime) -> Now {
+    let day = time.unix_millis();
     Now { clock: day, day }
 }
 
@@ -35,7 +42,7 @@ pub(super) fn start(host: &str, command: &str, minute: u32) -> Due {
         command: command.into(),
         ..Claimant::default()
     };
-    let mut due = Due::new(Every::Calendar(calendar), at(minute));
+    let mut due = Due::starting_at(Every::Calendar(calendar), at(minute));
     due.job = JobIdentity::new(&who, None);
     due
 }
@@ -47,7 +54,7 @@ pub(super) fn hourly(minute: u32) -> Due {
 
 /// Returns a start of a job with an interval of one hour.
 pub(super) fn interval(minute: u32) -> Due {
-    Due::new(Every::Interval(HOUR), at(minute))
+    Due::starting_at(Every::Interval(HOUR), at(minute))
 }
 
 /// Returns the lease of a run on web-1 that has been going for some minutes.
@@ -105,7 +112,11 @@ impl TestKey {
 
     /// Lets a start arrive whose host agrees with the store about the time.
     pub(super) fn arrive(&mut self, due: &Due) -> Decision {
-        self.apply(due, Stage::Arriving, store_time(due.started))
+        self.apply(
+            due,
+            Stage::Arriving,
+            store_time(due.started.taken_as_store_time()),
+        )
     }
 
     /// Lets a start check in at a minute of the store's clock.
@@ -121,7 +132,7 @@ impl TestKey {
     pub(super) fn run(&mut self, due: &Due, status: u8) {
         self.last_token += 1;
         let run = lease(self.last_token, 0);
-        let now = store_time(due.started);
+        let now = store_time(due.started.taken_as_store_time());
         let due = self.arrive(due).due;
         let decision = self.apply(&due, Stage::Granted(run.grant.token), now);
         assert_eq!(decision.skip_reason, None);
@@ -132,7 +143,7 @@ impl TestKey {
     pub(super) fn hold(&mut self, minute: u32) {
         let mut row = Row::released(lease(1, 0).grant, Claimant::default(), now(minute));
         row.phase = Phase::Held;
-        row.expires_at = at(minute + 1);
+        row.expires_at = now(minute + 1).clock;
         self.rows.insert(row.grant.slot, row);
     }
 

@@ -4,19 +4,20 @@ use super::due::Due;
 use crate::lock::{Token, to_millis};
 use crate::records::Journal;
 use crate::records::journal::{DueRecord, RunRecord};
+use crate::system::moment::{HostTime, StoreTime};
 
 impl DueRecord {
-    /// Returns the first start, by its host's clock.
-    pub(super) fn started(&self) -> i64 {
-        self.stamp.at.saturating_add(self.delay)
+    /// Returns the first start.
+    pub(super) fn started(&self) -> HostTime {
+        self.stamp.at.plus_millis(self.delay)
     }
 
     /// Returns the last recorded start, by the store's clock. One that was a little early counts
     /// from its due time.
-    pub(super) fn last_start(&self) -> i64 {
+    pub(super) fn last_start(&self) -> StoreTime {
         let first = self.started().max(self.stamp.at);
         let last = self.dropped.last().map_or(first, |at| first.max(*at));
-        last.saturating_sub(self.skew)
+        last.corrected_for(self.skew)
     }
 
     /// Returns whether this is the record of a start's due time. What a fast clock has done ahead
@@ -42,7 +43,7 @@ impl Journal {
         self.dues.push(DueRecord {
             stamp: due.stamp(),
             host: due.job.host.clone(),
-            delay: due.started - due.at,
+            delay: due.started.millis_after(due.at),
             skew: due.skew,
             manual: due.attended,
             ..DueRecord::default()
@@ -110,7 +111,7 @@ impl Journal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::fixtures::{at, hourly, start};
+    use crate::schedule::fixtures::{at, hourly, skew_of, start};
 
     #[test]
     fn starts_for_one_due_time_share_the_record_of_the_first() {
@@ -125,7 +126,7 @@ mod tests {
     #[test]
     fn a_record_by_a_fast_clock_does_not_count_for_a_right_one() {
         let mut fast = hourly(120);
-        fast.skew = at(60);
+        fast.skew = skew_of(60);
         let mut journal = Journal::default();
         journal.record_or_add(&fast);
         assert!(journal.record(&fast).is_some());

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::due::Due;
 use crate::lock::rules::Rows;
-use crate::lock::{Entry, Key, Now, Row, millis};
+use crate::lock::{Entry, Key, Now, Row};
 use crate::records::ScheduleRow;
 
 /// A job that is due at regular intervals.
@@ -23,12 +23,13 @@ pub struct Schedule {
 
 impl Schedule {
     pub(super) fn of(row: &ScheduleRow, now: Now) -> Self {
-        let since = row.since().unwrap_or(now.day);
+        let now = now.store_time();
+        let since = row.since().unwrap_or(now);
         Self {
             key: row.key().clone(),
             every: row.period(),
             host: row.last_host().map(str::to_owned),
-            ago: millis(now.day.saturating_sub(since)),
+            ago: now.since(since),
         }
     }
 

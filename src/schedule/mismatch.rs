@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use crate::records::JobIdentity;
+use crate::system::moment::HostTime;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Mismatch {
     /// The scheduler starts the job at other times than `--every` says.
     Starts {
         /// The last starts.
-        seen: Vec<i64>,
+        starts: Vec<HostTime>,
         /// The longest time from a due time to one of them.
         delay: Duration,
         /// Whether a longer grace is a likely remedy: they were late, and each ran the job.
@@ -24,7 +25,7 @@ pub(crate) enum Mismatch {
     /// Hosts have different due times, and each ran the job.
     Hosts {
         /// The last hosts and their due times.
-        runs: Vec<(String, i64)>,
+        runs: Vec<(String, HostTime)>,
         /// Whether they have the same fields, and so differ in their zones.
         have_same_fields: bool,
     },

@@ -5,16 +5,17 @@ use std::iter::successors;
 
 use super::due::Due;
 use super::state::ScheduleState;
+use crate::lock::Now;
 use crate::lock::rules::Rows;
-use crate::lock::{Now, after};
 use crate::records::Journal;
 use crate::records::journal::{GAPS_MAX, Missed, keep_last};
+use crate::system::moment::StoreTime;
 
 /// The most due times that are counted as missed in one gap. Each takes a search in the calendar.
 const MISSED_MAX: usize = 1000;
 
 /// Records that somebody has been told of the gap that ends with the due time `last`.
-pub(crate) fn note_told(rows: &mut Rows, last: i64, now: Now) {
+pub(crate) fn note_told(rows: &mut Rows, last: StoreTime, now: Now) {
     let mut journal = Journal::read(rows);
     if let Some(missed) = &mut journal.missed
         && missed.last == last
@@ -43,7 +44,7 @@ impl ScheduleState {
     }
 
     /// Returns the first and the last due time of each known gap, including the current one.
-    pub(crate) fn gaps(&self) -> impl Iterator<Item = (i64, i64)> {
+    pub(crate) fn gaps(&self) -> impl Iterator<Item = (StoreTime, StoreTime)> {
         let last = self.missed().map(|gap| (gap.first, gap.last));
         let current = self.is_overdue().then(|| (self.due_at(), self.now));
         self.journal.gaps.iter().copied().chain(last).chain(current)
@@ -57,7 +58,7 @@ impl ScheduleState {
         }
         // The line may have been edited. The gap begins once both the old and the new one were due.
         let first = match due.calendar() {
-            Some(calendar) => calendar.next(self.due_at().saturating_sub(1)),
+            Some(calendar) => calendar.next(self.due_at().just_before()),
             None => self.due_at(),
         };
         let (count, last) = count_due_times(first, due)?;
@@ -78,11 +79,11 @@ impl ScheduleState {
 
 /// Returns how many due times from `first` on lie before `due`, and the last of them. Returns
 /// `None` if there are none.
-fn count_due_times(first: i64, due: &Due) -> Option<(u64, i64)> {
-    let end = due.earliest();
-    let next = |at: &i64| match due.calendar() {
+fn count_due_times(first: StoreTime, due: &Due) -> Option<(u64, StoreTime)> {
+    let end = due.earliest().taken_as_store_time();
+    let next = |at: &StoreTime| match due.calendar() {
         Some(calendar) => Some(calendar.next(*at)),
-        None => Some(after(*at, due.period())),
+        None => Some(*at + due.period()),
     };
     let due_times = successors(Some(first), next).take_while(|at| *at <= end);
     let (count, last_counted) = (1..).zip(due_times.take(MISSED_MAX)).last()?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::calendar::Calendar;
 use super::due::{DAY, Due, MINUTE, default_grace};
 use super::state::ScheduleState;
-use crate::lock::{after, millis};
+use crate::system::moment::{Clock, Moment, StoreTime};
 
 /// Returns whether `held` is a normal duration for a job that `usually` takes the given time.
 pub(crate) fn is_usual(held: Duration, usually: Option<Duration>) -> bool {
@@ -21,7 +21,7 @@ impl ScheduleState {
     /// Returns the time since the job was due, if it is overdue.
     pub(crate) fn late(&self) -> Option<Duration> {
         let due = self.late_from()?;
-        let late = millis(self.now.saturating_sub(due));
+        let late = self.now.since(due);
         if !self.is_past_grace(due, self.now) || self.is_under_way(due, late) {
             return None;
         }
@@ -30,7 +30,7 @@ impl ScheduleState {
 
     /// Returns the moment from which the job counts as late. May return `None` if that lies in the
     /// future.
-    fn late_from(&self) -> Option<i64> {
+    fn late_from(&self) -> Option<StoreTime> {
         if let Some(first) = self.first_declared() {
             return Some(first);
         }
@@ -51,7 +51,7 @@ impl ScheduleState {
 
     /// Returns whether a run is in progress that began within half a period after `due`, and is
     /// within its normal duration. The due time was `late` ago.
-    fn is_under_way(&self, due: i64, late: Duration) -> bool {
+    fn is_under_way(&self, due: StoreTime, late: Duration) -> bool {
         let Some(held) = self.running else {
             return false;
         };
@@ -60,7 +60,7 @@ impl ScheduleState {
     }
 
     /// Returns the first due time without a success, which may lie in the future.
-    pub(crate) fn due_at(&self) -> i64 {
+    pub(crate) fn due_at(&self) -> StoreTime {
         if let Some(first) = self.first_declared() {
             return first;
         }
@@ -70,7 +70,7 @@ impl ScheduleState {
         }
     }
 
-    fn interval_due_at(&self) -> i64 {
+    fn interval_due_at(&self) -> StoreTime {
         if self.is_new() {
             return self.since();
         }
@@ -79,38 +79,40 @@ impl ScheduleState {
             Some(took) if took < self.interval() => self.interval() - took,
             _ => self.interval(),
         };
-        after(self.since(), rest)
+        self.since() + rest
     }
 
-    fn calendar_due_at(&self, calendar: &Calendar) -> i64 {
+    fn calendar_due_at(&self, calendar: &Calendar) -> StoreTime {
         if !self.has_ever_succeeded() {
-            return Due::new(self.every(), self.since()).at;
+            return self.every().due_time_of(self.since());
         }
-        let first = Due::new(self.every(), calendar.next(self.since()));
+        let first_due = calendar.next(self.since());
+        let first = Due::starting_at(self.every(), first_due.taken_as_host_time());
         // A host with a fast clock may finish before the job is due by the store's.
         let is_done = self.note.done && self.note.due.is_some_and(|stamp| first.matches(stamp));
-        if is_done { first.next } else { first.at }
+        let due_at = if is_done { first.next } else { first.at };
+        due_at.taken_as_store_time()
     }
 
     /// Returns whether a host should have started the job again since `moment`.
-    pub(crate) fn was_due_after(&self, moment: i64) -> bool {
+    pub(crate) fn was_due_after(&self, moment: StoreTime) -> bool {
         self.is_past_grace(self.next_due(moment), self.now)
     }
 
     /// Returns the first due time after `moment`.
-    pub(crate) fn next_due(&self, moment: i64) -> i64 {
+    pub(crate) fn next_due<C: Clock>(&self, moment: Moment<C>) -> Moment<C> {
         match &self.calendar {
             Some(calendar) => calendar.next(moment),
-            None => after(moment, self.interval()),
+            None => moment + self.interval(),
         }
     }
 
     /// Returns whether `moment` is later than a due time and its grace.
-    pub(super) fn is_past_grace(&self, due: i64, moment: i64) -> bool {
-        moment > due && millis(moment.saturating_sub(due)) > self.grace(due)
+    pub(super) fn is_past_grace<C: Clock>(&self, due: Moment<C>, moment: Moment<C>) -> bool {
+        moment > due && moment.since(due) > self.grace(due)
     }
 
-    fn grace(&self, due: i64) -> Duration {
+    fn grace<C: Clock>(&self, due: Moment<C>) -> Duration {
         match (self.journal.grace, &self.calendar) {
             (Some(given), _) => Duration::from_millis(given),
             (None, Some(_)) => default_grace(self.period(due)),
@@ -119,8 +121,8 @@ impl ScheduleState {
     }
 
     /// Returns the time from a due time to the next.
-    fn period(&self, due: i64) -> Duration {
-        millis(self.next_due(due).saturating_sub(due))
+    fn period<C: Clock>(&self, due: Moment<C>) -> Duration {
+        self.next_due(due).since(due)
     }
 }
 

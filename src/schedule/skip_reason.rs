@@ -6,7 +6,7 @@ use super::decision::SkipReason;
 use super::due::{Due, Every, TRIAL};
 use super::overdue::is_usual;
 use super::state::ScheduleState;
-use crate::lock::{Holder, Kind, State, millis};
+use crate::lock::{Holder, Kind, State};
 
 impl ScheduleState {
     /// Decides whether to run the job, after waiting for `waited`: `None` means that it still has
@@ -66,7 +66,10 @@ impl ScheduleState {
                 age_at_start < counts_for
             }
             // If the note has the run, it knows the due time, and the row's age is only a guess.
-            Every::Calendar(_) => !is_in_note && row.acquired_at > Some(due.earliest()),
+            Every::Calendar(_) => {
+                let earliest = due.earliest().taken_as_store_time();
+                !is_in_note && row.grant_time() > Some(earliest)
+            }
         }
     }
 
@@ -106,7 +109,7 @@ impl ScheduleState {
 impl Due {
     /// Returns whether a lease was granted to a run for this due time.
     pub(crate) fn is_run_by(&self, row: &Holder, waited: Duration) -> bool {
-        let window = waited + millis(self.started - self.earliest());
+        let window = waited + self.started.since(self.earliest());
         row.state == State::Held && row.kind == Kind::Run && row.held < window
     }
 }

@@ -7,8 +7,9 @@ use super::decision::Decision;
 use super::due::{Due, Every};
 use super::last_success::Schedule;
 use crate::lock::rules::Rows;
-use crate::lock::{Key, Now, Row, after, to_millis};
+use crate::lock::{Key, Now, Row};
 use crate::records::{Journal, ScheduleNote, ScheduleRow};
+use crate::system::moment::StoreTime;
 
 /// The stored state of a scheduled job.
 #[derive(Clone, Debug, Hash)]
@@ -17,7 +18,7 @@ pub struct ScheduleState {
     /// `None` for an interval.
     pub(crate) calendar: Option<Calendar>,
     /// The store's time of day.
-    pub(crate) now: i64,
+    pub(crate) now: StoreTime,
     /// The age of the run in progress, if the reader has found one.
     pub(crate) running: Option<Duration>,
     /// How the last runs ended.
@@ -30,7 +31,7 @@ pub struct ScheduleState {
 
 impl ScheduleState {
     /// Returns the state of an interval job, without a note or a journal.
-    pub(crate) fn new(schedule: Schedule, now: i64) -> Self {
+    pub(crate) fn new(schedule: Schedule, now: StoreTime) -> Self {
         Self {
             schedule,
             calendar: None,
@@ -65,14 +66,17 @@ impl ScheduleState {
 
     pub(super) fn from_records(row: &ScheduleRow, journal: Journal, now: Now) -> Self {
         // The journal has the zone's offset at the due time after that of the last run.
-        let last_due = journal.run.as_ref().map_or(now.day, |run| run.due);
-        let next_due = after(last_due, row.period());
+        let last_due = match &journal.run {
+            Some(run) => run.due,
+            None => now.store_time().taken_as_host_time(),
+        };
+        let next_due = last_due + row.period();
         let calendar = row.cron_expression().parse::<Calendar>().ok();
         Self {
             calendar: calendar.map(|calendar| calendar.or_at_offset(journal.offset, next_due)),
             note: row.note(),
             journal,
-            ..Self::new(Schedule::of(row, now), now.day)
+            ..Self::new(Schedule::of(row, now), now.store_time())
         }
     }
 
@@ -138,7 +142,7 @@ impl ScheduleState {
     }
 
     /// Returns the host and the time of the last recorded start that no success has followed.
-    pub(crate) fn last_start(&self) -> Option<(&str, i64)> {
+    pub(crate) fn last_start(&self) -> Option<(&str, StoreTime)> {
         let records = self.journal.dues.iter();
         let unserved = records.filter(|record| !record.done || !record.dropped.is_empty());
         let starts = unserved.map(|record| (&*record.host, record.last_start()));
@@ -151,12 +155,12 @@ impl ScheduleState {
     }
 
     /// Returns the end of the last success, or else when the job became known.
-    pub(crate) fn since(&self) -> i64 {
-        self.now.saturating_sub_unsigned(to_millis(self.age()))
+    pub(crate) fn since(&self) -> StoreTime {
+        self.now - self.age()
     }
 
     /// Returns the end of the last run, if it failed.
-    pub(crate) fn failed_at(&self) -> Option<i64> {
+    pub(crate) fn failed_at(&self) -> Option<StoreTime> {
         if self.has_ever_succeeded() {
             // A success without `--every` leaves an earlier failure in the note.
             self.note.failed_at.filter(|at| *at >= self.since())

@@ -14,6 +14,7 @@ use crate::lock::{Claimant, Grant, Key, Now, Owner, Phase, Row, Terms, Token};
 use crate::records::journal::{Conflict, Declaration, DueRecord, Missed, RunRecord, WrongClock};
 use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind};
 use crate::records::{JobIdentity, Journal, ScheduleNote, ScheduleRow, Stamp};
+use crate::system::moment::{Clock, HostTime, Moment};
 
 const NOW: Now = Now { clock: 0, day: 0 };
 
@@ -83,10 +84,14 @@ fn job(id: u32, command: &str, host: &str) -> JobIdentity {
     }
 }
 
-fn night(at: i64) -> Stamp {
+fn time<C: Clock>(unix_millis: i64) -> Moment<C> {
+    Moment::from_unix_millis(unix_millis)
+}
+
+fn night(at: HostTime) -> Stamp {
     Stamp {
         at,
-        until: at + 43_200_000,
+        until: at.plus_millis(43_200_000),
         line: NIGHTLY,
     }
 }
@@ -99,7 +104,7 @@ fn journal_of_a_job_that_was_only_declared() {
         grace: Some(600_000),
         declared: Some(Declaration {
             crontab: 3139619323,
-            since: Some(1798797600000),
+            since: Some(time(1798797600000)),
             host: None,
         }),
         ..Journal::default()
@@ -140,26 +145,26 @@ fn journal_of_a_job_with_all_kinds_of_trouble() {
         revision: 22,
         grace: Some(600_000),
         offset: Some(7200),
-        last_due: Some(1799193600000),
+        last_due: Some(time(1799193600000)),
         dues: vec![
             DueRecord {
                 done: true,
-                ..record(1798934400000, "web-1", 1000, 1)
+                ..record(time(1798934400000), "web-1", 1000, 1)
             },
             DueRecord {
                 deaths: 1,
                 done: true,
-                dropped: vec![1799204400000],
-                ..record(1799193600000, "web-2", 2000, 2)
+                dropped: vec![time(1799204400000)],
+                ..record(time(1799193600000), "web-2", 2000, 2)
             },
             DueRecord {
                 manual: true,
-                ..record(1799280000000, "web-1", 0, 3)
+                ..record(time(1799280000000), "web-1", 0, 3)
             },
         ],
         run: Some(RunRecord {
-            due: 1799280000000,
-            started: 1799280300000,
+            due: time(1799280000000),
+            started: time(1799280300000),
             token: 1798711201048583,
             job: job(3579982721, "report --daily", "web-2"),
             manual: true,
@@ -167,8 +172,8 @@ fn journal_of_a_job_with_all_kinds_of_trouble() {
         }),
         conflict: Some(Conflict {
             ids: vec![3579982721, 2767779414],
-            first: 1799193600000,
-            last: 1799193600000,
+            first: time(1799193600000),
+            last: time(1799193600000),
             jobs: Some([
                 job(3579982721, "report --daily", "web-1"),
                 job(2767779414, "export --all", "web-1"),
@@ -177,15 +182,15 @@ fn journal_of_a_job_with_all_kinds_of_trouble() {
         clock: None,
         missed: Some(Missed {
             count: 2,
-            first: 1799020800000,
-            last: 1799107200000,
+            first: time(1799020800000),
+            last: time(1799107200000),
             total: 3,
             told: true,
         }),
-        gaps: vec![(1798848000000, 1798848000000)],
+        gaps: vec![(time(1798848000000), time(1798848000000))],
         declared: Some(Declaration {
             crontab: 3139619323,
-            since: Some(1798711200000),
+            since: Some(time(1798711200000)),
             host: None,
         }),
     };
@@ -200,10 +205,10 @@ fn journal_with_a_schema_and_a_wrong_clock() {
         r#"4745,"refuted":true,"token":1798317504929583}}"#,
         "",
     ];
-    let success = |at, host: &str, delay, skew| DueRecord {
+    let success = |at: HostTime, host: &str, delay, skew| DueRecord {
         stamp: Stamp {
             at,
-            until: at + 300_000,
+            until: at.plus_millis(300_000),
             line: EVERY_TEN_MINUTES,
         },
         host: host.into(),
@@ -215,14 +220,14 @@ fn journal_with_a_schema_and_a_wrong_clock() {
     };
     let journal = Journal {
         revision: 6,
-        last_due: Some(1798317000000),
+        last_due: Some(time(1798317000000)),
         dues: vec![
-            success(1798327800000, "web-3", 504_713, 10_799_968),
-            success(1798317000000, "web-1", 505_047, 0),
+            success(time(1798327800000), "web-3", 504_713, 10_799_968),
+            success(time(1798317000000), "web-1", 505_047, 0),
         ],
         run: Some(RunRecord {
-            due: 1798317000000,
-            started: 1798317505047,
+            due: time(1798317000000),
+            started: time(1798317505047),
             token: 1798317505070508,
             job: JobIdentity {
                 schema: Some("shop".into()),
@@ -234,7 +239,7 @@ fn journal_with_a_schema_and_a_wrong_clock() {
         clock: Some(WrongClock {
             host: "web-3".into(),
             skew: 10_799_968,
-            at: 1798317504745,
+            at: time(1798317504745),
             refuted: true,
             token: 1798317504929583,
         }),
@@ -299,19 +304,22 @@ fn ids_of_jobs() {
 
 #[test]
 fn stamps_of_due_times() {
-    let stamp = |every, started| Due::new(every, started).stamp();
+    let stamp = |every, started| Due::starting_at(every, started).stamp();
     let calendar = |text: &str| Every::Calendar(text.parse().expect("a calendar"));
     let nightly = calendar("CRON_TZ=Europe/Berlin 0 2 * * *");
-    assert_eq!(stamp(nightly, 1799283600000), night(1799283600000));
+    assert_eq!(
+        stamp(nightly, time(1799283600000)),
+        night(time(1799283600000))
+    );
     let frequent = calendar("CRON_TZ=UTC */10 * * * *");
-    assert_eq!(stamp(frequent, 1798317505047).line, EVERY_TEN_MINUTES);
+    assert_eq!(stamp(frequent, time(1798317505047)).line, EVERY_TEN_MINUTES);
     let hourly = Every::Interval(Duration::from_secs(3600));
     let expected = Stamp {
-        at: 1799294400000,
-        until: 1799296200000,
+        at: time(1799294400000),
+        until: time(1799296200000),
         line: 0,
     };
-    assert_eq!(stamp(hourly, 1799294400000), expected);
+    assert_eq!(stamp(hourly, time(1799294400000)), expected);
 }
 
 #[test]
@@ -320,7 +328,7 @@ fn notes_of_a_schedule() {
     let after_a_success = r#"{"token":1798797601048583,"due":{"at":1799283600000,"until":1799326800000,"line":1505276350},"done":true,"failures":0,"attended":false,"took":4,"failed_at":null}"#;
     let success = ScheduleNote {
         token: 1798797601048583,
-        due: Some(night(1799283600000)),
+        due: Some(night(time(1799283600000))),
         done: true,
         took: Some(4),
         ..ScheduleNote::default()
@@ -328,12 +336,12 @@ fn notes_of_a_schedule() {
     let after_failures = r#"{"token":1798711201048583,"due":{"at":1799280000000,"until":1799323200000,"line":1505276350},"done":false,"failures":1,"attended":true,"took":5,"failed_at":1799280300000,"on":"web-2","exit":3}"#;
     let failure = ScheduleNote {
         token: 1798711201048583,
-        due: Some(night(1799280000000)),
+        due: Some(night(time(1799280000000))),
         done: false,
         failures: 1,
         attended: true,
         took: Some(5),
-        failed_at: Some(1799280300000),
+        failed_at: Some(time(1799280300000)),
         on: Some("web-2".into()),
         exit: Some(3),
     };
@@ -359,8 +367,8 @@ fn page_of_a_ledger() {
     let text = r#"{"revision":1,"keys":{"report":{"trouble":"MISMATCH","at":1799208000000,"missed":[1799107200000,2]}}}"#;
     let told = LedgerEntry {
         trouble: Some("MISMATCH".into()),
-        at: 1799208000000,
-        missed: Some((1799107200000, 2)),
+        at: time(1799208000000),
+        missed: Some((time(1799107200000), 2)),
     };
     let entries = BTreeMap::from([(key(), told)]);
     let page = row(1000, [text, "", "", ""]);

@@ -1,4 +1,4 @@
-//! The clock for leases: time since boot, including suspend.
+//! The clock for leases, which is the time since boot including suspend, and the time of day.
 //!
 //! `std::time::Instant` stops while a machine sleeps, and people and NTP step the time of day. A
 //! lease in the database does neither. `CLOCK_BOOTTIME` (clock_gettime(2)) is the only host clock
@@ -10,11 +10,15 @@ use std::ops::{Add, Sub};
 use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd};
 use std::time::Duration;
 
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, ZonedDateTime};
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::timerfd::{self, TimerFd, TimerFlags};
 use nix::time::{ClockId, clock_gettime};
+
+use crate::system::moment::HostTime;
 
 /// A timestamp on a host's boot-time clock. Only differences are meaningful.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -77,6 +81,17 @@ pub fn now() -> Tick {
 pub fn time_of_day() -> i64 {
     let since_1970 = read(ClockId::CLOCK_REALTIME).as_millis();
     i64::try_from(since_1970).unwrap_or(i64::MAX)
+}
+
+/// Returns [`time_of_day`] as a moment on this host's clock.
+pub(crate) fn host_time() -> HostTime {
+    HostTime::from_unix_millis(time_of_day())
+}
+
+/// Returns [`time_of_day`] in this host's zone.
+pub(crate) fn local_time() -> ZonedDateTime {
+    let now = Timestamp::from_millisecond(time_of_day()).unwrap_or(Timestamp::MAX);
+    now.to_zoned_datetime(TimeZone::system())
 }
 
 #[expect(clippy::expect_used, reason = "nothing is safe without a clock")]

@@ -11,6 +11,7 @@ pub(crate) mod files;
 pub(crate) mod fork;
 pub(crate) mod group;
 pub(crate) mod keyboard;
+pub(crate) mod moment;
 pub(crate) mod notice;
 pub mod origin;
 pub mod processes;

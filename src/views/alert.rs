@@ -6,7 +6,9 @@ use serde::Serialize;
 
 use self::item::{AlertEvent, AlertItem};
 use crate::health::PendingAlerts;
-use crate::output::text::{moment_in_zone, now, plain};
+use crate::output::text::{moment_in_zone, plain};
+use crate::system::clock;
+use crate::system::moment::HostTime;
 
 /// How many items the text describes in full.
 const DESCRIBED: usize = 20;
@@ -24,8 +26,8 @@ pub(crate) struct Message {
 
 impl Message {
     /// Returns the message about a store that this host cannot use.
-    pub(crate) fn store_down(host: &str, since: i64, why: &str) -> Self {
-        let since = moment_in_zone(since, now());
+    pub(crate) fn store_down(host: &str, since: HostTime, why: &str) -> Self {
+        let since = moment_in_zone(since, clock::host_time());
         let problem = format!("{host} cannot use the store, at least since {since}: {why}");
         let step = format!("run 'dblock doctor' on {host}; no job can run there");
         let item = AlertItem::new(AlertEvent::StoreDown, &problem, Some(&step));
@@ -34,10 +36,14 @@ impl Message {
 
     /// Returns the message with the pending alerts, or `None` if there is nothing to report.
     /// `away_since` is the beginning of an outage that has ended.
-    pub(crate) fn of(host: &str, pending: &PendingAlerts, away_since: Option<i64>) -> Option<Self> {
+    pub(crate) fn of(
+        host: &str,
+        pending: &PendingAlerts,
+        away_since: Option<HostTime>,
+    ) -> Option<Self> {
         let mut items = Vec::new();
         if let Some(since) = away_since {
-            let since = moment_in_zone(since, now());
+            let since = moment_in_zone(since, clock::host_time());
             let text = format!("{host} can use the store again, which it could not since {since}");
             items.push(AlertItem::new(AlertEvent::StoreUp, &text, None));
         }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use crate::health::{Facts, Overview, Trouble};
 use crate::lock::{Grant, Holder, Key};
 use crate::output::text::plain;
+use crate::system::moment::{AnyTime, HostTime, StoreTime};
 
 /// Maximum number of keys that become labels only because they are in trouble.
 const UNNAMED: usize = 100;
@@ -19,8 +20,8 @@ pub(crate) struct NamedKey<'a> {
     pub facts: Facts<'a>,
     /// How many attempts gave up since the last grant.
     pub skipped: u64,
-    pub last_end: Option<i64>,
-    pub last_success: Option<i64>,
+    pub last_end: Option<StoreTime>,
+    pub last_success: Option<StoreTime>,
 }
 
 /// The labels of a series, in braces, and its value.
@@ -40,7 +41,7 @@ pub(crate) fn render(overview: &Overview, named: &[NamedKey<'_>]) -> String {
 }
 
 /// Returns all that can be said without the store.
-pub(crate) fn render_outage(now: i64) -> String {
+pub(crate) fn render_outage(now: HostTime) -> String {
     text(liveness(false, now))
 }
 
@@ -61,7 +62,7 @@ fn text(metrics: Vec<Metric>) -> String {
     text
 }
 
-fn liveness(is_up: bool, now: i64) -> Vec<Metric> {
+fn liveness(is_up: bool, now: HostTime) -> Vec<Metric> {
     vec![
         (
             "dblock_up",
@@ -215,7 +216,8 @@ fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
     ]
 }
 
-fn timestamp(millis: i64) -> String {
+fn timestamp(at: impl AnyTime) -> String {
+    let millis = at.to_unix_millis();
     format!("{}.{:03}", millis.div_euclid(1000), millis.rem_euclid(1000))
 }
 

@@ -11,6 +11,7 @@ use super::receiver::Receiver;
 use crate::config;
 use crate::output::Console;
 use crate::store::Endpoint;
+use crate::system::moment::HostTime;
 
 pub(super) struct OutageMark {
     /// Where it may be, the best place first.
@@ -29,20 +30,24 @@ impl OutageMark {
     }
 
     /// Returns the beginning of the outage that has been told of, if there is one.
-    pub(super) fn since(&self) -> Option<i64> {
+    pub(super) fn since(&self) -> Option<HostTime> {
         self.paths.iter().find_map(|path| {
             // In a shared directory, another user's file must not silence this one's alerts.
             let facts = fs::symlink_metadata(path).ok()?;
             let is_own = facts.is_file() && facts.uid() == geteuid().as_raw();
-            is_own.then(|| fs::read_to_string(path).ok()?.trim().parse().ok())?
+            if !is_own {
+                return None;
+            }
+            let since = fs::read_to_string(path).ok()?.trim().parse().ok()?;
+            Some(HostTime::from_unix_millis(since))
         })
     }
 
-    pub(super) fn set(&self, since: i64, console: Console) {
+    pub(super) fn set(&self, since: HostTime, console: Console) {
         let write = |path: &Path| -> io::Result<()> {
             path.parent().map_or(Ok(()), fs::create_dir_all)?;
             fs::remove_file(path).ok();
-            writeln!(File::create_new(path)?, "{since}")
+            writeln!(File::create_new(path)?, "{}", since.unix_millis())
         };
         if self.paths.iter().all(|path| write(path).is_err()) {
             console.warn(

@@ -9,13 +9,13 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use jiff::ZonedDateTime;
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::unistd::{AccessFlags, access, geteuid};
 
 use super::machine::belongs_to_caller;
 use crate::config::{self, ConfigError};
 use crate::job::child;
+use crate::system::clock;
 
 #[derive(Clone, Copy)]
 pub(super) enum Target<'a> {
@@ -130,7 +130,7 @@ fn replace_file(path: &Path, text: &[u8]) -> io::Result<()> {
 
 /// Saves a crontab where cron does not read it, and returns the path. No earlier backup is replaced.
 pub(super) fn back_up(name: &str, text: &[u8]) -> Result<PathBuf, ConfigError> {
-    let time = ZonedDateTime::now().strftime("%Y%m%d-%H%M%S").to_string();
+    let time = clock::local_time().strftime("%Y%m%d-%H%M%S").to_string();
     let name = name.trim_start_matches('/');
     let file_name = format!("crontab-{name}-{time}");
     let mut failures = Vec::new();

@@ -10,6 +10,7 @@ use crate::health::Diagnosis;
 use crate::lease::Timeline;
 use crate::lock::{Key, Ttl};
 use crate::store::{Finding, JOBS, ORIGIN};
+use crate::system::moment::{HostTime, StoreTime};
 
 /// How far a server's clock is ahead of this host's, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,11 +24,12 @@ pub(super) struct Offset {
 impl Offset {
     /// Returns the offset of a clock that was read at some time between two
     /// readings of the host's.
-    pub(super) fn between(before: i64, server: i64, after: i64) -> Self {
+    pub(super) fn between(before: HostTime, server: StoreTime, after: HostTime) -> Self {
+        let half = after.millis_after(before) / 2;
         Self {
-            ahead: server - (before + (after - before) / 2),
+            ahead: before.plus_millis(half).ahead_of(server).saturating_neg(),
             // The readings are rounded to milliseconds.
-            uncertainty: (after - before) / 2 + 1,
+            uncertainty: half + 1,
         }
     }
 }
@@ -223,7 +225,8 @@ mod tests {
         assert_eq!(severity(-1200, 5, 30), Severity::Warning);
         assert_eq!(severity(1200, 500, 30), Severity::Ok);
         assert_eq!(severity(500, 5, 3), Severity::Warning);
-        let offset = Offset::between(1000, 1600, 1100);
+        let [before, after] = [1000, 1100].map(HostTime::from_unix_millis);
+        let offset = Offset::between(before, StoreTime::from_unix_millis(1600), after);
         assert_eq!((offset.ahead, offset.uncertainty), (550, 51));
     }
 

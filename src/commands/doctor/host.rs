@@ -10,8 +10,9 @@ use crate::commands::probe::in_background;
 use crate::commands::trial::{trial, unavailable};
 use crate::lease::Timeline;
 use crate::lock::Ttl;
-use crate::output;
 use crate::store::{CLUSTER, Endpoint, Finding, Limits, Severity, Store, StoreError, WRITABLE};
+use crate::system::clock;
+use crate::system::moment::StoreTime;
 
 /// How many times to read a clock. The fastest reading is the most exact.
 const READINGS: u32 = 5;
@@ -109,15 +110,15 @@ fn examine(store: &mut dyn Store, ttl: Ttl, host: &mut HostFindings) -> Result<(
     let mut offsets = Vec::new();
     // One extra, because the first reading includes the login.
     for _ in 0..=READINGS {
-        let before = output::now();
+        let before = clock::host_time();
         let time = match store.time() {
-            Ok(Some(time)) => time,
+            Ok(Some(time)) => StoreTime::from_unix_millis(time),
             Ok(None) => break,
             // A node that has lost its cluster answers only questions about itself.
             Err(StoreError::Unavailable(_) | StoreError::Transient(_)) => break,
             Err(error) => return Err(error),
         };
-        offsets.push(Offset::between(before, time, output::now()));
+        offsets.push(Offset::between(before, time, clock::host_time()));
     }
     if let Some(connected) = store.take_connected() {
         let finding = checks::encryption(&connected.to, connected.encrypted);

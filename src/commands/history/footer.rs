@@ -12,6 +12,7 @@ use crate::commands::session::Session;
 use crate::health::Overview;
 use crate::lock::{Holder, Key, Query, State};
 use crate::output::{self, on_key};
+use crate::system::clock;
 use crate::views::history as view;
 
 /// The most rows of the lock table that are shown with the history.
@@ -94,7 +95,7 @@ fn busy_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Er
         overview.schedules = session.schedules(None)?;
         listing::read_runs(session, &listed, &mut overview)?;
     }
-    overview.now = output::now();
+    overview.now = clock::host_time();
     let line = |key| Some(format!("{key}: {}\n", view::current_state(key, &overview)?));
     Ok((listed.iter().filter_map(line).collect(), count))
 }

@@ -8,6 +8,7 @@ use anyhow::Error;
 use crate::commands::session::Session;
 use crate::lock::{Entry, Query, Token};
 use crate::store::Span;
+use crate::system::moment::HostTime;
 
 /// The entries that a query has found.
 pub(super) struct Matches {
@@ -31,7 +32,7 @@ impl Matches {
     pub(super) fn search(
         session: &mut Session,
         query: &Query,
-        from: i64,
+        from: HostTime,
         room: u32,
         mut inspect: impl FnMut(&[Entry]),
     ) -> Result<Self, Error> {
@@ -39,6 +40,7 @@ impl Matches {
         let mut entries = Vec::new();
         let mut count = 0;
         let mut bounds = None;
+        let from = from.taken_as_store_time().unix_millis();
         let mut rest = Some(Span { from, ..Span::ALL });
         while query.limit > 0
             && let Some(span) = rest

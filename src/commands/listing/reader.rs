@@ -10,7 +10,8 @@ use super::runs::{read_runs, read_runs_of_all_keys};
 use crate::commands::session::Session;
 use crate::health::{Deadlock, Overview};
 use crate::lock::Key;
-use crate::output::{self, Suggester};
+use crate::output::Suggester;
+use crate::system::clock;
 
 /// Number of failed jobs whose output is read.
 const OUTPUTS: usize = 100;
@@ -21,7 +22,7 @@ pub(in crate::commands) fn survey(
     filter: &RowFilter,
 ) -> Result<Overview, Error> {
     let mut overview = Overview {
-        now: output::now(),
+        now: clock::host_time(),
         suggester: Suggester::current(),
         is_filtered: filter.has_pattern(),
         ..Overview::default()

@@ -93,7 +93,7 @@ pub(in crate::commands) fn read_runs(
             let skipped = lock::skipped_in_a_row(&counters, last_grant);
             overview.skips.insert(key.clone(), skipped);
             let refusals = counters.iter().filter(|skips| skips.cause != Cause::Done);
-            let refused_at = refusals.map(|skips| skips.last_at).max();
+            let refused_at = refusals.map(|skips| skips.last_time()).max();
             overview.pasts.entry(key).or_default().refused_at = refused_at;
         }
     }

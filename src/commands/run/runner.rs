@@ -93,7 +93,7 @@ impl<'a> Runner<'a> {
     pub(super) fn run_job(mut self) -> Result<Exit, Error> {
         let console = self.setup.console;
         let epilogue = &self.spec.epilogue;
-        let acquired_at = epilogue.report.as_ref().map(|_| output::time_of_day());
+        let acquired_at = epilogue.report.as_ref().map(|_| output::now_in_rfc3339());
         // Before the job reads its input.
         let is_repeatable = self.spec.is_repeatable();
         let (outcome, ended) = self.supervise()?;

@@ -19,7 +19,7 @@ use crate::output;
 use crate::records::{Condition, JobIdentity};
 use crate::schedule::{Due, Every};
 use crate::system::signals::Inherited;
-use crate::system::{processes, terminal};
+use crate::system::{clock, processes, terminal};
 
 pub(super) struct RunSpec {
     pub claim: Claim,
@@ -114,7 +114,7 @@ impl RunSpec {
             }
             interval => interval,
         };
-        let mut due = Due::new(every, output::now());
+        let mut due = Due::starting_at(every, clock::host_time());
         due.tries = self.tries;
         due.grace = self.grace;
         due.attended = match self.trigger {

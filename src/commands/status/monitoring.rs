@@ -71,11 +71,11 @@ fn last_success(session: &mut Session, key: &Key, max_age: Duration) -> Result<S
     let mut query = Query::last(key, Ends::Succeeded);
     query.since = Some(max_age);
     if let Some(run) = session.ask(|store| store.history(&query))?.first() {
-        return Ok(SuccessAge::Recent(run.ended_at));
+        return Ok(SuccessAge::Recent(run.end_time()));
     }
     query.since = None;
     Ok(match session.ask(|store| store.history(&query))?.first() {
-        Some(run) => SuccessAge::OlderThan(max_age, run.ended_at),
+        Some(run) => SuccessAge::OlderThan(max_age, run.end_time()),
         None => SuccessAge::Never,
     })
 }

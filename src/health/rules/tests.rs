@@ -4,6 +4,7 @@ use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, Token, Waiter};
 use crate::output::text::moment_in_zone;
 use crate::schedule::{self, Due, Every};
+use crate::system::moment::{HostTime, StoreTime};
 
 /// 08:00 UTC.
 const NOW: i64 = 1_800_000_000_000;
@@ -63,7 +64,7 @@ fn waiter(key: &str) -> Waiter {
 /// keeps them out of the schedule state as earlier versions do, and `no-history` forgets the earlier ones.
 pub(crate) fn overview_of(stories: &[(&str, &str)]) -> Overview {
     let mut overview = Overview {
-        now: NOW,
+        now: HostTime::from_unix_millis(NOW),
         ..Overview::default()
     };
     let mut stories = stories.to_vec();
@@ -91,7 +92,7 @@ fn add_story(overview: &mut Overview, name: &str, story: &str) {
             "cron" => every = "CRON_TZ=UTC 0 2 * * *".parse().ok().map(Every::Calendar),
             "unnoted" => every = None,
             "no-history" => entries.clear(),
-            "refused" => refused_at = Some(ago(age)),
+            "refused" => refused_at = Some(StoreTime::from_unix_millis(ago(age))),
             "waiter" => overview.waiters.extend([(key.clone(), vec![waiter(name)])]),
             "held" => overview.rows.push(new(State::Held, 24)),
             "slot" => overview.rows.push(Holder {

@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use crate::lock::Key;
 use crate::output::json_text::json_line;
-use crate::output::text::{plain, time_of_day};
+use crate::output::text::{now_in_rfc3339, plain};
 
 /// Longest line, in bytes including its end. If poll(2) reports a pipe as writable,
 /// it takes this much at once, without blocking (pipe(7), PIPE_BUF).
@@ -74,7 +74,7 @@ pub(super) fn write_line(level: &str, line: &dyn Display) {
     let message = plain(&line.to_string());
     let text = JSON_LOG.get().and_then(|log| {
         let line = JsonLine {
-            time: time_of_day(),
+            time: now_in_rfc3339(),
             level,
             run: &log.run,
             pid: std::process::id(),
@@ -115,7 +115,7 @@ mod tests {
     fn a_json_line_fits_and_is_whole() {
         let message = "\"é\"".repeat(4000);
         let line = JsonLine {
-            time: time_of_day(),
+            time: now_in_rfc3339(),
             level: "warning",
             run: "a run",
             pid: 1,

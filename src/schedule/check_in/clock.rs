@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use crate::lock::{after, millis};
+use crate::lock::millis;
 use crate::records::journal::DueRecord;
 use crate::schedule::due::{Due, default_grace};
 use crate::schedule::mismatch::Mismatch;
@@ -42,7 +42,10 @@ impl HostClock {
                 due
             }
             // The start gets the due time that it has by the store's clock.
-            Self::Wrong { skew, .. } => due.moved(due.every.clone(), due.started - skew),
+            Self::Wrong { skew, .. } => {
+                let started = due.started.corrected_for(skew);
+                due.moved(due.every.clone(), started.taken_as_host_time())
+            }
         }
     }
 
@@ -62,13 +65,12 @@ impl ScheduleState {
     /// Judges the clock of a host that started `waited` ago, and records a disagreement.
     pub(super) fn check_clock(&mut self, due: &Due, waited: Duration) -> HostClock {
         let store_time = self.now;
-        let host_time = after(due.started, waited);
+        let skew = (due.started + waited).ahead_of(store_time);
         let tolerance = default_grace(due.spacing());
-        let is_near_store_time =
-            |moment: i64| millis(moment.saturating_sub(store_time).saturating_abs()) <= tolerance;
+        let is_tolerable = |difference: i64| millis(difference.saturating_abs()) <= tolerance;
 
         // An interval counts by the store's clock alone.
-        if due.is_interval() || is_near_store_time(host_time) {
+        if due.is_interval() || is_tolerable(skew) {
             // This start sides with the store against any host that has disagreed with it.
             if let Some(wrong_clock) = &mut self.journal.clock {
                 wrong_clock.refuted = true;
@@ -76,16 +78,16 @@ impl ScheduleState {
             return HostClock::Accepted;
         }
 
-        let skew = host_time.saturating_sub(store_time);
         let mut wrong_clock = self.wrong_clock().cloned().unwrap_or_default();
         let has_just_agreed_with_store = |record: &DueRecord| {
             let is_other_host = record.host != due.job.host;
-            is_other_host && record.skew == 0 && is_near_store_time(record.started())
+            let is_recent = is_tolerable(record.started().ahead_of(store_time));
+            is_other_host && record.skew == 0 && is_recent
         };
         let is_refuted =
             wrong_clock.refuted || self.journal.dues.iter().any(has_just_agreed_with_store);
         // Hosts that start together share the entry of the first.
-        let is_news = !is_near_store_time(wrong_clock.at);
+        let is_news = !is_tolerable(wrong_clock.at.millis_after(store_time));
         if is_news {
             wrong_clock.host.clone_from(&due.job.host);
             wrong_clock.skew = skew;
@@ -105,7 +107,7 @@ impl ScheduleState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::fixtures::{TestKey, at, interval, start};
+    use crate::schedule::fixtures::{TestKey, at, interval, skew_of, start};
     use crate::schedule::{Decision, Stage};
 
     /// Lets a host whose clock is three hours ahead start at a minute of the store's.
@@ -117,7 +119,7 @@ mod tests {
     fn three_hours_ahead(host: &str) -> Option<Mismatch> {
         Some(Mismatch::Clock {
             host: host.into(),
-            skew: at(180),
+            skew: skew_of(180),
         })
     }
 
@@ -130,8 +132,8 @@ mod tests {
         };
         assert_eq!(skew(105), 0);
         assert_eq!(skew(135), 0);
-        assert_eq!(skew(104), at(16));
-        assert_eq!(skew(136), -at(16));
+        assert_eq!(skew(104), skew_of(16));
+        assert_eq!(skew(136), -skew_of(16));
     }
 
     #[test]

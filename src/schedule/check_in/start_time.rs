@@ -5,11 +5,12 @@
 
 use std::time::Duration;
 
-use crate::lock::{Holder, millis};
+use crate::lock::Holder;
 use crate::records::journal::{DROPPED_MAX, keep_last};
 use crate::schedule::due::Due;
 use crate::schedule::mismatch::Mismatch;
 use crate::schedule::state::ScheduleState;
+use crate::system::moment::HostTime;
 
 /// Starts that are closer than this come from the same tick of the hosts' schedulers.
 const SAME_TICK: Duration = Duration::from_secs(30);
@@ -49,7 +50,7 @@ impl ScheduleState {
         if !due.is_interval()
             && let Some(run) = self.journal.run_for(due)
         {
-            return millis(due.started.saturating_sub(run.started));
+            return due.started.since(run.started);
         }
         // Intervals count by the store's clock, and earlier versions record no starts.
         let since_last_success_began = self.age() + self.took().unwrap_or_default();
@@ -59,8 +60,8 @@ impl ScheduleState {
 }
 
 /// Returns whether a start came together with an earlier one.
-fn is_same_tick(due: &Due, earlier_start: i64) -> bool {
-    millis(due.started.saturating_sub(earlier_start)) < SAME_TICK.min(due.grace())
+fn is_same_tick(due: &Due, earlier_start: HostTime) -> bool {
+    due.started.since(earlier_start) < SAME_TICK.min(due.grace())
 }
 
 #[cfg(test)]
@@ -68,7 +69,7 @@ mod tests {
     use super::*;
     use crate::schedule::fixtures::{TestKey, at, hourly};
 
-    fn dropped(key: &TestKey) -> Vec<i64> {
+    fn dropped(key: &TestKey) -> Vec<HostTime> {
         key.state(119).journal.dues[0].dropped.clone()
     }
 
@@ -101,7 +102,7 @@ mod tests {
         let first = key.arrive(&hourly(80)).mismatch;
         assert_eq!(key.arrive(&hourly(80)).mismatch, first);
         let mut other_host = hourly(80);
-        other_host.started += 2000;
+        other_host.started = other_host.started + Duration::from_secs(2);
         assert_eq!(key.arrive(&other_host).mismatch, None);
         assert_eq!(dropped(&key), [at(80)]);
     }

@@ -6,7 +6,6 @@
 
 use std::time::Duration;
 
-use crate::lock::millis;
 use crate::records::JobIdentity;
 use crate::records::journal::{CONFLICT_IDS_MAX, Conflict, RunRecord};
 use crate::schedule::due::{Due, MINUTE};
@@ -73,13 +72,13 @@ fn are_two_jobs(due: &Due, run: &RunRecord, conflict: &Conflict) -> bool {
     let other_schema = skipped.schema != run.job.schema;
 
     let same_host = skipped.host == run.job.host;
-    let started_together = millis(due.started.saturating_sub(run.started)) < MINUTE;
+    let started_together = due.started.since(run.started) < MINUTE;
     let other_program = skipped.program() != run.job.program();
     let two_lines_on_one_host = same_host && started_together && other_program;
 
     // One host has only one version at a time, so there a second due time is proof enough.
     let same_commands = conflict.includes(skipped) && conflict.includes(&run.job);
-    let age = millis(run.due.saturating_sub(conflict.first));
+    let age = run.due.since(conflict.first);
     let outlasts_a_deployment = age >= LONGEST_DEPLOYMENT || (same_host && !age.is_zero());
 
     other_schema || two_lines_on_one_host || (same_commands && outlasts_a_deployment)

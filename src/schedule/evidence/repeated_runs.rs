@@ -1,6 +1,5 @@
 //! Evidence that hosts disagree about the due times, so that each runs the job for its own.
 
-use crate::lock::millis;
 use crate::records::Stamp;
 use crate::records::journal::DueRecord;
 use crate::schedule::due::{HOUR, default_grace};
@@ -40,9 +39,9 @@ impl ScheduleState {
 
 /// Returns whether the due time `second` follows `first` sooner than the line of `first` allows.
 fn comes_too_soon(first: Stamp, second: Stamp) -> bool {
-    let apart = millis(second.at.saturating_sub(first.at));
+    let apart = second.at.since(first.at);
     // A stamp reaches halfway to the nearer neighbour of its due time.
-    let spacing = millis(first.until.saturating_sub(first.at)) * 2;
+    let spacing = first.until.since(first.at) * 2;
     if first.line == second.line {
         // A change of the clocks takes an hour from a day.
         let allowance = (spacing / 4).min(HOUR);
@@ -62,7 +61,7 @@ mod tests {
     fn run_in(key: &mut TestKey, zone: &str, hour: u32) {
         let calendar = format!("CRON_TZ={zone} 0 0,2 * * *");
         let every = Every::Calendar(calendar.parse().expect("a calendar"));
-        let mut due = Due::new(every, at(hour * 60));
+        let mut due = Due::starting_at(every, at(hour * 60));
         due.job.host = zone.into();
         key.run(&due, 0);
     }

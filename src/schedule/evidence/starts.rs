@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use jiff::tz::{Offset, TimeZone};
 
-use crate::lock::{after, millis, to_signed_millis};
 use crate::records::journal::{DueRecord, keep_last};
 use crate::schedule::calendar::Calendar;
 use crate::schedule::due::{DAY, HOUR, MINUTE};
 use crate::schedule::mismatch::Mismatch;
 use crate::schedule::state::ScheduleState;
+use crate::system::moment::HostTime;
 
 /// How many due times a description looks at, and how many starts it shows.
 const EXAMPLES: usize = 4;
@@ -44,8 +44,8 @@ impl ScheduleState {
             return false;
         };
         // If the starts have stopped altogether, that is why the job is overdue.
-        let usual_pause = millis(last.started().saturating_sub(previous.started())).max(DAY);
-        let have_stopped = self.now > after(last.last_start(), usual_pause + HOUR);
+        let usual_pause = last.started().since(previous.started()).max(DAY);
+        let have_stopped = self.now > last.last_start() + (usual_pause + HOUR);
         let are_late = self.is_late(previous) && self.is_late(last);
         !have_stopped && (are_dropped || are_late || self.are_starts_rare())
     }
@@ -99,7 +99,7 @@ impl ScheduleState {
         for record in &records {
             for started in record.starts_by_scheduler() {
                 starts.push(started);
-                longest_delay = longest_delay.max(millis(started.saturating_sub(record.stamp.at)));
+                longest_delay = longest_delay.max(started.since(record.stamp.at));
             }
         }
         starts.dedup();
@@ -110,7 +110,7 @@ impl ScheduleState {
         let last_is_late = records.last().is_some_and(|record| self.is_late(record));
         keep_last(&mut starts, EXAMPLES);
         Mismatch::Starts {
-            seen: starts,
+            starts,
             delay: longest_delay,
             are_late: last_is_late && count_dropped(&records) == 0,
             offset,
@@ -120,7 +120,7 @@ impl ScheduleState {
 
 impl DueRecord {
     /// Returns the first start, unless a person made it, and then the dropped ones.
-    fn starts_by_scheduler(&self) -> impl Iterator<Item = i64> {
+    fn starts_by_scheduler(&self) -> impl Iterator<Item = HostTime> {
         let first = (!self.manual).then(|| self.started());
         first.into_iter().chain(self.dropped.iter().copied())
     }
@@ -132,7 +132,7 @@ fn count_dropped(records: &[&DueRecord]) -> usize {
 
 /// Returns the nearest other offset from UTC, in seconds, at which each start is punctual. Whole
 /// hours come before half hours.
-fn offset_that_explains(starts: &[i64], calendar: &Calendar) -> Option<i32> {
+fn offset_that_explains(starts: &[HostTime], calendar: &Calendar) -> Option<i32> {
     let own = calendar.offset(*starts.last()?);
     // The zones of the world lie between -12:00 and +14:00.
     let mut offsets = Vec::from_iter((-24..=28).map(|half_hours| half_hours * 1800));
@@ -152,9 +152,8 @@ fn offset_that_explains(starts: &[i64], calendar: &Calendar) -> Option<i32> {
 
 /// Returns whether a start came within a minute of a due time. It may be early, because its clock
 /// may be a little behind the scheduler's.
-fn is_punctual(started: i64, calendar: &Calendar) -> bool {
-    let a_minute_earlier = started.saturating_sub(to_signed_millis(MINUTE));
-    calendar.next(a_minute_earlier) <= after(started, MINUTE)
+fn is_punctual(started: HostTime, calendar: &Calendar) -> bool {
+    calendar.next(started - MINUTE) <= started + MINUTE
 }
 
 #[cfg(test)]
@@ -170,7 +169,7 @@ mod tests {
         assert!(key.state(80).incident().is_some());
         key.arrive(&hourly(100));
         let expected = Mismatch::Starts {
-            seen: vec![at(60), at(80), at(100)],
+            starts: vec![at(60), at(80), at(100)],
             delay: 40 * MINUTE,
             are_late: false,
             offset: None,

@@ -19,6 +19,7 @@ use crate::simulation::world::key;
 use crate::store::memory::{Memory, MemoryStore};
 use crate::store::{Store, StoreError};
 use crate::system::clock::Tick;
+use crate::system::moment::HostTime;
 
 /// What people and monitoring could see. Times are true ones.
 #[derive(Default)]
@@ -160,7 +161,7 @@ impl Player<'_> {
     /// Does what `dblock status --check` does.
     fn check(&mut self) {
         let mut overview = Overview {
-            now: self.now(),
+            now: HostTime::from_unix_millis(self.now()),
             ..Overview::default()
         };
         let mut store = MemoryStore(&mut self.memory);
@@ -176,7 +177,7 @@ impl Player<'_> {
         if let Some(diagnosis) = overview.diagnoses.get(&key()) {
             let is_alarm = result.level() > Level::Ok;
             let diagnoses = &mut self.record.diagnoses;
-            diagnoses.push((overview.now, diagnosis.to_string(), is_alarm));
+            diagnoses.push((overview.now.unix_millis(), diagnosis.to_string(), is_alarm));
         }
     }
 }

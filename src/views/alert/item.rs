@@ -5,6 +5,7 @@ use serde::Serialize;
 use crate::health::{Diagnosis, Notice, Success};
 use crate::lock::Key;
 use crate::output::text::{moment_in_zone, plain};
+use crate::system::moment::HostTime;
 use crate::views::status::paragraph;
 
 /// The kinds of item, the most urgent first.
@@ -56,7 +57,7 @@ impl AlertItem {
     }
 
     /// `now` is this host's time of day.
-    pub(super) fn of_notice(key: &Key, notice: &Notice, now: i64) -> Self {
+    pub(super) fn of_notice(key: &Key, notice: &Notice, now: HostTime) -> Self {
         match notice {
             Notice::Trouble { diagnosis, output } => {
                 Self::of_diagnosis(AlertEvent::Trouble, key, diagnosis, output.as_ref())
@@ -93,7 +94,7 @@ impl AlertItem {
         }
     }
 
-    fn of_recovery(key: &Key, trouble: &str, success: Option<&Success>, now: i64) -> Self {
+    fn of_recovery(key: &Key, trouble: &str, success: Option<&Success>, now: HostTime) -> Self {
         let how = match success {
             Some(run) => {
                 let at = moment_in_zone(run.at, now);

@@ -8,7 +8,9 @@ use crate::lock::{Cause, Claimant, Entry, Grant, Key, Kind, Skips, State};
 use crate::output::screen::{Screen, Tone, shortened, width};
 use crate::output::sentences::{at_host, note};
 use crate::output::table::{column, table};
-use crate::output::text::{local, moment, now, plain, rough};
+use crate::output::text::{local, moment, plain, rough};
+use crate::system::clock;
+use crate::system::moment::HostTime;
 use crate::views::endings::{outcome, reason};
 use crate::views::status::{headline, last_success};
 
@@ -22,7 +24,7 @@ pub(crate) fn history_table(entries: &[Entry], screen: Option<Screen>) -> String
 /// The table of `history`, a page at a time. Pages line up if all were measured first.
 pub(crate) struct HistoryTable {
     screen: Option<Screen>,
-    now: i64,
+    now: HostTime,
     /// The widest cell of each column.
     widest: [String; 9],
     begun: bool,
@@ -36,7 +38,7 @@ impl HistoryTable {
     pub(crate) fn new(screen: Option<Screen>) -> Self {
         Self {
             screen,
-            now: now(),
+            now: clock::host_time(),
             widest: Default::default(),
             begun: false,
         }
@@ -148,7 +150,7 @@ pub(crate) fn skips_table(skips: &[Skips], screen: Option<Screen>) -> String {
     if skips.is_empty() {
         return "nothing was skipped\n".to_owned();
     }
-    let now = now();
+    let now = clock::host_time();
     let columns = [
         column("HOUR", 16, 0).in_zone(now),
         column("KEY", 12, 0),

@@ -12,6 +12,7 @@ use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, HOUR, Holder, Kind, Skips, State, to_millis,
 };
 use crate::output::screen::Tone;
+use crate::system::moment::StoreTime;
 
 /// The most missed due times that are drawn across a lane.
 const MISSES_MAX: i64 = 300;
@@ -243,13 +244,18 @@ impl<'a> HistoryChart<'a> {
     pub(crate) fn add_troubles(&mut self, overview: &'a Overview) {
         let step = self.length() / MISSES_MAX;
         for schedule in &overview.schedules {
+            let next_due = |at| {
+                let at = StoreTime::from_unix_millis(at);
+                schedule.next_due(at).unix_millis()
+            };
             for (first, last) in schedule.gaps() {
+                let [first, last] = [first, last].map(StoreTime::unix_millis);
                 let first = if first >= self.from {
                     first
                 } else {
-                    schedule.next_due(self.from)
+                    next_due(self.from)
                 };
-                let times = successors(Some(first), |at| Some(schedule.next_due(at + step)));
+                let times = successors(Some(first), |at| Some(next_due(at + step)));
                 let times = Vec::from_iter(times.take_while(|at| *at <= last.min(self.to)));
                 if !times.is_empty() {
                     let lane = self.lanes.entry(schedule.key().as_str()).or_default();

@@ -8,6 +8,7 @@ use crate::output::sentences::{at_host, end_of, frequency, missed_times};
 use crate::output::text::{moment_in_zone, plain, rough};
 use crate::records::{Mark, MarkKind};
 use crate::schedule::ScheduleState;
+use crate::system::moment::HostTime;
 use crate::views::endings::{outcome, reason};
 
 /// The column in which values start.
@@ -172,7 +173,7 @@ impl Card {
     }
 
     /// Adds what the key remembers of `--once` or `--order`.
-    fn mark(&mut self, mark: &Mark, now: i64) {
+    fn mark(&mut self, mark: &Mark, now: HostTime) {
         let when = mark.set_at.map(|at| moment_in_zone(at, now) + " ");
         let run = format!("{}on {}", when.unwrap_or_default(), mark.setter.host);
         match mark.kind {
@@ -252,7 +253,7 @@ impl Card {
     }
 
     /// Adds the next due time, and the last ones that were missed.
-    fn due_times(&mut self, schedule: &ScheduleState, now: i64) {
+    fn due_times(&mut self, schedule: &ScheduleState, now: HostTime) {
         let every = frequency(schedule);
         let due = match schedule.late() {
             Some(late) => format!("{every}; overdue for {}", rough(late)),

@@ -7,6 +7,7 @@ use crate::health::Diagnosis;
 use crate::lock::{Key, to_millis};
 use crate::output::text::rfc3339;
 use crate::schedule::ScheduleState;
+use crate::system::moment::HostTime;
 
 /// An object of `status --json`, with the diagnosis of its key.
 #[derive(Debug, Serialize)]
@@ -68,10 +69,10 @@ struct NoLease {
 }
 
 impl<'a> ScheduleRow<'a> {
-    /// Returns the JSON form of a schedule. `now` is in milliseconds since 1970 UTC.
-    pub(crate) fn new(schedule: &'a ScheduleState, now: i64) -> Self {
+    /// Returns the JSON form of a schedule.
+    pub(crate) fn new(schedule: &'a ScheduleState, now: HostTime) -> Self {
         let host = schedule.last_host();
-        let ended_at = now.saturating_sub_unsigned(to_millis(schedule.age()));
+        let ended_at = now - schedule.age();
         Self {
             key: schedule.key(),
             state: idle_state(schedule),

@@ -11,6 +11,7 @@ use crate::output::sentences::{at_host, end_of, frequency};
 use crate::output::table::{self, WHOLE, column};
 use crate::output::text::{moment_in_zone, rough};
 use crate::schedule::ScheduleState;
+use crate::system::moment::HostTime;
 
 /// The rows of a key in the same state, or its schedule, or neither if it is free.
 pub(super) struct LockLine<'a> {
@@ -117,7 +118,7 @@ pub(super) fn table(lines: &[LockLine<'_>], overview: &Overview, screen: Option<
 }
 
 /// Returns when and where a job last succeeded, and how often it is due.
-pub(crate) fn last_success(schedule: &ScheduleState, now: i64) -> String {
+pub(crate) fn last_success(schedule: &ScheduleState, now: HostTime) -> String {
     let at = moment_in_zone(schedule.since(), now);
     let every = frequency(schedule);
     match schedule.last_host() {
