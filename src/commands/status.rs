@@ -15,7 +15,7 @@ use crate::lock::{Claimant, Grant, Query};
 use crate::output;
 use crate::system::clock;
 use crate::views::StatusRow;
-use crate::views::status::{Diagnosed, ScheduleRow};
+use crate::views::status::{Diagnosed, ScheduleJson};
 
 pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Error> {
     let filter = RowFilter::of(args);
@@ -63,7 +63,7 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
     let now = clock::host_time();
     for schedule in schedules(session, filter)? {
         let diagnosis = diagnoses.get(schedule.key());
-        let row = Diagnosed::new(ScheduleRow::new(&schedule, now), diagnosis);
+        let row = Diagnosed::new(ScheduleJson::new(&schedule, now), diagnosis);
         output::print(&array.element(&row)?)?;
     }
     output::print(&array.end())?;

@@ -140,7 +140,7 @@ mod tests {
 
     fn url_in(variables: &str) -> Option<String> {
         build_url(|wanted| {
-            let mut pairs = variables.split(' ').filter_map(|it| it.split_once('='));
+            let mut pairs = variables.split(' ').filter_map(|word| word.split_once('='));
             Some(pairs.find(|(name, _)| *name == wanted)?.1.to_owned())
         })
     }

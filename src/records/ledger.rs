@@ -33,13 +33,13 @@ pub(crate) struct LedgerEntry {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-struct Page {
+struct LedgerPage {
     /// Rises with each change, so that the newest of several copies can be chosen.
     revision: u64,
     keys: BTreeMap<String, LedgerEntry>,
 }
 
-impl Page {
+impl LedgerPage {
     /// Returns whether one more key fits, however much the entries on the page grow later.
     fn has_room_for(&self, key: &str) -> bool {
         let room_for = |key: &str| codec::encode(&key).chars().count() + OVERHEAD;
@@ -65,14 +65,14 @@ impl Page {
 /// The pages of one receiver, by slot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Ledger {
-    pages: BTreeMap<u16, Page>,
+    pages: BTreeMap<u16, LedgerPage>,
 }
 
 impl Ledger {
     /// Adds the pages among a key's rows, unless it has newer copies of them.
     pub(crate) fn merge(&mut self, rows: &Rows) {
         for (slot, row) in rows.range(PAGE_SLOTS) {
-            let page: Page = codec::decode_row(row);
+            let page: LedgerPage = codec::decode_row(row);
             let known = self.pages.entry(*slot).or_default();
             if page.revision > known.revision {
                 *known = page;

@@ -70,8 +70,9 @@ impl CheckIn {
 
         let decision = state.decide(self, rules::holders(rows, now));
 
-        // A job is expected from its first start on. But if a `done` row shows that it has run, a
-        // new schedule would lack that success, and could only raise a false alarm.
+        // A job is expected from its first start on. The exception is a key that has no schedule
+        // but a success which still counts, as after `retire`. A new schedule would not know of
+        // that success, and would soon call the job overdue.
         let is_done = matches!(decision.skip_reason, Some(SkipReason::Done { .. }));
         if is_unknown_job && !is_done {
             row.write(rows);
@@ -114,20 +115,22 @@ impl ScheduleState {
         // Should it poll instead of asking for the key?
         let polls = match call.stage {
             Stage::Arriving => {
-                let may_queue = self.count_arrival(&due, may_be_needed);
+                let may_queue = self.take_queue_place(&due, may_be_needed);
                 may_be_needed && !may_queue
             }
             Stage::Polling => may_be_needed && is_taken(&holders),
             Stage::Refused | Stage::Granted(_) => false,
         };
 
-        // Is something wrong with the setup? If another run serves this start, that may hide a
-        // job which should have run. A start by a person says nothing about the setup.
+        // Is something wrong with the setup? Any start can show a wrong clock.
         let mut mismatch = clock.mismatch(&due);
+        // If another run serves this start, that may hide a job which should have run. A person,
+        // however, may start any command at any time.
         let is_served = skip_reason.as_ref().is_some_and(SkipReason::is_served);
         if is_served && !due.attended {
             let should_be_on_time = !clock.is_wrong() && !due.catches_up;
             if is_arriving && should_be_on_time {
+                // The clock is not wrong, so this replaces nothing.
                 mismatch = self.check_start_time(&due, &holders);
             }
             // Only one mismatch is reported, and two jobs are the gravest.
@@ -156,7 +159,8 @@ impl ScheduleState {
         decision.is_some_and(|decision| decision.polls)
     }
 
-    /// Returns the stored calendar, unless a late start has cast doubt on its zone.
+    /// Returns the stored calendar if the last start was on time by it, which suggests that its
+    /// time zone is the scheduler's.
     fn proven_calendar(&self) -> Option<&Calendar> {
         if self.was_started_on_time() {
             self.calendar.as_ref()
@@ -168,7 +172,7 @@ impl ScheduleState {
     /// Makes sure that the due time has a record, and gives the start a place in the key's queue
     /// if it may be needed and one is left. Returns whether it may ask for the key, which a start
     /// by a person always may.
-    fn count_arrival(&mut self, due: &Due, may_be_needed: bool) -> bool {
+    fn take_queue_place(&mut self, due: &Due, may_be_needed: bool) -> bool {
         let record = self.journal.record_or_add(due);
         let has_place = record.starts < QUEUE_PLACES;
         if has_place && may_be_needed {

@@ -404,7 +404,8 @@ fn assert_mark(stored: (u16, Row), sets: Condition, asks: Condition, mark: MarkK
 #[test]
 fn mark_of_once() {
     let (slot, mut done) = row(65532, ["web-1", "root", "report --daily", "build 7"]);
-    (done.phase, done.done_until) = (Phase::Done, 9223372036854775807);
+    done.phase = Phase::Done;
+    done.done_until = 9223372036854775807;
     assert_mark(
         (slot, done),
         Condition::Once,

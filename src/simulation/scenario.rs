@@ -127,7 +127,8 @@ pub(super) fn readers_and_writers(dice: Dice) -> World {
 /// A writer among shared holders that never leave the key free. Nothing fails.
 pub(super) fn relay_of_readers(dice: Dice) -> World {
     let mut options = Options::new(12 * SECOND, Terms::default().shared());
-    (options.longest_job, options.wait_limit) = (8 * SECOND, WaitLimit::Forever);
+    options.longest_job = 8 * SECOND;
+    options.wait_limit = WaitLimit::Forever;
     options.is_ordinary = true;
     let mut world = World::new(options, dice);
     world.dice.faults_left = 0;
@@ -136,7 +137,8 @@ pub(super) fn relay_of_readers(dice: Dice) -> World {
     }
     let start = world.dice.span(10 * SECOND);
     let writer = &mut world.add_run(start, 0).wanted;
-    (writer.terms, writer.wait_limit) = (Terms::default(), WaitLimit::For(10 * SECOND));
+    writer.terms = Terms::default();
+    writer.wait_limit = WaitLimit::For(10 * SECOND);
     world
 }
 
@@ -165,7 +167,8 @@ pub(super) fn stormy_schedule(mut dice: Dice) -> World {
     };
     let tries = dice.pick(&[None, Some(1), Some(2)]);
     let mut options = Options::new(dice.pick(&[12, 30]) * SECOND, Terms::default());
-    (options.plan.runs_once, options.longest_job) = (true, 12 * SECOND);
+    options.plan.runs_once = true;
+    options.longest_job = 12 * SECOND;
     let mut world = World::new(options, dice);
     for _host in 0..world.dice.pick(&[1, 2, 3]) {
         // Cron starts the line when the host's clock shows the due time.
@@ -176,7 +179,8 @@ pub(super) fn stormy_schedule(mut dice: Dice) -> World {
             let mut due = Due::new(every.clone(), time_of_day(shown));
             due.tries = tries;
             let run = world.add_run(shown + behind - ahead, drift);
-            (run.wanted, run.round) = (run.wanted.clone().scheduled(due), round);
+            run.wanted = run.wanted.clone().scheduled(due);
+            run.round = round;
         }
     }
     let id = world.dice.pick(&[0, 1, 2]);
@@ -193,6 +197,7 @@ pub(super) fn stormy_schedule(mut dice: Dice) -> World {
 /// The same, but nothing else fails.
 pub(super) fn ordinary_schedule(dice: Dice) -> World {
     let mut world = stormy_schedule(dice);
-    (world.dice.faults_left, world.options.is_ordinary) = (0, true);
+    world.dice.faults_left = 0;
+    world.options.is_ordinary = true;
     world
 }

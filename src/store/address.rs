@@ -4,7 +4,7 @@ use std::path::Path;
 
 use percent_encoding::percent_decode_str;
 
-use super::backends::{BACKENDS, Backend, Login, own_scheme};
+use super::backends::{BACKENDS, Login, StoreKind, own_scheme};
 use super::endpoint::Endpoint;
 use super::field::{Extra, Field};
 use super::fields::Fields;
@@ -16,7 +16,7 @@ use super::url_error::UrlError;
 /// A parsed URL: the kind of store, and its fields.
 #[derive(Clone, Debug)]
 pub struct Address {
-    backend: &'static Backend,
+    backend: &'static StoreKind,
     /// The fields, from all sources.
     pub fields: Fields,
 }
@@ -50,7 +50,7 @@ impl Address {
         let (scheme, rest) = parts.ok_or_else(|| unknown("not a store URL"))?;
         let scheme = &*own_scheme(scheme);
         let named =
-            |backend: &Backend| backend.scheme == scheme || backend.tls_scheme == Some(scheme);
+            |backend: &StoreKind| backend.scheme == scheme || backend.tls_scheme == Some(scheme);
         let mut address = Self::of(named).ok_or_else(|| unknown("unknown scheme"))?;
         if address.backend.tls_scheme == Some(scheme) {
             // The URL's own ssl-mode overrides this.
@@ -129,7 +129,7 @@ impl Address {
         Some(address)
     }
 
-    fn of(which: impl Fn(&Backend) -> bool) -> Option<Self> {
+    fn of(which: impl Fn(&StoreKind) -> bool) -> Option<Self> {
         let backend = BACKENDS.iter().find(|backend| which(backend))?;
         let fields = Fields::default();
         Some(Self { backend, fields })

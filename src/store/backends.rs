@@ -22,7 +22,7 @@ pub enum Login {
 
 /// A URL scheme and the store behind it.
 #[derive(Debug)]
-pub(super) struct Backend {
+pub(super) struct StoreKind {
     /// Also the name of the Cargo feature.
     pub(super) scheme: &'static str,
     /// The scheme of URLs that require TLS, if there is one.
@@ -36,53 +36,53 @@ pub(super) struct Backend {
     driver: Option<Driver>,
 }
 
-pub(super) const BACKENDS: &[Backend] = &[
-    Backend {
+pub(super) const BACKENDS: &[StoreKind] = &[
+    StoreKind {
         scheme: "mysql",
         form: "mysql://USER@HOST[:PORT]/DATABASE",
         login: Login::OptionFiles,
         #[cfg(feature = "mysql")]
         driver: Some(super::mysql::DRIVER),
-        ..Backend::DEFAULT
+        ..StoreKind::DEFAULT
     },
-    Backend {
+    StoreKind {
         scheme: "postgres",
         form: "postgres://USER@HOST[:PORT]/DATABASE",
         extras: &Extra::LIBPQ,
         #[cfg(feature = "postgres")]
         driver: Some(super::postgres::DRIVER),
-        ..Backend::DEFAULT
+        ..StoreKind::DEFAULT
     },
-    Backend {
+    StoreKind {
         scheme: "sqlite",
         form: "sqlite:PATH",
         login: Login::None,
         #[cfg(feature = "sqlite")]
         driver: Some(super::sqlite::DRIVER),
-        ..Backend::DEFAULT
+        ..StoreKind::DEFAULT
     },
-    Backend {
+    StoreKind {
         scheme: "redis",
         tls_scheme: Some("rediss"),
         form: "redis://HOST[:PORT]",
         #[cfg(feature = "redis")]
         driver: Some(super::redis::DRIVER),
-        ..Backend::DEFAULT
+        ..StoreKind::DEFAULT
     },
-    Backend {
+    StoreKind {
         scheme: "etcd",
         tls_scheme: Some("etcds"),
         form: "etcd://HOST[:PORT]",
         #[cfg(feature = "etcd")]
         driver: Some(super::etcd::DRIVER),
-        ..Backend::DEFAULT
+        ..StoreKind::DEFAULT
     },
-    Backend {
+    StoreKind {
         scheme: "zookeeper",
         form: "zookeeper://HOST[:PORT]",
         #[cfg(feature = "zookeeper")]
         driver: Some(super::zookeeper::DRIVER),
-        ..Backend::DEFAULT
+        ..StoreKind::DEFAULT
     },
 ];
 
@@ -106,7 +106,7 @@ pub(super) fn own_scheme(scheme: &str) -> String {
     own.to_owned()
 }
 
-impl Backend {
+impl StoreKind {
     const DEFAULT: Self = Self {
         scheme: "",
         tls_scheme: None,

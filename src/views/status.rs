@@ -6,7 +6,7 @@ mod list;
 mod locks;
 
 pub(crate) use self::card::{INDENT, card, headline, paragraph};
-pub(crate) use self::json::{Diagnosed, ScheduleRow};
+pub(crate) use self::json::{Diagnosed, ScheduleJson};
 pub(crate) use self::list::{KeyedLine, lines, list_text};
 pub(super) use self::locks::last_success;
 use crate::schedule::ScheduleState;

@@ -41,7 +41,9 @@ impl Delivery {
 
     /// Passes the output on or discards it, once the job has ended.
     fn conclude(&mut self, succeeded: bool) {
-        if let Some(capture) = self.capture.as_ref().filter(|_| !self.has_begun) {
+        if let Some(capture) = &self.capture
+            && !self.has_begun
+        {
             capture.conclude(succeeded);
         }
         self.has_begun = true;

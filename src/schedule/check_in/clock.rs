@@ -69,7 +69,7 @@ impl ScheduleState {
         let tolerance = default_grace(due.spacing());
         let is_tolerable = |difference: i64| millis(difference.saturating_abs()) <= tolerance;
 
-        // An interval counts by the store's clock alone.
+        // An interval counts by the store's clock alone, so the host's clock is not looked at.
         if due.is_interval() || is_tolerable(skew) {
             // This start sides with the store against any host that has disagreed with it.
             if let Some(wrong_clock) = &mut self.journal.clock {
@@ -78,13 +78,14 @@ impl ScheduleState {
             return HostClock::Accepted;
         }
 
+        // Without an earlier disagreement, the empty entry dates from 1970, so this one is news.
         let mut wrong_clock = self.wrong_clock().cloned().unwrap_or_default();
         let has_just_agreed_with_store = |record: &DueRecord| {
             let is_other_host = record.host != due.job.host;
             let is_recent = is_tolerable(record.started().ahead_of(store_time));
             is_other_host && record.skew == 0 && is_recent
         };
-        let is_refuted =
+        let is_proven_wrong =
             wrong_clock.refuted || self.journal.dues.iter().any(has_just_agreed_with_store);
         // Hosts that start together share the entry of the first.
         let is_news = !is_tolerable(wrong_clock.at.millis_after(store_time));
@@ -93,10 +94,10 @@ impl ScheduleState {
             wrong_clock.skew = skew;
             wrong_clock.at = store_time;
         }
-        wrong_clock.refuted = is_refuted;
+        wrong_clock.refuted = is_proven_wrong;
         self.journal.clock = Some(wrong_clock);
 
-        if is_refuted {
+        if is_proven_wrong {
             HostClock::Wrong { skew, is_news }
         } else {
             HostClock::Disputed { skew }

@@ -38,8 +38,8 @@ impl ScheduleState {
         let is_first_of_due_time = dropped.len() == 1;
         keep_last(dropped, DROPPED_MAX);
 
-        // One report for each due time is enough. But if another zone explains all starts, each of
-        // them is a due time of its own to the scheduler.
+        // One report for each due time is enough. But if all starts would be on time at another
+        // offset from UTC, the scheduler meant each of them to run, so each is reported.
         let mismatch = self.describe_starts(due.calendar());
         let is_other_zone = matches!(mismatch, Mismatch::Starts { offset, .. } if offset.is_some());
         (is_first_of_due_time || is_other_zone).then_some(mismatch)

@@ -35,15 +35,16 @@ impl ScheduleState {
                 ..Conflict::default()
             },
         };
+        // A conflict names its two jobs only once it is certain.
         let was_certain = conflict.jobs.is_some();
         let is_certain = was_certain || are_two_jobs(due, &run, &conflict);
-        let is_reported = was_certain && conflict.last == run.due;
+        let is_reported_for_due_time = was_certain && conflict.last == run.due;
 
         conflict.add(&run.job);
         conflict.add(&due.job);
         conflict.last = run.due;
         let mut mismatch = None;
-        if is_certain && !is_reported {
+        if is_certain && !is_reported_for_due_time {
             let jobs = [run.job, due.job.clone()];
             conflict.jobs = Some(jobs.clone());
             mismatch = Some(Mismatch::Jobs(Box::new(jobs)));
@@ -102,7 +103,7 @@ mod tests {
     use crate::schedule::fixtures::{TestKey, start};
 
     /// Runs `report --old` on web-1, and returns whether a start of another command reports it.
-    fn is_reported(key: &mut TestKey, host: &str, command: &str, minute: u32) -> bool {
+    fn is_reported_for_due_time(key: &mut TestKey, host: &str, command: &str, minute: u32) -> bool {
         key.run(&start("web-1", "report --old", minute), 0);
         let mismatch = key.arrive(&start(host, command, minute)).mismatch;
         matches!(mismatch, Some(Mismatch::Jobs(_)))
@@ -111,35 +112,61 @@ mod tests {
     #[test]
     fn the_same_command_is_no_conflict() {
         let mut key = TestKey::default();
-        assert!(!is_reported(&mut key, "web-2", "report --old", 60));
+        assert!(!is_reported_for_due_time(
+            &mut key,
+            "web-2",
+            "report --old",
+            60
+        ));
         assert_eq!(key.state(60).journal.conflict, None);
     }
 
     #[test]
     fn two_programs_that_one_host_starts_together_are_two_jobs() {
-        assert!(is_reported(&mut TestKey::default(), "web-1", "export", 60));
+        assert!(is_reported_for_due_time(
+            &mut TestKey::default(),
+            "web-1",
+            "export",
+            60
+        ));
     }
 
     #[test]
     fn two_commands_on_one_host_are_two_jobs_at_the_second_due_time() {
         let mut key = TestKey::default();
-        assert!(!is_reported(&mut key, "web-1", "report --new", 60));
-        assert!(is_reported(&mut key, "web-1", "report --new", 120));
+        assert!(!is_reported_for_due_time(
+            &mut key,
+            "web-1",
+            "report --new",
+            60
+        ));
+        assert!(is_reported_for_due_time(
+            &mut key,
+            "web-1",
+            "report --new",
+            120
+        ));
     }
 
     #[test]
     fn two_commands_on_two_hosts_are_two_jobs_after_23_hours() {
         let mut key = TestKey::default();
-        let first = (1..30).find(|hour| is_reported(&mut key, "web-2", "export", hour * 60));
+        let first =
+            (1..30).find(|hour| is_reported_for_due_time(&mut key, "web-2", "export", hour * 60));
         assert_eq!(first, Some(24));
     }
 
     #[test]
     fn a_conflict_between_hosts_begins_anew_after_a_pause() {
         let mut key = TestKey::default();
-        assert!(!is_reported(&mut key, "web-2", "export", 60));
+        assert!(!is_reported_for_due_time(&mut key, "web-2", "export", 60));
         key.run(&start("web-1", "report --old", 120), 0);
-        assert!(!is_reported(&mut key, "web-2", "export", 48 * 60));
+        assert!(!is_reported_for_due_time(
+            &mut key,
+            "web-2",
+            "export",
+            48 * 60
+        ));
     }
 
     #[test]
@@ -156,9 +183,9 @@ mod tests {
     #[test]
     fn one_start_reports_for_each_due_time() {
         let mut key = TestKey::default();
-        assert!(is_reported(&mut key, "web-1", "export", 60));
+        assert!(is_reported_for_due_time(&mut key, "web-1", "export", 60));
         assert_eq!(key.arrive(&start("web-2", "export", 60)).mismatch, None);
-        assert!(is_reported(&mut key, "web-2", "export", 120));
+        assert!(is_reported_for_due_time(&mut key, "web-2", "export", 120));
     }
 
     #[test]

@@ -11,39 +11,39 @@ type Violation = (&'static str, String);
 
 /// Something that people or monitoring were told, and when.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Notice<'a> {
+struct Warning<'a> {
     at: i64,
     text: &'a str,
 }
 
-impl Notice<'_> {
+impl Warning<'_> {
     fn violates(self, rule: &'static str) -> Result<(), Violation> {
         Err((rule, example(self.at, self.text)))
     }
 }
 
-fn mail(record: &Record) -> impl Iterator<Item = Notice<'_>> {
+fn mail(record: &Record) -> impl Iterator<Item = Warning<'_>> {
     record
         .mail
         .iter()
-        .map(|(at, text)| Notice { at: *at, text })
+        .map(|(at, text)| Warning { at: *at, text })
 }
 
-fn diagnoses(record: &Record) -> impl Iterator<Item = Notice<'_>> {
+fn diagnoses(record: &Record) -> impl Iterator<Item = Warning<'_>> {
     record
         .diagnoses
         .iter()
-        .map(|(at, text, _)| Notice { at: *at, text })
+        .map(|(at, text, _)| Warning { at: *at, text })
 }
 
 /// Returns the diagnoses that have raised an alarm.
-fn alarms(record: &Record) -> impl Iterator<Item = Notice<'_>> {
+fn alarms(record: &Record) -> impl Iterator<Item = Warning<'_>> {
     let alarms = record.diagnoses.iter().filter(|(.., is_alarm)| *is_alarm);
-    alarms.map(|(at, text, _)| Notice { at: *at, text })
+    alarms.map(|(at, text, _)| Warning { at: *at, text })
 }
 
 /// Returns all that reaches a person who does not look for it.
-fn mail_and_alarms(record: &Record) -> impl Iterator<Item = Notice<'_>> {
+fn mail_and_alarms(record: &Record) -> impl Iterator<Item = Warning<'_>> {
     mail(record).chain(alarms(record))
 }
 
@@ -77,7 +77,7 @@ fn check_silence_before_mistake(story: &Story, record: &Record) -> Result<(), Vi
 
 fn check_silence_after_mistake(story: &Story, record: &Record) -> Result<(), Violation> {
     let latest = story.trouble.end + time_to_notice(story);
-    let has_no_cause = |notice: &Notice<'_>| story.mistake.is_none() || notice.at > latest;
+    let has_no_cause = |notice: &Warning<'_>| story.mistake.is_none() || notice.at > latest;
     match mail_and_alarms(record).find(has_no_cause) {
         Some(notice) => notice.violates("an alarm without a cause"),
         None => Ok(()),
@@ -85,12 +85,12 @@ fn check_silence_after_mistake(story: &Story, record: &Record) -> Result<(), Vio
 }
 
 /// Returns the notices that name the story's mistake.
-fn explanations<'a>(story: &Story, record: &'a Record) -> Vec<Notice<'a>> {
+fn explanations<'a>(story: &Story, record: &'a Record) -> Vec<Warning<'a>> {
     let Some(mistake) = story.mistake else {
         return Vec::new();
     };
     let misses = diagnoses(record).filter(|notice| notice.text.starts_with("MISSED"));
-    let names_mistake = |notice: &Notice<'_>| {
+    let names_mistake = |notice: &Warning<'_>| {
         mistake
             .words()
             .iter()
@@ -106,14 +106,14 @@ fn explanations<'a>(story: &Story, record: &'a Record) -> Vec<Notice<'a>> {
 fn check_runs(
     story: &Story,
     record: &Record,
-    explanations: &[Notice<'_>],
+    explanations: &[Warning<'_>],
 ) -> Result<(), Violation> {
     for &intent @ (job, due) in &story.intended {
         let runs = record.runs.get(&intent).copied().unwrap_or(0);
         if runs == 1 || due >= END - HOUR {
             continue;
         }
-        let is_in_time = |notice: &Notice<'_>| (notice.at - due).abs() <= time_to_notice(story);
+        let is_in_time = |notice: &Warning<'_>| (notice.at - due).abs() <= time_to_notice(story);
         if !explanations.iter().any(is_in_time) {
             let what = format!("{job} ran {runs} times");
             return Err(("a run was lost or repeated in silence", example(due, &what)));

@@ -34,7 +34,7 @@ pub(super) struct Record {
     pub diagnoses: Vec<(i64, String, bool)>,
 }
 
-enum Event {
+enum FleetEvent {
     Check,
     Start(usize),
     Wake(usize, Box<Acquisition>),
@@ -45,7 +45,7 @@ struct Player<'a> {
     story: &'a Story,
     memory: Memory,
     /// By time, and then in the order of planning.
-    events: BTreeMap<(i64, usize), Event>,
+    events: BTreeMap<(i64, usize), FleetEvent>,
     planned: usize,
     record: Record,
 }
@@ -59,11 +59,11 @@ pub(super) fn play(story: &Story) -> Record {
         record: Record::default(),
     };
     for (id, start) in story.starts.iter().enumerate() {
-        player.plan(start.at, Event::Start(id));
+        player.plan(start.at, FleetEvent::Start(id));
     }
     // An odd step, so that the checks fall on any minute after a due time.
     for at in (BEGIN..END).step_by((story.period.min(240 * MINUTE) / 4 + 7001) as usize) {
-        player.plan(at, Event::Check);
+        player.plan(at, FleetEvent::Check);
     }
     while let Some(((now, _), event)) = player.events.pop_first() {
         player.memory.now = Now {
@@ -76,7 +76,7 @@ pub(super) fn play(story: &Story) -> Record {
 }
 
 impl Player<'_> {
-    fn plan(&mut self, at: i64, event: Event) {
+    fn plan(&mut self, at: i64, event: FleetEvent) {
         self.planned += 1;
         self.events.insert((at, self.planned), event);
     }
@@ -93,11 +93,11 @@ impl Player<'_> {
         self.story.store_away.contains(&self.now())
     }
 
-    fn handle(&mut self, event: Event) {
+    fn handle(&mut self, event: FleetEvent) {
         match event {
-            Event::Check if self.is_store_away() => {}
-            Event::Check => self.check(),
-            Event::Start(id) => {
+            FleetEvent::Check if self.is_store_away() => {}
+            FleetEvent::Check => self.check(),
+            FleetEvent::Start(id) => {
                 if !self.is_store_away() {
                     self.record.arrivals.push(self.now());
                 }
@@ -106,12 +106,12 @@ impl Player<'_> {
                 let (machine, step) = Acquisition::begin(wanted, rng, self.tick());
                 self.follow(id, Box::new(machine), vec![step]);
             }
-            Event::Wake(id, mut machine) => {
+            FleetEvent::Wake(id, mut machine) => {
                 let steps = machine.handle_all(vec![AcquireEvent::Timer], self.tick());
                 self.follow(id, machine, steps);
             }
             // The lease outlasts any job, and the other simulation has the outages during one.
-            Event::JobEnds(id, grant, due) => {
+            FleetEvent::JobEnds(id, grant, due) => {
                 let start = &self.story.starts[id];
                 let entry = Entry {
                     status: Some(0),
@@ -136,7 +136,7 @@ impl Player<'_> {
                     self.serve(Call::Forget(key(), Vec::from_iter(granted.waiter)));
                     let due = machine.due().cloned().expect("a due time");
                     let end = self.now() + self.story.starts[id].length;
-                    return self.plan(end, Event::JobEnds(id, granted.grant, Box::new(due)));
+                    return self.plan(end, FleetEvent::JobEnds(id, granted.grant, Box::new(due)));
                 }
                 Step::End(refusal) => {
                     let (now, line) = (self.now(), mail(&machine, refusal));
@@ -148,7 +148,7 @@ impl Player<'_> {
         }
         let pause = machine.wake_at().expect("a timer") - self.tick();
         let at = self.now() + 1 + pause.as_millis() as i64;
-        self.plan(at, Event::Wake(id, machine));
+        self.plan(at, FleetEvent::Wake(id, machine));
     }
 
     fn serve(&mut self, call: Call) -> Reply {

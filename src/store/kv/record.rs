@@ -265,7 +265,7 @@ impl Snapshot {
             host: waiter.host.clone(),
             pid: waiter.pid,
             user: waiter.user.clone(),
-            waited: (known.as_ref()).map_or(to_millis(waiter.waiting), |it| it.waited),
+            waited: (known.as_ref()).map_or(to_millis(waiter.waiting), |known| known.waited),
             sleeps: Some(to_millis(sleeps)),
         });
         let to = match known {

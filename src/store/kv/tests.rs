@@ -393,7 +393,7 @@ fn overtaken_waiter_keeps_its_place_only_if_it_is_alive() {
         }
         behind.release(&grant, DONE, None).expect("an answer");
         let left = holder.waiters(None).expect("an answer");
-        assert_eq!(left.iter().any(|it| it.id == first.id), is_alive);
+        assert_eq!(left.iter().any(|waiter| waiter.id == first.id), is_alive);
     }
 }
 
@@ -421,7 +421,10 @@ fn later_waiters_are_dropped_only_if_they_have_overslept() {
             behind.release(&grant, DONE, None).expect("an answer");
         }
         let left = holder.waiters(None).expect("an answer");
-        assert_eq!(left.iter().any(|it| it.id == sleeper.id), seconds == 0);
+        assert_eq!(
+            left.iter().any(|waiter| waiter.id == sleeper.id),
+            seconds == 0
+        );
     }
 }
 

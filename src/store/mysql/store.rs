@@ -38,7 +38,7 @@ pub(super) struct MysqlStore {
     client: ReconnectingClient,
     checked: Checked,
     missing: Missing,
-    history: History,
+    history: HistoryMode,
     state: SqlState,
     queue: Queue,
     /// The user-level lock beside the lease, with `lock=row`.
@@ -56,7 +56,7 @@ enum Checked {
 
 /// Whether the ends of leases are recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum History {
+enum HistoryMode {
     On,
     /// The history made the last release fail, so its retry omits the entry.
     SkipOnce,
@@ -90,9 +90,9 @@ impl MysqlStore {
             checked: Checked::Nothing,
             missing: Missing::default(),
             history: if limits.history {
-                History::On
+                HistoryMode::On
             } else {
-                History::Off
+                HistoryMode::Off
             },
             state: SqlState::default(),
             queue: Queue::new(limits.queue),
@@ -117,12 +117,12 @@ impl MysqlStore {
     /// Returns whether to retry at once.
     fn leave_history_out(&mut self, error: &StoreError) -> bool {
         if !matches!(error, StoreError::Denied(_) | StoreError::Schema(_)) {
-            self.history = History::SkipOnce;
+            self.history = HistoryMode::SkipOnce;
             return false;
         }
         let lacks_columns = self.look_for_missing_columns();
         if !lacks_columns {
-            self.history = History::Off;
+            self.history = HistoryMode::Off;
         }
         true
     }
@@ -153,7 +153,7 @@ impl MysqlStore {
         }
         packet.push(lock);
         let expired = ReconnectingClient::select_locks(&SQL.is_expired(key, request.slot));
-        let expired = (self.history != History::Off).then(|| packet.push(expired));
+        let expired = (self.history != HistoryMode::Off).then(|| packet.push(expired));
         packet.push(clear);
         let insert = packet.push(insert);
         let commit = packet.push(COMMIT);
@@ -391,7 +391,7 @@ impl Locks for MysqlStore {
             row_lock.release();
         }
         let mut entries = Vec::new();
-        if self.history == History::On {
+        if self.history == HistoryMode::On {
             entries.extend(entry);
             entries.extend(&self.state.predecessor);
         }
@@ -437,8 +437,8 @@ impl Locks for MysqlStore {
             }
             return Err(error);
         }
-        if self.history == History::SkipOnce {
-            self.history = History::On;
+        if self.history == HistoryMode::SkipOnce {
+            self.history = HistoryMode::On;
         }
         self.state.predecessor = None;
         let mut released = exchange.answer(deletion)?.affected > 0;
@@ -538,7 +538,7 @@ impl Admin for MysqlStore {
         let (others, of_locks) = counts.split_at(counts.len() - found.len());
         let deleted = found.into_iter().zip(of_locks).filter(|(_, n)| **n > 0);
         let swept = Swept::of(others, of_locks.len(), deleted.map(|(row, _)| row));
-        if self.history != History::Off && !swept.expired.is_empty() {
+        if self.history != HistoryMode::Off && !swept.expired.is_empty() {
             let end =
                 |row| self.insert_entry(&Entry::reported_by_others(row, Ending::Expired, None));
             self.transact(swept.expired.iter().map(end).collect())?;
@@ -624,7 +624,7 @@ impl SqlStore for MysqlStore {
     }
 
     fn writes_history(&self) -> bool {
-        self.history != History::Off
+        self.history != HistoryMode::Off
     }
 
     fn insert_entry(&self, entry: &Entry) -> String {

@@ -354,7 +354,9 @@ impl History for SqliteStore {
         }
         let retention = self.retention;
         self.locked((), |tx| {
-            if let Some(keep) = retention.limit().filter(|_| tx.may_trim(retention)) {
+            if let Some(keep) = retention.limit()
+                && tx.may_trim(retention)
+            {
                 tx.write(&SQL.trim_skips(Some(&skip.key), keep))?;
             }
             tx.write(&SQL.count_skip(skip)).map(drop)

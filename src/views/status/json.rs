@@ -32,7 +32,7 @@ impl<'a, T> Diagnosed<'a, T> {
 
 /// A schedule in the JSON output of `status`.
 #[derive(Debug, Serialize)]
-pub(crate) struct ScheduleRow<'a> {
+pub(crate) struct ScheduleJson<'a> {
     key: &'a Key,
     state: &'static str,
     host: Option<&'a str>,
@@ -68,7 +68,7 @@ struct NoLease {
     waiters: [(); 0],
 }
 
-impl<'a> ScheduleRow<'a> {
+impl<'a> ScheduleJson<'a> {
     /// Returns the JSON form of a schedule.
     pub(crate) fn new(schedule: &'a ScheduleState, now: HostTime) -> Self {
         let host = schedule.last_host();

@@ -299,6 +299,21 @@ fn failed_fork_leaves_no_job_and_no_row() {
     assert_eq!(found.last(), Some(&0), "{found:?}");
 }
 
+/// A host whose processes are used up is in trouble, which is when its alerts matter.
+#[test]
+fn alert_reports_without_another_process_or_thread() {
+    let store = TestStore::embedded();
+    let call = match as_a_user(&store) {
+        Ok(call) => call,
+        Err(why) => return skipped(&why),
+    };
+    let failing = store.run("k").args(["--every", "1h", "--tries", "1"]);
+    failing.job("exit 3").run().code(3);
+    let alert = call.args(["prlimit", "--nproc=1:1", "dblock", "alert"]);
+    let output = alert.run().code(0);
+    assert!(output.text().contains("FAILING"), "{output:?}");
+}
+
 /// Blocks SIGUSR1 and SIGTERM, and runs its arguments.
 const BLOCKED: &str = "use POSIX; \
     sigprocmask(SIG_BLOCK, POSIX::SigSet->new(SIGUSR1, SIGTERM)) or die; exec @ARGV or die;";

@@ -43,7 +43,8 @@ fn a_waiter_sleeps_no_longer_than_the_lease_or_its_time() {
 
 fn settling() -> Reply {
     let mut row = beside(State::Blocked, u16::MAX, 0);
-    (row.grant.token, row.remaining) = (Token(0), 60 * SECOND);
+    row.grant.token = Token(0);
+    row.remaining = 60 * SECOND;
     Reply::Acquired(Ok(Acquired::Busy(vec![row])))
 }
 
