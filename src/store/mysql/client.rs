@@ -78,7 +78,14 @@ impl ReconnectingClient {
 
     /// Makes calls whose packets need something of a member of a group.
     pub(super) fn needing<T>(&mut self, need: GroupNeed, calls: impl FnOnce(&mut Self) -> T) -> T {
-        self.need = need;
+        // A grant has shown that the server is in no group. The question costs enough to let the
+        // connections pile up when a thousand jobs end together.
+        let has_no_group = self.dialer.is_holding && self.lacks.group == Group::Unlikely;
+        self.need = if has_no_group {
+            GroupNeed::Nothing
+        } else {
+            need
+        };
         let answer = calls(self);
         self.need = GroupNeed::Nothing;
         answer
