@@ -17,8 +17,8 @@ use nix::libc;
 use nix::sys::socket::{self, Backlog, sockopt};
 
 use super::store::TestStore;
-use super::wait;
 use super::wire::{self, Packet, ServerError};
+use super::{server, wait};
 
 /// A proxy on a loopback port of its own, gone when it is dropped.
 #[derive(Debug)]
@@ -211,7 +211,14 @@ impl Stage {
     fn of_text(sql: &str) -> Self {
         let has = |start: &str| sql.split(";\n").any(|one| one.starts_with(start));
         if has("INSERT INTO dblock_lock") {
-            Self::Acquire
+            // A member of a group refuses the first attempt unexecuted, and dblock then repeats it
+            // with a member's settings. A fault is meant for the attempt that counts.
+            let is_refused = server::is_group() && !sql.contains("group_replication_consistency");
+            if is_refused {
+                Self::Other
+            } else {
+                Self::Acquire
+            }
         } else if has("INSERT INTO dblock_waiter") {
             Self::Show
         } else if has("UPDATE dblock_lock") {

@@ -141,6 +141,11 @@ impl Program {
 
 static ALONE: LazyLock<Result<Server, String>> = LazyLock::new(|| Server::try_start(&[]));
 
+/// Returns whether the tests run on a replication group of MySQL.
+pub(crate) fn is_group() -> bool {
+    kind().is_some_and(|kind| kind == "group")
+}
+
 /// Returns the kind of server under test, unless it is MariaDB.
 fn kind() -> Option<String> {
     env::var(KIND).ok()
