@@ -135,8 +135,18 @@ impl PostgresStore {
         } else {
             UNFLUSHED.to_owned()
         });
-        let answers = self.client.exchange_all(&statements);
-        let last = answers.map_err(sql::after_grant)?.pop();
+        let last = match self.client.exchange_all(&statements) {
+            Ok(mut answers) => answers.pop(),
+            // A fence has outlasted the call. Without its grant, the attempt has failed like one
+            // that waits for a fence in its own slot, and a waiter goes on waiting.
+            Err(error @ StoreError::Transient(_)) => {
+                let vacate = locks::vacate(&SQL.of_grant(&grant));
+                self.client.ask(vacate).map_err(sql::after_grant)?;
+                self.client.dialer.is_holding = false;
+                return Err(error);
+            }
+            Err(error) => return Err(sql::after_grant(error)),
+        };
         if is_overtaken {
             let Some(token) = last.and_then(|answer| answer.cell(0)) else {
                 // The lease has expired meanwhile, and was taken over.

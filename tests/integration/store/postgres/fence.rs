@@ -2,7 +2,7 @@
 
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
-use super::queue::await_blocked;
+use super::queue::{SESSIONS, await_blocked, await_count};
 use crate::support::assert_promise;
 use crate::support::running::Running;
 use crate::support::store::TestStore;
@@ -85,6 +85,27 @@ fn a_fence_delays_a_successor_in_another_slot_even_after_gc() {
         job.query("COMMIT");
         next.wait().code(0);
     }
+}
+
+/// A server that reports a locked row has answered, so `--connect-timeout` does not end the wait.
+#[test]
+fn a_waiter_outlasts_a_long_fence_in_another_slot() {
+    let store = TestStore::postgres();
+    let (holder, fence) = hold(&store, &["--shared"]);
+    let mut job = store.pg().connect_as_user();
+    job.query(&format!("BEGIN; {fence}"));
+    holder.signal(SIGTERM);
+    holder.wait().signal(SIGTERM);
+
+    let next = store.run("k").args(["--wait", "--connect-timeout", "2s"]);
+    let next = next.job("true").start();
+    await_blocked(&store);
+    let after_timeout = &store.query("SELECT now() + '3s'")[0][0];
+    let late_attempts =
+        format!("{SESSIONS} AND wait_event_type='Lock' AND query_start > '{after_timeout}'");
+    await_count(&store, &late_attempts, 1);
+    job.query("COMMIT");
+    next.wait().code(0);
 }
 
 /// The writer chooses its token, and then waits for a row that is not yet committed.
