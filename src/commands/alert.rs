@@ -22,7 +22,7 @@ use crate::exit::{Exit, Status};
 use crate::health::{Overview, PendingAlerts};
 use crate::lock::Key;
 use crate::records::Ledger;
-use crate::schedule;
+use crate::schedule::{self, ScheduleState};
 use crate::store::{self, Store, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::moment::{HostTime, StoreTime};
@@ -114,9 +114,11 @@ impl Alert {
         let key = self.receiver.key.clone();
         let (mut ledger, now) = self.session.ask(|store| read_ledger(store, &key))?;
         let known = ledger.entries();
-        let pending = PendingAlerts::of(&self.survey()?, &known, now);
+        let overview = self.survey()?;
+        let pending = PendingAlerts::of(&overview, &known, now).with_suspicions(&overview, &key);
+        let has_nothing_to_record = pending.known == known && pending.suspected.is_empty();
         // If a host has died with the lock, it is taken over, or its lease would stay in `status`.
-        if pending.known == known && self.session.rows(&key)?.is_empty() {
+        if has_nothing_to_record && self.session.rows(&key)?.is_empty() {
             self.deliver(&pending, || {})?;
             return Ok(Round::Finished(Exit::SUCCESS));
         }
@@ -129,7 +131,7 @@ impl Alert {
             }
         };
         let (current, _) = self.session.ask(|store| read_ledger(store, &key))?;
-        if current != ledger {
+        if current != ledger || self.has_been_told_of_any(&pending.suspected)? {
             return Ok(Round::Outdated);
         }
         self.deliver(&pending, || lock.keep())?;
@@ -139,6 +141,7 @@ impl Alert {
             let write = |rows: &mut _, now| ledger.write(&key, slots, rows, now);
             self.session.ask(|store| store.amend(&key, &write))
         });
+        let written = written.and_then(|()| self.mark_suspicions(&pending.suspected, &mut lock));
         drop(lock);
         if let Err(error) = written.and_then(|()| self.mark_misses(&pending.misses)) {
             let line =
@@ -165,6 +168,27 @@ impl Alert {
         }
         self.away_since = None;
         Ok(())
+    }
+
+    /// The ledger does not show whether another host has told of a suspicion meanwhile.
+    fn has_been_told_of_any(&mut self, suspected: &[Key]) -> Result<bool, Error> {
+        for key in suspected {
+            let schedules = self.session.ask(|store| store.logbooks(Some(key)))?;
+            let suspicion = schedules.first().and_then(ScheduleState::suspicion);
+            if !suspicion.is_some_and(|suspicion| suspicion.is_news_to(&self.receiver.key)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn mark_suspicions(&mut self, suspected: &[Key], lock: &mut LedgerLock) -> Result<(), Error> {
+        suspected.iter().try_for_each(|key| {
+            lock.keep();
+            let receiver = &self.receiver.key;
+            let mark = |rows: &mut _, now| schedule::note_suspicion_told(rows, receiver, now);
+            self.session.ask(|store| store.amend(key, &mark))
+        })
     }
 
     /// Takes misses that have been reported off the list of `status`.

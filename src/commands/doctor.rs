@@ -133,12 +133,14 @@ impl Hosts {
     }
 }
 
-/// Reports the keys in trouble.
+/// Reports the keys in trouble, and those that may have two jobs.
 fn job_findings(session: Session) -> Result<Vec<Finding>, Error> {
     let mut session = session.without_retries()?;
     // If this fails, another finding has the reason.
     let overview = survey(&mut session, &RowFilter::default()).unwrap_or_default();
-    Ok(checks::jobs(&overview.troubles()))
+    let mut findings = checks::jobs(&overview.troubles());
+    findings.extend(checks::suspicions(&overview.schedules));
+    Ok(findings)
 }
 
 /// Reports the mistakes in the user's own crontab.

@@ -25,6 +25,8 @@ pub(super) struct Refused {
     pub holder: Option<Box<Holder>>,
     /// Follows the reason in the message, but not in the report.
     advice: String,
+    /// Whether cron has to mail it, although its kind is usually silent there.
+    is_news: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -58,6 +60,7 @@ impl Refused {
             reason: Some(reason),
             holder: None,
             advice: String::new(),
+            is_news: false,
         }
     }
 
@@ -176,7 +179,12 @@ impl Refused {
                 SkipReason::Overrun => (RefusalKind::Overrun, busy.exit),
                 SkipReason::OutOfTries(_) => (RefusalKind::OutOfTries, busy.exit),
             };
-            return Self { kind, exit, ..busy };
+            return Self {
+                kind,
+                exit,
+                is_news: due.reports_last_try,
+                ..busy
+            };
         }
         let mut refused = Self::of(refusal, claim);
         refused.reason = refused.reason.map(|why| output::not_run(key, due, &why));
@@ -203,6 +211,7 @@ impl Refused {
                 | RefusalKind::Interrupted
                 | RefusalKind::Error
                 | RefusalKind::Reported => console.warn(&line),
+                _ if self.is_news => console.notice(&line),
                 _ => console.waiting(&line),
             }
         }

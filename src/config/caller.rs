@@ -64,6 +64,19 @@ fn without_credentials(url: &str) -> Option<String> {
     Some(format!("{scheme}://{hosts}{path}"))
 }
 
+/// Returns a command as [`claimant`] has it, but not cut.
+pub(crate) fn whole_command(command: &[OsString]) -> String {
+    quote(command)
+}
+
+/// Returns a text that tells this machine from its clones, until it is restarted. A clone often
+/// keeps the machine id, and containers share the boot id.
+pub(crate) fn machine() -> String {
+    let files = ["/proc/sys/kernel/random/boot_id", "/etc/machine-id"];
+    let ids = files.map(|file| std::fs::read_to_string(file).unwrap_or_default());
+    ids.concat()
+}
+
 /// Returns the working directory, if it still exists and its name is text.
 pub(crate) fn directory() -> Option<String> {
     std::env::current_dir()

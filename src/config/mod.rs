@@ -38,7 +38,8 @@ mod sourced;
 mod sources;
 
 pub(crate) use caller::{
-    claimant, directory, is_recorded_exactly, outer_leases, surrounding_lease,
+    claimant, directory, is_recorded_exactly, machine, outer_leases, surrounding_lease,
+    whole_command,
 };
 pub(crate) use command_lints::{command_line_lints, invisible_character};
 pub(crate) use defaults::with_defaults;

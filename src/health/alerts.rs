@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::diagnosis::Diagnosis;
 use super::facts::Facts;
+use super::mismatch;
 use super::overview::Overview;
 use super::past::Success;
 use super::rules::describe_misses;
@@ -40,17 +41,21 @@ pub(crate) enum Notice {
     },
     /// The job has had a new gap of due times without a success.
     Missed(Diagnosis),
+    /// The key may have two jobs. This is said once, and has no end.
+    Suspected { problem: String, step: String },
 }
 
 /// What has to be reported to a receiver, and what to record once it has been delivered.
 #[derive(Debug)]
 pub(crate) struct PendingAlerts {
-    /// Sorted by key.
+    /// Those of each kind are sorted by key.
     pub notices: Vec<(Key, Notice)>,
     /// What the receiver will know after these notices.
     pub known: BTreeMap<Key, LedgerEntry>,
     /// The keys whose misses are among the notices, each with its last missed due time.
     pub misses: Vec<(Key, StoreTime)>,
+    /// The keys whose suspicions are among the notices.
+    pub suspected: Vec<Key>,
     /// This host's time of day when the keys were read.
     pub surveyed_at: HostTime,
 }
@@ -66,6 +71,7 @@ impl PendingAlerts {
             notices: Vec::new(),
             known: BTreeMap::new(),
             misses: Vec::new(),
+            suspected: Vec::new(),
             surveyed_at: overview.now,
         };
         for key in keys_to_compare(overview, known) {
@@ -84,6 +90,22 @@ impl PendingAlerts {
             }
         }
         pending
+    }
+
+    /// Adds the suspicions that a receiver has not been told of.
+    pub(crate) fn with_suspicions(mut self, overview: &Overview, receiver: &Key) -> Self {
+        for schedule in &overview.schedules {
+            if let Some(suspicion) = schedule.suspicion()
+                && suspicion.is_news_to(receiver)
+            {
+                let key = schedule.key();
+                let (problem, step) = mismatch::suspicion(&suspicion.jobs);
+                self.suspected.push(key.clone());
+                self.notices
+                    .push((key.clone(), Notice::Suspected { problem, step }));
+            }
+        }
+        self
     }
 
     /// Reports trouble that is new, has changed, or is due for a reminder.

@@ -58,6 +58,12 @@ impl Facts<'_> {
         self.schedule.and_then(ScheduleState::mismatch).is_some()
     }
 
+    /// Returns a host that has lately run the job with a dblock that would refuse `--grace`.
+    pub(super) fn old_host(&self) -> Option<&str> {
+        let in_history = self.past.old_host.as_deref();
+        in_history.or_else(|| self.schedule?.old_host.as_deref())
+    }
+
     /// Returns the row that has been held longest, among those that pass a test.
     pub(super) fn oldest_row(&self, test: impl Fn(&Holder) -> bool) -> Option<&Holder> {
         let rows = self.rows.iter().filter(|row| test(row));

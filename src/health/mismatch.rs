@@ -8,8 +8,35 @@ use crate::records::JobIdentity;
 use crate::schedule::{Due, Mismatch, SkipReason};
 use crate::system::moment::HostTime;
 
-/// Returns what is wrong, and the next step.
-pub(super) fn describe(mismatch: &Mismatch, now: HostTime) -> (String, String) {
+/// Returns what is wrong, and the next step. `old_host` would refuse `--grace`.
+pub(super) fn describe(
+    mismatch: &Mismatch,
+    old_host: Option<&str>,
+    now: HostTime,
+) -> (String, String) {
+    let (problem, step) = problem_and_step(mismatch, now);
+    (problem, with_upgrade_note(step, old_host))
+}
+
+/// Completes advice to add `--grace`. On a host that refuses the option, the job would stop running.
+pub(super) fn with_upgrade_note(advice: String, old_host: Option<&str>) -> String {
+    match old_host {
+        Some(host) if advice.contains("--grace") => {
+            format!("{advice} (upgrade dblock on {host} first: its version refuses --grace)")
+        }
+        _ => advice,
+    }
+}
+
+/// Returns both readings of two commands that may be one job, and what to do in each case.
+pub(crate) fn suspicion(jobs: &[JobIdentity; 2]) -> (String, String) {
+    let [one, other] = describe_jobs(jobs);
+    let problem = format!("{one} and {other} may be two jobs, of which only one runs each time");
+    let step = "if they are one job, do nothing; if both have to run, give each its own --key";
+    (problem, step.to_owned())
+}
+
+fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, String) {
     let at = |moment: &HostTime| moment_in_zone(*moment, now);
     match mismatch {
         Mismatch::Starts {
@@ -23,14 +50,15 @@ pub(super) fn describe(mismatch: &Mismatch, now: HostTime) -> (String, String) {
             (format!("starts do not fit --every: {times}"), step)
         }
         Mismatch::Jobs(jobs) => {
-            let [ran, dropped] = jobs.each_ref().map(describe_job);
-            let mut step = "give each job its own --key".to_owned();
+            let [ran, dropped] = describe_jobs(jobs);
+            let mut step = "if both have to run, give each job its own --key".to_owned();
             if jobs[0].schema != jobs[1].schema {
                 step += " or database: a schema in the URL separates no locks";
             }
             let problem = format!("two different jobs use this key: {ran} ran, {dropped} did not");
             (problem, step)
         }
+        Mismatch::MaybeTwoJobs(jobs) => suspicion(jobs),
         Mismatch::Clock { host, skew } => {
             let gap = rough(millis(skew.saturating_abs()));
             let side = if *skew > 0 { "ahead of" } else { "behind" };
@@ -89,6 +117,10 @@ pub(crate) fn dropped(
     mismatch: &Mismatch,
     now: HostTime,
 ) -> String {
+    let (problem, step) = describe(mismatch, due.old_host.as_deref(), now);
+    if let Mismatch::MaybeTwoJobs(_) = mismatch {
+        return format!("\"{key}\" did not run here: {problem}; {step}. This is said only once");
+    }
     let mut served = match (skip_reason, rows.first()) {
         (SkipReason::Done { host, ago, .. }, _) => {
             let ended = moment_in_zone(now - *ago, now);
@@ -101,11 +133,19 @@ pub(crate) fn dropped(
         let due_at = moment_in_zone(due.at, now);
         served = format!("it was due at {due_at}, and {served}");
     }
-    let (problem, step) = describe(mismatch, now);
     format!(
         "\"{key}\" did not run here: {served}; leave out --every to run it now. MISMATCH: \
          {problem}; do now: {step}"
     )
+}
+
+fn describe_jobs(jobs: &[JobIdentity; 2]) -> [String; 2] {
+    let [one, mut other] = jobs.each_ref().map(describe_job);
+    let [first, second] = jobs;
+    if first.command == second.command && first.schema == second.schema {
+        other = format!("one with another ending (on {})", second.host);
+    }
+    [one, other]
 }
 
 fn describe_job(job: &JobIdentity) -> String {

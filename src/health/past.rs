@@ -37,6 +37,8 @@ pub(crate) struct Past {
     pub refused_at: Option<StoreTime>,
     /// Whether a run used a slot other than the first.
     pub has_slots: bool,
+    /// A host whose last run was by a dblock that would refuse `--grace`.
+    pub old_host: Option<String>,
 }
 
 impl Past {
@@ -50,6 +52,7 @@ impl Past {
         failing_since: None,
         refused_at: None,
         has_slots: false,
+        old_host: None,
     };
 
     /// Sums up the last entries of a key and its last successes, both oldest first.
@@ -74,6 +77,20 @@ impl Past {
             directory: None,
             refused_at: None,
             has_slots: entries.iter().any(|entry| entry.grant.slot > 0),
+            old_host: old_host(entries),
         }
     }
+}
+
+fn old_host(entries: &[Entry]) -> Option<String> {
+    let mut upgraded = Vec::new();
+    for entry in entries.iter().rev() {
+        let host = &entry.claimant.host;
+        if !entry.grant.owner.predates_grace() {
+            upgraded.push(host);
+        } else if !upgraded.contains(&host) {
+            return Some(host.clone());
+        }
+    }
+    None
 }

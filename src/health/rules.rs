@@ -121,16 +121,16 @@ fn confirmed_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
     if schedule.failed_at().is_some() {
         return None;
     }
-    Some(describe_mismatch(&schedule.mismatch()?, facts.now))
+    Some(describe_mismatch(&schedule.mismatch()?, facts))
 }
 
 /// A mismatch has happened only once, or not at the last due times.
 fn occasional_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
-    Some(describe_mismatch(&facts.schedule?.incident()?, facts.now))
+    Some(describe_mismatch(&facts.schedule?.incident()?, facts))
 }
 
-fn describe_mismatch(mismatch: &Mismatch, now: HostTime) -> Diagnosis {
-    let (headline, step) = mismatch::describe(mismatch, now);
+fn describe_mismatch(mismatch: &Mismatch, facts: Facts<'_>) -> Diagnosis {
+    let (headline, step) = mismatch::describe(mismatch, facts.old_host(), facts.now);
     Diagnosis::new(Trouble::Mismatch, &headline, &step)
 }
 
@@ -155,7 +155,8 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
     };
     let mut diagnosis = Diagnosis::new(Trouble::NotTried, &headline, &step);
     if schedule.was_started_late() {
-        diagnosis = diagnosis.with_effect("if it always starts late, add --grace");
+        let advice = "if it always starts late, add --grace".to_owned();
+        diagnosis = diagnosis.with_effect(&mismatch::with_upgrade_note(advice, facts.old_host()));
     }
     if let Some(who) = facts.last_runner()
         && let Some(command) = suggestions::rerun_command(facts, who)

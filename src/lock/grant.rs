@@ -68,6 +68,12 @@ impl Owner {
         Some(uuid::Uuid::try_parse(&self.0).ok()?.into_bytes())
     }
 
+    /// Returns whether the dblock that made the id would refuse `--grace`.
+    pub(crate) fn predates_grace(&self) -> bool {
+        self.dblock_version()
+            .is_none_or(|version| version < [0, 2, 1])
+    }
+
     /// Returns the version of the dblock that made the id: major, minor and patch.
     pub(crate) fn dblock_version(&self) -> Option<[u8; 3]> {
         let id = uuid::Uuid::try_parse(&self.0).ok()?;

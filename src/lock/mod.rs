@@ -24,8 +24,8 @@ pub use request::{Claimant, Kind, Request, TEXT_MAX_CHARS, Terms, slot_of};
 pub use row::{Moments, Now, Row, millis};
 pub use slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};
 pub(crate) use slots::{
-    INTENT_SLOT, JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, RETIRED_SLOTS, SHARED, SHARED_SLOTS,
-    is_state_slot,
+    COVERAGE_SLOT, INTENT_SLOT, JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, ORIGINS_SLOT, RETIRED_SLOTS,
+    SCHEDULE_SLOTS, SHARED, SHARED_SLOTS, is_state_slot,
 };
 
 // These are the public paths of types that `schedule/` defines. dblock imports them from there.

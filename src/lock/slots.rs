@@ -20,8 +20,24 @@ pub(crate) const ONCE_SLOT: u16 = JOURNAL_SLOT - 1;
 /// The slot of the row that remembers the highest `--order`.
 pub(crate) const ORDER_SLOT: u16 = JOURNAL_SLOT - 2;
 
+/// The slots of two more records of a scheduled job. They lie below those of shared holders,
+/// because version 0.2.1 takes only that range for state, and so leaves them alone.
+pub(crate) const ORIGINS_SLOT: u16 = SHARED_SLOTS.start - 1;
+pub(crate) const COVERAGE_SLOT: u16 = SHARED_SLOTS.start - 2;
+
+/// The slots of all records of a scheduled job.
+pub(crate) const SCHEDULE_SLOTS: [u16; 4] =
+    [SCHEDULE_SLOT, JOURNAL_SLOT, ORIGINS_SLOT, COVERAGE_SLOT];
+
 /// The slots that `dblock retire` clears.
-pub(crate) const RETIRED_SLOTS: [u16; 4] = [SCHEDULE_SLOT, JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT];
+pub(crate) const RETIRED_SLOTS: [u16; 6] = [
+    SCHEDULE_SLOT,
+    JOURNAL_SLOT,
+    ORIGINS_SLOT,
+    COVERAGE_SLOT,
+    ONCE_SLOT,
+    ORDER_SLOT,
+];
 
 /// The number of slots that a shared lock claims to have. No other lock can ask for it, and no
 /// version of dblock runs beside a holder with another number.

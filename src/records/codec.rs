@@ -6,7 +6,8 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::lock::{Claimant, Grant, Key, Now, Owner, Row, TEXT_MAX_CHARS, Token};
+use crate::lock::rules::Rows;
+use crate::lock::{Claimant, Grant, Key, Now, Owner, Row, SCHEDULE_SLOT, TEXT_MAX_CHARS, Token};
 
 /// The room in a row's four text columns, in characters.
 pub(super) const ROW_CHARS: usize = 4 * TEXT_MAX_CHARS;
@@ -51,6 +52,31 @@ pub(super) fn decode_row<T: DeserializeOwned + Default>(row: &Row) -> T {
     let columns = &row.claimant;
     let note = columns.note.as_deref().unwrap_or_default();
     decode(&[&*columns.host, &columns.user, &columns.command, note].concat())
+}
+
+/// Reads a record that belongs to a schedule. Without one it is void, because the `retire` of
+/// earlier versions leaves it behind.
+pub(super) fn read_beside_schedule<T: DeserializeOwned + Default>(rows: &Rows, slot: u16) -> T {
+    match rows.get(&slot) {
+        Some(row) if rows.contains_key(&SCHEDULE_SLOT) => decode_row(row),
+        _ => T::default(),
+    }
+}
+
+/// Writes such a record if it has changed. An empty one has no row.
+pub(super) fn write_beside_schedule<T>(rows: &mut Rows, slot: u16, record: &T, now: Now)
+where
+    T: Serialize + DeserializeOwned + Default + PartialEq,
+{
+    let Some(schedule) = rows.get(&SCHEDULE_SLOT) else {
+        return;
+    };
+    if is_default(record) {
+        rows.remove(&slot);
+    } else if *record != read_beside_schedule(rows, slot) {
+        let row = json_row(&schedule.grant.key, slot, &encode(record), now);
+        rows.insert(slot, row);
+    }
 }
 
 #[cfg(test)]

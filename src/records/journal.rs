@@ -83,7 +83,8 @@ pub(crate) struct DueRecord {
     /// How far that host's clock was ahead of the store's; 0 if they agreed well enough.
     #[serde(skip_serializing_if = "is_default")]
     pub skew: i64,
-    /// Whether a person made that start, so that it says nothing about the scheduler.
+    /// Whether that start says nothing about a mistake of the scheduler: a person made it, or a host
+    /// has a second line on purpose. Version 0.2.1 then draws no conclusion from it either.
     #[serde(skip_serializing_if = "is_default")]
     pub manual: bool,
     /// The starts that found the job still to be done, counted until the queue is full.
@@ -158,13 +159,8 @@ pub(crate) struct Missed {
 }
 
 impl Journal {
-    /// Reads the journal of a key. Without a schedule it is void, because the `retire` of earlier
-    /// versions leaves it behind.
     pub(crate) fn read(rows: &Rows) -> Self {
-        match rows.get(&JOURNAL_SLOT) {
-            Some(row) if rows.contains_key(&SCHEDULE_SLOT) => codec::decode_row(row),
-            _ => Self::default(),
-        }
+        codec::read_beside_schedule(rows, JOURNAL_SLOT)
     }
 
     /// Writes the journal with its next revision. Does nothing if the key has no schedule.

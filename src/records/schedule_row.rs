@@ -112,6 +112,17 @@ impl ScheduleRow {
         self.0.grant_time()
     }
 
+    /// Returns the token of the last success, if there has been one.
+    pub(crate) fn token(&self) -> Token {
+        self.0.grant.token
+    }
+
+    /// Returns the host of the last success, if its dblock is too old to know `--grace`.
+    pub(crate) fn old_host(&self) -> Option<&str> {
+        let host = self.last_host()?;
+        self.0.grant.owner.predates_grace().then_some(host)
+    }
+
     pub(crate) fn note(&self) -> ScheduleNote {
         codec::decode(self.0.claimant.note.as_deref().unwrap_or_default())
     }

@@ -50,13 +50,10 @@ impl Calendar {
         }
     }
 
-    /// Returns it without its zone, if that has the given name.
-    pub(crate) fn without_zone(mut self, name: Option<&str>) -> Self {
-        let own_name = self.zone.as_ref().and_then(TimeZone::iana_name);
-        if name.is_some() && own_name == name {
-            self.zone = None;
-        }
-        self
+    /// Removes the zone if it has the given name, and returns whether it had.
+    pub(crate) fn remove_zone(&mut self, name: &str) -> bool {
+        let removed = self.zone.take_if(|zone| zone.iana_name() == Some(name));
+        removed.is_some()
     }
 
     pub(crate) fn zone(&self) -> TimeZone {

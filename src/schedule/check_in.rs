@@ -5,31 +5,34 @@
 //! while it waits, and once more after its grant. Since a run checks out before its release, the
 //! lock protects the decision to run like any other data.
 //!
-//! A check-in also looks for three mistakes in the setup, each in a file of its own:
+//! A check-in also looks for three mistakes in the setup, each in files of its own:
 //!
 //! | file | the mistake |
 //! |---|---|
 //! | `clock.rs` | the host's clock is wrong |
 //! | `start_time.rs` | the scheduler starts the job at other times than `--every` says |
-//! | `two_jobs.rs` | two different jobs use one key |
+//! | `two_jobs.rs`, `clash.rs` | two different jobs use one key |
 //!
 //! Most starts of a fleet bring no news, and so write nothing.
 
+mod clash;
 mod clock;
+mod last_try;
+mod runner;
 mod start_time;
 mod two_jobs;
+mod zone;
 
 use std::time::Duration;
 
 use self::clock::HostClock;
-use super::calendar::Calendar;
 use super::decision::{Decision, SkipReason};
 use super::due::Due;
 use super::last_success;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Holder, Key, Now, Terms, Token};
-use crate::records::{Journal, ScheduleRow};
+use crate::records::ScheduleRow;
 use crate::system::moment::HostTime;
 
 /// How many starts of one due time may ask for the key and wait in its queue. The others poll, so
@@ -62,11 +65,12 @@ pub(crate) enum Stage {
 impl CheckIn {
     /// Records the start, and returns the schedule state with the [`Decision`].
     pub(crate) fn apply(&self, rows: &mut Rows, now: Now) -> ScheduleState {
-        let stored_journal = Journal::read(rows);
         let stored_row = ScheduleRow::read(rows);
         let is_unknown_job = stored_row.is_none();
-        let row = stored_row.unwrap_or_else(|| last_success::first_row(&self.key, &self.due, now));
-        let mut state = ScheduleState::from_records(&row, stored_journal.clone(), now);
+        let mut row =
+            stored_row.unwrap_or_else(|| last_success::first_row(&self.key, &self.due, now));
+        let mut state = ScheduleState::from_records(&row, rows, now);
+        let stored_journal = state.journal.clone();
 
         let decision = state.decide(self, rules::holders(rows, now));
 
@@ -77,7 +81,11 @@ impl CheckIn {
         if is_unknown_job && !is_done {
             row.write(rows);
             state.journal.set_grace_and_offset(&decision.due);
+        } else if is_done && state.has_to_adopt_named_zone(&decision.due) {
+            row.set_times(decision.due.period(), decision.due.cron_expression());
+            row.write(rows);
         }
+        state.origins.clone().write(rows, now);
         if state.journal != stored_journal {
             state.journal.clone().write(rows, now);
         }
@@ -97,11 +105,12 @@ impl ScheduleState {
         let mut due = call.due.clone();
         let mut clock = HostClock::Accepted;
         if is_arriving {
-            due = due.in_best_zone(self.proven_calendar());
+            due = self.choose_zone(due);
             clock = self.check_clock(&due, call.waited);
             due = clock.adjust(due);
         }
         due.last_due = self.last_success_before(&due);
+        due.old_host.clone_from(&self.old_host);
 
         // Does the job still have to run? After its grant, no holder is in a start's way.
         let in_the_way: &[Holder] = match call.stage {
@@ -122,6 +131,12 @@ impl ScheduleState {
             Stage::Refused | Stage::Granted(_) => false,
         };
 
+        if is_arriving && !due.attended {
+            self.note_second_line(&due);
+            let is_out_of_tries = matches!(skip_reason, Some(SkipReason::OutOfTries(_)));
+            due.reports_last_try = is_out_of_tries && self.reports_last_try(&due);
+        }
+
         // Is something wrong with the setup? Any start can show a wrong clock.
         let mut mismatch = clock.mismatch(&due);
         // If another run serves this start, that may hide a job which should have run. A person,
@@ -141,7 +156,12 @@ impl ScheduleState {
         if let Stage::Granted(token) = call.stage
             && skip_reason.is_none()
         {
+            // A second job that takes over would hide the failure of the first.
+            if !due.attended {
+                self.check_for_two_jobs_at_takeover(&due);
+            }
             self.journal.begin_run(&due, token);
+            self.note_runner(&due);
         }
         Decision {
             due,
@@ -157,16 +177,6 @@ impl ScheduleState {
     pub(crate) fn polls(&self) -> bool {
         let decision = self.decision.as_ref();
         decision.is_some_and(|decision| decision.polls)
-    }
-
-    /// Returns the stored calendar if the last start was on time by it, which suggests that its
-    /// time zone is the scheduler's.
-    fn proven_calendar(&self) -> Option<&Calendar> {
-        if self.was_started_on_time() {
-            self.calendar.as_ref()
-        } else {
-            None
-        }
     }
 
     /// Makes sure that the due time has a record, and gives the start a place in the key's queue

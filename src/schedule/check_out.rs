@@ -5,15 +5,15 @@ use super::last_success;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{End, Ending, Entry, Grant, Now, Released, to_millis};
+use crate::records::journal::Missed;
 use crate::records::{Journal, ScheduleNote, ScheduleRow};
 
 /// Records the end of a scheduled run. A duplicate, or a record that arrives after that of a
 /// later run, undoes nothing.
 pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
-    let state = ScheduleState::of(rows, now).unwrap_or_else(|| {
-        let row = last_success::first_row(&entry.grant.key, due, now);
-        ScheduleState::from_records(&row, Journal::default(), now)
-    });
+    let stored = ScheduleRow::read(rows);
+    let stored = stored.unwrap_or_else(|| last_success::first_row(&entry.grant.key, due, now));
+    let state = ScheduleState::from_records(&stored, rows, now);
     if state.is_stale(entry, due) {
         return;
     }
@@ -21,7 +21,9 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
     row.set_times(due.period(), due.cron_expression());
     row.set_note(state.note_after(entry, due));
     row.write(rows);
-    state.journal_after(entry, due).write(rows, now);
+    let (coverage, gap) = state.coverage_after(entry, due, stored.token());
+    state.journal_after(entry, due, gap).write(rows, now);
+    coverage.write(rows, now);
 }
 
 /// Records the end of a run that has no due time. A success makes up for the last due time, but
@@ -93,7 +95,7 @@ impl ScheduleState {
         note
     }
 
-    fn journal_after(&self, entry: &Entry, due: &Due) -> Journal {
+    fn journal_after(&self, entry: &Entry, due: &Due, gap: Option<Missed>) -> Journal {
         let mut journal = self.journal.clone();
         if let Some(run) = &mut journal.run
             && run.token == entry.grant.token.0
@@ -103,9 +105,9 @@ impl ScheduleState {
         if entry.succeeded() {
             journal.record_or_add(due).done = true;
             journal.last_due = Some(due.at);
-            if let Some(gap) = self.missed_before(due) {
-                journal.add_gap(gap);
-            }
+        }
+        if let Some(gap) = gap {
+            journal.add_gap(gap);
         }
         journal.set_grace_and_offset(due);
         journal

@@ -6,7 +6,7 @@ use super::due::{Due, Every};
 use super::state::ScheduleState;
 use super::{identity, last_success};
 use crate::lock::rules::Rows;
-use crate::lock::{Key, Now};
+use crate::lock::{Key, Now, to_millis};
 use crate::records::journal::Declaration;
 use crate::records::{Journal, ScheduleRow};
 use crate::system::moment::StoreTime;
@@ -71,6 +71,7 @@ pub(crate) fn declare(
         journal.set_grace_and_offset(&due);
     }
 
+    journal.grace = grace.map(to_millis);
     journal.declared = Some(declaration);
     if stored.is_none_or(|state| state.journal != journal) {
         journal.write(rows, now);
@@ -149,6 +150,16 @@ mod tests {
         let before = key.rows.clone();
         declare_on(&mut key, "web-1", "CRON_TZ=Asia/Kolkata 0 * * * *", 200);
         assert_eq!(key.rows, before);
+    }
+
+    #[test]
+    fn a_changed_grace_counts_at_once() {
+        let mut key = TestKey::with_successes(&[60]);
+        let (every, grace) = (hourly(60).every, Some(Duration::from_secs(1800)));
+        let (name, declarer) = (fixtures::key_name(), crontab_on("web-1"));
+        declare(&mut key.rows, &name, &every, grace, &declarer, now(70));
+        assert!(!key.state(150).is_overdue());
+        assert!(key.state(151).is_overdue());
     }
 
     #[test]

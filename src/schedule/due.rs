@@ -2,18 +2,26 @@
 //! uses.
 
 use std::cmp::Reverse;
+use std::iter::successors;
 use std::time::Duration;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::calendar::Calendar;
-use crate::records::{JobIdentity, Stamp};
+use crate::records::{JobIdentity, Origin, Stamp};
 use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 
 pub(super) const MINUTE: Duration = Duration::from_secs(60);
 pub(super) const HOUR: Duration = Duration::from_secs(3600);
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
+
+/// Starts that are closer than this come from the same tick of a scheduler. A start that is this
+/// early counts for the next due time, but one from the minute before does not.
+pub(super) const SAME_TICK: Duration = Duration::from_secs(30);
+
+/// A deployment takes less than a day, and a day on which the clocks change may have 23 hours.
+pub(super) const LONGEST_DEPLOYMENT: Duration = Duration::from_secs(23 * 3600);
 
 /// How far apart two lines for one key may be and still share a run, unless `--grace` says.
 const STAGGER: Duration = Duration::from_secs(1800);
@@ -37,6 +45,14 @@ impl Every {
         let [_previous, at, _next] = due_times(self, started);
         at
     }
+
+    /// Returns the due time that follows another.
+    pub(super) fn next_after<C: Clock>(&self, due_time: Moment<C>) -> Moment<C> {
+        match self {
+            Self::Interval(length) => due_time + *length,
+            Self::Calendar(calendar) => calendar.next(due_time),
+        }
+    }
 }
 
 /// Returns the grace of a cron expression whose due times are `period` apart.
@@ -52,7 +68,7 @@ pub struct Due {
     pub(crate) started: HostTime,
     /// The due time of this start, and its neighbours.
     pub(crate) at: HostTime,
-    previous: HostTime,
+    pub(super) previous: HostTime,
     pub(crate) next: HostTime,
     /// Whether a person has started it.
     pub(crate) attended: bool,
@@ -63,6 +79,9 @@ pub struct Due {
     /// The value of `--grace`.
     pub(crate) grace: Option<Duration>,
     pub(crate) job: JobIdentity,
+    pub(crate) origin: Option<Origin>,
+    /// Whether `--every` names the first of the zones that the scheduler may use.
+    pub(crate) names_zone: bool,
     /// The calendar in each zone that the scheduler may use, the likeliest first.
     zone_candidates: Vec<Calendar>,
     /// How far the host's clock is ahead of the store's, if that could select another due time,
@@ -70,6 +89,10 @@ pub struct Due {
     pub(super) skew: i64,
     /// The due time of the last success.
     pub(crate) last_due: Option<HostTime>,
+    /// Whether this start has to report that no try is left.
+    pub(crate) reports_last_try: bool,
+    /// A host of the key that would refuse `--grace`.
+    pub(crate) old_host: Option<String>,
 }
 
 impl Due {
@@ -93,9 +116,13 @@ impl Due {
             tries: None,
             grace: None,
             job: JobIdentity::default(),
+            origin: None,
+            names_zone: false,
             zone_candidates: Vec::new(),
             skew: 0,
             last_due: None,
+            reports_last_try: false,
+            old_host: None,
         }
     }
 
@@ -127,6 +154,38 @@ impl Due {
             Reverse((is_convincing, is_proven, is_on_time))
         });
         best.unwrap_or(self)
+    }
+
+    /// Returns the invocation in the zone that `--every` names, if the scheduler may use another.
+    pub(super) fn in_named_zone(&self) -> Option<Self> {
+        if !self.names_zone {
+            return None;
+        }
+        let named = self.zone_candidates.first()?;
+        Some(self.moved(Every::Calendar(named.clone()), self.started))
+    }
+
+    /// Returns whether the start is punctual in any zone that the scheduler may use.
+    pub(super) fn is_punctual_somewhere(&self) -> bool {
+        let mut calendars = self.zone_candidates.iter().cloned().map(Every::Calendar);
+        calendars.any(|every| self.started.since(every.due_time_of(self.started)) < MINUTE)
+    }
+
+    /// Returns a punctual start for the next due time.
+    pub(super) fn following(&self) -> Self {
+        Self {
+            started: self.next,
+            previous: self.at,
+            at: self.next,
+            next: self.every.next_after(self.next),
+            ..self.clone()
+        }
+    }
+
+    /// Returns the due times after this one, up to `end`.
+    pub(super) fn due_times_until(&self, end: HostTime) -> impl Iterator<Item = HostTime> {
+        let all = successors(Some(self.next), |at| Some(self.every.next_after(*at)));
+        all.take_while(move |at| *at <= end)
     }
 
     /// Returns the same invocation by another reading of its schedule or its clock.
@@ -239,7 +298,7 @@ impl Due {
     }
 
     /// Returns the time from which a run counts for the next due time instead.
-    fn latest(&self) -> HostTime {
+    pub(super) fn latest(&self) -> HostTime {
         self.at + self.spacing() / 2
     }
 
@@ -298,7 +357,7 @@ fn due_times<C: Clock>(every: &Every, started: Moment<C>) -> [Moment<C>; 3] {
             let last = calendar.last(started);
             let next = calendar.next(started);
             // The scheduler may have another clock, which is a little ahead.
-            let lead = (next.since(last) / 10).min(MINUTE);
+            let lead = (next.since(last) / 10).min(SAME_TICK);
             let is_early_for_next = next.since(started) <= lead;
             if is_early_for_next {
                 [last, next, calendar.next(next)]
@@ -315,10 +374,14 @@ mod tests {
     use crate::schedule::fixtures::{at, hourly, interval};
 
     #[test]
-    fn a_start_belongs_to_the_last_due_time_unless_the_next_is_a_minute_away() {
+    fn a_start_belongs_to_the_last_due_time_unless_the_next_is_seconds_away() {
         assert_eq!(hourly(60).at, at(60));
-        assert_eq!(hourly(118).at, at(60));
-        assert_eq!(hourly(119).at, at(120));
+        let due_time = |seconds_early| {
+            let started = at(120) - Duration::from_secs(seconds_early);
+            Due::starting_at(hourly(60).every, started).at
+        };
+        assert_eq!(due_time(59), at(60));
+        assert_eq!(due_time(20), at(120));
     }
 
     #[test]

@@ -65,7 +65,7 @@ impl ScheduleState {
         is_current.then_some(conflict)
     }
 
-    fn two_jobs(&self) -> Option<Mismatch> {
+    pub(super) fn two_jobs(&self) -> Option<Mismatch> {
         let jobs = self.current_conflict()?.jobs.clone()?;
         Some(Mismatch::Jobs(Box::new(jobs)))
     }

@@ -9,7 +9,7 @@ use crate::lock::rules::Rows;
 use crate::lock::{
     Claimant, Ending, Entry, Grant, Holder, Key, Kind, Now, Owner, Phase, Row, State, Token,
 };
-use crate::records::JobIdentity;
+use crate::records::{JobIdentity, Origin};
 use crate::system::moment::{Clock, Moment, StoreTime};
 
 pub(super) fn at<C: Clock>(minute: u32) -> Moment<C> {
@@ -36,7 +36,16 @@ pub(super) fn key_name() -> Key {
 
 /// Returns a start of a job that is due at each full hour.
 pub(super) fn start(host: &str, command: &str, minute: u32) -> Due {
-    let calendar = "CRON_TZ=UTC 0 * * * *".parse().expect("a calendar");
+    any_start(host, "0 * * * *", command, minute)
+}
+
+/// Returns a start of `report` under other fields.
+pub(super) fn start_of_line(host: &str, fields: &str, minute: u32) -> Due {
+    any_start(host, fields, "report", minute)
+}
+
+fn any_start(host: &str, fields: &str, command: &str, minute: u32) -> Due {
+    let calendar = format!("CRON_TZ=UTC {fields}").parse().expect("a calendar");
     let who = Claimant {
         host: host.into(),
         command: command.into(),
@@ -44,10 +53,11 @@ pub(super) fn start(host: &str, command: &str, minute: u32) -> Due {
     };
     let mut due = Due::starting_at(Every::Calendar(calendar), at(minute));
     due.job = JobIdentity::new(&who, None);
+    due.origin = Some(Origin::new(host, "", command, None));
     due
 }
 
-/// Returns such a start of `report` on web-1.
+/// Returns an hourly start of `report` on web-1.
 pub(super) fn hourly(minute: u32) -> Due {
     start("web-1", "report", minute)
 }

@@ -1,7 +1,7 @@
 //! What identifies a scheduled job, so that two jobs under one key can be told apart.
 
 use crate::lock::Claimant;
-use crate::records::JobIdentity;
+use crate::records::{JobIdentity, Origin};
 
 /// The longest stored command, and the longest other name, in characters.
 const COMMAND_MAX: usize = 56;
@@ -12,7 +12,7 @@ const LONG_NUMBER_DIGITS: usize = 4;
 
 impl JobIdentity {
     pub(crate) fn new(who: &Claimant, schema: Option<&str>) -> Self {
-        let schema = schema.filter(|name| *name != "public");
+        let schema = without_default(schema);
         let constant = constant_part(&who.command, &who.host) + schema.unwrap_or_default();
         Self {
             id: crc32fast::hash(constant.as_bytes()),
@@ -22,11 +22,43 @@ impl JobIdentity {
         }
     }
 
-    /// Returns the name of the program, without its directory.
+    /// Returns the name of the program, as far as the shortened command shows it.
     pub(super) fn program(&self) -> &str {
-        let path = self.command.split(' ').next().unwrap_or_default();
-        path.rsplit('/').next().unwrap_or_default()
+        program(&self.command)
     }
+
+    /// Returns a checksum of all fields.
+    pub(super) fn checksum(&self) -> u32 {
+        digest(&[&self.id.to_string(), &self.host, &self.command])
+    }
+}
+
+impl Origin {
+    /// `command` is whole, but has its secrets masked: a digest would allow guessing them.
+    /// `machine` tells apart the clones of a host.
+    pub(crate) fn new(host: &str, machine: &str, command: &str, schema: Option<&str>) -> Self {
+        let schema = without_default(schema).unwrap_or_default();
+        Self {
+            machine: digest(&[host, machine]),
+            command: digest(&[command, schema]),
+            anonymous: digest(&[&without_host(command, host), schema]),
+            program: digest(&[program(command), schema]),
+        }
+    }
+}
+
+fn digest(parts: &[&str]) -> u32 {
+    crc32fast::hash(parts.join("\0").as_bytes())
+}
+
+fn without_default(schema: Option<&str>) -> Option<&str> {
+    schema.filter(|name| *name != "public")
+}
+
+/// Returns the name of a command's program, without its directory.
+fn program(command: &str) -> &str {
+    let path = command.split(' ').next().unwrap_or_default();
+    path.rsplit('/').next().unwrap_or_default()
 }
 
 /// Returns a host's name as the journal has it.
@@ -41,9 +73,11 @@ fn without_domain(host: &str) -> &str {
 /// Removes what differs between the starts of one job: the host's name, and dates, times and
 /// other long numbers.
 fn constant_part(command: &str, host: &str) -> String {
-    let command = without_word(command, host);
-    let command = without_word(&command, without_domain(host));
-    without_long_numbers(&command)
+    without_long_numbers(&without_host(command, host))
+}
+
+fn without_host(command: &str, host: &str) -> String {
+    without_word(&without_word(command, host), without_domain(host))
 }
 
 /// Removes numbers such as `2027-01-05`. A short number stays, because `--shard 2` tells jobs

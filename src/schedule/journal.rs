@@ -51,6 +51,24 @@ impl Journal {
         &mut self.dues[index]
     }
 
+    /// Returns the record before that of a start's due time.
+    pub(super) fn record_before(&self, due: &Due) -> Option<&DueRecord> {
+        self.dues[..self.position(due)?].last()
+    }
+
+    /// Returns whether a due time is the one before that of a start: the last that had a start, or
+    /// the last of the start's own line.
+    pub(super) fn precedes(&self, due_time: HostTime, due: &Due) -> bool {
+        let recorded = self.record_before(due).map(|record| record.stamp.at);
+        recorded == Some(due_time) || due.previous == due_time
+    }
+
+    /// Returns whether a due time is among the last three, so that one without a start is forgiven.
+    pub(super) fn is_recent(&self, due_time: HostTime) -> bool {
+        let mut last_three = self.dues.iter().rev().take(3);
+        last_three.any(|record| record.stamp.at == due_time)
+    }
+
     fn position(&self, due: &Due) -> Option<usize> {
         self.dues.iter().rposition(|record| record.belongs_to(due))
     }

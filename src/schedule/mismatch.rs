@@ -20,6 +20,8 @@ pub(crate) enum Mismatch {
     },
     /// The job that ran, and another one under the same key.
     Jobs(Box<[JobIdentity; 2]>),
+    /// The same, if they may as well be one job. This is printed once, and is no diagnosis.
+    MaybeTwoJobs(Box<[JobIdentity; 2]>),
     /// A host's clock is ahead of the store's by `skew` milliseconds.
     Clock { host: String, skew: i64 },
     /// Hosts have different due times, and each ran the job.

@@ -12,7 +12,7 @@ use crate::records::journal::{GAPS_MAX, Missed, keep_last};
 use crate::system::moment::StoreTime;
 
 /// The most due times that are counted as missed in one gap. Each takes a search in the calendar.
-const MISSED_MAX: usize = 1000;
+pub(super) const MISSED_MAX: usize = 1000;
 
 /// Records that somebody has been told of the gap that ends with the due time `last`.
 pub(crate) fn note_told(rows: &mut Rows, last: StoreTime, now: Now) {
@@ -28,8 +28,10 @@ pub(crate) fn note_told(rows: &mut Rows, last: StoreTime, now: Now) {
 
 impl Journal {
     /// Records a new gap. Of the one before it, only the first and the last due time are kept.
-    pub(super) fn add_gap(&mut self, gap: Missed) {
+    pub(super) fn add_gap(&mut self, mut gap: Missed) {
+        gap.total = gap.count;
         if let Some(previous) = self.missed {
+            gap.total = gap.count.saturating_add(previous.total);
             self.gaps.push((previous.first, previous.last));
             keep_last(&mut self.gaps, GAPS_MAX);
         }
@@ -61,38 +63,49 @@ impl ScheduleState {
             Some(calendar) => calendar.next(self.due_at().just_before()),
             None => self.due_at(),
         };
-        let (count, last) = count_due_times(first, due)?;
-        let known = self.missed().unwrap_or_default();
+        let gap = Missed::between(first, due)?;
         // A repeated call brings the same gap again.
-        if last <= known.last {
-            return None;
-        }
-        Some(Missed {
-            count,
-            first,
-            last,
-            total: known.total.saturating_add(count),
-            told: false,
-        })
+        let is_new = gap.last > self.missed().unwrap_or_default().last;
+        is_new.then_some(gap)
     }
 }
 
-/// Returns how many due times from `first` on lie before `due`, and the last of them. Returns
-/// `None` if there are none.
-fn count_due_times(first: StoreTime, due: &Due) -> Option<(u64, StoreTime)> {
-    let end = due.earliest().taken_as_store_time();
-    let next = |at: &StoreTime| match due.calendar() {
-        Some(calendar) => Some(calendar.next(*at)),
-        None => Some(*at + due.period()),
-    };
-    let due_times = successors(Some(first), next).take_while(|at| *at <= end);
-    let (count, last_counted) = (1..).zip(due_times.take(MISSED_MAX)).last()?;
-    // A calendar knows the last one even if the count has stopped short of it.
-    let last = match due.calendar() {
-        Some(calendar) => calendar.last(end),
-        None => last_counted,
-    };
-    Some((count, last))
+impl Missed {
+    pub(super) fn once(due_time: StoreTime) -> Self {
+        Self {
+            count: 1,
+            first: due_time,
+            last: due_time,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the due times from `first` on that lie before `due`, if there are any.
+    pub(super) fn between(first: StoreTime, due: &Due) -> Option<Self> {
+        let end = due.earliest().taken_as_store_time();
+        let next = |at: &StoreTime| Some(due.every.next_after(*at));
+        let due_times = successors(Some(first), next).take_while(|at| *at <= end);
+        let (count, last_counted) = (1..).zip(due_times.take(MISSED_MAX)).last()?;
+        // A calendar knows the last one even if the count has stopped short of it.
+        let last = match due.calendar() {
+            Some(calendar) => calendar.last(end),
+            None => last_counted,
+        };
+        Some(Self {
+            count,
+            last,
+            ..Self::once(first)
+        })
+    }
+
+    /// Joins a gap and a later one.
+    pub(super) fn and(self, later: Self) -> Self {
+        Self {
+            count: self.count.saturating_add(later.count),
+            last: later.last,
+            ..self
+        }
+    }
 }
 
 #[cfg(test)]

@@ -6,8 +6,10 @@
 //! | `calendar.rs`, `due.rs` | which due time a start belongs to |
 //! | `identity.rs` | whether two commands are the same job |
 //! | `check_in.rs` | what a start records, and whether it has something to report |
+//! | `suspicion.rs` | whether hosts may be running two jobs under one key |
 //! | `skip_reason.rs` | whether a start has to run the job |
 //! | `check_out.rs`, `missed.rs` | what the end of a run records |
+//! | `coverage.rs` | what it means for replaced lines, and for the due times that it has outlasted |
 //! | `last_success.rs` | what any run records, even one without `--every` |
 //! | `declaration.rs` | what `dblock crontab --declare` records |
 //! | `journal.rs` | which entries of the journal belong to a start |
@@ -19,6 +21,7 @@
 mod calendar;
 mod check_in;
 mod check_out;
+mod coverage;
 mod decision;
 mod declaration;
 mod due;
@@ -35,6 +38,7 @@ mod skip_reason;
 mod state;
 #[cfg(test)]
 mod stored_format;
+mod suspicion;
 
 pub use calendar::Calendar;
 pub(crate) use calendar::named_zone;
@@ -52,3 +56,4 @@ pub(crate) use mismatch::Mismatch;
 pub(crate) use missed::note_told;
 pub(crate) use overdue::is_usual;
 pub use state::ScheduleState;
+pub(crate) use suspicion::note_suspicion_told;

@@ -8,7 +8,7 @@ use super::due::{Due, Every};
 use super::last_success::Schedule;
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now, Row};
-use crate::records::{Journal, ScheduleNote, ScheduleRow};
+use crate::records::{Coverage, Journal, Origins, ScheduleNote, ScheduleRow};
 use crate::system::moment::StoreTime;
 
 /// The stored state of a scheduled job.
@@ -25,6 +25,10 @@ pub struct ScheduleState {
     pub(super) note: ScheduleNote,
     /// What happened at the last due times.
     pub(super) journal: Journal,
+    pub(super) origins: Origins,
+    pub(super) coverage: Coverage,
+    /// The host of the last success, if it would refuse `--grace`.
+    pub(crate) old_host: Option<String>,
     /// The answer to a start that has checked in.
     pub(crate) decision: Option<Box<Decision>>,
 }
@@ -39,6 +43,9 @@ impl ScheduleState {
             running: None,
             note: ScheduleNote::default(),
             journal: Journal::default(),
+            origins: Origins::default(),
+            coverage: Coverage::default(),
+            old_host: None,
             decision: None,
         }
     }
@@ -46,7 +53,7 @@ impl ScheduleState {
     /// Reads the schedule state in a key's rows, if it has one.
     pub(crate) fn of(rows: &Rows, now: Now) -> Option<Self> {
         let row = ScheduleRow::read(rows)?;
-        Some(Self::from_records(&row, Journal::read(rows), now))
+        Some(Self::from_records(&row, rows, now))
     }
 
     /// Reads the schedule states in the rows of several keys, which are sorted by key.
@@ -64,7 +71,9 @@ impl ScheduleState {
         states
     }
 
-    pub(super) fn from_records(row: &ScheduleRow, journal: Journal, now: Now) -> Self {
+    /// `row` may be one that is not yet among the key's `rows`.
+    pub(super) fn from_records(row: &ScheduleRow, rows: &Rows, now: Now) -> Self {
+        let journal = Journal::read(rows);
         // The journal has the zone's offset at the due time after that of the last run.
         let last_due = match &journal.run {
             Some(run) => run.due,
@@ -76,6 +85,9 @@ impl ScheduleState {
             calendar: calendar.map(|calendar| calendar.or_at_offset(journal.offset, next_due)),
             note: row.note(),
             journal,
+            origins: Origins::read(rows),
+            coverage: Coverage::read(rows),
+            old_host: row.old_host().map(str::to_owned),
             ..Self::new(Schedule::of(row, now), now.store_time())
         }
     }

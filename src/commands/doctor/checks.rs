@@ -6,9 +6,11 @@
 use std::time::Duration;
 
 use crate::commands::trial::Trial;
-use crate::health::Diagnosis;
+use crate::health::{Diagnosis, mismatch};
 use crate::lease::Timeline;
 use crate::lock::{Key, Ttl};
+use crate::output::text::plain;
+use crate::schedule::ScheduleState;
 use crate::store::{Finding, JOBS, ORIGIN};
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -193,6 +195,16 @@ pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
         findings.push(Finding::warning(JOBS, observed, why, "dblock status"));
     }
     findings
+}
+
+/// A suspicion is no warning, because the fleet may well be correct.
+pub(super) fn suspicions(schedules: &[ScheduleState]) -> Vec<Finding> {
+    let note = |schedule: &ScheduleState| {
+        let (problem, step) = mismatch::suspicion(&schedule.suspicion()?.jobs);
+        let text = format!("{}: {problem}; {step}", schedule.key());
+        Some(Finding::fine(JOBS, plain(&text)))
+    };
+    schedules.iter().filter_map(note).collect()
 }
 
 /// Completes the advice for missing tables: the account of a job is rarely allowed to

@@ -16,7 +16,7 @@ use crate::lease::Timeline;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Kind};
 use crate::output;
-use crate::records::{Condition, JobIdentity};
+use crate::records::{Condition, JobIdentity, Origin};
 use crate::schedule::{Due, Every};
 use crate::system::signals::Inherited;
 use crate::system::{clock, processes, terminal};
@@ -107,14 +107,16 @@ impl RunSpec {
 
     /// Returns the due time that this start belongs to, if the job is a scheduled one.
     pub(super) fn due(&self, who: &Claimant, settings: &config::Settings) -> Option<Due> {
-        let every = match self.every.clone()? {
-            // Debian's cron passes CRON_TZ on without obeying it, so the start has to show the zone.
-            Every::Calendar(calendar) => {
-                Every::Calendar(calendar.without_zone(config::cron_tz().as_deref()))
-            }
-            interval => interval,
-        };
+        let mut every = self.every.clone()?;
+        let mut names_zone = false;
+        // Debian's cron passes CRON_TZ on without obeying it, so the start has to show the zone.
+        if let Every::Calendar(calendar) = &mut every
+            && let Some(name) = config::cron_tz()
+        {
+            names_zone = calendar.remove_zone(&name);
+        }
         let mut due = Due::starting_at(every, clock::host_time());
+        due.names_zone = names_zone;
         due.tries = self.tries;
         due.grace = self.grace;
         due.attended = match self.trigger {
@@ -122,7 +124,10 @@ impl RunSpec {
             None => output::is_attended(),
         };
         due.catches_up = processes::is_reboot_job();
-        due.job = JobIdentity::new(who, settings.schema.as_deref());
+        let schema = settings.schema.as_deref();
+        due.job = JobIdentity::new(who, schema);
+        let command = config::whole_command(&self.command);
+        due.origin = Some(Origin::new(&who.host, &config::machine(), &command, schema));
         Some(due.in_one_of(&config::cron_zones()))
     }
 

@@ -7,13 +7,11 @@ use std::time::Duration;
 
 use crate::lock::Holder;
 use crate::records::journal::{DROPPED_MAX, keep_last};
-use crate::schedule::due::Due;
+use crate::schedule::due::{Due, SAME_TICK};
+use crate::schedule::identity::short_host;
 use crate::schedule::mismatch::Mismatch;
 use crate::schedule::state::ScheduleState;
 use crate::system::moment::HostTime;
-
-/// Starts that are closer than this come from the same tick of the hosts' schedulers.
-const SAME_TICK: Duration = Duration::from_secs(30);
 
 impl ScheduleState {
     /// Looks at a start that another run serves. It is recorded as dropped if it is within the
@@ -22,6 +20,12 @@ impl ScheduleState {
     /// Returns the mismatch if this start is the one to report it.
     pub(super) fn check_start_time(&mut self, due: &Due, holders: &[Holder]) -> Option<Mismatch> {
         if due.is_on_time() || self.time_since_serving_start(due, holders) <= due.grace() {
+            return None;
+        }
+        // Each host may start an interval job at a time of its own. And of two hosts that read
+        // `CRON_TZ` differently, each is right.
+        let is_own_turn = due.is_interval() && !self.is_served_by_own_host(due, holders);
+        if is_own_turn || (due.names_zone && due.is_punctual_somewhere()) {
             return None;
         }
 
@@ -43,6 +47,15 @@ impl ScheduleState {
         let mismatch = self.describe_starts(due.calendar());
         let is_other_zone = matches!(mismatch, Mismatch::Starts { offset, .. } if offset.is_some());
         (is_first_of_due_time || is_other_zone).then_some(mismatch)
+    }
+
+    fn is_served_by_own_host(&self, due: &Due, holders: &[Holder]) -> bool {
+        if let Some(pair) = self.pair(due) {
+            return pair.has_one_host();
+        }
+        let running = holders.iter().find(|holder| holder.is_running());
+        let host = running.map(|run| &*run.claimant.host).or(self.last_host());
+        host.is_some_and(|host| short_host(host) == due.job.host)
     }
 
     /// Returns how long before this start the run that serves it was started.

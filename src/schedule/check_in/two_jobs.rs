@@ -2,33 +2,80 @@
 //!
 //! Two different commands are not yet two jobs: during a deployment, hosts have different versions
 //! of one job. So the journal first records a [`Conflict`], and it is reported only once it is
-//! certain.
+//! certain. Version 0.2.1 reads that verdict too, and so does not contradict it.
+//!
+//! | the start and the run have | verdict |
+//! |---|---|
+//! | one command, apart from the names of their hosts | one job |
+//! | one host and one minute, twice in a row | two jobs: see `clash.rs` |
+//! | one program, on two hosts | at most a suspicion: see `suspicion.rs` |
+//! | anything else | two jobs if their ids differ, and [`are_two_jobs`] |
 
-use std::time::Duration;
-
-use crate::records::JobIdentity;
-use crate::records::journal::{CONFLICT_IDS_MAX, Conflict, RunRecord};
-use crate::schedule::due::{Due, MINUTE};
+use super::runner::Pair;
+use crate::records::journal::{CONFLICT_IDS_MAX, Conflict};
+use crate::records::origins::Variant;
+use crate::records::{JobIdentity, Origin};
+use crate::schedule::due::{Due, LONGEST_DEPLOYMENT, MINUTE};
 use crate::schedule::mismatch::Mismatch;
 use crate::schedule::state::ScheduleState;
 
-/// A deployment takes less than a day, and a day on which the clocks change may have 23 hours.
-const LONGEST_DEPLOYMENT: Duration = Duration::from_secs(23 * 3600);
-
 impl ScheduleState {
-    /// Looks at a start that another run serves, and records a conflict if that run has another
-    /// command.
+    /// Looks at a start that another run serves, and records what their commands show.
     ///
     /// Returns the mismatch if this start is the one to report it: the first of its due time for
-    /// which the conflict is certain.
+    /// which the conflict is certain, or the first of all for a suspicion.
     pub(super) fn check_for_two_jobs(&mut self, due: &Due) -> Option<Mismatch> {
-        let run = self.journal.run_for(due)?.clone();
+        let pair = self.pair(due)?;
         // A person may run any command under the key.
-        if run.manual || run.job.id == due.job.id {
+        if pair.run.manual {
             return None;
         }
+        if let Some(other_job) = self.prove_two_jobs(&pair) {
+            return self.record_conflict(&pair, other_job, true);
+        }
+        let may_be_variants = pair.has_one_program() && !pair.has_one_host();
+        if !pair.has_one_command() && !may_be_variants {
+            return self.compare_ids(&pair);
+        }
+        let variant = |job: &JobIdentity, origin: Option<Origin>| Variant {
+            id: job.id,
+            anonymous: origin.map(|origin| origin.anonymous),
+            last: pair.run.due,
+        };
+        let commands = [
+            variant(&pair.run.job, pair.runner),
+            variant(&due.job, due.origin),
+        ];
+        let differing = (!pair.has_one_command()).then(|| pair.jobs());
+        self.follow_variants(due, commands, differing)
+    }
 
-        let mut conflict = match self.continued_conflict(&due.job, &run) {
+    /// Looks at a start that is about to run the job after a run for the same due time has failed.
+    pub(super) fn check_for_two_jobs_at_takeover(&mut self, due: &Due) {
+        if let Some(pair) = self.pair(due)
+            && !pair.run.manual
+            && self.prove_two_jobs(&pair).is_some()
+        {
+            self.record_conflict(&pair, due.job.clone(), true);
+        }
+    }
+
+    /// Goes by the ids of two commands, which ignore dates.
+    fn compare_ids(&mut self, pair: &Pair<'_>) -> Option<Mismatch> {
+        if pair.run.job.id == pair.due.job.id {
+            return None;
+        }
+        self.record_conflict(pair, pair.due.job.clone(), false)
+    }
+
+    fn record_conflict(
+        &mut self,
+        pair: &Pair<'_>,
+        other_job: JobIdentity,
+        is_proven: bool,
+    ) -> Option<Mismatch> {
+        let run = &pair.run;
+        let mut conflict = match self.continued_conflict(pair) {
             Some(conflict) => conflict.clone(),
             None => Conflict {
                 first: run.due,
@@ -37,15 +84,19 @@ impl ScheduleState {
         };
         // A conflict names its two jobs only once it is certain.
         let was_certain = conflict.jobs.is_some();
-        let is_certain = was_certain || are_two_jobs(due, &run, &conflict);
+        let is_certain = is_proven || was_certain || are_two_jobs(pair, &conflict);
         let is_reported_for_due_time = was_certain && conflict.last == run.due;
+        // The conflict has room for only a few ids, so an unknown one does not end it.
+        if !is_certain && self.two_jobs().is_some() {
+            return None;
+        }
 
         conflict.add(&run.job);
-        conflict.add(&due.job);
+        conflict.add(&other_job);
         conflict.last = run.due;
         let mut mismatch = None;
         if is_certain && !is_reported_for_due_time {
-            let jobs = [run.job, due.job.clone()];
+            let jobs = [run.job.clone(), other_job];
             conflict.jobs = Some(jobs.clone());
             mismatch = Some(Mismatch::Jobs(Box::new(jobs)));
         }
@@ -53,29 +104,29 @@ impl ScheduleState {
         mismatch
     }
 
-    /// Returns the recorded conflict, if the one between `skipped` and `run` is a part of it.
-    fn continued_conflict(&self, skipped: &JobIdentity, run: &RunRecord) -> Option<&Conflict> {
+    /// Returns the recorded conflict, if the one within a pair is a part of it.
+    fn continued_conflict(&self, pair: &Pair<'_>) -> Option<&Conflict> {
+        let (skipped, run) = (&pair.due.job, &pair.run);
         let conflict = self.journal.conflict.as_ref()?;
         let same_due_time = conflict.last == run.due;
         let same_commands = conflict.includes(skipped) && conflict.includes(&run.job);
         // Between hosts, a conflict that has paused is taken for another deployment.
-        let same_host = skipped.host == run.job.host;
         let is_recent = self.current_conflict().is_some();
-        let comes_again = same_commands && (same_host || is_recent);
+        let comes_again = same_commands && (pair.has_one_host() || is_recent);
         (same_due_time || comes_again).then_some(conflict)
     }
 }
 
 /// Returns whether a start and the run that serves it cannot be versions of one job. `conflict` is
 /// what was known before this start.
-fn are_two_jobs(due: &Due, run: &RunRecord, conflict: &Conflict) -> bool {
+fn are_two_jobs(pair: &Pair<'_>, conflict: &Conflict) -> bool {
+    let Pair { due, run, .. } = pair;
     let skipped = &due.job;
     let other_schema = skipped.schema != run.job.schema;
 
-    let same_host = skipped.host == run.job.host;
+    let same_host = pair.has_one_host();
     let started_together = due.started.since(run.started) < MINUTE;
-    let other_program = skipped.program() != run.job.program();
-    let two_lines_on_one_host = same_host && started_together && other_program;
+    let two_lines_on_one_host = same_host && started_together && !pair.has_one_program();
 
     // One host has only one version at a time, so there a second due time is proof enough.
     let same_commands = conflict.includes(skipped) && conflict.includes(&run.job);
@@ -176,6 +227,7 @@ mod tests {
         let mut other = start("web-2", "report", 60);
         other.job.id += 1;
         other.job.schema = Some("shop".into());
+        other.origin = Some(Origin::new("web-2", "", "report", Some("shop")));
         let mismatch = key.arrive(&other).mismatch;
         assert!(matches!(mismatch, Some(Mismatch::Jobs(_))));
     }

@@ -1,7 +1,7 @@
 //! The cells in which a key remembers something, and how to copy them from server to server.
 
 use super::contract::{Change, Mutation, Name, Snapshot};
-use crate::lock::{JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, Phase, SCHEDULE_SLOT};
+use crate::lock::{ONCE_SLOT, ORDER_SLOT, Phase, SCHEDULE_SLOTS};
 use crate::records::{Mark, MarkKind};
 use crate::schedule::ScheduleState;
 
@@ -20,7 +20,7 @@ impl RecordKind {
         match self {
             Self::Once => &[ONCE_SLOT],
             Self::Order => &[ORDER_SLOT],
-            Self::Schedule => &[SCHEDULE_SLOT, JOURNAL_SLOT],
+            Self::Schedule => &SCHEDULE_SLOTS,
         }
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::client::ReconnectingClient;
 use super::schema::LOCKS;
 use super::sql::{NOW, SQL};
-use crate::lock::{Claimant, Grant, INTENT_SLOT, Key, Request, Revive, SCHEDULE_SLOT};
+use crate::lock::{Claimant, Grant, Key, Request, Revive, SCHEDULE_SLOT, SHARED_SLOTS, SLOTS_MAX};
 use crate::store::SWEEP;
 use crate::store::sql::{Assignment, Dialect, LockTable, into, join};
 
@@ -84,7 +84,11 @@ pub(super) fn await_fences(request: &Request) -> String {
 fn of_rivals(request: &Request) -> String {
     let key = SQL.of_keys([&request.key]);
     let slots = request.terms.slots;
-    format!("{key} AND slots NOT IN (0,{slots}) AND slot<{INTENT_SLOT}")
+    let is_for_jobs = format!(
+        "(slot<{SLOTS_MAX} OR slot>={} AND slot<{})",
+        SHARED_SLOTS.start, SHARED_SLOTS.end
+    );
+    format!("{key} AND slots NOT IN (0,{slots}) AND {is_for_jobs}")
 }
 
 pub(super) fn block(key: &Key, length: Option<Duration>, by: &Claimant) -> String {

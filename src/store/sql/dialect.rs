@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::lock::{Grant, JOURNAL_SLOT, Key, Owner, SCHEDULE_SLOT, to_millis};
+use crate::lock::{Grant, Key, Owner, SCHEDULE_SLOTS, to_millis};
 
 /// A database's syntax for the parts of SQL that are not portable.
 #[derive(Debug)]
@@ -109,10 +109,8 @@ impl Dialect {
 
     /// Matches the schedule state of a key, or of all keys.
     pub(crate) fn of_schedules(&self, key: Option<&Key>) -> String {
-        format!(
-            "slot IN ({JOURNAL_SLOT},{SCHEDULE_SLOT}) AND {}",
-            self.of_keys(key)
-        )
+        let slots = SCHEDULE_SLOTS.map(|slot| slot.to_string()).join(",");
+        format!("slot IN ({slots}) AND {}", self.of_keys(key))
     }
 
     /// Matches the history entry of a grant by its primary key.

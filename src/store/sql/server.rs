@@ -10,8 +10,8 @@ use super::packet::{SqlClient, StatementResult};
 use super::tables::{Tables, page};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Acquired, Grant, Holder, Key, Now, Renewed, Request, Revive, Revocation, Row, SHARED_SLOTS,
-    SLOTS_MAX, State, is_state_slot,
+    Acquired, COVERAGE_SLOT, Grant, Holder, Key, Now, Renewed, Request, Revive, Revocation, Row,
+    SHARED_SLOTS, SLOTS_MAX, State, is_state_slot,
 };
 use crate::store::{Finding, Page, Result, Retention, StoreError};
 
@@ -42,11 +42,13 @@ pub(crate) trait LockTable: Tables + SqlClient {
             let before = Rows::from_iter(found.into_iter().map(|(row, _)| (row.grant.slot, row)));
             let mut rows = before.clone();
             let answer = rule(&mut rows, now);
-            // The journal comes first, because it is the row that others compete for, and a run
-            // that the schedule already has is not recorded again.
-            let changed = rows.values().filter(|row| {
+            // The journal comes before the schedule, because it is the row that others compete for,
+            // and a run that the schedule already has is not recorded again. The coverage comes
+            // last, because it hands its gaps over to the journal.
+            let mut changed = Vec::from_iter(rows.values().filter(|row| {
                 is_state_slot(row.grant.slot) && before.get(&row.grant.slot) != Some(row)
-            });
+            }));
+            changed.sort_by_key(|row| row.grant.slot == COVERAGE_SLOT);
             for row in changed {
                 if self.execute(&write_state::<Self>(row, before.get(&row.grant.slot)))? == 0 {
                     continue 'attempts;

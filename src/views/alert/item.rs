@@ -18,6 +18,7 @@ pub(super) enum AlertEvent {
     Reminder,
     Recovered,
     Missed,
+    Suspected,
 }
 
 /// Scripts rely on its JSON fields.
@@ -74,6 +75,14 @@ impl AlertItem {
             Notice::Missed(diagnosis) => {
                 Self::of_diagnosis(AlertEvent::Missed, key, diagnosis, None)
             }
+            Notice::Suspected { problem, step } => Self {
+                key: Some(key.clone()),
+                ..Self::new(
+                    AlertEvent::Suspected,
+                    &format!("{key}: {problem}"),
+                    Some(step),
+                )
+            },
         }
     }
 
@@ -115,6 +124,7 @@ impl AlertItem {
         let what = match (self.event, &self.diagnosis) {
             (AlertEvent::StoreDown, _) => "the store is down",
             (AlertEvent::StoreUp, _) => "the store is back",
+            (AlertEvent::Suspected, _) => "may be two jobs",
             (AlertEvent::Recovered, _) | (_, None) => "RECOVERED",
             (_, Some(diagnosis)) => diagnosis,
         };

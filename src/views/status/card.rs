@@ -1,7 +1,7 @@
 //! The card, or detail view, of a key: its holders, waiters, runs and diagnosis.
 
 use crate::health::suggestions::way_to_free;
-use crate::health::{Diagnosis, Facts, NextStep, Overview};
+use crate::health::{Diagnosis, Facts, NextStep, Overview, mismatch};
 use crate::lock::{Entry, Holder, Key, Kind, SHARED, State};
 use crate::output::screen::{Screen, Tone, max_width, shortened, wrapped};
 use crate::output::sentences::{at_host, end_of, frequency, missed_times};
@@ -252,7 +252,7 @@ impl Card {
         }
     }
 
-    /// Adds the next due time, and the last ones that were missed.
+    /// Adds the next due time, the last ones that had no run, and a suspicion of two jobs.
     fn due_times(&mut self, schedule: &ScheduleState, now: HostTime) {
         let every = frequency(schedule);
         let due = match schedule.late() {
@@ -265,6 +265,19 @@ impl Card {
         self.add("due", &due);
         if let Some(missed) = schedule.missed() {
             self.add("missed", &missed_times(missed, now));
+        }
+        if let Some(overrun) = schedule.overrun() {
+            let ended = moment_in_zone(overrun.ended, now);
+            let due_times = match overrun.count {
+                1 => "1 due time".to_owned(),
+                count => format!("{count} due times"),
+            };
+            let text = format!("{due_times}, by long runs; the last of them ended {ended}");
+            self.add("covered", &text);
+        }
+        if let Some(suspicion) = schedule.suspicion() {
+            let (problem, step) = mismatch::suspicion(&suspicion.jobs);
+            self.add("note", &plain(&format!("{problem}; {step}")));
         }
     }
 }

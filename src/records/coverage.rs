@@ -1,0 +1,69 @@
+//! The due times that had no run of their own, and that the journal does not know of: those of
+//! lines that another line has replaced, and those that passed during a long run. Most keys have
+//! neither, and so no such record.
+
+use serde::{Deserialize, Serialize};
+
+use super::codec::{self, ROW_CHARS, is_default};
+use super::journal::Missed;
+use crate::lock::rules::Rows;
+use crate::lock::{COVERAGE_SLOT, Now};
+use crate::system::moment::{HostTime, StoreTime};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Coverage {
+    /// The lines in the order in which they were replaced.
+    #[serde(skip_serializing_if = "is_default")]
+    pub lines: Vec<ReplacedLine>,
+    /// The token of the last success that these lines know of.
+    #[serde(skip_serializing_if = "is_default")]
+    pub token: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub overrun: Option<Overrun>,
+}
+
+/// A line that the alarm no longer follows. It may have been removed, or it may start again.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ReplacedLine {
+    /// The cron expression.
+    pub every: String,
+    /// Like the fields of the journal.
+    #[serde(skip_serializing_if = "is_default")]
+    pub grace: Option<u64>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub offset: Option<i32>,
+    /// When it was replaced.
+    pub since: StoreTime,
+    /// Its first due time that a success may still cover.
+    pub next: HostTime,
+    /// Its due times before that one which no success has covered.
+    #[serde(skip_serializing_if = "is_default")]
+    pub missed: Option<Missed>,
+}
+
+/// The due times that have passed while a run was still going.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Overrun {
+    pub count: u64,
+    /// The end of the last such run.
+    pub ended: StoreTime,
+    /// The last of these due times, as long as it may still get a run of its own.
+    pub open: Option<HostTime>,
+}
+
+impl Coverage {
+    pub(crate) fn read(rows: &Rows) -> Self {
+        codec::read_beside_schedule(rows, COVERAGE_SLOT)
+    }
+
+    /// Writes the record unless it is stored already. The oldest lines go if it does not fit.
+    pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
+        while codec::encode(&self).chars().count() > ROW_CHARS {
+            self.lines.remove(0);
+        }
+        codec::write_beside_schedule(rows, COVERAGE_SLOT, &self, now);
+    }
+}

@@ -1,0 +1,58 @@
+//! Decides which starts say that their due time has no try left.
+
+use super::clash::are_together;
+use crate::schedule::due::Due;
+use crate::schedule::state::ScheduleState;
+
+impl ScheduleState {
+    /// Returns whether a start that finds no try left has to say so, and records that it does.
+    ///
+    /// The hosts that started together with the failed run add nothing to its own report. A later
+    /// start may be a person's "run now". It may also be a line that asks each minute, so only the
+    /// first within the grace reports, and the first after it.
+    pub(super) fn reports_last_try(&mut self, due: &Due) -> bool {
+        let Some(record) = self.journal.record(due) else {
+            return false;
+        };
+        let last_run = self.journal.run_for(due).map(|run| run.started);
+        if are_together(last_run.unwrap_or(record.started()), due.started) {
+            return false;
+        }
+        let due_time = record.stamp.at;
+        let is_late = |started| self.is_past_grace(due_time, started);
+        // A repeated call finds its own start recorded, and gets the same answer again.
+        let is_reported = self.origins.out_of_tries.is_some_and(|earlier| {
+            earlier != due.started
+                && earlier >= record.started()
+                && is_late(earlier) == is_late(due.started)
+        });
+        if !is_reported {
+            self.origins.out_of_tries = Some(due.started);
+        }
+        !is_reported
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::schedule::fixtures::{TestKey, hourly};
+
+    #[test]
+    fn the_first_later_start_within_the_grace_reports_and_the_first_after_it() {
+        let with_one_try = |minute| {
+            let mut due = hourly(minute);
+            due.tries = Some(1);
+            due
+        };
+        let mut key = TestKey::default();
+        for hour in [60, 120] {
+            key.run(&with_one_try(hour), 3);
+            let reports = [0, 5, 10, 20, 30].map(|minute| {
+                key.arrive(&with_one_try(hour + minute))
+                    .due
+                    .reports_last_try
+            });
+            assert_eq!(reports, [false, true, false, true, false]);
+        }
+    }
+}

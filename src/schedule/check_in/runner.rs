@@ -1,0 +1,136 @@
+//! Compares a start with the run that serves it.
+
+use crate::records::journal::RunRecord;
+use crate::records::origins::Runner;
+use crate::records::{JobIdentity, Origin};
+use crate::schedule::due::{Due, HOUR};
+use crate::schedule::state::ScheduleState;
+
+/// A start and the run for its due time.
+///
+/// Earlier versions record no origin of their runs. Then only the shortened names in the journal
+/// can be compared, as these versions do.
+pub(super) struct Pair<'a> {
+    pub due: &'a Due,
+    pub run: RunRecord,
+    pub runner: Option<Origin>,
+}
+
+impl Pair<'_> {
+    /// Returns the origins of the start and of the run.
+    pub(super) fn origins(&self) -> Option<(Origin, Origin)> {
+        self.due.origin.zip(self.runner)
+    }
+
+    /// Returns whether the commands are equal, or differ only in the names of their hosts.
+    pub(super) fn has_one_command(&self) -> bool {
+        let (start, run) = (&self.due.job, &self.run.job);
+        match self.origins() {
+            Some((start, run)) => start.command == run.command || start.anonymous == run.anonymous,
+            None => {
+                start.id == run.id || (start.command == run.command && start.schema == run.schema)
+            }
+        }
+    }
+
+    pub(super) fn has_one_program(&self) -> bool {
+        let (start, run) = (&self.due.job, &self.run.job);
+        match self.origins() {
+            Some((start, run)) => start.program == run.program,
+            None => start.program() == run.program() && start.schema == run.schema,
+        }
+    }
+
+    pub(super) fn has_one_host(&self) -> bool {
+        match self.origins() {
+            Some((start, run)) => start.machine == run.machine,
+            None => self.due.job.host == self.run.job.host,
+        }
+    }
+
+    /// Returns the job that ran, and the one that did not.
+    pub(super) fn jobs(&self) -> [JobIdentity; 2] {
+        [self.run.job.clone(), self.due.job.clone()]
+    }
+}
+
+impl ScheduleState {
+    /// Pairs a start with the last run, if that was for its due time.
+    pub(super) fn pair<'a>(&self, due: &'a Due) -> Option<Pair<'a>> {
+        let run = self.journal.run_for(due)?.clone();
+        let checksum = run.job.checksum();
+        let runner = self.origins.runner.filter(|runner| runner.job == checksum);
+        Some(Pair {
+            due,
+            run,
+            runner: runner.map(|runner| runner.origin),
+        })
+    }
+
+    /// Records the origin of the start whose run begins.
+    pub(super) fn note_runner(&mut self, due: &Due) {
+        let line = due.stamp().line;
+        if let Some(last) = self.origins.runner
+            && last.line != line
+        {
+            self.origins.other_line = Some((last.line, last.origin.machine));
+        }
+        self.origins.runner = due.origin.map(|origin| Runner {
+            origin,
+            job: due.job.checksum(),
+            line,
+        });
+    }
+
+    /// Notices that a host which has just run the job under one line starts it under another.
+    /// Somebody wants both runs, so the second is no sign that hosts disagree about the time.
+    pub(super) fn note_second_line(&mut self, due: &Due) {
+        let (Some(origin), Some(earlier)) = (due.origin, self.journal.record_before(due)) else {
+            return;
+        };
+        let line = earlier.stamp.line;
+        let is_soon_after = line != due.stamp().line && due.at.since(earlier.stamp.at) <= HOUR;
+        let last_run = self
+            .origins
+            .runner
+            .map(|run| (run.line, run.origin.machine));
+        let ran_here = [last_run, self.origins.other_line].contains(&Some((line, origin.machine)));
+        if is_soon_after && ran_here {
+            self.journal.record_or_add(due).manual = true;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::schedule::Mismatch;
+    use crate::schedule::fixtures::{TestKey, start_of_line};
+
+    /// Plays three nights. The first host of each line runs the job.
+    fn mismatch_of(at_two: &[&str], later: &[&str]) -> Option<Mismatch> {
+        let mut key = TestKey::default();
+        for day in 1..=3 {
+            for (minute, hosts) in [(0, at_two), (45, later)] {
+                let fields = format!("{minute} 2 * * *");
+                let start = |host| start_of_line(host, &fields, day * 1440 + 120 + minute);
+                key.run(&start(hosts[0]), 0);
+                for host in &hosts[1..] {
+                    key.arrive(&start(host));
+                }
+            }
+        }
+        key.state(3 * 1440 + 180).mismatch()
+    }
+
+    #[test]
+    fn hosts_that_have_both_lines_do_not_disagree_whichever_runs_them() {
+        assert_eq!(mismatch_of(&["a"], &["a"]), None);
+        assert_eq!(mismatch_of(&["a", "b"], &["b", "a"]), None);
+    }
+
+    #[test]
+    fn hosts_that_each_have_one_of_the_lines_disagree() {
+        let mismatch = mismatch_of(&["a"], &["b"]);
+        assert!(matches!(mismatch, Some(Mismatch::Hosts { .. })));
+    }
+}

@@ -1,0 +1,287 @@
+//! What the end of a run means for due times other than its own.
+//!
+//! The alarm follows the line that ran last, so that an edit or a removed line raises none. But a
+//! key may also have two lines, say for weekdays and for Sundays. So a replaced line is followed
+//! in silence, and only if it runs again are its due times in between known to be missed.
+
+use std::time::Duration;
+
+use super::calendar::Calendar;
+use super::due::{DAY, Due, Every};
+use super::missed::MISSED_MAX;
+use super::state::ScheduleState;
+use crate::lock::{Entry, Token};
+use crate::records::Coverage;
+use crate::records::coverage::{Overrun, ReplacedLine};
+use crate::records::journal::Missed;
+use crate::system::moment::{HostTime, StoreTime};
+
+/// How long a replaced line is followed, at least. That costs a write for each success.
+const FOLLOWED: Duration = DAY.saturating_mul(60);
+
+impl ScheduleState {
+    /// Returns the due times that long runs have covered.
+    pub(crate) fn overrun(&self) -> Option<Overrun> {
+        self.coverage.overrun.filter(|overrun| overrun.count > 0)
+    }
+
+    /// Returns the record after a run, and the gap that the run ends. `last_success` is the token
+    /// in the schedule's row.
+    pub(super) fn coverage_after(
+        &self,
+        entry: &Entry,
+        due: &Due,
+        last_success: Token,
+    ) -> (Coverage, Option<Missed>) {
+        let mut coverage = self.coverage.clone();
+        // With a wrong clock, the due time cannot be compared with any other.
+        if due.skew != 0 {
+            return (coverage, None);
+        }
+        if coverage.token != last_success.0 {
+            // Earlier versions and runs without `--every` leave only their last success, so any
+            // due time before it may have had one.
+            for line in &mut coverage.lines {
+                line.follow_until(self.since().taken_as_host_time(), |_| true);
+            }
+        }
+        if let Some(replaced) = self.line_replaced_by(due) {
+            coverage.lines.push(replaced);
+        }
+
+        let mut gap = None;
+        let mut token = last_success;
+        if entry.succeeded() {
+            gap = self.follow_lines(&mut coverage.lines, due);
+            coverage.overrun = self.overrun_after(entry, due);
+            token = entry.grant.token;
+        }
+        coverage.lines.retain(|line| line.is_followed(self.now));
+        coverage.token = if coverage.lines.is_empty() {
+            0
+        } else {
+            token.0
+        };
+        (coverage, gap)
+    }
+
+    /// Returns the line that the alarm has followed, if a run replaces it and it is not known yet.
+    fn line_replaced_by(&self, due: &Due) -> Option<ReplacedLine> {
+        let calendar = self.calendar.as_ref()?;
+        let stays = due.calendar().map(Calendar::fields) == Some(calendar.fields());
+        let mut known = self.coverage.lines.iter();
+        if stays || known.any(|line| line.has_fields_of(calendar)) {
+            return None;
+        }
+        Some(ReplacedLine {
+            every: calendar.to_string(),
+            grace: self.journal.grace,
+            offset: self.journal.offset,
+            since: self.now,
+            next: self.due_at().taken_as_host_time(),
+            missed: None,
+        })
+    }
+
+    /// Applies a success to the replaced lines, and returns the gap that it ends.
+    fn follow_lines(&self, lines: &mut Vec<ReplacedLine>, due: &Due) -> Option<Missed> {
+        let is_own = |line: &ReplacedLine| due.calendar().is_some_and(|c| line.has_fields_of(c));
+        let own_line = lines.iter().position(is_own).map(|at| lines.remove(at));
+        let gap = match own_line {
+            Some(line) => self.missed_by(&line, due),
+            None => self.missed_before(due),
+        };
+        // Lines that share their runs also share their gaps, which are reported once.
+        let is_in_gap = |other: &Due| {
+            gap.is_some_and(|gap| {
+                gap.last.taken_as_host_time() > other.earliest()
+                    && gap.first.taken_as_host_time() < covered_until(other)
+            })
+        };
+        for line in lines {
+            line.follow_until(due.at, is_in_gap);
+        }
+        gap
+    }
+
+    /// Returns the due times that a replaced line has missed until its own success for `due`.
+    fn missed_by(&self, line: &ReplacedLine, due: &Due) -> Option<Missed> {
+        // Its host may have another zone than the one that ran the line before.
+        let next = Due::starting_at(due.every.clone(), line.next);
+        let first = if line.next < next.latest() {
+            next.at
+        } else {
+            next.next
+        };
+        let lately = Missed::between(first.taken_as_store_time(), due);
+        let gap = line.missed.into_iter().chain(lately).reduce(Missed::and)?;
+        // A repeated call brings the same gap again.
+        let is_known = self.missed().is_some_and(|known| known.last == gap.last);
+        if is_known { None } else { Some(gap) }
+    }
+
+    /// Counts the due times that have passed during a successful run.
+    fn overrun_after(&self, entry: &Entry, due: &Due) -> Option<Overrun> {
+        let mut overrun = self.coverage.overrun;
+        // The last due time that a run has outlasted usually gets the next run.
+        if let Some(overrun) = &mut overrun
+            && overrun.open.take() == Some(due.at)
+        {
+            overrun.count = overrun.count.saturating_sub(1);
+        }
+        let passed = due.due_times_until(due.started.max(self.now.taken_as_host_time()));
+        let began = (self.now - entry.held).taken_as_host_time();
+        let during_run = passed.filter(|at| *at > began).take(MISSED_MAX);
+        let Some((count, last)) = (1..).zip(during_run).last() else {
+            return overrun;
+        };
+        let before = overrun.unwrap_or_default().count;
+        Some(Overrun {
+            count: before.saturating_add(count),
+            ended: self.now,
+            open: Some(last),
+        })
+    }
+}
+
+impl ReplacedLine {
+    fn calendar(&self) -> Option<Calendar> {
+        let calendar = self.every.parse::<Calendar>().ok()?;
+        Some(calendar.or_at_offset(self.offset, self.next))
+    }
+
+    fn has_fields_of(&self, other: &Calendar) -> bool {
+        self.calendar()
+            .is_some_and(|own| own.fields() == other.fields())
+    }
+
+    /// A rare line is followed until it has let two due times pass.
+    fn is_followed(&self, now: StoreTime) -> bool {
+        let Some(calendar) = self.calendar() else {
+            return false;
+        };
+        let third_due_time = (0..3).fold(self.since, |at, _| calendar.next(at));
+        now <= third_due_time.max(self.since + FOLLOWED)
+    }
+
+    /// Goes through the due times up to a `success` of another line. One is missed unless that
+    /// success covers it, or it `is_excused`.
+    fn follow_until(&mut self, success: HostTime, is_excused: impl Fn(&Due) -> bool) {
+        let Some(calendar) = self.calendar() else {
+            return;
+        };
+        let mut due = Due::starting_at(Every::Calendar(calendar.clone()), self.next);
+        due.grace = self.grace.map(Duration::from_millis);
+        for _ in 0..MISSED_MAX {
+            if success <= due.earliest() {
+                self.next = due.at;
+                return;
+            }
+            if success >= covered_until(&due) && !is_excused(&due) {
+                let missed = Missed::once(due.at.taken_as_store_time());
+                self.missed = Some(self.missed.map_or(missed, |earlier| earlier.and(missed)));
+            }
+            due = due.following();
+        }
+        self.next = calendar.next(success);
+    }
+}
+
+/// Returns the time from which a success of another line no longer covers a due time. A job that
+/// was moved by some hours has missed nothing, but Monday's run does not stand in for Sunday's.
+fn covered_until(due: &Due) -> HostTime {
+    due.latest().min(due.at + DAY / 2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schedule::check_out::note_unscheduled;
+    use crate::schedule::fixtures::{TestKey, at, exited, hourly, lease, now, start_of_line};
+
+    /// 4 January 1970 is a Sunday.
+    const SUNDAY: u32 = 3;
+    const WEEKDAYS: &str = "0 2 * * 1-6";
+
+    fn minute(day: u32, minute_after_two: u32) -> u32 {
+        day * 1440 + 120 + minute_after_two
+    }
+
+    fn run(key: &mut TestKey, fields: &str, minute: u32) {
+        key.run(&start_of_line("web-1", fields, minute), 0);
+    }
+
+    /// Runs the weekday line or the Sunday line on each of these days.
+    fn with_two_lines(days: impl IntoIterator<Item = u32>) -> TestKey {
+        let mut key = TestKey::default();
+        for day in days {
+            let is_sunday = day % 7 == SUNDAY;
+            let fields = if is_sunday { "0 2 * * 0" } else { WEEKDAYS };
+            run(&mut key, fields, minute(day, 0));
+        }
+        key
+    }
+
+    fn gap(key: &TestKey) -> Option<(u64, StoreTime, StoreTime)> {
+        let gap = key.state(minute(40, 0)).missed()?;
+        Some((gap.count, gap.first, gap.last))
+    }
+
+    #[test]
+    fn two_lines_that_both_run_miss_nothing() {
+        assert_eq!(gap(&with_two_lines(1..30)), None);
+    }
+
+    #[test]
+    fn a_line_that_starts_again_has_missed_its_due_times_in_between() {
+        let week = (6, at(minute(4, 0)), at(minute(9, 0)));
+        assert_eq!(gap(&with_two_lines([2, 3, 10, 11])), Some(week));
+        let two_days = (2, at(minute(4, 0)), at(minute(5, 0)));
+        assert_eq!(gap(&with_two_lines([2, 3, 6])), Some(two_days));
+        let sunday = (1, at(minute(10, 0)), at(minute(10, 0)));
+        let all_but_a_sunday = (2..=17).filter(|day| *day != 10);
+        assert_eq!(gap(&with_two_lines(all_but_a_sunday)), Some(sunday));
+    }
+
+    #[test]
+    fn a_removed_line_raises_no_alarm_and_is_forgotten() {
+        let key = with_two_lines([2, 3, 10, 17]);
+        assert_eq!(gap(&key), None);
+        assert!(!key.state(minute(20, 0)).is_overdue());
+        let key = with_two_lines([2].into_iter().chain((3..80).step_by(7)));
+        assert_eq!(key.state(minute(80, 0)).coverage, Coverage::default());
+    }
+
+    #[test]
+    fn a_success_that_the_record_has_not_seen_excuses_the_due_times_before_it() {
+        let mut key = with_two_lines([2, 3]);
+        note_unscheduled(&mut key.rows, &exited(&lease(99, 0), 0), now(minute(6, 5)));
+        run(&mut key, WEEKDAYS, minute(8, 0));
+        assert_eq!(gap(&key), Some((1, at(minute(7, 0)), at(minute(7, 0)))));
+    }
+
+    #[test]
+    fn staggered_lines_cover_each_other_and_share_a_gap() {
+        let mut key = TestKey::default();
+        run(&mut key, "20 2 * * *", minute(1, 20));
+        for day in [2, 3, 6] {
+            run(&mut key, "0 2 * * *", minute(day, 0));
+        }
+        run(&mut key, "20 2 * * *", minute(7, 20));
+        let total = key.state(minute(8, 0)).missed().map(|gap| gap.total);
+        assert_eq!(total, Some(2));
+    }
+
+    #[test]
+    fn a_long_run_covers_the_due_times_that_get_no_run_of_their_own() {
+        let count = |key: &TestKey| key.state(400).overrun().map(|overrun| overrun.count);
+        let mut key = TestKey::default();
+        key.check_out(&lease(1, 59), 0, &hourly(60), 119);
+        assert_eq!(count(&key), None);
+        key.check_out(&lease(2, 190), 0, &hourly(120), 310);
+        assert_eq!(count(&key), Some(3));
+        key.check_out(&lease(3, 1), 0, &hourly(300), 311);
+        assert_eq!(count(&key), Some(2));
+        assert_eq!(key.state(400).missed(), None);
+    }
+}
