@@ -2,12 +2,22 @@
 
 use jiff::Timestamp;
 
+use super::mistake::{Mistake, TWO_JOBS};
 use super::play::Record;
 use super::scheduler::{DAY, HOUR, MINUTE};
-use super::story::{END, Story};
+use super::story::{END, Intent, Story};
 
 /// The rule that was broken, and an example.
 type Violation = (&'static str, String);
+
+pub(super) struct Verdict {
+    /// Each broken rule, with its first example.
+    pub violations: Vec<Violation>,
+    /// How many intended runs did not happen, without a word about the cause.
+    pub lost_in_silence: usize,
+    /// Whether anybody was told of trouble that was not there.
+    pub has_false_alarm: bool,
+}
 
 /// Something that people or monitoring were told, and when.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +39,11 @@ fn mail(record: &Record) -> impl Iterator<Item = Warning<'_>> {
         .map(|(at, text)| Warning { at: *at, text })
 }
 
+fn suspicions(record: &Record) -> impl Iterator<Item = Warning<'_>> {
+    let lines = record.suspicions.iter();
+    lines.map(|(at, text)| Warning { at: *at, text })
+}
+
 fn diagnoses(record: &Record) -> impl Iterator<Item = Warning<'_>> {
     record
         .diagnoses
@@ -47,17 +62,26 @@ fn mail_and_alarms(record: &Record) -> impl Iterator<Item = Warning<'_>> {
     mail(record).chain(alarms(record))
 }
 
-pub(super) fn judge(story: &Story, record: &Record) -> Result<(), Violation> {
-    check_silence_before_mistake(story, record)?;
-    check_silence_after_mistake(story, record)?;
+pub(super) fn judge(story: &Story, record: &Record) -> Verdict {
+    let false_alarm = check_silence_before_mistake(story, record)
+        .and_then(|()| check_silence_after_mistake(story, record))
+        .and_then(|()| check_one_job_is_not_called_two(story, record));
+    let has_false_alarm = false_alarm.is_err();
     let explanations = explanations(story, record);
-    if explanations.is_empty()
-        && let Some(first) = mail_and_alarms(record).next()
-    {
-        return first.violates("the cause was never named");
+    let unexplained = unexplained_runs(story, record, &explanations);
+    let results = [
+        false_alarm,
+        check_cause_is_named(record, &explanations),
+        check_runs(&unexplained),
+        check_suspicion(story, record),
+        check_alarm_lasts(story, record),
+        check_not_tried(record),
+    ];
+    Verdict {
+        violations: results.into_iter().filter_map(Result::err).collect(),
+        lost_in_silence: unexplained.iter().filter(|(_, runs)| *runs == 0).count(),
+        has_false_alarm,
     }
-    check_runs(story, record, &explanations)?;
-    check_not_tried(record)
 }
 
 /// Returns how long it may take until a mistake, or its end, is noticed.
@@ -84,6 +108,18 @@ fn check_silence_after_mistake(story: &Story, record: &Record) -> Result<(), Vio
     }
 }
 
+fn check_one_job_is_not_called_two(story: &Story, record: &Record) -> Result<(), Violation> {
+    let words = story.mistake.map(Mistake::words).unwrap_or_default();
+    if words.contains(&TWO_JOBS) {
+        return Ok(());
+    }
+    let mut notices = mail(record).chain(diagnoses(record));
+    match notices.find(|notice| notice.text.contains(TWO_JOBS)) {
+        Some(notice) => notice.violates("one job was called two"),
+        None => Ok(()),
+    }
+}
+
 /// Returns the notices that name the story's mistake.
 fn explanations<'a>(story: &Story, record: &'a Record) -> Vec<Warning<'a>> {
     let Some(mistake) = story.mistake else {
@@ -102,24 +138,92 @@ fn explanations<'a>(story: &Story, record: &'a Record) -> Vec<Warning<'a>> {
         .collect()
 }
 
-/// Checks that each intended run has happened once, unless the cause was named in time.
-fn check_runs(
+fn check_cause_is_named(record: &Record, explanations: &[Warning<'_>]) -> Result<(), Violation> {
+    match mail_and_alarms(record).next() {
+        Some(first) if explanations.is_empty() => first.violates("the cause was never named"),
+        _ => Ok(()),
+    }
+}
+
+/// Returns the intended runs that did not happen exactly once and whose cause was not named in
+/// time, each with how often it happened.
+fn unexplained_runs(
     story: &Story,
     record: &Record,
     explanations: &[Warning<'_>],
-) -> Result<(), Violation> {
-    for &intent @ (job, due) in &story.intended {
+) -> Vec<(Intent, u32)> {
+    let mut unexplained = Vec::new();
+    for &intent @ (_, due) in &story.intended {
         let runs = record.runs.get(&intent).copied().unwrap_or(0);
-        if runs == 1 || due >= END - HOUR {
-            continue;
-        }
-        let is_in_time = |notice: &Warning<'_>| (notice.at - due).abs() <= time_to_notice(story);
-        if !explanations.iter().any(is_in_time) {
-            let what = format!("{job} ran {runs} times");
-            return Err(("a run was lost or repeated in silence", example(due, &what)));
+        if runs != 1 && due < END - HOUR && !is_explained(due, story, record, explanations) {
+            unexplained.push((intent, runs));
         }
     }
+    unexplained
+}
+
+fn is_explained(due: i64, story: &Story, record: &Record, explanations: &[Warning<'_>]) -> bool {
+    let is_near =
+        |notice: &Warning<'_>, moment: i64| (notice.at - moment).abs() <= time_to_notice(story);
+    let is_named_in_time = || explanations.iter().any(|notice| is_near(notice, due));
+    match story.mistake {
+        // A suspicion is voiced once, and stands for as long as its cause.
+        Some(Mistake::StagingSharesTheKey) => {
+            suspicions(record).any(|line| is_near(&line, story.trouble.start)) || is_named_in_time()
+        }
+        // A line that Sunday's has replaced may have been removed on purpose. So its due times
+        // are known to be missed only when it starts again, and then all of them have to be.
+        Some(Mistake::WeekdayLineStops) => {
+            let was_overdue = alarms(record).any(|alarm| (due..due + DAY).contains(&alarm.at));
+            let is_in_gap = |&(first, last): &(i64, i64)| (first..=last).contains(&due);
+            let was_shown = |notice: &Warning<'_>| notice.at > due;
+            let was_missed =
+                record.gaps.iter().any(is_in_gap) && explanations.iter().any(was_shown);
+            was_overdue || was_missed
+        }
+        _ => is_named_in_time(),
+    }
+}
+
+fn check_runs(unexplained: &[(Intent, u32)]) -> Result<(), Violation> {
+    let Some(&((job, due), runs)) = unexplained.first() else {
+        return Ok(());
+    };
+    let what = format!("job {job} ran {runs} times");
+    Err(("a run was lost or repeated in silence", example(due, &what)))
+}
+
+/// Checks that what can only be suspected is said at most once, and changes no status.
+fn check_suspicion(story: &Story, record: &Record) -> Result<(), Violation> {
+    if let Some(first) = suspicions(record).next()
+        && !story.gives_grounds_for_suspicion()
+    {
+        return first.violates("a suspicion without grounds");
+    }
+    if let Some(second) = suspicions(record).nth(1) {
+        return second.violates("a suspicion was repeated");
+    }
+    if story.mistake == Some(Mistake::StagingSharesTheKey)
+        && let Some(first) = mail(record).chain(diagnoses(record)).min()
+    {
+        return first.violates("an alarm without proof");
+    }
     Ok(())
+}
+
+/// Checks that two jobs on one host are an alarm at every check, for as long as both are started.
+fn check_alarm_lasts(story: &Story, record: &Record) -> Result<(), Violation> {
+    if story.mistake != Some(Mistake::CopiedLine) {
+        return Ok(());
+    }
+    let proven = story.trouble.start + time_to_notice(story)..story.trouble.end;
+    let of_two_jobs = alarms(record).filter(|alarm| alarm.text.contains(TWO_JOBS));
+    let alarm_times = Vec::from_iter(of_two_jobs.map(|alarm| alarm.at));
+    let is_quiet = |at: &&i64| proven.contains(*at) && alarm_times.binary_search(at).is_err();
+    match record.checks.iter().find(is_quiet) {
+        Some(&at) => Err(("proven jobs were no alarm", example(at, "a check"))),
+        None => Ok(()),
+    }
 }
 
 /// Checks that no start has reached the store in the minute before an alarm says that none has.

@@ -1,8 +1,9 @@
 //! Plays a story: each start is a real acquisition, and the store is checked as by monitoring.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::mistake::SUSPICION;
 use super::scheduler::MINUTE;
 use super::story::{BEGIN, END, Intent, Start, Story};
 use crate::health::mismatch::dropped;
@@ -30,6 +31,12 @@ pub(super) struct Record {
     pub arrivals: Vec<i64>,
     /// What the starts have printed.
     pub mail: Vec<(i64, String)>,
+    /// The lines that only voice a suspicion of two jobs. They are not in `mail`.
+    pub suspicions: Vec<(i64, String)>,
+    /// When monitoring has looked.
+    pub checks: Vec<i64>,
+    /// The first and the last due time of each gap that was shown as missed.
+    pub gaps: BTreeSet<(i64, i64)>,
     /// The diagnosis at each check that found one, and whether it raised an alarm.
     pub diagnoses: Vec<(i64, String, bool)>,
 }
@@ -139,8 +146,10 @@ impl Player<'_> {
                     return self.plan(end, FleetEvent::JobEnds(id, granted.grant, Box::new(due)));
                 }
                 Step::End(refusal) => {
-                    let (now, line) = (self.now(), mail(&machine, refusal));
-                    return self.record.mail.extend(line.map(|line| (now, line)));
+                    if let Some(line) = mail(&machine, refusal) {
+                        self.print(line);
+                    }
+                    return;
                 }
             };
             let answer = AcquireEvent::Answer(self.tick(), reply);
@@ -149,6 +158,15 @@ impl Player<'_> {
         let pause = machine.wake_at().expect("a timer") - self.tick();
         let at = self.now() + 1 + pause.as_millis() as i64;
         self.plan(at, FleetEvent::Wake(id, machine));
+    }
+
+    fn print(&mut self, line: String) {
+        let now = self.now();
+        if line.contains(SUSPICION) {
+            self.record.suspicions.push((now, line));
+        } else {
+            self.record.mail.push((now, line));
+        }
     }
 
     fn serve(&mut self, call: Call) -> Reply {
@@ -160,6 +178,7 @@ impl Player<'_> {
 
     /// Does what `dblock status --check` does.
     fn check(&mut self) {
+        self.record.checks.push(self.now());
         let mut overview = Overview {
             now: HostTime::from_unix_millis(self.now()),
             ..Overview::default()
@@ -170,6 +189,10 @@ impl Player<'_> {
         let run = overview.rows.iter().find(|row| row.is_running());
         for schedule in &mut overview.schedules {
             schedule.running = run.map(|row| row.held);
+            if let Some(gap) = schedule.missed() {
+                let gap = (gap.first.unix_millis(), gap.last.unix_millis());
+                self.record.gaps.insert(gap);
+            }
         }
         overview.judge();
         let mut result = CheckResult::default();
@@ -201,10 +224,11 @@ fn mail(machine: &Acquisition, refusal: Refusal) -> Option<String> {
 
 fn claimant(start: &Start) -> Claimant {
     Claimant {
-        host: start.line.host.clone(),
-        command: start.command.clone(),
+        host: start.line.host.name.clone(),
+        command: start.command.text.clone(),
         ..Claimant::default()
     }
+    .fitted()
 }
 
 fn wanted(start: &Start) -> Wanted {
@@ -216,6 +240,8 @@ fn wanted(start: &Start) -> Wanted {
     let mut due = Due::new(every, start.at + line.clock);
     due.grace = line.grace;
     due.job = JobIdentity::new(&claimant(start), None);
+    // The rules cannot tell directories or machines apart yet.
+    let _ = (&start.command.directory, &line.host.machine);
     let wanted = Wanted {
         key: key(),
         ttl: Ttl::new(Duration::from_secs(60)).expect("a TTL"),

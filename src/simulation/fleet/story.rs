@@ -3,11 +3,16 @@
 
 use std::ops::Range;
 use std::rc::Rc;
-use std::time::Duration;
 
 use fastrand::Rng;
+use jiff::Timestamp;
 use jiff::tz::{TimeZone, offset};
 
+use super::command::{ByHost, ByJob, ByStart, Command, Style, pick};
+use super::host::Naming;
+use super::line::{Line, zone};
+use super::mistake::Mistake;
+use super::quirk::Quirk;
 use super::scheduler::{CronDialect, DAY, HOUR, MINUTE, SECOND, ticks};
 
 pub(super) const DAYS: i64 = 31;
@@ -15,80 +20,14 @@ pub(super) const DAYS: i64 = 31;
 pub(super) const BEGIN: i64 = 1_803_859_200 * SECOND;
 pub(super) const END: i64 = BEGIN + DAYS * DAY;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Mistake {
-    FieldsMoreOften,
-    FieldsLessOften,
-    SchedulerInAnotherZone,
-    KubernetesDays,
-    BusyBoxDays,
-    AlwaysLate,
-    CopiedLine,
-    StagingSharesTheKey,
-    OwnMinutes,
-    OwnZones,
-    WrongClock,
-    HostsAreOff,
-    StoreIsAway,
-}
-
-pub(super) const MISTAKES: [Mistake; 13] = [
-    Mistake::FieldsMoreOften,
-    Mistake::FieldsLessOften,
-    Mistake::SchedulerInAnotherZone,
-    Mistake::KubernetesDays,
-    Mistake::BusyBoxDays,
-    Mistake::AlwaysLate,
-    Mistake::CopiedLine,
-    Mistake::StagingSharesTheKey,
-    Mistake::OwnMinutes,
-    Mistake::OwnZones,
-    Mistake::WrongClock,
-    Mistake::HostsAreOff,
-    Mistake::StoreIsAway,
-];
-
-impl Mistake {
-    /// Returns words of which the right diagnosis has one.
-    pub(super) fn words(self) -> &'static [&'static str] {
-        match self {
-            Self::CopiedLine | Self::StagingSharesTheKey => &["two different jobs"],
-            Self::OwnMinutes | Self::OwnZones => &["the hosts disagree"],
-            Self::WrongClock => &["the clock of host-1 is"],
-            Self::HostsAreOff | Self::StoreIsAway => &["NOT TRIED", "MISSED"],
-            _ => &["starts do not fit --every"],
-        }
-    }
-}
-
-/// One host's crontab line.
-#[derive(Clone, Debug)]
-pub(super) struct Line {
-    pub host: String,
-    /// What the scheduler reads, and how.
-    fields: String,
-    dialect: CronDialect,
-    zone: TimeZone,
-    /// How long after its time the scheduler starts it.
-    delay: Range<i64>,
-    /// How far the host's clock is ahead, and whether the scheduler uses it.
-    pub clock: i64,
-    is_scheduler_local: bool,
-    /// What dblock is given, and the zones that it finds.
-    pub every: String,
-    pub grace: Option<Duration>,
-    pub zones: Vec<TimeZone>,
-    job: &'static str,
-}
-
 /// A run that somebody wants: a job and a time.
-pub(super) type Intent = (&'static str, i64);
+pub(super) type Intent = (usize, i64);
 
 pub(super) struct Start {
     /// The true time.
     pub at: i64,
     pub line: Rc<Line>,
-    pub command: String,
+    pub command: Command,
     pub intent: Intent,
     pub length: i64,
 }
@@ -104,18 +43,14 @@ pub(super) struct Story {
     pub store_away: Range<i64>,
     /// The longest time between two due times.
     pub period: i64,
-    has_date_in_command: bool,
-    /// When the hosts get a new version of the command, one by one.
-    deployment: Range<i64>,
+    naming: Naming,
+    style: Style,
+    quirk: Quirk,
     random: Rng,
 }
 
-fn zone(name: &str) -> TimeZone {
-    TimeZone::get(name).expect("a zone")
-}
-
 impl Story {
-    pub(super) fn new(mistake: Option<Mistake>, most_hosts: u64, mut random: Rng) -> Self {
+    pub(super) fn new(mistake: Option<Mistake>, most_hosts: usize, mut random: Rng) -> Self {
         let (fields, interval, period) = pick_schedule(mistake, &mut random);
         let nameless = TimeZone::fixed(offset(-7));
         let zones = [
@@ -130,36 +65,40 @@ impl Story {
             Some(Mistake::OwnMinutes | Mistake::WrongClock) => 2,
             _ => 1,
         };
-        let hosts = random.u64(least_hosts..=most_hosts);
-        let line = Line {
-            host: String::new(),
+        let hosts = random.usize(least_hosts..=most_hosts);
+        let naming = pick(&Naming::ALL, &mut random);
+        let style = pick_style(mistake, &mut random);
+        let is_scheduler_local = random.bool();
+        let deployment = BEGIN + random.i64(0..DAYS * DAY);
+        let on_host = |number| Line {
+            host: naming.host(number),
+            job: 0,
+            deployed: match (style.by_host, number) {
+                (ByHost::Canary, 1) => deployment - 5 * DAY,
+                _ => deployment + random.i64(0..12 * HOUR),
+            },
             fields: fields.to_owned(),
             dialect: CronDialect::Vixie,
             zone: home.clone(),
             delay: 0..2 * SECOND,
-            clock: 0,
-            is_scheduler_local: random.bool(),
+            clock: random.i64(-5 * SECOND..5 * SECOND),
+            is_scheduler_local,
             every: fields.to_owned(),
             grace: None,
-            zones: vec![home],
-            job: "report",
-        };
-        let on_host = |number| Line {
-            host: format!("host-{number}"),
-            clock: random.i64(-5 * SECOND..5 * SECOND),
-            ..line.clone()
+            zones: vec![home.clone()],
         };
         let mut lines = Vec::from_iter((0..hosts).map(on_host));
         let quirk = match mistake {
-            None => vary(&mut lines, interval, period, &mut random),
-            Some(_) => "none",
+            None => Quirk::random(interval, period, &mut random),
+            Some(Mistake::WeekdayLineStops) => Quirk::SundayLine,
+            Some(_) => Quirk::None,
         };
+        quirk.apply(&mut lines, interval, period, &mut random);
         let from = BEGIN + 5 * DAY + random.i64(0..DAY);
-        let deployed = BEGIN + random.i64(0..DAYS * DAY);
+        let zone_name = home.iana_name().unwrap_or("a nameless zone");
         let mut story = Self {
             title: format!(
-                "{hosts} hosts, '{fields}' in {:?}, quirk: {quirk}",
-                line.zone
+                "{hosts} hosts ({naming:?}), '{fields}' in {zone_name}, quirk: {quirk:?}, {style:?}"
             ),
             mistake,
             trouble: match mistake {
@@ -170,8 +109,9 @@ impl Story {
             starts: Vec::new(),
             store_away: 0..0,
             period,
-            has_date_in_command: random.bool(),
-            deployment: deployed..deployed + 12 * HOUR,
+            naming,
+            style,
+            quirk,
             random,
         };
         story.add(&lines, BEGIN..story.trouble.start);
@@ -182,6 +122,32 @@ impl Story {
         story.add(&lines, story.trouble.end..END);
         story.starts.sort_by_key(|start| start.at);
         story
+    }
+
+    /// Returns whether hosts keep starting one program with different arguments or from different
+    /// directories, so that dblock cannot know that they have one job.
+    pub(super) fn gives_grounds_for_suspicion(&self) -> bool {
+        let has_other_job = matches!(
+            self.mistake,
+            Some(Mistake::CopiedLine | Mistake::StagingSharesTheKey)
+        );
+        let starts_on_different_days = matches!(
+            self.quirk,
+            Quirk::RandomDelayWithinGrace | Quirk::OwnTimesInAnInterval
+        ) || matches!(
+            self.mistake,
+            Some(Mistake::FieldsMoreOften | Mistake::OwnZones | Mistake::WrongClock)
+        );
+        // Dates and a host's own name are overlooked. But once commands are not equal, db1 cannot
+        // know that the `db1` in its command is not there as its own name.
+        let name_is_in_command = self.naming == Naming::DatabaseServers;
+        let differs_by_start = match self.style.by_start {
+            ByStart::Nothing => false,
+            ByStart::Weekday => starts_on_different_days,
+            ByStart::Date => starts_on_different_days && name_is_in_command,
+            ByStart::TimeAndHost => name_is_in_command,
+        };
+        has_other_job || differs_by_start || self.style.by_host != ByHost::Nothing
     }
 
     /// Adds the starts of some lines. The first line of each job says what is intended.
@@ -206,16 +172,15 @@ impl Story {
         };
         let span = BEGIN - DAY + lead..END + DAY + lead;
         let own = ticks(&line.fields, line.dialect, &line.zone, span);
-        let deployed = self.random.i64(self.deployment.clone());
         for &time in intended {
             let next = own.partition_point(|at| at - lead < time);
             let near = own[next.saturating_sub(1)..].iter().take(2);
             let tick = near.map(|at| at - lead).min_by_key(|at| (at - time).abs());
             let at = tick.expect("a tick") + self.random.i64(line.delay.clone());
-            let mut command = format!("/opt/v{}/run {}", u8::from(at > deployed), line.job);
-            if self.has_date_in_command {
-                command += &format!(" --at {at} --from {}", line.host);
-            }
+            let on_clock = Timestamp::from_millisecond(at + line.clock).expect("a time");
+            let local = line.zone.to_datetime(on_clock);
+            let is_deployed = at > line.deployed;
+            let command = self.style.command(line.job, &line.host, is_deployed, local);
             self.starts.push(Start {
                 at,
                 line: line.clone(),
@@ -232,7 +197,7 @@ impl Story {
         self.store_away = due - SECOND..due + 2 * MINUTE;
         let random = &mut self.random;
         self.starts
-            .retain(|start| start.line.host == "host-0" || random.u8(..10) > 0);
+            .retain(|start| start.line.host.number == 0 || random.u8(..10) > 0);
     }
 
     fn add_mistake(&mut self, mistake: Mistake, mut lines: Vec<Line>) {
@@ -240,12 +205,6 @@ impl Story {
         let random = &mut self.random;
         let other_zone = TimeZone::fixed(offset([3, 9, -10][random.usize(..3)]));
         let wrong_by = [6 * HOUR, -6 * HOUR, 365 * DAY, 95 * MINUTE][random.usize(..4)];
-        let copy = |line: &Line, host: String| Line {
-            job: "backup",
-            host,
-            ..line.clone()
-        };
-        let mut copies = Vec::new();
         for (number, line) in lines.iter_mut().enumerate() {
             match mistake {
                 Mistake::FieldsMoreOften => line.fields = "*/15 * * * *".to_owned(),
@@ -254,27 +213,49 @@ impl Story {
                 Mistake::KubernetesDays => line.dialect = CronDialect::Kubernetes,
                 Mistake::BusyBoxDays => line.dialect = CronDialect::BusyBox,
                 Mistake::AlwaysLate => line.delay = 385 * MINUTE..390 * MINUTE,
-                Mistake::CopiedLine => copies.push(copy(line, line.host.clone())),
-                Mistake::StagingSharesTheKey => copies = vec![copy(line, "staging".to_owned())],
                 Mistake::OwnMinutes => {
-                    line.fields = format!("{} 4 * * *", [7, 41, 55][number % 3]);
-                    line.every.clone_from(&line.fields);
+                    line.set_fields(&format!("{} 4 * * *", [7, 41, 55][number % 3]));
                 }
                 Mistake::OwnZones => {
                     line.zone = TimeZone::fixed(offset([0, 8, -8][number % 3]));
                     line.zones = vec![line.zone.clone()];
                 }
                 Mistake::WrongClock if number == 1 => line.clock = wrong_by,
-                Mistake::WrongClock | Mistake::HostsAreOff | Mistake::StoreIsAway => {}
+                _ => {}
             }
         }
-        lines.extend(copies);
+        lines.extend(self.lines_of_other_jobs(mistake, &lines));
         self.add(&lines, span.clone());
         let gap = span.start..span.start + 2 * self.period;
         match mistake {
             Mistake::HostsAreOff => self.starts.retain(|start| !gap.contains(&start.at)),
             Mistake::StoreIsAway => self.store_away = gap,
+            Mistake::WeekdayLineStops => {
+                // The pause begins and ends on any day, and always has a Sunday in it.
+                let from = span.start + self.random.i64(0..4 * DAY);
+                let pause = from..span.end - self.random.i64(0..3 * DAY);
+                self.starts
+                    .retain(|start| start.line.job != 0 || !pause.contains(&start.at));
+            }
             _ => {}
+        }
+    }
+
+    /// Returns the lines that a mistake adds to the key, in the order of their jobs.
+    fn lines_of_other_jobs(&mut self, mistake: Mistake, lines: &[Line]) -> Vec<Line> {
+        match mistake {
+            Mistake::CopiedLine => {
+                let jobs = pick(&[2, 2, 3, 6, 10], &mut self.random);
+                let first_host = pick(&[0, lines.len() - 1], &mut self.random);
+                let originals = &lines[first_host..];
+                let copies = |job| originals.iter().map(move |line| line.for_job(job));
+                (1..jobs).flat_map(copies).collect()
+            }
+            Mistake::StagingSharesTheKey | Mistake::OtherProgramSharesTheKey => vec![Line {
+                host: self.naming.host(lines.len()),
+                ..lines[0].for_job(1)
+            }],
+            _ => Vec::new(),
         }
     }
 }
@@ -293,9 +274,9 @@ fn pick_schedule(mistake: Option<Mistake>, random: &mut Rng) -> (&'static str, &
     let suitable = match mistake {
         Some(Mistake::KubernetesDays) => return ("0 4 */2 * 1,2,4,5", "", 4 * DAY),
         Some(Mistake::BusyBoxDays) => return ("0 4 */2 * *", "", 2 * DAY),
-        Some(Mistake::OwnMinutes) => &all[..1],
+        Some(Mistake::OwnMinutes | Mistake::WeekdayLineStops) => &all[..1],
         Some(Mistake::AlwaysLate | Mistake::OwnZones) => &all[..2],
-        Some(Mistake::FieldsMoreOften) => &all[..5],
+        Some(Mistake::FieldsMoreOften | Mistake::CopiedLine) => &all[..5],
         Some(Mistake::SchedulerInAnotherZone) => &all[..4],
         Some(Mistake::FieldsLessOften) => &all[3..],
         _ => &all[..],
@@ -303,45 +284,34 @@ fn pick_schedule(mistake: Option<Mistake>, random: &mut Rng) -> (&'static str, &
     suitable[random.usize(..suitable.len())]
 }
 
-/// Gives correct lines something that must not be taken for a mistake, and returns its name.
-fn vary(lines: &mut [Line], interval: &str, period: i64, random: &mut Rng) -> &'static str {
-    let choice = random.u8(..7);
-    let is_daily = period == DAY;
-    let mut quirk = "none";
-    for line in lines {
-        quirk = match choice {
-            0 if !interval.is_empty() => {
-                line.every = interval.to_owned();
-                "an interval"
+/// Returns a way to write the commands that suits a mistake.
+fn pick_style(mistake: Option<Mistake>, random: &mut Rng) -> Style {
+    let mut style = Style::random(random);
+    let by_host = [
+        ByHost::ReplicaName,
+        ByHost::ReplicaAddress,
+        ByHost::InstallPath,
+        ByHost::Canary,
+    ];
+    match mistake {
+        None | Some(Mistake::CopiedLine) => {
+            if random.u8(..3) == 0 {
+                style.by_host = pick(&by_host, random);
             }
-            1 if is_daily => {
-                line.delay = 0..6 * HOUR;
-                line.grace = Some(Duration::from_secs(7 * 3600));
-                "a random delay within --grace"
+            if random.u8(..6) == 0 {
+                style.by_job = ByJob::Program;
             }
-            2 if is_daily => {
-                let (minute, rest) = line.fields.split_once(' ').expect("fields");
-                let minute = minute.parse::<u8>().expect("a minute") + random.u8(..29);
-                line.fields = format!("{minute} {rest}");
-                line.every.clone_from(&line.fields);
-                "staggered lines"
+        }
+        Some(Mistake::OtherProgramSharesTheKey) => style.by_job = ByJob::Program,
+        // Commands with a date may differ between the hosts of a correct fleet, and never repeat.
+        // So beside a date, nothing shows that another host's port is not a part of it.
+        Some(Mistake::StagingSharesTheKey) => {
+            let has_date = matches!(style.by_start, ByStart::Date | ByStart::TimeAndHost);
+            if has_date && style.jobs_look_alike() {
+                style.by_start = ByStart::Nothing;
             }
-            3 if is_daily => {
-                line.zones.insert(0, zone("Asia/Tokyo"));
-                line.delay = 0..3 * MINUTE;
-                "TZ is set for the job"
-            }
-            4 => {
-                line.dialect = CronDialect::Kubernetes;
-                line.delay = 0..90 * SECOND;
-                if let Some(name) = line.zone.iana_name() {
-                    line.every = format!("CRON_TZ={name} {}", line.fields);
-                    line.zones = vec![zone("UTC")];
-                }
-                "a CronJob"
-            }
-            _ => quirk,
-        };
+        }
+        Some(_) => {}
     }
-    quirk
+    style
 }
