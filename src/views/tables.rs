@@ -39,6 +39,9 @@ pub(crate) fn findings(findings: &[Finding], screen: Option<Screen>) -> String {
         }
         if finding.severity != Severity::Ok {
             advice += &advice_for(finding, host, screen);
+        } else if finding.check == JOBS {
+            let note = wrapped(&format!("note: {}", finding.seen), max_width(screen), 6);
+            advice += &format!("\n{}\n", note.join("\n"));
         }
     }
     table(&columns, rows, screen) + &advice

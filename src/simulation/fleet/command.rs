@@ -6,13 +6,6 @@ use jiff::civil::DateTime;
 
 use super::host::Host;
 
-/// What one start is asked to run.
-pub(super) struct Command {
-    pub text: String,
-    /// The working directory.
-    pub directory: String,
-}
-
 /// How the commands of one fleet are written.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Style {
@@ -123,15 +116,15 @@ impl Style {
         host: &Host,
         is_deployed: bool,
         now: DateTime,
-    ) -> Command {
+    ) -> String {
         let program = match self.by_job {
             ByJob::Program => JOB_NAMES[job],
             _ => "run",
         };
         let release = self.release_directory(host, is_deployed);
-        let (path, directory) = match self.install {
-            Install::WorkingDirectory => (format!("bin/{program}"), release),
-            _ => (format!("{release}/bin/{program}"), "/home/app".to_owned()),
+        let path = match self.install {
+            Install::WorkingDirectory => format!("bin/{program}"),
+            _ => format!("{release}/bin/{program}"),
         };
         let mut words = vec![path, "-h db1".to_owned()];
         if self.is_very_long {
@@ -140,10 +133,7 @@ impl Style {
         words.extend(self.job_argument(job));
         words.extend(self.host_argument(host));
         words.extend(self.start_argument(host, now));
-        Command {
-            text: words.join(" "),
-            directory,
-        }
+        words.join(" ")
     }
 
     fn release_directory(&self, host: &Host, is_deployed: bool) -> String {

@@ -169,7 +169,8 @@ fn is_explained(due: i64, story: &Story, record: &Record, explanations: &[Warnin
     match story.mistake {
         // A suspicion is voiced once, and stands for as long as its cause.
         Some(Mistake::StagingSharesTheKey) => {
-            suspicions(record).any(|line| is_near(&line, story.trouble.start)) || is_named_in_time()
+            let first = record.suspected.first();
+            first.is_some_and(|at| (at - story.trouble.start).abs() <= time_to_notice(story))
         }
         // A line that Sunday's has replaced may have been removed on purpose. So its due times
         // are known to be missed only when it starts again, and then all of them have to be.
@@ -195,10 +196,10 @@ fn check_runs(unexplained: &[(Intent, u32)]) -> Result<(), Violation> {
 
 /// Checks that what can only be suspected is said at most once, and changes no status.
 fn check_suspicion(story: &Story, record: &Record) -> Result<(), Violation> {
-    if let Some(first) = suspicions(record).next()
+    if let Some(&first) = record.suspected.first()
         && !story.gives_grounds_for_suspicion()
     {
-        return first.violates("a suspicion without grounds");
+        return Err(("a suspicion without grounds", example(first, "a check")));
     }
     if let Some(second) = suspicions(record).nth(1) {
         return second.violates("a suspicion was repeated");

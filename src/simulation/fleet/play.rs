@@ -13,7 +13,7 @@ use crate::lease::acquire::{
 };
 use crate::lease::call::{Call, Reply};
 use crate::lock::{Claimant, End, Ending, Entry, Grant, Kind, Now, Terms, Ttl, millis};
-use crate::records::JobIdentity;
+use crate::records::{JobIdentity, Origin};
 use crate::schedule::{Due, Every};
 use crate::simulation::network::failure;
 use crate::simulation::world::key;
@@ -37,6 +37,8 @@ pub(super) struct Record {
     pub checks: Vec<i64>,
     /// The first and the last due time of each gap that was shown as missed.
     pub gaps: BTreeSet<(i64, i64)>,
+    /// The checks at which `dblock alert` would have had a suspicion to tell.
+    pub suspected: Vec<i64>,
     /// The diagnosis at each check that found one, and whether it raised an alarm.
     pub diagnoses: Vec<(i64, String, bool)>,
 }
@@ -188,6 +190,9 @@ impl Player<'_> {
         overview.schedules = store.logbooks(None).expect("schedules");
         let run = overview.rows.iter().find(|row| row.is_running());
         for schedule in &mut overview.schedules {
+            if schedule.suspicion().is_some() {
+                self.record.suspected.push(schedule.now.unix_millis());
+            }
             schedule.running = run.map(|row| row.held);
             if let Some(gap) = schedule.missed() {
                 let gap = (gap.first.unix_millis(), gap.last.unix_millis());
@@ -225,7 +230,7 @@ fn mail(machine: &Acquisition, refusal: Refusal) -> Option<String> {
 fn claimant(start: &Start) -> Claimant {
     Claimant {
         host: start.line.host.name.clone(),
-        command: start.command.text.clone(),
+        command: start.command.clone(),
         ..Claimant::default()
     }
     .fitted()
@@ -240,8 +245,8 @@ fn wanted(start: &Start) -> Wanted {
     let mut due = Due::new(every, start.at + line.clock);
     due.grace = line.grace;
     due.job = JobIdentity::new(&claimant(start), None);
-    // The rules cannot tell directories or machines apart yet.
-    let _ = (&start.command.directory, &line.host.machine);
+    let (host, command) = (&line.host, &start.command);
+    due.origin = Some(Origin::new(&host.name, &host.machine, command, None));
     let wanted = Wanted {
         key: key(),
         ttl: Ttl::new(Duration::from_secs(60)).expect("a TTL"),

@@ -8,7 +8,7 @@ use fastrand::Rng;
 use jiff::Timestamp;
 use jiff::tz::{TimeZone, offset};
 
-use super::command::{ByHost, ByJob, ByStart, Command, Style, pick};
+use super::command::{ByHost, ByJob, ByStart, Style, pick};
 use super::host::Naming;
 use super::line::{Line, zone};
 use super::mistake::Mistake;
@@ -27,7 +27,7 @@ pub(super) struct Start {
     /// The true time.
     pub at: i64,
     pub line: Rc<Line>,
-    pub command: Command,
+    pub command: String,
     pub intent: Intent,
     pub length: i64,
 }
@@ -145,7 +145,10 @@ impl Story {
             ByStart::Nothing => false,
             ByStart::Weekday => starts_on_different_days,
             ByStart::Date => starts_on_different_days && name_is_in_command,
-            ByStart::TimeAndHost => name_is_in_command,
+            // When the scheduler's zone changes, the same local times come again.
+            ByStart::TimeAndHost => {
+                name_is_in_command || self.mistake == Some(Mistake::SchedulerInAnotherZone)
+            }
         };
         has_other_job || differs_by_start || self.style.by_host != ByHost::Nothing
     }
@@ -312,6 +315,14 @@ fn pick_style(mistake: Option<Mistake>, random: &mut Rng) -> Style {
             }
         }
         Some(_) => {}
+    }
+    // With a weekday's name, each day's commands are new, like those of a daily deployment.
+    let is_on_another_host = matches!(
+        mistake,
+        Some(Mistake::StagingSharesTheKey | Mistake::OtherProgramSharesTheKey)
+    );
+    if is_on_another_host && style.by_start == ByStart::Weekday {
+        style.by_start = ByStart::Nothing;
     }
     style
 }

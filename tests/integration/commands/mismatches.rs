@@ -13,6 +13,8 @@ on_every_fleet!(
     line_that_starts_too_often_says_so_once_per_due_time,
     scheduler_in_another_zone_is_named_by_its_offset,
     copied_line_is_a_second_job,
+    copied_line_that_differs_in_a_port_is_a_second_job,
+    argument_for_each_host_is_mentioned_once_and_raises_no_alarm,
     new_version_or_date_in_the_command_is_the_same_job,
     hosts_with_their_own_minutes_disagree_until_they_get_a_grace,
     hosts_in_three_zones_disagree,
@@ -27,6 +29,7 @@ on_fleets_with_one_clock!(
     late_or_rare_starts_do_not_blame_cron,
     first_run_that_hangs_or_is_blocked_raises_the_alarm,
     later_success_erases_no_miss,
+    weekday_line_that_pauses_after_the_sunday_line_is_missed,
 );
 
 impl Fleet<'_> {
@@ -120,6 +123,76 @@ fn copied_line_is_a_second_job(fleet: &Fleet) {
     start("echo invoices").one_line(&["two different jobs"]);
 }
 
+fn copied_line_that_differs_in_a_port_is_a_second_job(fleet: &Fleet) {
+    let start = |port: u16| fleet.on_host("db1", &format!("{NIGHTLY} -- echo {port}"));
+    fleet.at("01-05 02:00");
+    start(5432).stdout("5432\n");
+    start(5433).stdout("").quiet();
+    fleet.at("01-06 02:00");
+    start(5432).stdout("5432\n");
+    start(5433).one_line(&["two different jobs", "echo 5432", "echo 5433"]);
+    fleet.check_says(1, &["two different jobs use this key"]);
+}
+
+fn argument_for_each_host_is_mentioned_once_and_raises_no_alarm(fleet: &Fleet) {
+    let night = |day: u8| {
+        fleet.at(&format!("01-0{day} 02:00"));
+        let start = |host, replica| fleet.on_host(host, &format!("{NIGHTLY} -- echo {replica}"));
+        start("web-1", "east").quiet().stdout("east\n");
+        start("web-2", "west").stdout("")
+    };
+    let alert = || fleet.dblock("alert --match $K").code(0);
+    night(4).quiet();
+    night(5).one_line(&["may be two jobs", "if they are one job, do nothing"]);
+    assert!(alert().text().contains("may be two jobs"));
+    night(6).quiet();
+    alert().stdout("");
+    fleet.check_says(0, &["no problems"]);
+    assert!(fleet.dblock("status $K").text().contains("may be two jobs"));
+}
+
+#[test]
+fn equal_lines_are_one_job_although_they_name_one_of_the_hosts() {
+    let fleet = Fleet::embedded();
+    for day in 4..=6 {
+        fleet.at(&format!("01-0{day} 02:00"));
+        for (host, output) in [("db1", "db1\n"), ("db2", "")] {
+            let start = fleet.on_host(host, &format!("{NIGHTLY} -- echo db1"));
+            start.quiet().stdout(output);
+        }
+    }
+    fleet.check_says(0, &["no problems"]);
+}
+
+#[test]
+fn each_host_may_start_an_interval_job_at_its_own_minute_but_only_once() {
+    let fleet = Fleet::embedded();
+    let start = |time, host| fleet.at(time).on_host(host, "--every 1h -- echo ran");
+    start("01-04 01:03", "web-1").stdout("ran\n");
+    start("01-04 01:24", "web-2").stdout("").quiet();
+    start("01-04 01:26", "web-1").one_line(&["starts do not fit --every"]);
+}
+
+#[test]
+fn start_after_the_last_try_says_why_it_runs_nothing() {
+    let fleet = Fleet::embedded();
+    let line = format!("{NIGHTLY} --tries 1");
+    let start = |time| fleet.at(time).cron(&line, "exit 3").wait();
+    start("01-05 02:00").code(3);
+    start("01-05 02:00").code(75).quiet();
+    start("01-05 10:00")
+        .code(75)
+        .one_line(&["used up its tries"]);
+}
+
+fn weekday_line_that_pauses_after_the_sunday_line_is_missed(fleet: &Fleet) {
+    for (day, weekdays) in [("09", "1-6"), ("10", "0"), ("17", "0"), ("18", "1-6")] {
+        let line = format!("--every '0 2 * * {weekdays}'");
+        assert!(fleet.at(&format!("01-{day} 02:00")).runs(&line));
+    }
+    fleet.check_says(0, &["MISSED", "6 due times"]);
+}
+
 fn new_version_or_date_in_the_command_is_the_same_job(fleet: &Fleet) {
     for (day, versions) in [("05", "aaa"), ("06", "abb"), ("07", "bbb"), ("08", "cbc")] {
         fleet.at(&format!("01-{day} 02:00"));
@@ -135,8 +208,10 @@ fn new_version_or_date_in_the_command_is_the_same_job(fleet: &Fleet) {
 fn hosts_with_their_own_minutes_disagree_until_they_get_a_grace(fleet: &Fleet) {
     let night = |day: u8, grace: &str| {
         ["07", "41"].map(|minute| {
-            let line = format!("--every '{minute} 2 * * *' {grace}");
-            fleet.at(&format!("01-0{day} 02:{minute}")).runs(&line)
+            let line = format!("--every '{minute} 2 * * *' {grace} -- echo ran");
+            fleet.at(&format!("01-0{day} 02:{minute}"));
+            let start = fleet.on_host(&format!("web-{minute}"), &line);
+            start.quiet().text() == "ran\n"
         })
     };
     assert_eq!([night(4, ""), night(5, "")], [[true; 2]; 2]);

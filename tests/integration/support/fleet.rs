@@ -163,6 +163,13 @@ impl<'server> Fleet<'server> {
         ran(self.cron(options, "echo ran"))
     }
 
+    /// Starts `dblock run` on a host of that name, and returns what cron would mail and the output.
+    pub(crate) fn on_host(&self, host: &str, options_and_job: &str) -> Output {
+        let named = format!("unshare -ru sh -c 'hostname {host} && exec \"$@\"' -");
+        let line = format!("{named} dblock run --key $K {options_and_job}");
+        self.shell(&line).run().code(0)
+    }
+
     /// Returns what a user sees after typing the line.
     #[track_caller]
     pub(crate) fn typed(&self, options: &str) -> String {
