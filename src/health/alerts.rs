@@ -99,7 +99,7 @@ impl PendingAlerts {
                 && suspicion.is_news_to(receiver)
             {
                 let key = schedule.key();
-                let (problem, step) = mismatch::suspicion(&suspicion.jobs);
+                let (problem, step) = mismatch::suspicion(suspicion);
                 self.suspected.push(key.clone());
                 self.notices
                     .push((key.clone(), Notice::Suspected { problem, step }));

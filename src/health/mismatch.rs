@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::lock::{Holder, Key, millis};
 use crate::output::text::{moment_in_zone, rough};
 use crate::records::JobIdentity;
+use crate::records::variants::Suspicion;
 use crate::schedule::{Due, Mismatch, SkipReason};
 use crate::system::moment::HostTime;
 
@@ -29,9 +30,16 @@ pub(super) fn with_upgrade_note(advice: String, old_host: Option<&str>) -> Strin
 }
 
 /// Returns both readings of two commands that may be one job, and what to do in each case.
-pub(crate) fn suspicion(jobs: &[JobIdentity; 2]) -> (String, String) {
-    let [one, other] = describe_jobs(jobs);
-    let problem = format!("{one} and {other} may be two jobs, of which only one runs each time");
+pub(crate) fn suspicion(suspicion: &Suspicion) -> (String, String) {
+    let [one, other] = describe_jobs(&suspicion.jobs);
+    let mut problem =
+        format!("{one} and {other} may be two jobs, of which only one runs each time");
+    if suspicion.count > 2 {
+        problem += &format!(
+            " (its hosts have at least {} different commands)",
+            suspicion.count
+        );
+    }
     let step = "if they are one job, do nothing; if both have to run, give each its own --key";
     (problem, step.to_owned())
 }
@@ -58,7 +66,7 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, String) {
             let problem = format!("two different jobs use this key: {ran} ran, {dropped} did not");
             (problem, step)
         }
-        Mismatch::MaybeTwoJobs(jobs) => suspicion(jobs),
+        Mismatch::MaybeTwoJobs(suspected) => suspicion(suspected),
         Mismatch::Clock { host, skew } => {
             let gap = rough(millis(skew.saturating_abs()));
             let side = if *skew > 0 { "ahead of" } else { "behind" };

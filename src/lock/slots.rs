@@ -20,21 +20,28 @@ pub(crate) const ONCE_SLOT: u16 = JOURNAL_SLOT - 1;
 /// The slot of the row that remembers the highest `--order`.
 pub(crate) const ORDER_SLOT: u16 = JOURNAL_SLOT - 2;
 
-/// The slots of two more records of a scheduled job. They lie below those of shared holders,
+/// The slots of three more records of a scheduled job. They lie below those of shared holders,
 /// because version 0.2.1 takes only that range for state, and so leaves them alone.
 pub(crate) const ORIGINS_SLOT: u16 = SHARED_SLOTS.start - 1;
 pub(crate) const COVERAGE_SLOT: u16 = SHARED_SLOTS.start - 2;
+pub(crate) const VARIANTS_SLOT: u16 = SHARED_SLOTS.start - 3;
 
 /// The slots of all records of a scheduled job.
-pub(crate) const SCHEDULE_SLOTS: [u16; 4] =
-    [SCHEDULE_SLOT, JOURNAL_SLOT, ORIGINS_SLOT, COVERAGE_SLOT];
-
-/// The slots that `dblock retire` clears.
-pub(crate) const RETIRED_SLOTS: [u16; 6] = [
+pub(crate) const SCHEDULE_SLOTS: [u16; 5] = [
     SCHEDULE_SLOT,
     JOURNAL_SLOT,
     ORIGINS_SLOT,
     COVERAGE_SLOT,
+    VARIANTS_SLOT,
+];
+
+/// The slots that `dblock retire` clears.
+pub(crate) const RETIRED_SLOTS: [u16; 7] = [
+    SCHEDULE_SLOT,
+    JOURNAL_SLOT,
+    ORIGINS_SLOT,
+    COVERAGE_SLOT,
+    VARIANTS_SLOT,
     ONCE_SLOT,
     ORDER_SLOT,
 ];

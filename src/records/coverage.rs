@@ -34,6 +34,9 @@ pub(crate) struct ReplacedLine {
     pub grace: Option<u64>,
     #[serde(skip_serializing_if = "is_default")]
     pub offset: Option<i32>,
+    /// Whether it has taken turns with another line, so that both are meant to run.
+    #[serde(skip_serializing_if = "is_default")]
+    pub alternates: bool,
     /// When it was replaced.
     pub since: StoreTime,
     /// Its first due time that a success may still cover.

@@ -6,7 +6,7 @@
 //! | 65534 | [`ScheduleRow`], with its [`ScheduleNote`] | one fact to a column; the note is JSON |
 //! | 65533 | [`Journal`] | JSON across the four text columns |
 //! | 65532, 65531 | the [`Mark`] of `--once`, and that of `--order` | the run that set it |
-//! | 59999, 59998 | [`Origins`], and [`Coverage`] | JSON across the four text columns |
+//! | 59999 to 59997 | [`Origins`], [`Coverage`] and [`Variants`] | JSON across the four text columns |
 //! | 1000 to 59999 of a receiver's key | the pages of a [`Ledger`] | JSON across the four text columns |
 //!
 //! Each record is a released lease, so it needs neither a table nor a privilege of its own.
@@ -22,6 +22,7 @@ pub(crate) mod origins;
 mod retire;
 mod schedule_row;
 mod stamp;
+pub(crate) mod variants;
 
 pub(crate) use coverage::Coverage;
 pub(crate) use job_identity::JobIdentity;
@@ -33,3 +34,4 @@ pub(crate) use origins::{Origin, Origins};
 pub use retire::retire;
 pub(crate) use schedule_row::ScheduleRow;
 pub(crate) use stamp::Stamp;
+pub(crate) use variants::Variants;

@@ -9,8 +9,8 @@ use crate::lock::rules::Rows;
 use crate::lock::{Now, ORIGINS_SLOT};
 use crate::system::moment::HostTime;
 
-/// The most entries in [`Suspicion::told_to`].
-pub(crate) const RECEIVERS_MAX: usize = 8;
+/// The most entries in [`Watch::machines`].
+pub(crate) const WATCHED_MAX: usize = 8;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
@@ -22,13 +22,9 @@ pub(crate) struct Origins {
     #[serde(skip_serializing_if = "is_default")]
     pub other_line: Option<(u32, u32)>,
     #[serde(skip_serializing_if = "is_default")]
-    pub watched: Option<WatchedStart>,
+    pub watch: Watch,
     #[serde(skip_serializing_if = "is_default")]
     pub clash: Option<Clash>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub variants: Option<Variants>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub suspicion: Option<Suspicion>,
     /// The last start that has reported that no try was left.
     #[serde(skip_serializing_if = "is_default")]
     pub out_of_tries: Option<HostTime>,
@@ -58,16 +54,30 @@ pub(crate) struct Runner {
     pub line: u32,
 }
 
-/// A start on a machine that has lately had another command than the one that ran.
+/// The machines whose starts have differed from the run that served them, in their command or, for
+/// an interval, in their time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct WatchedStart {
-    pub machine: u32,
-    pub command: u32,
+pub(crate) struct Watch {
     pub due: HostTime,
-    pub started: HostTime,
-    /// The other command, if the machine has started one for this due time.
+    /// The most suspicious first.
+    pub machines: Vec<WatchedMachine>,
+    /// A job that did not run for that due time.
     pub other: Option<JobIdentity>,
+}
+
+/// The names of the fields are short, so that enough machines fit into the row.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct WatchedMachine {
+    #[serde(rename = "m")]
+    pub machine: u32,
+    /// The digest of the command and the time of its first start for this due time.
+    #[serde(rename = "s")]
+    pub start: Option<(u32, HostTime)>,
+    /// Whether one of these starts has differed, so that it is watched at the next due time too.
+    #[serde(rename = "d")]
+    pub differs: bool,
 }
 
 /// The last due time for which one machine has started two commands together.
@@ -75,42 +85,10 @@ pub(crate) struct WatchedStart {
 #[serde(default)]
 pub(crate) struct Clash {
     pub due: HostTime,
+    /// The digests of the first two.
+    pub commands: [u32; 2],
     /// Whether that has also happened at the due time before.
     pub repeated: bool,
-}
-
-/// Two forms of one program's command that different hosts have started.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Variants {
-    /// The first due time that had both.
-    pub first: HostTime,
-    pub forms: [Variant; 2],
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Variant {
-    /// See [`JobIdentity::id`] and [`Origin::anonymous`].
-    pub id: u32,
-    pub anonymous: Option<u32>,
-    /// The last due time for which it was started.
-    pub last: HostTime,
-}
-
-/// Variants that have outlasted a deployment, and so may be two jobs.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Suspicion {
-    pub jobs: [JobIdentity; 2],
-    /// The last due time that had both.
-    pub last: HostTime,
-    /// The start that has printed it, if one has.
-    pub printed: Option<HostTime>,
-    /// Checksums of the receivers that `dblock alert` has told. Their ledgers cannot hold this,
-    /// because version 0.2.1 would remove it.
-    #[serde(skip_serializing_if = "is_default")]
-    pub told_to: Vec<u32>,
 }
 
 impl Origins {
@@ -120,80 +98,11 @@ impl Origins {
 
     /// Writes as much as fits into a row, unless that is stored already.
     pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
-        let is_too_long = |record: &Self| codec::encode(record).chars().count() > ROW_CHARS;
-        if is_too_long(&self) {
-            self.watched = None;
-        }
-        if is_too_long(&self)
-            && let Some(suspicion) = &mut self.suspicion
-        {
-            for job in &mut suspicion.jobs {
-                job.command = "…".to_owned();
-                job.schema = None;
+        while codec::encode(&self).chars().count() > ROW_CHARS {
+            if self.watch.machines.pop().is_none() {
+                self.watch = Watch::default();
             }
         }
         codec::write_beside_schedule(rows, ORIGINS_SLOT, &self, now);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::lock::Key;
-    use crate::records::ScheduleRow;
-
-    #[test]
-    fn the_largest_record_keeps_who_has_been_told() {
-        let job = || JobIdentity {
-            id: u32::MAX,
-            command: "\"".repeat(57),
-            host: "h".repeat(25),
-            schema: Some("s".repeat(25)),
-        };
-        let time = HostTime::from_unix_millis(1_800_000_000_000);
-        let most = u32::MAX;
-        let variant = Variant {
-            id: most,
-            anonymous: Some(most),
-            last: time,
-        };
-        let origin = Origin {
-            machine: most,
-            command: most,
-            anonymous: most,
-            program: most,
-        };
-        let largest = Origins {
-            runner: Some(Runner {
-                origin,
-                job: most,
-                line: most,
-            }),
-            other_line: Some((most, most)),
-            watched: Some(WatchedStart {
-                other: Some(job()),
-                ..WatchedStart::default()
-            }),
-            clash: Some(Clash {
-                due: time,
-                repeated: false,
-            }),
-            variants: Some(Variants {
-                first: time,
-                forms: [variant; 2],
-            }),
-            suspicion: Some(Suspicion {
-                jobs: [job(), job()],
-                last: time,
-                printed: Some(time),
-                told_to: vec![most; RECEIVERS_MAX],
-            }),
-            out_of_tries: Some(time),
-        };
-        let mut rows = Rows::new();
-        ScheduleRow::before_any_run(&Key::from_store("k".into()), Now::default()).write(&mut rows);
-        largest.write(&mut rows, Now::default());
-        let suspicion = Origins::read(&rows).suspicion.expect("a suspicion");
-        assert_eq!(suspicion.told_to.len(), RECEIVERS_MAX);
     }
 }

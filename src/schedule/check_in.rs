@@ -21,6 +21,7 @@ mod last_try;
 mod runner;
 mod start_time;
 mod two_jobs;
+mod watch;
 mod zone;
 
 use std::time::Duration;
@@ -32,7 +33,7 @@ use super::last_success;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Holder, Key, Now, Terms, Token};
-use crate::records::ScheduleRow;
+use crate::records::{Coverage, ScheduleRow};
 use crate::system::moment::HostTime;
 
 /// How many starts of one due time may ask for the key and wait in its queue. The others poll, so
@@ -81,11 +82,14 @@ impl CheckIn {
         if is_unknown_job && !is_done {
             row.write(rows);
             state.journal.set_grace_and_offset(&decision.due);
+            // The `retire` of an earlier version leaves this record behind.
+            Coverage::default().write(rows, now);
         } else if is_done && state.has_to_adopt_named_zone(&decision.due) {
             row.set_times(decision.due.period(), decision.due.cron_expression());
             row.write(rows);
         }
         state.origins.clone().write(rows, now);
+        state.variants.clone().write(rows, now);
         if state.journal != stored_journal {
             state.journal.clone().write(rows, now);
         }
@@ -150,7 +154,10 @@ impl ScheduleState {
             }
             // Only one mismatch is reported, and two jobs are the gravest.
             let two_jobs = self.check_for_two_jobs(&due);
-            mismatch = two_jobs.or(mismatch);
+            // A start that stands by may yet take over, and would then print nothing.
+            let ends_here = !may_be_needed || call.stage == Stage::Refused;
+            let suspicion = self.check_for_variants(&due, ends_here);
+            mismatch = two_jobs.or(suspicion).or(mismatch);
         }
 
         if let Stage::Granted(token) = call.stage

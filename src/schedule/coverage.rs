@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::calendar::Calendar;
-use super::due::{DAY, Due, Every};
+use super::due::{DAY, Due, Every, MINUTE};
 use super::missed::MISSED_MAX;
 use super::state::ScheduleState;
 use crate::lock::{Entry, Token};
@@ -73,7 +73,11 @@ impl ScheduleState {
         if stays || known.any(|line| line.has_fields_of(calendar)) {
             return None;
         }
+        let is_back_in_time = |line: &ReplacedLine| {
+            line.is_line_of(due) && due.previous.taken_as_store_time() <= line.since
+        };
         Some(ReplacedLine {
+            alternates: self.coverage.lines.iter().any(is_back_in_time),
             every: calendar.to_string(),
             grace: self.journal.grace,
             offset: self.journal.offset,
@@ -85,7 +89,7 @@ impl ScheduleState {
 
     /// Applies a success to the replaced lines, and returns the gap that it ends.
     fn follow_lines(&self, lines: &mut Vec<ReplacedLine>, due: &Due) -> Option<Missed> {
-        let is_own = |line: &ReplacedLine| due.calendar().is_some_and(|c| line.has_fields_of(c));
+        let is_own = |line: &ReplacedLine| line.is_line_of(due);
         let own_line = lines.iter().position(is_own).map(|at| lines.remove(at));
         let gap = match own_line {
             Some(line) => self.missed_by(&line, due),
@@ -95,7 +99,7 @@ impl ScheduleState {
         let is_in_gap = |other: &Due| {
             gap.is_some_and(|gap| {
                 gap.last.taken_as_host_time() > other.earliest()
-                    && gap.first.taken_as_host_time() < covered_until(other)
+                    && gap.first.taken_as_host_time() < other.at + other.at.since(other.earliest())
             })
         };
         for line in lines {
@@ -108,7 +112,7 @@ impl ScheduleState {
     fn missed_by(&self, line: &ReplacedLine, due: &Due) -> Option<Missed> {
         // Its host may have another zone than the one that ran the line before.
         let next = Due::starting_at(due.every.clone(), line.next);
-        let first = if line.next < next.latest() {
+        let first = if line.next < next.at + next.spacing() / 2 {
             next.at
         } else {
             next.next
@@ -155,6 +159,23 @@ impl ReplacedLine {
             .is_some_and(|own| own.fields() == other.fields())
     }
 
+    fn is_line_of(&self, due: &Due) -> bool {
+        due.calendar()
+            .is_some_and(|other| self.has_fields_of(other))
+    }
+
+    /// Returns how close to a due time another line's success has to be to cover it. A job that was
+    /// moved by some hours, and back again, has missed nothing. But Monday's run does not stand in
+    /// for Sunday's, and lines that take turns share a run only if their starts would.
+    fn reach(&self, due: &Due) -> Duration {
+        let of_starts = due.at.since(due.earliest());
+        if self.alternates {
+            of_starts
+        } else {
+            of_starts.max(due.spacing().min(DAY) / 2 + MINUTE)
+        }
+    }
+
     /// A rare line is followed until it has let two due times pass.
     fn is_followed(&self, now: StoreTime) -> bool {
         let Some(calendar) = self.calendar() else {
@@ -173,11 +194,12 @@ impl ReplacedLine {
         let mut due = Due::starting_at(Every::Calendar(calendar.clone()), self.next);
         due.grace = self.grace.map(Duration::from_millis);
         for _ in 0..MISSED_MAX {
-            if success <= due.earliest() {
+            let reach = self.reach(&due);
+            if success <= due.at - reach {
                 self.next = due.at;
                 return;
             }
-            if success >= covered_until(&due) && !is_excused(&due) {
+            if success >= due.at + reach && !is_excused(&due) {
                 let missed = Missed::once(due.at.taken_as_store_time());
                 self.missed = Some(self.missed.map_or(missed, |earlier| earlier.and(missed)));
             }
@@ -185,12 +207,6 @@ impl ReplacedLine {
         }
         self.next = calendar.next(success);
     }
-}
-
-/// Returns the time from which a success of another line no longer covers a due time. A job that
-/// was moved by some hours has missed nothing, but Monday's run does not stand in for Sunday's.
-fn covered_until(due: &Due) -> HostTime {
-    due.latest().min(due.at + DAY / 2)
 }
 
 #[cfg(test)]
@@ -270,6 +286,31 @@ mod tests {
         run(&mut key, "20 2 * * *", minute(7, 20));
         let total = key.state(minute(8, 0)).missed().map(|gap| gap.total);
         assert_eq!(total, Some(2));
+    }
+
+    #[test]
+    fn a_job_that_is_moved_and_moved_back_has_missed_nothing() {
+        for (fields, later, day_back) in [("0 1 * * *", 23 * 60, 5), ("0 14 * * *", 12 * 60, 4)] {
+            let mut key = TestKey::default();
+            run(&mut key, "0 2 * * *", minute(1, 0));
+            for day in 1..4 {
+                run(&mut key, fields, minute(day, later));
+            }
+            run(&mut key, "0 2 * * *", minute(day_back, 0));
+            assert_eq!(gap(&key), None, "{fields}");
+        }
+    }
+
+    #[test]
+    fn of_two_lines_that_both_run_each_night_neither_covers_the_other() {
+        let mut key = TestKey::default();
+        for day in 1..=5 {
+            run(&mut key, "0 2 * * *", minute(day, 0));
+            if day != 4 {
+                run(&mut key, "45 2 * * *", minute(day, 45));
+            }
+        }
+        assert_eq!(gap(&key), Some((1, at(minute(4, 45)), at(minute(4, 45)))));
     }
 
     #[test]

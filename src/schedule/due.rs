@@ -16,9 +16,11 @@ pub(super) const MINUTE: Duration = Duration::from_secs(60);
 pub(super) const HOUR: Duration = Duration::from_secs(3600);
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
 
-/// Starts that are closer than this come from the same tick of a scheduler. A start that is this
-/// early counts for the next due time, but one from the minute before does not.
+/// Starts that are closer than this come from the same tick of the hosts' schedulers.
 pub(super) const SAME_TICK: Duration = Duration::from_secs(30);
+
+/// How early a start may be for its due time. One that cron makes in the minute before is earlier.
+const EARLY: Duration = Duration::from_secs(50);
 
 /// A deployment takes less than a day, and a day on which the clocks change may have 23 hours.
 pub(super) const LONGEST_DEPLOYMENT: Duration = Duration::from_secs(23 * 3600);
@@ -298,7 +300,7 @@ impl Due {
     }
 
     /// Returns the time from which a run counts for the next due time instead.
-    pub(super) fn latest(&self) -> HostTime {
+    fn latest(&self) -> HostTime {
         self.at + self.spacing() / 2
     }
 
@@ -357,7 +359,7 @@ fn due_times<C: Clock>(every: &Every, started: Moment<C>) -> [Moment<C>; 3] {
             let last = calendar.last(started);
             let next = calendar.next(started);
             // The scheduler may have another clock, which is a little ahead.
-            let lead = (next.since(last) / 10).min(SAME_TICK);
+            let lead = (next.since(last) / 10).min(EARLY);
             let is_early_for_next = next.since(started) <= lead;
             if is_early_for_next {
                 [last, next, calendar.next(next)]
@@ -381,7 +383,7 @@ mod tests {
             Due::starting_at(hourly(60).every, started).at
         };
         assert_eq!(due_time(59), at(60));
-        assert_eq!(due_time(20), at(120));
+        assert_eq!(due_time(45), at(120));
     }
 
     #[test]

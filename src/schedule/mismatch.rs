@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::records::JobIdentity;
+use crate::records::variants::Suspicion;
 use crate::system::moment::HostTime;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -20,8 +21,8 @@ pub(crate) enum Mismatch {
     },
     /// The job that ran, and another one under the same key.
     Jobs(Box<[JobIdentity; 2]>),
-    /// The same, if they may as well be one job. This is printed once, and is no diagnosis.
-    MaybeTwoJobs(Box<[JobIdentity; 2]>),
+    /// Commands that may as well be one job. This is printed once, and is no diagnosis.
+    MaybeTwoJobs(Box<Suspicion>),
     /// A host's clock is ahead of the store's by `skew` milliseconds.
     Clock { host: String, skew: i64 },
     /// Hosts have different due times, and each ran the job.

@@ -8,7 +8,7 @@ use super::due::{Due, Every};
 use super::last_success::Schedule;
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now, Row};
-use crate::records::{Coverage, Journal, Origins, ScheduleNote, ScheduleRow};
+use crate::records::{Coverage, Journal, Origins, ScheduleNote, ScheduleRow, Variants};
 use crate::system::moment::StoreTime;
 
 /// The stored state of a scheduled job.
@@ -27,6 +27,7 @@ pub struct ScheduleState {
     pub(super) journal: Journal,
     pub(super) origins: Origins,
     pub(super) coverage: Coverage,
+    pub(super) variants: Variants,
     /// The host of the last success, if it would refuse `--grace`.
     pub(crate) old_host: Option<String>,
     /// The answer to a start that has checked in.
@@ -45,6 +46,7 @@ impl ScheduleState {
             journal: Journal::default(),
             origins: Origins::default(),
             coverage: Coverage::default(),
+            variants: Variants::default(),
             old_host: None,
             decision: None,
         }
@@ -87,6 +89,7 @@ impl ScheduleState {
             journal,
             origins: Origins::read(rows),
             coverage: Coverage::read(rows),
+            variants: Variants::read(rows),
             old_host: row.old_host().map(str::to_owned),
             ..Self::new(Schedule::of(row, now), now.store_time())
         }

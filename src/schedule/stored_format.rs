@@ -1,4 +1,4 @@
-//! Rows as version 0.2.1 stores them. Each literal was written by that program, and must never
+//! Rows as they are stored, each by the first version that had it. The literals must never
 //! change: hosts of different versions read each other's rows.
 //!
 //! A missing field reads as empty, so a renamed one would fail no other test. Each sample is
@@ -11,8 +11,12 @@ use std::time::Duration;
 use super::{Due, Every};
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, Phase, Row, Terms, Token};
+use crate::records::coverage::{Overrun, ReplacedLine};
 use crate::records::journal::{Conflict, Declaration, DueRecord, Missed, RunRecord, WrongClock};
+use crate::records::origins::{Clash, Runner, Watch, WatchedMachine};
+use crate::records::variants::{Suspicion, Variant};
 use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind};
+use crate::records::{Coverage, Origin, Origins, Variants};
 use crate::records::{JobIdentity, Journal, ScheduleNote, ScheduleRow, Stamp};
 use crate::system::moment::{Clock, HostTime, Moment};
 
@@ -430,4 +434,114 @@ fn slots_of_shared_holders() {
     assert!(shared.is_shared());
     assert_eq!(shared.range(), 60000..61000);
     assert_eq!(crate::lock::INTENT_SLOT, 61000);
+}
+
+/// Checks a record that needs a schedule beside it.
+#[track_caller]
+fn assert_record<T: PartialEq + std::fmt::Debug>(
+    slot: u16,
+    json: &str,
+    record: &T,
+    read: fn(&Rows) -> T,
+    write: fn(T, &mut Rows, Now),
+) {
+    let mut rows = Rows::new();
+    ScheduleRow::before_any_run(&key(), NOW).write(&mut rows);
+    let mut written = rows.clone();
+    rows.extend([row(slot, [json, "", "", ""])]);
+    assert_eq!(read(&rows), *record);
+    write(read(&rows), &mut written, NOW);
+    let Claimant {
+        host,
+        user,
+        command,
+        ..
+    } = &written[&slot].claimant;
+    assert_eq!(format!("{host}{user}{command}"), json);
+}
+
+#[test]
+fn the_origins_have_digests_of_whole_commands_and_machines() {
+    let time = HostTime::from_unix_millis;
+    let origin = Origin::new("db1", "boot", "/bin/dump -h db1", Some("shop"));
+    let origins = Origins {
+        runner: Some(Runner {
+            origin,
+            job: 1,
+            line: 2,
+        }),
+        other_line: Some((1, 2)),
+        watch: Watch {
+            due: time(1),
+            machines: vec![WatchedMachine {
+                machine: 2,
+                start: Some((3, time(4))),
+                differs: true,
+            }],
+            other: None,
+        },
+        clash: Some(Clash {
+            due: time(1),
+            commands: [2, 3],
+            repeated: true,
+        }),
+        out_of_tries: Some(time(1)),
+    };
+    let json = concat!(
+        r#"{"runner":{"machine":2233829684,"command":2585491486,"anonymous":1989115800,"#,
+        r#""program":1868294312,"job":1,"line":2},"other_line":[1,2],"#,
+        r#""watch":{"due":1,"machines":[{"m":2,"s":[3,4],"d":true}],"other":null},"#,
+        r#""clash":{"due":1,"commands":[2,3],"repeated":true},"out_of_tries":1}"#,
+    );
+    assert_record(59999, json, &origins, Origins::read, Origins::write);
+}
+
+#[test]
+fn the_coverage_has_replaced_lines_and_long_runs() {
+    let coverage = Coverage {
+        lines: vec![ReplacedLine {
+            every: "0 2 * * 1-6".into(),
+            grace: Some(1),
+            offset: Some(2),
+            alternates: true,
+            since: Moment::from_unix_millis(3),
+            next: Moment::from_unix_millis(4),
+            missed: Some(Missed::once(Moment::from_unix_millis(5))),
+        }],
+        token: 6,
+        overrun: Some(Overrun {
+            count: 7,
+            ended: Moment::from_unix_millis(8),
+            open: Some(Moment::from_unix_millis(9)),
+        }),
+    };
+    let json = concat!(
+        r#"{"lines":[{"every":"0 2 * * 1-6","grace":1,"offset":2,"alternates":true,"since":3,"next":4,"#,
+        r#""missed":{"count":1,"first":5,"last":5,"total":0}}],"token":6,"#,
+        r#""overrun":{"count":7,"ended":8,"open":9}}"#,
+    );
+    assert_record(59998, json, &coverage, Coverage::read, Coverage::write);
+}
+
+#[test]
+fn the_variants_have_their_due_times_and_who_has_been_told() {
+    let time = HostTime::from_unix_millis;
+    let variants = Variants {
+        by_id: vec![Variant(1, time(2), time(3))],
+        by_text: vec![Variant(4, time(5), time(6))],
+        suspicion: Some(Suspicion {
+            count: 2,
+            first: time(3),
+            last: time(4),
+            printed: Some(time(5)),
+            told_to: vec![6],
+            ..Suspicion::default()
+        }),
+    };
+    let json = concat!(
+        r#"{"by_id":[[1,2,3]],"by_text":[[4,5,6]],"suspicion":{"jobs":["#,
+        r#"{"id":0,"command":"","host":""},{"id":0,"command":"","host":""}],"#,
+        r#""count":2,"first":3,"last":4,"printed":5,"told_to":[6]}}"#,
+    );
+    assert_record(59997, json, &variants, Variants::read, Variants::write);
 }

@@ -10,22 +10,25 @@ use super::mismatch::Mismatch;
 use super::state::ScheduleState;
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
-use crate::records::origins::{RECEIVERS_MAX, Suspicion, Variant, Variants};
-use crate::records::{JobIdentity, Origins};
+use crate::records::variants::{BY_ID_MAX, BY_TEXT_MAX, RECEIVERS_MAX, Suspicion, Variant};
+use crate::records::{JobIdentity, Variants};
 use crate::system::moment::HostTime;
 
-/// After this pause, a suspicion is a new one. A host that is off for a while, or a new version of
-/// both commands, must not bring the message again.
-const FORGOTTEN_AFTER: Duration = DAY.saturating_mul(90);
+/// For this long after a suspicion has arisen, a further command belongs to it: its host may have
+/// been off at first.
+const SETTLING: Duration = DAY.saturating_mul(7);
+
+/// A shorter pause may be a host that is off during a deployment.
+const PAUSE: Duration = DAY.saturating_mul(2);
 
 /// Records that a receiver of `dblock alert` has been told of a key's suspicion.
 pub(crate) fn note_suspicion_told(rows: &mut Rows, receiver: &Key, now: Now) {
-    let mut origins = Origins::read(rows);
-    if let Some(suspicion) = &mut origins.suspicion
+    let mut variants = Variants::read(rows);
+    if let Some(suspicion) = &mut variants.suspicion
         && suspicion.is_news_to(receiver)
     {
         suspicion.told_to.push(checksum(receiver));
-        origins.write(rows, now);
+        variants.write(rows, now);
     }
 }
 
@@ -38,86 +41,129 @@ impl Suspicion {
     pub(crate) fn is_news_to(&self, receiver: &Key) -> bool {
         !self.told_to.contains(&checksum(receiver)) && self.told_to.len() < RECEIVERS_MAX
     }
+
+    fn is_about(&self, jobs: &[JobIdentity; 2]) -> bool {
+        let ids = self.jobs.each_ref().map(|example| example.id);
+        jobs.iter().all(|job| ids.contains(&job.id))
+    }
+
+    fn has_one_id(&self) -> bool {
+        have_one_id(&self.jobs)
+    }
+
+    /// Returns whether `count` commands, among them `jobs`, are more than it was about.
+    fn is_outgrown_by(&self, jobs: &[JobIdentity; 2], count: usize, due_time: HostTime) -> bool {
+        let is_clearer = self.has_one_id() && !have_one_id(jobs);
+        let has_settled = due_time.since(self.first) > SETTLING;
+        is_clearer || (has_settled && count > self.count)
+    }
 }
 
 impl ScheduleState {
     /// Returns the suspicion while both commands are being started, unless two jobs are proven.
     pub(crate) fn suspicion(&self) -> Option<&Suspicion> {
-        let suspicion = self.origins.suspicion.as_ref()?;
+        let suspicion = self.variants.suspicion.as_ref()?;
         let is_current = self.journal.is_recent(suspicion.last);
         (is_current && self.two_jobs().is_none()).then_some(suspicion)
     }
 
-    /// Follows the commands of a run and of a start that it serves. `differing` has their jobs if
-    /// they are variants of one program on two hosts. Returns the suspicion if this start is the one
-    /// to print it.
+    /// Follows the `jobs` of a run and of a start that it serves. `texts` are their digests.
+    ///
+    /// An id ignores dates, so it recognizes a command on another day. Where the ids are equal, only
+    /// commands that stay exactly the same show that they differ in more than a date.
     pub(super) fn follow_variants(
         &mut self,
-        due: &Due,
-        commands: [Variant; 2],
-        differing: Option<[JobIdentity; 2]>,
-    ) -> Option<Mismatch> {
-        let due_time = commands[0].last;
-        if let Some(variants) = &mut self.origins.variants {
-            commands.iter().for_each(|command| variants.see(command));
-        }
-        let jobs = differing?;
-        let variants = match self.origins.variants {
-            Some(known) if self.journal.is_recent(known.last_with_both()) => known,
-            _ => *self.origins.variants.insert(Variants {
-                first: due_time,
-                forms: commands,
-            }),
-        };
-        let last = variants.last_with_both();
-        if last.since(variants.first) < LONGEST_DEPLOYMENT {
-            return None;
+        due_time: HostTime,
+        jobs: [JobIdentity; 2],
+        texts: Option<[u32; 2]>,
+    ) {
+        let variants = &mut self.variants;
+        let journal = &self.journal;
+        let is_recent = |Variant(_, _, last): &Variant| journal.is_recent(*last);
+        variants.by_id.retain(is_recent);
+        variants.by_text.retain(is_recent);
+        // After a pause in which the hosts have agreed, other commands are another suspicion.
+        let has_paused = variants.by_id.is_empty() && variants.by_text.is_empty();
+        if has_paused {
+            variants
+                .suspicion
+                .take_if(|known| due_time.since(known.last) > PAUSE && !known.is_about(&jobs));
         }
 
-        let is_proven = self.two_jobs().is_some();
-        let pause = FORGOTTEN_AFTER.max(due.period() * 4);
-        let known = self.origins.suspicion.take();
-        let known = known.filter(|known| last.since(known.last) <= pause);
-        let suspicion = self.origins.suspicion.insert(known.unwrap_or_default());
-        if suspicion.last != last {
-            suspicion.last = last;
-            suspicion.jobs.clone_from(&jobs);
+        let count = match texts {
+            _ if !have_one_id(&jobs) => {
+                let ids = jobs.each_ref().map(|job| job.id);
+                count_lasting(&mut variants.by_id, BY_ID_MAX, ids, due_time)
+            }
+            Some(texts) => count_lasting(&mut variants.by_text, BY_TEXT_MAX, texts, due_time),
+            None => 0,
+        };
+        if count >= 2 {
+            variants.suspect(jobs, count, due_time);
         }
+    }
+
+    /// Returns the suspicion if no other start has printed it, and records that this one does.
+    pub(super) fn print_suspicion(&mut self, due: &Due) -> Option<Mismatch> {
         // Every release has been silent about commands that differ only in long numbers, such as an
         // address for each host. Those lines stay silent under cron.
-        if variants.have_one_id() || is_proven {
+        if self.suspicion()?.has_one_id() {
             return None;
         }
+        let suspicion = self.variants.suspicion.as_mut()?;
         // A repeated call finds its own start recorded, and gets the same answer again.
         let prints = *suspicion.printed.get_or_insert(due.started) == due.started;
-        prints.then(|| Mismatch::MaybeTwoJobs(Box::new(jobs)))
+        prints.then(|| Mismatch::MaybeTwoJobs(Box::new(suspicion.clone())))
     }
 }
 
 impl Variants {
-    fn have_one_id(&self) -> bool {
-        self.forms[0].id == self.forms[1].id
-    }
-
-    /// The id ignores dates, so it recognizes a command on another day. Where it cannot tell the
-    /// two apart, only a command that stays exactly the same shows that they differ in no date.
-    fn see(&mut self, command: &Variant) {
-        let have_one_id = self.have_one_id();
-        for form in &mut self.forms {
-            let is_same = if have_one_id {
-                form.anonymous == command.anonymous
-            } else {
-                form.id == command.id
-            };
-            if is_same {
-                form.last = command.last;
+    /// Raises or confirms the suspicion that `count` commands are different jobs.
+    fn suspect(&mut self, jobs: [JobIdentity; 2], count: usize, due_time: HostTime) {
+        if let Some(known) = &self.suspicion {
+            // Commands with different ids are the clearer evidence, for as long as they come.
+            let has_clearer = !known.has_one_id() && !self.by_id.is_empty();
+            if have_one_id(&jobs) && has_clearer {
+                return;
             }
         }
+        self.suspicion
+            .take_if(|known| known.is_outgrown_by(&jobs, count, due_time));
+        let suspicion = self.suspicion.get_or_insert_with(|| Suspicion {
+            first: due_time,
+            ..Suspicion::default()
+        });
+        if suspicion.last != due_time {
+            suspicion.last = due_time;
+            suspicion.jobs = jobs;
+        }
+        suspicion.count = suspicion.count.max(count);
     }
+}
 
-    fn last_with_both(&self) -> HostTime {
-        self.forms[0].last.min(self.forms[1].last)
+fn have_one_id([one, other]: &[JobIdentity; 2]) -> bool {
+    one.id == other.id
+}
+
+/// Adds two commands of a due time to a list, as far as it has room. Returns how many commands of
+/// that due time have outlasted a deployment.
+fn count_lasting(
+    list: &mut Vec<Variant>,
+    room: usize,
+    commands: [u32; 2],
+    due_time: HostTime,
+) -> usize {
+    for command in commands {
+        if let Some(Variant(_, _, last)) = list.iter_mut().find(|known| known.0 == command) {
+            *last = due_time;
+        } else if list.len() < room {
+            list.push(Variant(command, due_time, due_time));
+        }
     }
+    let is_lasting = |Variant(_, first, last): &&Variant| {
+        *last == due_time && last.since(*first) >= LONGEST_DEPLOYMENT
+    };
+    list.iter().filter(is_lasting).count()
 }
 
 #[cfg(test)]
@@ -170,6 +216,42 @@ mod tests {
         assert_eq!(outcome(hosts, with_own_name), silent);
         let with_time = |host, minute| format!("run --at 1000{minute}{host}");
         assert_eq!(outcome(hosts, with_time), silent);
+    }
+
+    #[test]
+    fn a_third_host_with_another_job_is_named_beside_two_that_differ_in_a_number() {
+        let mut key = TestKey::default();
+        let mut printed = Vec::new();
+        for minute in (60..3000).step_by(60) {
+            key.run(&start("a", "run 10.0.0.11", minute), 0);
+            for (host, command) in [("b", "run 10.0.0.12"), ("c", "run billing")] {
+                printed.extend(key.arrive(&start(host, command, minute)).mismatch);
+            }
+        }
+        let [Mismatch::MaybeTwoJobs(suspicion)] = &printed[..] else {
+            panic!("{printed:?}");
+        };
+        assert_eq!(suspicion.jobs[1].command, "run billing");
+    }
+
+    #[test]
+    fn after_a_pause_the_same_commands_are_old_news_and_others_are_not() {
+        let printed = |later: &'static str| {
+            let mut key = TestKey::default();
+            let command = |hour| match hour {
+                ..30 => "run --canary",
+                30..80 => "run",
+                80.. => later,
+            };
+            let prints = |hour: &u32| {
+                key.run(&start("a", "run", hour * 60), 0);
+                let second = start("b", command(*hour), hour * 60);
+                key.arrive(&second).mismatch.is_some()
+            };
+            Vec::from_iter((1..110).filter(prints))
+        };
+        assert_eq!(printed("run --canary"), [24]);
+        assert_eq!(printed("run billing"), [24, 103]);
     }
 
     #[test]

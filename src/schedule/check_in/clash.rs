@@ -3,81 +3,105 @@
 //! A machine has one crontab at a time, so neither a deployment nor an argument that differs
 //! between hosts can explain that.
 
+use std::time::Duration;
+
 use super::runner::Pair;
 use crate::records::JobIdentity;
-use crate::records::origins::{Clash, WatchedStart};
-use crate::schedule::due::SAME_TICK;
+use crate::records::origins::Clash;
+use crate::schedule::due::{Due, SAME_TICK};
 use crate::schedule::state::ScheduleState;
 use crate::system::moment::HostTime;
+
+/// Cron starts the lines of one minute within this time.
+const AT_ONCE: Duration = Duration::from_secs(5);
+
+/// Two different commands that one machine has started in the same minute.
+struct TwoCommands {
+    digests: [u32; 2],
+    apart: Duration,
+    /// The one that did not run.
+    other_job: JobIdentity,
+}
+
+impl TwoCommands {
+    /// Compares a start with an earlier one of its machine.
+    fn of(due: &Due, digest: u32, started: HostTime, other_job: &JobIdentity) -> Option<Self> {
+        let own_digest = due.origin?.command;
+        if own_digest == digest || !are_together(started, due.started) {
+            return None;
+        }
+        Some(Self {
+            digests: [digest, own_digest],
+            apart: distance(started, due.started),
+            other_job: other_job.clone(),
+        })
+    }
+
+    /// Returns whether these may be one line that asks every few seconds, and has the time of day
+    /// in its command. Such commands have one id, and never come again.
+    fn may_be_one_line(&self, ran: &JobIdentity, last: &Clash) -> bool {
+        let comes_again = |digest| last.commands.contains(digest);
+        self.other_job.id == ran.id && self.apart > AT_ONCE && !self.digests.iter().any(comes_again)
+    }
+}
 
 impl ScheduleState {
     /// Records what a start shows. Returns the job that did not run, if that proves two jobs.
     pub(super) fn prove_two_jobs(&mut self, pair: &Pair<'_>) -> Option<JobIdentity> {
-        let other_job = if pair.has_one_host() {
-            clash_with_run(pair)?
-        } else {
-            self.watch_machine(pair)?
+        let Pair { due, run, .. } = pair;
+        let two = match pair.runner {
+            Some(runner) if pair.has_one_host() => {
+                let two = TwoCommands::of(due, runner.command, run.started, &due.job)?;
+                // Another machine may run the job next time.
+                self.origins.watch.note(pair, true);
+                two
+            }
+            _ => self.watch_machine(pair)?,
         };
-        let repeated = match self.origins.clash {
-            Some(last) if last.due == pair.run.due => last.repeated,
-            Some(last) => self.journal.precedes(last.due, pair.due),
-            None => false,
+        let clash = match self.origins.clash {
+            Some(last) if last.due == run.due => last,
+            last => Clash {
+                due: run.due,
+                commands: two.digests,
+                repeated: last.is_some_and(|last| {
+                    self.journal.precedes(last.due, due) && !two.may_be_one_line(&run.job, &last)
+                }),
+            },
         };
-        self.origins.clash = Some(Clash {
-            due: pair.run.due,
-            repeated,
-        });
-        repeated.then_some(other_job)
+        self.origins.clash = Some(clash);
+        clash.repeated.then_some(two.other_job)
     }
 
-    /// The machine with the second line may never be the one that runs the job. But recording every
-    /// start would cost a write for each host, so only one machine is watched: the first whose
-    /// command differs. Returns its other job if it has started two commands together.
-    fn watch_machine(&mut self, pair: &Pair<'_>) -> Option<JobIdentity> {
-        let (start, _) = pair.origins()?;
-        let other = (!pair.has_one_command()).then(|| pair.due.job.clone());
-        let mut is_watched = false;
-        if let Some(watched) = &mut self.origins.watched {
-            let is_this_machine = watched.machine == start.machine;
-            if watched.due == pair.run.due {
-                if !is_this_machine {
-                    return None;
-                }
-                if watched.other.is_none() {
-                    watched.other = other;
-                }
-                let clashes = watched.command != start.command
-                    && are_together(watched.started, pair.due.started);
-                return if clashes { watched.other.clone() } else { None };
-            }
-            is_watched = is_this_machine && watched.other.is_some();
+    /// Compares a start with the first of its machine, which is not the machine of the run.
+    fn watch_machine(&mut self, pair: &Pair<'_>) -> Option<TwoCommands> {
+        let Pair { due, run, .. } = pair;
+        let watch = &mut self.origins.watch;
+        // The ids of an earlier version's run may be equal although its command is not.
+        let may_differ = pair.runner.is_none() && due.job.command != run.job.command;
+        let differs = may_differ || !pair.has_one_command();
+        let (digest, started) = watch.note(pair, differs)?;
+        // A job with another id is the clearer example.
+        let is_clearer = |known: &JobIdentity| known.id == run.job.id && due.job.id != run.job.id;
+        if differs && watch.other.as_ref().is_none_or(is_clearer) {
+            watch.other = Some(due.job.clone());
         }
-        if is_watched || other.is_some() {
-            self.origins.watched = Some(WatchedStart {
-                machine: start.machine,
-                command: start.command,
-                due: pair.run.due,
-                started: pair.due.started,
-                other,
-            });
-        }
-        None
+        let other_job = match &watch.other {
+            Some(known) if !differs || known.host == due.job.host => known,
+            _ => &due.job,
+        };
+        TwoCommands::of(due, digest, started, other_job)
     }
 }
 
-/// Returns the job of a start on the run's machine, if the two are different commands that started
-/// together.
-fn clash_with_run(pair: &Pair<'_>) -> Option<JobIdentity> {
-    let (start, run) = pair.origins()?;
-    let clashes = start.command != run.command && are_together(pair.run.started, pair.due.started);
-    clashes.then(|| pair.due.job.clone())
+fn distance(one: HostTime, other: HostTime) -> Duration {
+    one.max(other).since(one.min(other))
 }
 
 /// Returns whether two starts belong to the same minute of a crontab. The starts of a line that
 /// asks each minute may be a little less than a minute apart, so the distance cannot decide.
 pub(super) fn are_together(one: HostTime, other: HostTime) -> bool {
     let minute = |start: HostTime| start.unix_millis().div_euclid(60_000);
-    minute(one) == minute(other) || one.max(other).since(one.min(other)) < SAME_TICK
+    minute(one) == minute(other) || distance(one, other) < SAME_TICK
 }
 
 #[cfg(test)]
@@ -117,6 +141,23 @@ mod tests {
     }
 
     #[test]
+    fn commands_that_start_seconds_apart_are_two_jobs_only_if_they_come_again() {
+        let are_two_jobs = |number: fn(u32, u32) -> u32| {
+            let mut key = TestKey::default();
+            for minute in [60, 120, 180] {
+                let command = |turn| format!("dump {}", number(minute, turn));
+                key.run(&start("a", &command(0), minute), 0);
+                let mut second = start("a", &command(1), minute);
+                second.started = second.started + 2 * super::AT_ONCE;
+                key.arrive(&second);
+            }
+            key.state(181).mismatch().is_some()
+        };
+        assert!(are_two_jobs(|_, turn| 5432 + turn));
+        assert!(!are_two_jobs(|minute, turn| minute * 60 + turn * 10));
+    }
+
+    #[test]
     fn ten_jobs_never_seem_to_recover() {
         let commands = Vec::from_iter((0..10).map(|shard| format!("sync --shard {shard}")));
         let hours = Vec::from_iter((0..10).map(|hour| {
@@ -132,6 +173,40 @@ mod tests {
     fn a_second_line_is_found_on_a_host_that_never_runs_the_job() {
         let hour: &[_] = &[("b", FIRST.1), FIRST, SECOND];
         assert_eq!(play(&[hour; 4]), [false, false, true, true]);
+    }
+
+    #[test]
+    fn a_second_line_is_found_beside_other_hosts_that_differ() {
+        let (winner, third) = (("b", FIRST.1), [("c", FIRST.1), ("c", SECOND.1)]);
+        let one_order: &[_] = &[winner, FIRST, SECOND, third[0], third[1]];
+        let other_order: &[_] = &[winner, third[0], third[1], FIRST, SECOND];
+        let shown = play(&[one_order, other_order].repeat(3));
+        assert_eq!(shown[2..], [true; 4]);
+
+        let own_addresses: &[_] = &[
+            ("a", "report 10.0.0.11"),
+            ("b", "report 10.0.0.12"),
+            ("c", "report 10.0.0.13"),
+            ("c", "report billing"),
+        ];
+        assert_eq!(play(&[own_addresses; 3]), [false, true, true]);
+    }
+
+    #[test]
+    fn the_proof_holds_whoever_runs_the_job() {
+        let (own, lost): (&[_], &[_]) = (&[FIRST, SECOND], &[("b", FIRST.1), FIRST, SECOND]);
+        assert_eq!(play(&[own, lost, own, lost]), [false, true, true, true]);
+
+        let mut key = TestKey::default();
+        for minute in [60, 120, 180] {
+            let mut earlier_version = start("b", FIRST.1, minute);
+            earlier_version.origin = None;
+            key.run(&earlier_version, 0);
+            for (host, command) in [FIRST, SECOND] {
+                key.arrive(&start(host, command, minute));
+            }
+        }
+        assert!(matches!(key.state(180).mismatch(), Some(Mismatch::Jobs(_))));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Decides which starts say that their due time has no try left.
 
 use super::clash::are_together;
-use crate::schedule::due::Due;
+use crate::schedule::due::{Due, HOUR};
 use crate::schedule::state::ScheduleState;
 
 impl ScheduleState {
@@ -9,7 +9,7 @@ impl ScheduleState {
     ///
     /// The hosts that started together with the failed run add nothing to its own report. A later
     /// start may be a person's "run now". It may also be a line that asks each minute, so only the
-    /// first within the grace reports, and the first after it.
+    /// first within the grace reports, and after the grace one in each half hour.
     pub(super) fn reports_last_try(&mut self, due: &Due) -> bool {
         let Some(record) = self.journal.record(due) else {
             return false;
@@ -22,9 +22,12 @@ impl ScheduleState {
         let is_late = |started| self.is_past_grace(due_time, started);
         // A repeated call finds its own start recorded, and gets the same answer again.
         let is_reported = self.origins.out_of_tries.is_some_and(|earlier| {
-            earlier != due.started
-                && earlier >= record.started()
-                && is_late(earlier) == is_late(due.started)
+            let is_enough = if is_late(due.started) {
+                is_late(earlier) && due.started.since(earlier) < HOUR / 2
+            } else {
+                earlier >= record.started()
+            };
+            earlier != due.started && is_enough
         });
         if !is_reported {
             self.origins.out_of_tries = Some(due.started);
@@ -38,7 +41,7 @@ mod tests {
     use crate::schedule::fixtures::{TestKey, hourly};
 
     #[test]
-    fn the_first_later_start_within_the_grace_reports_and_the_first_after_it() {
+    fn the_first_later_start_within_the_grace_reports_and_after_it_one_in_each_half_hour() {
         let with_one_try = |minute| {
             let mut due = hourly(minute);
             due.tries = Some(1);
@@ -47,12 +50,12 @@ mod tests {
         let mut key = TestKey::default();
         for hour in [60, 120] {
             key.run(&with_one_try(hour), 3);
-            let reports = [0, 5, 10, 20, 30].map(|minute| {
+            let reports = [0, 5, 10, 20, 30, 50].map(|minute| {
                 key.arrive(&with_one_try(hour + minute))
                     .due
                     .reports_last_try
             });
-            assert_eq!(reports, [false, true, false, true, false]);
+            assert_eq!(reports, [false, true, false, true, false, true]);
         }
     }
 }

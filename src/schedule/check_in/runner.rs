@@ -48,6 +48,11 @@ impl Pair<'_> {
         }
     }
 
+    /// Returns whether two hosts have different commands for one program.
+    pub(super) fn are_variants(&self) -> bool {
+        self.has_one_program() && !self.has_one_host() && !self.has_one_command()
+    }
+
     /// Returns the job that ran, and the one that did not.
     pub(super) fn jobs(&self) -> [JobIdentity; 2] {
         [self.run.job.clone(), self.due.job.clone()]

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use super::clash::are_together;
 use crate::lock::Holder;
 use crate::records::journal::{DROPPED_MAX, keep_last};
 use crate::schedule::due::{Due, SAME_TICK};
@@ -19,13 +20,15 @@ impl ScheduleState {
     ///
     /// Returns the mismatch if this start is the one to report it.
     pub(super) fn check_start_time(&mut self, due: &Due, holders: &[Holder]) -> Option<Mismatch> {
-        if due.is_on_time() || self.time_since_serving_start(due, holders) <= due.grace() {
+        // Of two hosts that read `CRON_TZ` differently, each is right.
+        let is_other_host = self.pair(due).is_none_or(|pair| !pair.has_one_host());
+        let has_other_zone = due.names_zone && is_other_host && due.is_punctual_somewhere();
+        if due.is_on_time() || has_other_zone {
             return None;
         }
-        // Each host may start an interval job at a time of its own. And of two hosts that read
-        // `CRON_TZ` differently, each is right.
-        let is_own_turn = due.is_interval() && !self.is_served_by_own_host(due, holders);
-        if is_own_turn || (due.names_zone && due.is_punctual_somewhere()) {
+        let delay = self.time_since_serving_start(due, holders);
+        let is_own_turn = due.is_interval() && delay >= SAME_TICK && self.is_own_turn(due, holders);
+        if is_own_turn || delay <= due.grace() {
             return None;
         }
 
@@ -49,13 +52,33 @@ impl ScheduleState {
         (is_first_of_due_time || is_other_zone).then_some(mismatch)
     }
 
-    fn is_served_by_own_host(&self, due: &Due, holders: &[Holder]) -> bool {
-        if let Some(pair) = self.pair(due) {
-            return pair.has_one_host();
+    /// Each host may start an interval job at a time of its own. Returns whether this is its only
+    /// start in the interval, as far as is known, and records it.
+    fn is_own_turn(&mut self, due: &Due, holders: &[Holder]) -> bool {
+        let Some(pair) = self.pair(due) else {
+            let running = holders.iter().find(|holder| holder.is_running());
+            let host = running.map(|run| &*run.claimant.host).or(self.last_host());
+            return host.is_some_and(|host| short_host(host) != due.job.host);
+        };
+        if pair.has_one_host() || self.runs_too_often(due) {
+            return false;
         }
-        let running = holders.iter().find(|holder| holder.is_running());
-        let host = running.map(|run| &*run.claimant.host).or(self.last_host());
-        host.is_some_and(|host| short_host(host) == due.job.host)
+        let first_start = self.origins.watch.note(&pair, true);
+        first_start.is_none_or(|(_, started)| are_together(started, due.started))
+    }
+
+    /// Returns whether the last runs have gained half an interval on it. Hosts that each start once,
+    /// less than half of it apart, cannot do that. Pods with a new name for each start can.
+    fn runs_too_often(&self, due: &Due) -> bool {
+        let by_scheduler = self.journal.dues.iter().filter(|record| !record.manual);
+        let mut newest_first = by_scheduler.rev().map(|record| record.stamp.at);
+        let Some(last) = newest_first.next() else {
+            return false;
+        };
+        let interval = due.period();
+        (1..)
+            .zip(newest_first)
+            .any(|(runs, at)| last.since(at) + interval / 2 <= interval * runs)
     }
 
     /// Returns how long before this start the run that serves it was started.
@@ -80,7 +103,9 @@ fn is_same_tick(due: &Due, earlier_start: HostTime) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::fixtures::{TestKey, at, hourly};
+    use crate::schedule::Every;
+    use crate::schedule::due::HOUR;
+    use crate::schedule::fixtures::{TestKey, at, hourly, start};
 
     fn dropped(key: &TestKey) -> Vec<HostTime> {
         key.state(119).journal.dues[0].dropped.clone()
@@ -127,6 +152,28 @@ mod tests {
             key.arrive(&hourly(minute));
         }
         assert_eq!(dropped(&key), [85, 90, 95, 100].map(at));
+    }
+
+    /// Starts a job with an interval of an hour, and returns whether a start reports anything.
+    fn is_reported(starts: impl IntoIterator<Item = (String, u32)>) -> bool {
+        let mut key = TestKey::default();
+        let mut last_run = None;
+        starts.into_iter().any(|(host, minute)| {
+            let due = start(&host, "report", minute).moved(Every::Interval(HOUR), at(minute));
+            if last_run.is_none_or(|ran| minute - ran >= 30) {
+                last_run = Some(minute);
+                key.run(&due, 0);
+                return false;
+            }
+            key.state(minute).check_start_time(&due, &[]).is_some()
+        })
+    }
+
+    #[test]
+    fn pods_that_start_an_interval_job_too_often_are_reported() {
+        let pod = |minute: u32| (format!("pod-{minute}"), minute);
+        assert!(is_reported((0..200).step_by(20).map(pod)));
+        assert!(!is_reported([0, 20, 60, 80, 120, 140, 180, 200].map(pod)));
     }
 
     #[test]

@@ -12,9 +12,8 @@
 //! | anything else | two jobs if their ids differ, and [`are_two_jobs`] |
 
 use super::runner::Pair;
+use crate::records::JobIdentity;
 use crate::records::journal::{CONFLICT_IDS_MAX, Conflict};
-use crate::records::origins::Variant;
-use crate::records::{JobIdentity, Origin};
 use crate::schedule::due::{Due, LONGEST_DEPLOYMENT, MINUTE};
 use crate::schedule::mismatch::Mismatch;
 use crate::schedule::state::ScheduleState;
@@ -23,7 +22,7 @@ impl ScheduleState {
     /// Looks at a start that another run serves, and records what their commands show.
     ///
     /// Returns the mismatch if this start is the one to report it: the first of its due time for
-    /// which the conflict is certain, or the first of all for a suspicion.
+    /// which the conflict is certain.
     pub(super) fn check_for_two_jobs(&mut self, due: &Due) -> Option<Mismatch> {
         let pair = self.pair(due)?;
         // A person may run any command under the key.
@@ -33,39 +32,39 @@ impl ScheduleState {
         if let Some(other_job) = self.prove_two_jobs(&pair) {
             return self.record_conflict(&pair, other_job, true);
         }
-        let may_be_variants = pair.has_one_program() && !pair.has_one_host();
-        if !pair.has_one_command() && !may_be_variants {
-            return self.compare_ids(&pair);
+        // The ids ignore dates.
+        if pair.has_one_command() || pair.are_variants() || pair.run.job.id == due.job.id {
+            return None;
         }
-        let variant = |job: &JobIdentity, origin: Option<Origin>| Variant {
-            id: job.id,
-            anonymous: origin.map(|origin| origin.anonymous),
-            last: pair.run.due,
-        };
-        let commands = [
-            variant(&pair.run.job, pair.runner),
-            variant(&due.job, due.origin),
-        ];
-        let differing = (!pair.has_one_command()).then(|| pair.jobs());
-        self.follow_variants(due, commands, differing)
+        self.record_conflict(&pair, due.job.clone(), false)
+    }
+
+    /// Looks at a start that another run serves, and follows their commands if they are variants.
+    /// Returns the suspicion if the start `may_print` it, and is the first to do so.
+    pub(super) fn check_for_variants(&mut self, due: &Due, may_print: bool) -> Option<Mismatch> {
+        let pair = self.pair(due)?;
+        if pair.run.manual || !pair.are_variants() {
+            return None;
+        }
+        let texts = pair
+            .origins()
+            .map(|(start, run)| [run.anonymous, start.anonymous]);
+        self.follow_variants(pair.run.due, pair.jobs(), texts);
+        if may_print {
+            self.print_suspicion(due)
+        } else {
+            None
+        }
     }
 
     /// Looks at a start that is about to run the job after a run for the same due time has failed.
     pub(super) fn check_for_two_jobs_at_takeover(&mut self, due: &Due) {
         if let Some(pair) = self.pair(due)
             && !pair.run.manual
-            && self.prove_two_jobs(&pair).is_some()
+            && let Some(other_job) = self.prove_two_jobs(&pair)
         {
-            self.record_conflict(&pair, due.job.clone(), true);
+            self.record_conflict(&pair, other_job, true);
         }
-    }
-
-    /// Goes by the ids of two commands, which ignore dates.
-    fn compare_ids(&mut self, pair: &Pair<'_>) -> Option<Mismatch> {
-        if pair.run.job.id == pair.due.job.id {
-            return None;
-        }
-        self.record_conflict(pair, pair.due.job.clone(), false)
     }
 
     fn record_conflict(
@@ -151,6 +150,7 @@ impl Conflict {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::records::Origin;
     use crate::schedule::fixtures::{TestKey, start};
 
     /// Runs `report --old` on web-1, and returns whether a start of another command reports it.

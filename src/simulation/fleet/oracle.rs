@@ -169,8 +169,8 @@ fn is_explained(due: i64, story: &Story, record: &Record, explanations: &[Warnin
     match story.mistake {
         // A suspicion is voiced once, and stands for as long as its cause.
         Some(Mistake::StagingSharesTheKey) => {
-            let first = record.suspected.first();
-            first.is_some_and(|at| (at - story.trouble.start).abs() <= time_to_notice(story))
+            let mut checks = record.suspected.iter();
+            checks.any(|at| (0..=time_to_notice(story)).contains(&(at - story.trouble.start)))
         }
         // A line that Sunday's has replaced may have been removed on purpose. So its due times
         // are known to be missed only when it starts again, and then all of them have to be.

@@ -136,7 +136,13 @@ impl Story {
             Quirk::RandomDelayWithinGrace | Quirk::OwnTimesInAnInterval
         ) || matches!(
             self.mistake,
-            Some(Mistake::FieldsMoreOften | Mistake::OwnZones | Mistake::WrongClock)
+            Some(
+                Mistake::SchedulerInAnotherZone
+                    | Mistake::KubernetesDays
+                    | Mistake::BusyBoxDays
+                    | Mistake::OwnZones
+                    | Mistake::WrongClock
+            )
         );
         // Dates and a host's own name are overlooked. But once commands are not equal, db1 cannot
         // know that the `db1` in its command is not there as its own name.
@@ -150,7 +156,9 @@ impl Story {
                 name_is_in_command || self.mistake == Some(Mistake::SchedulerInAnotherZone)
             }
         };
-        has_other_job || differs_by_start || self.style.by_host != ByHost::Nothing
+        // Starts all day long make even a short deployment show at two due times.
+        let starts_all_day = self.mistake == Some(Mistake::FieldsMoreOften);
+        has_other_job || starts_all_day || differs_by_start || self.style.by_host != ByHost::Nothing
     }
 
     /// Adds the starts of some lines. The first line of each job says what is intended.

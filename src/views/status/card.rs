@@ -276,7 +276,7 @@ impl Card {
             self.add("covered", &text);
         }
         if let Some(suspicion) = schedule.suspicion() {
-            let (problem, step) = mismatch::suspicion(&suspicion.jobs);
+            let (problem, step) = mismatch::suspicion(suspicion);
             self.add("note", &plain(&format!("{problem}; {step}")));
         }
     }

@@ -6,7 +6,7 @@ use nix::sys::signal::Signal::SIGKILL;
 
 use crate::support::dblock::Output;
 use crate::support::faketime::FalseClock;
-use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet, on_fleets_with_one_clock, ran};
+use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet, on_fleets_with_one_clock};
 use crate::support::store::TestStore;
 
 on_every_fleet!(
@@ -171,6 +171,9 @@ fn each_host_may_start_an_interval_job_at_its_own_minute_but_only_once() {
     start("01-04 01:03", "web-1").stdout("ran\n");
     start("01-04 01:24", "web-2").stdout("").quiet();
     start("01-04 01:26", "web-1").one_line(&["starts do not fit --every"]);
+    start("01-04 02:03", "web-1").stdout("ran\n");
+    start("01-04 02:13", "web-2").stdout("").quiet();
+    start("01-04 02:24", "web-2").one_line(&["starts do not fit --every"]);
 }
 
 #[test]
@@ -197,8 +200,9 @@ fn new_version_or_date_in_the_command_is_the_same_job(fleet: &Fleet) {
     for (day, versions) in [("05", "aaa"), ("06", "abb"), ("07", "bbb"), ("08", "cbc")] {
         fleet.at(&format!("01-{day} 02:00"));
         let hosts = versions.chars().enumerate().map(|(second, version)| {
-            let job = format!("echo ran # {version} 2021-01-{day}T02:00:0{second}");
-            ran(fleet.cron(NIGHTLY, &job))
+            let job = format!("sh -c 'echo ran # {version} 2021-01-{day}T02:00:0{second}'");
+            let start = fleet.on_host(&format!("web-{second}"), &format!("{NIGHTLY} -- {job}"));
+            start.quiet().text() == "ran\n"
         });
         assert_eq!(Vec::from_iter(hosts), [true, false, false]);
     }

@@ -1,0 +1,107 @@
+//! The different commands for one program that a key's hosts have started lately. A key whose hosts
+//! all have the same command has no such record.
+
+use serde::{Deserialize, Serialize};
+
+use super::codec::{self, ROW_CHARS, is_default};
+use super::job_identity::JobIdentity;
+use crate::lock::rules::Rows;
+use crate::lock::{Now, VARIANTS_SLOT};
+use crate::system::moment::HostTime;
+
+/// The most entries in [`Variants::by_id`] and in [`Variants::by_text`].
+pub(crate) const BY_ID_MAX: usize = 8;
+pub(crate) const BY_TEXT_MAX: usize = 3;
+
+/// The most entries in [`Suspicion::told_to`].
+pub(crate) const RECEIVERS_MAX: usize = 8;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Variants {
+    /// Commands with different [ids](JobIdentity::id).
+    #[serde(skip_serializing_if = "is_default")]
+    pub by_id: Vec<Variant>,
+    /// Commands that have one id, by the digest of their whole text.
+    #[serde(skip_serializing_if = "is_default")]
+    pub by_text: Vec<Variant>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub suspicion: Option<Suspicion>,
+}
+
+/// An id or a digest, and the first and the last due time for which it was started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Variant(pub u32, pub HostTime, pub HostTime);
+
+/// Variants that have outlasted a deployment, and so may be different jobs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Suspicion {
+    /// Two examples, and the most commands that one due time has had.
+    pub jobs: [JobIdentity; 2],
+    pub count: usize,
+    /// The due time at which it arose, and the last one that has confirmed it.
+    pub first: HostTime,
+    pub last: HostTime,
+    /// The start that has printed it, if one has.
+    pub printed: Option<HostTime>,
+    /// Checksums of the receivers that `dblock alert` has told. Their ledgers cannot hold this,
+    /// because version 0.2.1 would remove it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub told_to: Vec<u32>,
+}
+
+impl Variants {
+    pub(crate) fn read(rows: &Rows) -> Self {
+        codec::read_beside_schedule(rows, VARIANTS_SLOT)
+    }
+
+    /// Writes the record unless it is stored already. The examples give way if it does not fit.
+    pub(crate) fn write(mut self, rows: &mut Rows, now: Now) {
+        if codec::encode(&self).chars().count() > ROW_CHARS
+            && let Some(suspicion) = &mut self.suspicion
+        {
+            for job in &mut suspicion.jobs {
+                job.command = "…".to_owned();
+                job.schema = None;
+            }
+        }
+        codec::write_beside_schedule(rows, VARIANTS_SLOT, &self, now);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::lock::Key;
+    use crate::records::ScheduleRow;
+
+    #[test]
+    fn the_largest_record_keeps_who_has_been_told() {
+        let job = || JobIdentity {
+            id: u32::MAX,
+            command: "\"".repeat(57),
+            host: "h".repeat(25),
+            schema: Some("s".repeat(25)),
+        };
+        let time = HostTime::from_unix_millis(1_800_000_000_000);
+        let variant = Variant(u32::MAX, time, time);
+        let largest = Variants {
+            by_id: vec![variant; BY_ID_MAX],
+            by_text: vec![variant; BY_TEXT_MAX],
+            suspicion: Some(Suspicion {
+                jobs: [job(), job()],
+                count: BY_ID_MAX,
+                first: time,
+                last: time,
+                printed: Some(time),
+                told_to: vec![u32::MAX; RECEIVERS_MAX],
+            }),
+        };
+        let mut rows = Rows::new();
+        ScheduleRow::before_any_run(&Key::from_store("k".into()), Now::default()).write(&mut rows);
+        largest.write(&mut rows, Now::default());
+        let suspicion = Variants::read(&rows).suspicion.expect("a suspicion");
+        assert_eq!(suspicion.told_to.len(), RECEIVERS_MAX);
+    }
+}
