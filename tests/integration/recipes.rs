@@ -268,6 +268,20 @@ fn a_systemd_timer() {
 }
 
 #[test]
+fn a_line_for_anacron() {
+    let host = Host::new(&["report.sh"]);
+    let line = recipe("anacron")[0].lines().last().expect("a line");
+    let command: Vec<&str> = line.split_whitespace().skip(3).collect();
+    let command = command.join(" ").replace("/opt/", "");
+    // It is about noon, so both starts are half a day late for `@daily`.
+    for _ in 0..2 {
+        host.call(&command).run().code(0).quiet();
+    }
+    assert_eq!(host.calls(), "report.sh \n");
+    host.call("dblock status --check").run().code(0);
+}
+
+#[test]
 fn a_script_with_a_lock_around_several_steps() {
     let steps = ["step-one.sh", "step-two.sh", "step-three.sh"];
     let host = Host::new(&steps);
