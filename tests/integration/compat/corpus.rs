@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `cases/*.txt` | the corpus; `case.rs` describes the format |
 //! | `differences.txt` | the differences that are allowed, and why; read by `allowed.rs` |
-//! | `prelude.sh`, `bin/job` | the commands that cases use |
+//! | `prelude.sh`, `weeks.sh`, `bin/job` | the commands that cases use |
 //! | `trial.rs` | runs one case with one program |
 //! | `rows.rs` | reads a store afterwards |
 

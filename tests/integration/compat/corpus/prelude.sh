@@ -74,7 +74,11 @@ redis_up_for() {
     done
 }
 
+# shellcheck source-path=SCRIPTDIR source=weeks.sh
+source "${BASH_SOURCE[0]%/*}/weeks.sh"
+
 finish() {
+    stop_clock
     : >"$LOG/finished"
     wait
 }

@@ -33,6 +33,11 @@ pub(super) struct Trial {
     jobs: Vec<String>,
     files: Vec<String>,
     rows: Vec<String>,
+    /// What `weeks.sh` has observed. Each is an aspect of its own, so that a listed difference
+    /// in one of them hides none in the others, or in the runs.
+    mail: Vec<String>,
+    check: Vec<String>,
+    metrics: Vec<String>,
 }
 
 impl Trial {
@@ -86,11 +91,15 @@ impl Trial {
         assert!(!calls.is_empty(), "{} does not call dblock", case.name);
         let rows = rows::read(&store, &files);
         let names = files.iter().map(|path| portable(&path.to_string_lossy()));
+        let logged = |name: &str| read(&log.join(name)).lines().map(portable).collect();
         Self {
             calls: calls.lines().map(|line| Call::read(&log, line)).collect(),
-            jobs: read(&log.join("jobs")).lines().map(portable).collect(),
+            jobs: logged("jobs"),
             files: names.collect(),
             rows: rows.iter().map(|row| portable(row)).collect(),
+            mail: logged("mail"),
+            check: logged("check"),
+            metrics: logged("metrics"),
         }
     }
 
@@ -118,7 +127,7 @@ impl Trial {
         found
     }
 
-    fn aspects(&self) -> [(&'static str, Vec<String>); 7] {
+    fn aspects(&self) -> [(&'static str, Vec<String>); 10] {
         let each = |fact: fn(&Call) -> String| self.calls.iter().map(fact).collect();
         [
             ("status", each(|call| call.status.to_string())),
@@ -128,6 +137,9 @@ impl Trial {
             ("job", self.jobs.clone()),
             ("files", self.files.clone()),
             ("rows", self.rows.clone()),
+            ("mail", self.mail.clone()),
+            ("check", self.check.clone()),
+            ("metrics", self.metrics.clone()),
         ]
     }
 
@@ -162,7 +174,7 @@ impl Call {
 }
 
 fn describe(aspect: &str, mut before: Vec<String>, mut after: Vec<String>) -> String {
-    if aspect == "rows" {
+    if matches!(aspect, "rows" | "mail" | "check" | "metrics") {
         let same: Vec<_> = before
             .iter()
             .filter(|row| after.contains(row))
