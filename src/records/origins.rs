@@ -38,6 +38,8 @@ pub(crate) struct Origin {
     pub command: u32,
     /// The command without the name of its own host.
     pub anonymous: u32,
+    /// The command without times of day.
+    pub timeless: u32,
     /// The program without its directory.
     pub program: u32,
 }
@@ -72,13 +74,17 @@ pub(crate) struct Watch {
 pub(crate) struct WatchedMachine {
     #[serde(rename = "m")]
     pub machine: u32,
-    /// The digest of the command and the time of its first start for this due time.
+    /// Its first start for this due time.
     #[serde(rename = "s")]
-    pub start: Option<(u32, HostTime)>,
+    pub start: Option<Start>,
     /// Whether one of these starts has differed, so that it is watched at the next due time too.
     #[serde(rename = "d")]
     pub differs: bool,
 }
+
+/// The digests [`Origin::command`] and [`Origin::timeless`] of a start, and its time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Start(pub u32, pub u32, pub HostTime);
 
 /// The last due time for which one machine has started two commands together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]

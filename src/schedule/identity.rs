@@ -10,6 +10,9 @@ const NAME_MAX: usize = 24;
 /// A number with this many digits is taken for a date or a time.
 const LONG_NUMBER_DIGITS: usize = 4;
 
+/// The seconds since 1970 have this many digits.
+const TIMESTAMP_DIGITS: usize = 10;
+
 impl JobIdentity {
     pub(crate) fn new(who: &Claimant, schema: Option<&str>) -> Self {
         let schema = without_default(schema);
@@ -42,6 +45,7 @@ impl Origin {
             machine: digest(&[host, machine]),
             command: digest(&[command, schema]),
             anonymous: digest(&[&without_host(command, host), schema]),
+            timeless: digest(&[&without_numbers(command, is_time_of_day), schema]),
             program: digest(&[program(command), schema]),
         }
     }
@@ -73,23 +77,35 @@ fn without_domain(host: &str) -> &str {
 /// Removes what differs between the starts of one job: the host's name, and dates, times and
 /// other long numbers.
 fn constant_part(command: &str, host: &str) -> String {
-    without_long_numbers(&without_host(command, host))
+    without_numbers(&without_host(command, host), is_long)
 }
 
 fn without_host(command: &str, host: &str) -> String {
     without_word(&without_word(command, host), without_domain(host))
 }
 
-/// Removes numbers such as `2027-01-05`. A short number stays, because `--shard 2` tells jobs
-/// apart.
-fn without_long_numbers(text: &str) -> String {
+/// Removes each number that passes a test. A number may have separators, as `2027-01-05` has.
+fn without_numbers(text: &str, is_removed: fn(&[char]) -> bool) -> String {
     let is_part_of_number = |c: &char| c.is_ascii_digit() || "-:._".contains(*c);
-    let digits = |group: &[char]| group.iter().filter(|c| c.is_ascii_digit()).count();
     let letters = Vec::from_iter(text.chars());
     // Each number is a group, and so is each other character.
     let groups = letters.chunk_by(|a, b| is_part_of_number(a) && is_part_of_number(b));
-    let kept = groups.filter(|group| digits(group) < LONG_NUMBER_DIGITS);
-    kept.flatten().collect()
+    groups
+        .filter(|group| !is_removed(group))
+        .flatten()
+        .collect()
+}
+
+/// A short number is part of a job's id, because `--shard 2` tells jobs apart.
+fn is_long(number: &[char]) -> bool {
+    number.iter().filter(|c| c.is_ascii_digit()).count() >= LONG_NUMBER_DIGITS
+}
+
+/// Recognizes `02:00:01` and `1799028001`, but neither a port nor an address.
+fn is_time_of_day(number: &[char]) -> bool {
+    let colons = number.iter().filter(|c| **c == ':').count();
+    let mut runs = number.split(|c| !c.is_ascii_digit());
+    colons >= 2 || runs.any(|digits| digits.len() >= TIMESTAMP_DIGITS)
 }
 
 /// Removes `word` wherever it is not part of a longer word.

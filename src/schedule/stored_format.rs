@@ -13,7 +13,7 @@ use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, Phase, Row, Terms, Token};
 use crate::records::coverage::{Overrun, ReplacedLine};
 use crate::records::journal::{Conflict, Declaration, DueRecord, Missed, RunRecord, WrongClock};
-use crate::records::origins::{Clash, Runner, Watch, WatchedMachine};
+use crate::records::origins::{Clash, Runner, Start, Watch, WatchedMachine};
 use crate::records::variants::{Suspicion, Variant};
 use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind};
 use crate::records::{Coverage, Origin, Origins, Variants};
@@ -475,7 +475,7 @@ fn the_origins_have_digests_of_whole_commands_and_machines() {
             due: time(1),
             machines: vec![WatchedMachine {
                 machine: 2,
-                start: Some((3, time(4))),
+                start: Some(Start(3, 4, time(5))),
                 differs: true,
             }],
             other: None,
@@ -489,8 +489,8 @@ fn the_origins_have_digests_of_whole_commands_and_machines() {
     };
     let json = concat!(
         r#"{"runner":{"machine":2233829684,"command":2585491486,"anonymous":1989115800,"#,
-        r#""program":1868294312,"job":1,"line":2},"other_line":[1,2],"#,
-        r#""watch":{"due":1,"machines":[{"m":2,"s":[3,4],"d":true}],"other":null},"#,
+        r#""timeless":2585491486,"program":1868294312,"job":1,"line":2},"other_line":[1,2],"#,
+        r#""watch":{"due":1,"machines":[{"m":2,"s":[3,4,5],"d":true}],"other":null},"#,
         r#""clash":{"due":1,"commands":[2,3],"repeated":true},"out_of_tries":1}"#,
     );
     assert_record(59999, json, &origins, Origins::read, Origins::write);

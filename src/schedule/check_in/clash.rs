@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::runner::Pair;
 use crate::records::JobIdentity;
-use crate::records::origins::Clash;
+use crate::records::origins::{Clash, Start};
 use crate::schedule::due::{Due, SAME_TICK};
 use crate::schedule::state::ScheduleState;
 use crate::system::moment::HostTime;
@@ -18,30 +18,36 @@ const AT_ONCE: Duration = Duration::from_secs(5);
 /// Two different commands that one machine has started in the same minute.
 struct TwoCommands {
     digests: [u32; 2],
-    apart: Duration,
+    /// Whether all that differs may be the time of day. If the starts are some seconds apart, that
+    /// may be so for any long number.
+    may_differ_in_time: bool,
     /// The one that did not run.
     other_job: JobIdentity,
 }
 
 impl TwoCommands {
     /// Compares a start with an earlier one of its machine.
-    fn of(due: &Due, digest: u32, started: HostTime, other_job: &JobIdentity) -> Option<Self> {
-        let own_digest = due.origin?.command;
-        if own_digest == digest || !are_together(started, due.started) {
+    fn of(due: &Due, earlier: Start, other_job: &JobIdentity) -> Option<Self> {
+        let Start(digest, timeless, started) = earlier;
+        let own = due.origin?;
+        if own.command == digest || !are_together(started, due.started) {
             return None;
         }
         Some(Self {
-            digests: [digest, own_digest],
-            apart: distance(started, due.started),
+            digests: [digest, own.command],
+            may_differ_in_time: own.timeless == timeless
+                || distance(started, due.started) > AT_ONCE,
             other_job: other_job.clone(),
         })
     }
 
-    /// Returns whether these may be one line that asks every few seconds, and has the time of day
+    /// Returns whether these may be one job that is started twice, and has the time of day
     /// in its command. Such commands have one id, and never come again.
-    fn may_be_one_line(&self, ran: &JobIdentity, last: &Clash) -> bool {
+    fn may_be_one_job(&self, ran: &JobIdentity, last: &Clash) -> bool {
         let comes_again = |digest| last.commands.contains(digest);
-        self.other_job.id == ran.id && self.apart > AT_ONCE && !self.digests.iter().any(comes_again)
+        self.other_job.id == ran.id
+            && self.may_differ_in_time
+            && !self.digests.iter().any(comes_again)
     }
 }
 
@@ -51,7 +57,8 @@ impl ScheduleState {
         let Pair { due, run, .. } = pair;
         let two = match pair.runner {
             Some(runner) if pair.has_one_host() => {
-                let two = TwoCommands::of(due, runner.command, run.started, &due.job)?;
+                let start_of_run = Start(runner.command, runner.timeless, run.started);
+                let two = TwoCommands::of(due, start_of_run, &due.job)?;
                 // Another machine may run the job next time.
                 self.origins.watch.note(pair, true);
                 two
@@ -64,7 +71,7 @@ impl ScheduleState {
                 due: run.due,
                 commands: two.digests,
                 repeated: last.is_some_and(|last| {
-                    self.journal.precedes(last.due, due) && !two.may_be_one_line(&run.job, &last)
+                    self.journal.precedes(last.due, due) && !two.may_be_one_job(&run.job, &last)
                 }),
             },
         };
@@ -79,7 +86,7 @@ impl ScheduleState {
         // The ids of an earlier version's run may be equal although its command is not.
         let may_differ = pair.runner.is_none() && due.job.command != run.job.command;
         let differs = may_differ || !pair.has_one_command();
-        let (digest, started) = watch.note(pair, differs)?;
+        let first_start = watch.note(pair, differs)?;
         // A job with another id is the clearer example.
         let is_clearer = |known: &JobIdentity| known.id == run.job.id && due.job.id != run.job.id;
         if differs && watch.other.as_ref().is_none_or(is_clearer) {
@@ -89,7 +96,7 @@ impl ScheduleState {
             Some(known) if !differs || known.host == due.job.host => known,
             _ => &due.job,
         };
-        TwoCommands::of(due, digest, started, other_job)
+        TwoCommands::of(due, first_start, other_job)
     }
 }
 
@@ -155,6 +162,38 @@ mod tests {
         };
         assert!(are_two_jobs(|_, turn| 5432 + turn));
         assert!(!are_two_jobs(|minute, turn| minute * 60 + turn * 10));
+    }
+
+    #[test]
+    fn a_time_of_day_makes_no_second_job_but_a_port_beside_a_date_does() {
+        let shown = |commands: [&str; 4]| {
+            let starts = commands.map(|command| ("a", command));
+            play(&[&starts[..2], &starts[2..]])[1]
+        };
+        assert!(!shown([
+            "at 01:00:01",
+            "at 01:00:02",
+            "at 02:00:01",
+            "at 02:00:02"
+        ]));
+        assert!(!shown([
+            "at 1799028001",
+            "at 1799028002",
+            "at 1799031601",
+            "at 1799031602"
+        ]));
+        assert!(shown([
+            "p 5432 01-05",
+            "p 5433 01-05",
+            "p 5432 01-06",
+            "p 5433 01-06"
+        ]));
+        assert!(shown([
+            "id 1000000001",
+            "id 1000000002",
+            "id 1000000001",
+            "id 1000000002"
+        ]));
     }
 
     #[test]

@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::clash::are_together;
 use crate::lock::Holder;
 use crate::records::journal::{DROPPED_MAX, keep_last};
+use crate::records::origins::Start;
 use crate::schedule::due::{Due, SAME_TICK};
 use crate::schedule::identity::short_host;
 use crate::schedule::mismatch::Mismatch;
@@ -64,7 +65,7 @@ impl ScheduleState {
             return false;
         }
         let first_start = self.origins.watch.note(&pair, true);
-        first_start.is_none_or(|(_, started)| are_together(started, due.started))
+        first_start.is_none_or(|Start(.., started)| are_together(started, due.started))
     }
 
     /// Returns whether the last runs have gained half an interval on it. Hosts that each start once,

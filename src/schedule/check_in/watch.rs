@@ -5,13 +5,13 @@
 //! the run, and until a due time passes at which it does not.
 
 use super::runner::Pair;
-use crate::records::origins::{WATCHED_MAX, Watch, WatchedMachine};
+use crate::records::origins::{Start, WATCHED_MAX, Watch, WatchedMachine};
 use crate::system::moment::HostTime;
 
 impl Watch {
-    /// Records a start if it `differs` or its machine is watched. Returns the digest of the command
-    /// and the time of that machine's first recorded start for the due time, which may be this one.
-    pub(super) fn note(&mut self, pair: &Pair<'_>, differs: bool) -> Option<(u32, HostTime)> {
+    /// Records a start if it `differs` or its machine is watched. Returns that machine's first
+    /// recorded start for the due time, which may be this one.
+    pub(super) fn note(&mut self, pair: &Pair<'_>, differs: bool) -> Option<Start> {
         let origin = pair.due.origin?;
         let is_own = |watched: &WatchedMachine| watched.machine == origin.machine;
         if !differs && !self.machines.iter().any(is_own) {
@@ -28,7 +28,7 @@ impl Watch {
         Some(
             *watched
                 .start
-                .get_or_insert((origin.command, pair.due.started)),
+                .get_or_insert(Start(origin.command, origin.timeless, pair.due.started)),
         )
     }
 
