@@ -22,10 +22,12 @@ pub use key::{KEY_MAX_BYTES, Key, KeyError};
 pub(crate) use request::fit;
 pub use request::{Claimant, Kind, Request, TEXT_MAX_CHARS, Terms, slot_of};
 pub use row::{Moments, Now, Row, millis};
+#[cfg(any(feature = "net", feature = "sqlite"))]
+pub(crate) use slots::SCHEDULE_SLOTS;
 pub use slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};
 pub(crate) use slots::{
     COVERAGE_SLOT, INTENT_SLOT, JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, ORIGINS_SLOT, RETIRED_SLOTS,
-    SCHEDULE_SLOTS, SHARED, SHARED_SLOTS, VARIANTS_SLOT, is_state_slot,
+    SHARED, SHARED_SLOTS, VARIANTS_SLOT, is_state_slot,
 };
 
 // These are the public paths of types that `schedule/` defines. dblock imports them from there.

@@ -27,6 +27,7 @@ pub(crate) const COVERAGE_SLOT: u16 = SHARED_SLOTS.start - 2;
 pub(crate) const VARIANTS_SLOT: u16 = SHARED_SLOTS.start - 3;
 
 /// The slots of all records of a scheduled job.
+#[cfg(any(feature = "net", feature = "sqlite"))]
 pub(crate) const SCHEDULE_SLOTS: [u16; 5] = [
     SCHEDULE_SLOT,
     JOURNAL_SLOT,
