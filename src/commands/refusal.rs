@@ -25,8 +25,6 @@ pub(super) struct Refused {
     pub holder: Option<Box<Holder>>,
     /// Follows the reason in the message, but not in the report.
     advice: String,
-    /// Whether cron has to mail it, although its kind is usually silent there.
-    is_news: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -37,7 +35,10 @@ pub(super) enum RefusalKind {
     Dropped,
     /// Busy, but not worth an email from cron.
     Overrun,
-    OutOfTries,
+    OutOfTries {
+        /// Whether this is the start that tells cron. The others are silent there.
+        is_reported: bool,
+    },
     /// A run with a higher `--order` has started.
     Overtaken,
     Interrupted,
@@ -60,7 +61,6 @@ impl Refused {
             reason: Some(reason),
             holder: None,
             advice: String::new(),
-            is_news: false,
         }
     }
 
@@ -177,14 +177,12 @@ impl Refused {
                     (RefusalKind::Served, Exit::SUCCESS)
                 }
                 SkipReason::Overrun => (RefusalKind::Overrun, busy.exit),
-                SkipReason::OutOfTries(_) => (RefusalKind::OutOfTries, busy.exit),
+                SkipReason::OutOfTries(_) => {
+                    let is_reported = due.reports_last_try;
+                    (RefusalKind::OutOfTries { is_reported }, busy.exit)
+                }
             };
-            return Self {
-                kind,
-                exit,
-                is_news: due.reports_last_try,
-                ..busy
-            };
+            return Self { kind, exit, ..busy };
         }
         let mut refused = Self::of(refusal, claim);
         refused.reason = refused.reason.map(|why| output::not_run(key, due, &why));
@@ -206,13 +204,16 @@ impl Refused {
         if let Some(reason) = &self.reason {
             let line = format!("{reason}{}", self.advice);
             match self.kind {
-                RefusalKind::Busy | RefusalKind::Overtaken => console.notice(&line),
+                RefusalKind::Busy
+                | RefusalKind::Overtaken
+                | RefusalKind::OutOfTries { is_reported: true } => console.notice(&line),
                 RefusalKind::Dropped
                 | RefusalKind::Interrupted
                 | RefusalKind::Error
                 | RefusalKind::Reported => console.warn(&line),
-                _ if self.is_news => console.notice(&line),
-                _ => console.waiting(&line),
+                RefusalKind::Served
+                | RefusalKind::Overrun
+                | RefusalKind::OutOfTries { is_reported: false } => console.waiting(&line),
             }
         }
         self.exit

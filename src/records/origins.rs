@@ -82,9 +82,32 @@ pub(crate) struct WatchedMachine {
     pub differs: bool,
 }
 
-/// The digests [`Origin::command`] and [`Origin::timeless`] of a start, and its time.
+/// One start of a watched machine. It is stored as an array, to save room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Start(pub u32, pub u32, pub HostTime);
+#[serde(into = "(u32, u32, HostTime)")]
+pub(crate) struct Start {
+    /// See [`Origin::command`].
+    pub command: u32,
+    /// See [`Origin::timeless`].
+    pub timeless: u32,
+    pub at: HostTime,
+}
+
+impl Start {
+    pub(crate) fn of(origin: Origin, at: HostTime) -> Self {
+        Self {
+            command: origin.command,
+            timeless: origin.timeless,
+            at,
+        }
+    }
+}
+
+impl From<Start> for (u32, u32, HostTime) {
+    fn from(start: Start) -> Self {
+        (start.command, start.timeless, start.at)
+    }
+}
 
 /// The last due time for which one machine has started two commands together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]

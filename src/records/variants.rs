@@ -29,9 +29,22 @@ pub(crate) struct Variants {
     pub suspicion: Option<Suspicion>,
 }
 
-/// An id or a digest, and the first and the last due time for which it was started.
+/// One of the commands. It is stored as an array, so that enough of them fit into the row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Variant(pub u32, pub HostTime, pub HostTime);
+#[serde(into = "(u32, HostTime, HostTime)")]
+pub(crate) struct Variant {
+    /// Its id or its digest.
+    pub command: u32,
+    /// The first and the last due time for which it was started.
+    pub first: HostTime,
+    pub last: HostTime,
+}
+
+impl From<Variant> for (u32, HostTime, HostTime) {
+    fn from(variant: Variant) -> Self {
+        (variant.command, variant.first, variant.last)
+    }
+}
 
 /// Variants that have outlasted a deployment, and so may be different jobs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -85,7 +98,11 @@ mod tests {
             schema: Some("s".repeat(25)),
         };
         let time = HostTime::from_unix_millis(1_800_000_000_000);
-        let variant = Variant(u32::MAX, time, time);
+        let variant = Variant {
+            command: u32::MAX,
+            first: time,
+            last: time,
+        };
         let largest = Variants {
             by_id: vec![variant; BY_ID_MAX],
             by_text: vec![variant; BY_TEXT_MAX],

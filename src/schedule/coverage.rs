@@ -1,4 +1,4 @@
-//! What the end of a run means for due times other than its own.
+//! Follows the lines of a key that another line has replaced.
 //!
 //! The alarm follows the line that ran last, so that an edit or a removed line raises none. But a
 //! key may also have two lines, say for weekdays and for Sundays. So a replaced line is followed
@@ -12,7 +12,7 @@ use super::missed::MISSED_MAX;
 use super::state::ScheduleState;
 use crate::lock::{Entry, Token};
 use crate::records::Coverage;
-use crate::records::coverage::{Overrun, ReplacedLine};
+use crate::records::coverage::ReplacedLine;
 use crate::records::journal::Missed;
 use crate::system::moment::{HostTime, StoreTime};
 
@@ -20,11 +20,6 @@ use crate::system::moment::{HostTime, StoreTime};
 const FOLLOWED: Duration = DAY.saturating_mul(60);
 
 impl ScheduleState {
-    /// Returns the due times that long runs have covered.
-    pub(crate) fn overrun(&self) -> Option<Overrun> {
-        self.coverage.overrun.filter(|overrun| overrun.count > 0)
-    }
-
     /// Returns the record after a run, and the gap that the run ends. `last_success` is the token
     /// in the schedule's row.
     pub(super) fn coverage_after(
@@ -123,29 +118,6 @@ impl ScheduleState {
         let is_known = self.missed().is_some_and(|known| known.last == gap.last);
         if is_known { None } else { Some(gap) }
     }
-
-    /// Counts the due times that have passed during a successful run.
-    fn overrun_after(&self, entry: &Entry, due: &Due) -> Option<Overrun> {
-        let mut overrun = self.coverage.overrun;
-        // The last due time that a run has outlasted usually gets the next run.
-        if let Some(overrun) = &mut overrun
-            && overrun.open.take() == Some(due.at)
-        {
-            overrun.count = overrun.count.saturating_sub(1);
-        }
-        let passed = due.due_times_until(due.started.max(self.now.taken_as_host_time()));
-        let began = (self.now - entry.held).taken_as_host_time();
-        let during_run = passed.filter(|at| *at > began).take(MISSED_MAX);
-        let Some((count, last)) = (1..).zip(during_run).last() else {
-            return overrun;
-        };
-        let before = overrun.unwrap_or_default().count;
-        Some(Overrun {
-            count: before.saturating_add(count),
-            ended: self.now,
-            open: Some(last),
-        })
-    }
 }
 
 impl ReplacedLine {
@@ -176,7 +148,7 @@ impl ReplacedLine {
         }
     }
 
-    /// A rare line is followed until it has let two due times pass.
+    /// A rare line is followed for longer: it may miss two due times, and return at the third.
     fn is_followed(&self, now: StoreTime) -> bool {
         let Some(calendar) = self.calendar() else {
             return false;
@@ -213,7 +185,7 @@ impl ReplacedLine {
 mod tests {
     use super::*;
     use crate::schedule::check_out::note_unscheduled;
-    use crate::schedule::fixtures::{TestKey, at, exited, hourly, lease, now, start_of_line};
+    use crate::schedule::fixtures::{TestKey, at, exited, lease, now, start_of_line};
 
     /// 4 January 1970 is a Sunday.
     const SUNDAY: u32 = 3;
@@ -311,18 +283,5 @@ mod tests {
             }
         }
         assert_eq!(gap(&key), Some((1, at(minute(4, 45)), at(minute(4, 45)))));
-    }
-
-    #[test]
-    fn a_long_run_covers_the_due_times_that_get_no_run_of_their_own() {
-        let count = |key: &TestKey| key.state(400).overrun().map(|overrun| overrun.count);
-        let mut key = TestKey::default();
-        key.check_out(&lease(1, 59), 0, &hourly(60), 119);
-        assert_eq!(count(&key), None);
-        key.check_out(&lease(2, 190), 0, &hourly(120), 310);
-        assert_eq!(count(&key), Some(3));
-        key.check_out(&lease(3, 1), 0, &hourly(300), 311);
-        assert_eq!(count(&key), Some(2));
-        assert_eq!(key.state(400).missed(), None);
     }
 }

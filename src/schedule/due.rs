@@ -62,6 +62,18 @@ pub(crate) fn default_grace(period: Duration) -> Duration {
     (period / 4).clamp(MINUTE, HOUR)
 }
 
+/// Returns the time between two moments, whichever comes first.
+pub(super) fn distance(one: HostTime, other: HostTime) -> Duration {
+    one.max(other).since(one.min(other))
+}
+
+/// Returns whether two starts belong to the same minute of a crontab. The starts of a line that
+/// asks each minute may be a little less than a minute apart, so the distance cannot decide.
+pub(super) fn are_together(one: HostTime, other: HostTime) -> bool {
+    let minute = |start: HostTime| start.unix_millis().div_euclid(60_000);
+    minute(one) == minute(other) || distance(one, other) < SAME_TICK
+}
+
 /// One invocation of a scheduled job on one host.
 #[derive(Clone, Debug, Hash)]
 pub struct Due {

@@ -9,7 +9,8 @@
 //! | `suspicion.rs` | whether hosts may be running two jobs under one key |
 //! | `skip_reason.rs` | whether a start has to run the job |
 //! | `check_out.rs`, `missed.rs` | what the end of a run records |
-//! | `coverage.rs` | what it means for replaced lines, and for the due times that it has outlasted |
+//! | `coverage.rs` | what it means for the lines that another has replaced |
+//! | `overrun.rs` | which due times a long run has outlasted |
 //! | `last_success.rs` | what any run records, even one without `--every` |
 //! | `declaration.rs` | what `dblock crontab --declare` records |
 //! | `journal.rs` | which entries of the journal belong to a start |
@@ -34,6 +35,7 @@ pub(crate) mod last_success;
 mod mismatch;
 mod missed;
 mod overdue;
+mod overrun;
 mod skip_reason;
 mod state;
 #[cfg(test)]

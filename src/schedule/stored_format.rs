@@ -475,7 +475,11 @@ fn the_origins_have_digests_of_whole_commands_and_machines() {
             due: time(1),
             machines: vec![WatchedMachine {
                 machine: 2,
-                start: Some(Start(3, 4, time(5))),
+                start: Some(Start {
+                    command: 3,
+                    timeless: 4,
+                    at: time(5),
+                }),
                 differs: true,
             }],
             other: None,
@@ -527,8 +531,16 @@ fn the_coverage_has_replaced_lines_and_long_runs() {
 fn the_variants_have_their_due_times_and_who_has_been_told() {
     let time = HostTime::from_unix_millis;
     let variants = Variants {
-        by_id: vec![Variant(1, time(2), time(3))],
-        by_text: vec![Variant(4, time(5), time(6))],
+        by_id: vec![Variant {
+            command: 1,
+            first: time(2),
+            last: time(3),
+        }],
+        by_text: vec![Variant {
+            command: 4,
+            first: time(5),
+            last: time(6),
+        }],
         suspicion: Some(Suspicion {
             count: 2,
             first: time(3),

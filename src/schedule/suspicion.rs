@@ -53,7 +53,8 @@ impl Suspicion {
 
     /// Returns whether `count` commands, among them `jobs`, are more than it was about.
     fn is_outgrown_by(&self, jobs: &[JobIdentity; 2], count: usize, due_time: HostTime) -> bool {
-        let is_clearer = self.has_one_id() && !have_one_id(jobs);
+        // Its examples follow the latest starts, so it may have had different ids before.
+        let is_clearer = self.printed.is_none() && self.has_one_id() && !have_one_id(jobs);
         let has_settled = due_time.since(self.first) > SETTLING;
         is_clearer || (has_settled && count > self.count)
     }
@@ -79,7 +80,7 @@ impl ScheduleState {
     ) {
         let variants = &mut self.variants;
         let journal = &self.journal;
-        let is_recent = |Variant(_, _, last): &Variant| journal.is_recent(*last);
+        let is_recent = |variant: &Variant| journal.is_recent(variant.last);
         variants.by_id.retain(is_recent);
         variants.by_text.retain(is_recent);
         // After a pause in which the hosts have agreed, other commands are another suspicion.
@@ -154,14 +155,18 @@ fn count_lasting(
     due_time: HostTime,
 ) -> usize {
     for command in commands {
-        if let Some(Variant(_, _, last)) = list.iter_mut().find(|known| known.0 == command) {
-            *last = due_time;
+        if let Some(known) = list.iter_mut().find(|known| known.command == command) {
+            known.last = due_time;
         } else if list.len() < room {
-            list.push(Variant(command, due_time, due_time));
+            list.push(Variant {
+                command,
+                first: due_time,
+                last: due_time,
+            });
         }
     }
-    let is_lasting = |Variant(_, first, last): &&Variant| {
-        *last == due_time && last.since(*first) >= LONGEST_DEPLOYMENT
+    let is_lasting = |variant: &&Variant| {
+        variant.last == due_time && variant.last.since(variant.first) >= LONGEST_DEPLOYMENT
     };
     list.iter().filter(is_lasting).count()
 }

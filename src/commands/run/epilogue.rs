@@ -52,7 +52,7 @@ impl Epilogue {
         let (outcome, hook) = match refused.kind {
             RefusalKind::Busy | RefusalKind::Overrun => ("busy", Some(Hook::Busy)),
             RefusalKind::Served | RefusalKind::Dropped => ("served", None),
-            RefusalKind::OutOfTries => ("out-of-tries", None),
+            RefusalKind::OutOfTries { .. } => ("out-of-tries", None),
             RefusalKind::Overtaken => ("overtaken", None),
             RefusalKind::Interrupted => ("interrupted", None),
             RefusalKind::Error => ("error", Some(Hook::Failure)),

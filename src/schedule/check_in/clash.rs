@@ -8,9 +8,8 @@ use std::time::Duration;
 use super::runner::Pair;
 use crate::records::JobIdentity;
 use crate::records::origins::{Clash, Start};
-use crate::schedule::due::{Due, SAME_TICK};
+use crate::schedule::due::{Due, are_together, distance};
 use crate::schedule::state::ScheduleState;
-use crate::system::moment::HostTime;
 
 /// Cron starts the lines of one minute within this time.
 const AT_ONCE: Duration = Duration::from_secs(5);
@@ -28,15 +27,14 @@ struct TwoCommands {
 impl TwoCommands {
     /// Compares a start with an earlier one of its machine.
     fn of(due: &Due, earlier: Start, other_job: &JobIdentity) -> Option<Self> {
-        let Start(digest, timeless, started) = earlier;
         let own = due.origin?;
-        if own.command == digest || !are_together(started, due.started) {
+        if own.command == earlier.command || !are_together(earlier.at, due.started) {
             return None;
         }
         Some(Self {
-            digests: [digest, own.command],
-            may_differ_in_time: own.timeless == timeless
-                || distance(started, due.started) > AT_ONCE,
+            digests: [earlier.command, own.command],
+            may_differ_in_time: own.timeless == earlier.timeless
+                || distance(earlier.at, due.started) > AT_ONCE,
             other_job: other_job.clone(),
         })
     }
@@ -57,7 +55,7 @@ impl ScheduleState {
         let Pair { due, run, .. } = pair;
         let two = match pair.runner {
             Some(runner) if pair.has_one_host() => {
-                let start_of_run = Start(runner.command, runner.timeless, run.started);
+                let start_of_run = Start::of(runner, run.started);
                 let two = TwoCommands::of(due, start_of_run, &due.job)?;
                 // Another machine may run the job next time.
                 self.origins.watch.note(pair, true);
@@ -98,17 +96,6 @@ impl ScheduleState {
         };
         TwoCommands::of(due, first_start, other_job)
     }
-}
-
-fn distance(one: HostTime, other: HostTime) -> Duration {
-    one.max(other).since(one.min(other))
-}
-
-/// Returns whether two starts belong to the same minute of a crontab. The starts of a line that
-/// asks each minute may be a little less than a minute apart, so the distance cannot decide.
-pub(super) fn are_together(one: HostTime, other: HostTime) -> bool {
-    let minute = |start: HostTime| start.unix_millis().div_euclid(60_000);
-    minute(one) == minute(other) || distance(one, other) < SAME_TICK
 }
 
 #[cfg(test)]

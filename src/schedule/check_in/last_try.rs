@@ -1,7 +1,6 @@
 //! Decides which starts say that their due time has no try left.
 
-use super::clash::are_together;
-use crate::schedule::due::{Due, HOUR};
+use crate::schedule::due::{Due, HOUR, are_together};
 use crate::schedule::state::ScheduleState;
 
 impl ScheduleState {

@@ -5,11 +5,9 @@
 
 use std::time::Duration;
 
-use super::clash::are_together;
 use crate::lock::Holder;
 use crate::records::journal::{DROPPED_MAX, keep_last};
-use crate::records::origins::Start;
-use crate::schedule::due::{Due, SAME_TICK};
+use crate::schedule::due::{Due, SAME_TICK, are_together};
 use crate::schedule::identity::short_host;
 use crate::schedule::mismatch::Mismatch;
 use crate::schedule::state::ScheduleState;
@@ -28,6 +26,7 @@ impl ScheduleState {
             return None;
         }
         let delay = self.time_since_serving_start(due, holders);
+        // A start within the grace is recorded too, because it makes the host's next one its second.
         let is_own_turn = due.is_interval() && delay >= SAME_TICK && self.is_own_turn(due, holders);
         if is_own_turn || delay <= due.grace() {
             return None;
@@ -65,7 +64,7 @@ impl ScheduleState {
             return false;
         }
         let first_start = self.origins.watch.note(&pair, true);
-        first_start.is_none_or(|Start(.., started)| are_together(started, due.started))
+        first_start.is_none_or(|first| are_together(first.at, due.started))
     }
 
     /// Returns whether the last runs have gained half an interval on it. Hosts that each start once,

@@ -25,11 +25,8 @@ impl Watch {
         }
         let watched = self.machines.iter_mut().find(|watched| is_own(watched))?;
         watched.differs |= differs;
-        Some(
-            *watched
-                .start
-                .get_or_insert(Start(origin.command, origin.timeless, pair.due.started)),
-        )
+        let start = Start::of(origin, pair.due.started);
+        Some(*watched.start.get_or_insert(start))
     }
 
     fn begin(&mut self, due: HostTime) {
