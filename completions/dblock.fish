@@ -346,6 +346,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand force-release" -l no-defau
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand force-release" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c dblock -n "__fish_dblock_using_subcommand block" -l match -d 'Instead of KEY, all known keys that match; * matches any text, and ? any character' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s k -l key -d 'Same as the KEY argument' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l for -d 'End the block after D; default: when \'dblock unblock\' is run' -r
 complete -c dblock -n "__fish_dblock_using_subcommand block" -l reason -d 'Reason, shown to anyone who requests the key' -r
@@ -372,6 +373,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand block" -l no-defaults -d '
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s v -l verbose -d 'Print progress messages'
 complete -c dblock -n "__fish_dblock_using_subcommand block" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l match -d 'Instead of KEY, all known keys that match; * matches any text, and ? any character' -r
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -s k -l key -d 'Same as the KEY argument' -r
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand unblock" -l config -d 'Read this configuration file instead of the default ones' -r -F

@@ -6,6 +6,7 @@ use super::{
     AcquireOptions, AlertArgs, BlockArgs, CheckArgs, CompletionsArgs, ConfigArgs, ConfigCommand,
     CrontabArgs, DoctorArgs, ForceReleaseArgs, GcArgs, HistoryArgs, InitOptions, KeyOnlyArgs,
     MetricsArgs, ReleaseArgs, RenewArgs, RetireArgs, RunOptions, StatusArgs, StoreArgs,
+    WithPattern,
 };
 use crate::lock::Key;
 
@@ -77,21 +78,23 @@ pub(crate) enum Invocation {
     ///
     /// The current holder keeps the key. Everyone else finds it busy, with the
     /// reason, until 'dblock unblock' or the end of --for. Run it again to change
-    /// the reason or the duration.
-    Block(BlockArgs),
+    /// the reason or the duration. A block with --for is planned maintenance, for which
+    /// 'dblock alert' pages nobody.
+    Block(WithPattern<BlockArgs>),
     /// Resume granting a blocked key
-    Unblock(KeyOnlyArgs),
+    Unblock(WithPattern<KeyOnlyArgs>),
     /// Stop expecting runs of a job
     ///
     /// After a run with --every, 'dblock status' and 'dblock metrics' report the key as overdue
     /// whenever its job misses a due time. Retire the key when you remove the job. The next run with
-    /// --every starts over. It also forgets the success of --once and the number of --order.
+    /// --every starts over. It also ends the trouble of a job that has failed, and forgets the
+    /// success of --once and the number of --order.
     Retire(RetireArgs),
     /// Delete expired leases and old history
     ///
     /// Deletes and lists the leases of holders that never came back. Also deletes
-    /// obsolete records of --at-least and --once-per, and history older than
-    /// --keep. It is safe to run at any time, on any number of hosts at once.
+    /// obsolete records of --at-least and --once-per, history older than --keep, and
+    /// what a receiver of alerts that is no longer used has been told. It is safe to run at any time, on any number of hosts at once.
     Gc(GcArgs),
     /// Create the tables, or check existing ones
     ///
@@ -135,8 +138,8 @@ impl Invocation {
             Self::History(args) => Some(&args.store),
             Self::Metrics(args) => Some(&args.store),
             Self::ForceRelease(args) => Some(&args.store),
-            Self::Block(args) => Some(&args.store),
-            Self::Unblock(args) => Some(&args.store),
+            Self::Block(args) => Some(&args.rest.store),
+            Self::Unblock(args) => Some(&args.rest.store),
             Self::Retire(args) => Some(&args.store),
             Self::Gc(args) => Some(&args.store),
             Self::Init(args) => Some(&args.store),
@@ -160,8 +163,8 @@ impl Invocation {
             Self::Release(args) => args.lease.key.get(),
             Self::Check(args) => args.key(),
             Self::ForceRelease(args) => args.key(),
-            Self::Block(args) => args.key.get(),
-            Self::Unblock(args) => args.key.get(),
+            Self::Block(args) => args.rest.key.get(),
+            Self::Unblock(args) => args.rest.key.get(),
             Self::Retire(args) => args.key.get(),
             Self::Config(args) => {
                 let ConfigCommand::Show(args) = &args.command;
@@ -176,6 +179,17 @@ impl Invocation {
             | Self::Completions(_)
             | Self::Crontab(_)
             | Self::Alert(_) => None,
+        }
+    }
+
+    /// Returns the value of `--match`.
+    pub(crate) fn pattern(&self) -> Option<&str> {
+        match self {
+            Self::Status(args) => args.r#match.as_deref(),
+            Self::Alert(args) => args.r#match.as_deref(),
+            Self::Block(args) => args.r#match.as_deref(),
+            Self::Unblock(args) => args.r#match.as_deref(),
+            _ => None,
         }
     }
 }

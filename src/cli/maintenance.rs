@@ -61,6 +61,18 @@ pub struct BlockArgs {
     pub store: StoreArgs,
 }
 
+// The arguments of a command that takes a pattern in place of its key. A doc comment would replace
+// the help text of that command.
+#[derive(Debug, Args)]
+#[command(mut_arg("key", |key| key.required_unless_present("match")))]
+pub(crate) struct WithPattern<A: Args> {
+    /// Instead of KEY, all known keys that match; * matches any text, and ? any character
+    #[arg(long, value_name = "PATTERN", conflicts_with_all = ["key", "key_option"])]
+    pub r#match: Option<String>,
+    #[command(flatten)]
+    pub rest: A,
+}
+
 #[derive(Debug, Args)]
 pub struct RetireArgs {
     #[command(flatten)]

@@ -41,11 +41,11 @@ pub(crate) use help::is_connection;
 pub use help::{connection, first_steps, with_help};
 pub(crate) use lease::AcquireOptions;
 pub use lease::{CheckArgs, LeaseArgs, LockArgs, ReleaseArgs, RenewArgs, WakeArg};
-pub(crate) use maintenance::InitOptions;
 pub use maintenance::{
     BlockArgs, CompletionsArgs, ConfigArgs, ConfigCommand, ConfigShowArgs, DoctorArgs,
     ForceReleaseArgs, GcArgs, KeyArgs, KeyOnlyArgs, RetireArgs,
 };
+pub(crate) use maintenance::{InitOptions, WithPattern};
 pub use report::{HistoryArgs, KeysArgs, LanesArg, MetricsArgs, StatusArgs};
 pub use run::LeftoversArg;
 pub(crate) use run::{RunOptions, Trigger};

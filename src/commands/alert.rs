@@ -1,7 +1,7 @@
 //! `dblock alert`: tells a receiver what has changed, once for all hosts.
 //!
 //! Every host compares the keys with the receiver's ledger. One that finds a change takes the
-//! ledger's lock, delivers the message, and only then writes the ledger. So a host that dies
+//! ledger's lock, delivers a batch of changes, and only then records that batch. So a host that dies
 //! or fails in between causes a second message at worst, and never the loss of one.
 
 mod ledger_lock;
@@ -15,17 +15,20 @@ use anyhow::Error;
 use self::ledger_lock::LedgerLock;
 use self::outage::OutageMark;
 use self::receiver::{Receiver, Undelivered};
+use super::ledgers::{self, StoredLedger};
 use super::listing::{RowFilter, survey_with_output};
 use super::session::{Session, TOLERATED_OUTAGE};
 use crate::cli::AlertArgs;
+use crate::config::ConfigError;
 use crate::exit::{Exit, Status};
-use crate::health::{Overview, PendingAlerts};
-use crate::lock::Key;
+use crate::health::{KeyUpdate, Overview, updates_for};
+use crate::lock::{Holder, State};
+use crate::output::{self, Console};
 use crate::records::Ledger;
 use crate::schedule::{self, ScheduleState};
-use crate::store::{self, Store, StoreError};
+use crate::store::StoreError;
 use crate::system::clock::{self, Tick};
-use crate::system::moment::{HostTime, StoreTime};
+use crate::system::moment::HostTime;
 use crate::views::alert::Message;
 
 const RETRY: Duration = Duration::from_secs(2);
@@ -33,21 +36,29 @@ const RETRY: Duration = Duration::from_secs(2);
 /// How long to wait while other hosts tell the same receiver.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// How many pages of a ledger one call writes. etcd limits a transaction to 128 operations.
-const PAGES_PER_CALL: usize = 32;
-
 pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Error> {
-    let settings = session.settings()?;
-    let receiver = Receiver::new(args, settings)?;
-    let outage = OutageMark::of(&receiver, &*settings.endpoint);
+    let sources = session.sources.clone();
+    let settings = match session.settings() {
+        Ok(settings) => settings,
+        Err(error) => {
+            if let Err(why) = report_broken_settings(&session, args, &error) {
+                session.console.warn(&why);
+            }
+            return Err(error.into());
+        }
+    };
+    let receiver = Receiver::new(args, Some(settings))?;
+    let outage = OutageMark::of(&receiver, Some(&*settings.endpoint), &sources);
     let mut alert = Alert {
         filter: RowFilter::matching(args.r#match.as_deref()),
         away_since: outage.since(),
         started: clock::now(),
+        has_seen_progress: false,
+        outage,
         receiver,
         session,
     };
-    let result = alert.report_or_wait_for_store(&outage);
+    let result = alert.report_or_wait_for_store();
     if let Err(error) = &result
         && let Some(why) = error.downcast_ref::<Undelivered>()
     {
@@ -57,40 +68,73 @@ pub(super) fn alert(mut session: Session, args: &AlertArgs) -> Result<Exit, Erro
     result
 }
 
+/// A missing password file stops this host's jobs as surely as a store that is down.
+fn report_broken_settings(
+    session: &Session,
+    args: &AlertArgs,
+    error: &ConfigError,
+) -> Result<(), Error> {
+    let receiver = Receiver::new(args, None)?;
+    if matches!(error, ConfigError::Usage(_)) || receiver.is_terminal() {
+        return Ok(());
+    }
+    let outage = OutageMark::of(&receiver, None, &session.sources);
+    let why = error.to_string();
+    report_outage(
+        &receiver,
+        &outage,
+        clock::host_time(),
+        &why,
+        session.console,
+    )
+}
+
+/// Tells of an outage, unless an earlier start has done so.
+fn report_outage(
+    receiver: &Receiver,
+    outage: &OutageMark,
+    since: HostTime,
+    why: &str,
+    console: Console,
+) -> Result<(), Error> {
+    if outage.since().is_none() {
+        receiver.deliver(&Message::store_down(&receiver.host, since, why), || {})?;
+        outage.set(since, console);
+    }
+    Ok(())
+}
+
 struct Alert {
     session: Session,
     receiver: Receiver,
     filter: RowFilter,
+    outage: OutageMark,
     /// The beginning of an outage that the receiver has been told of.
     away_since: Option<HostTime>,
     started: Tick,
+    /// Whether another host has told the receiver something since this one started.
+    has_seen_progress: bool,
 }
 
 /// The outcome of comparing the keys with the ledger once.
 enum Round {
     Finished(Exit),
-    /// Another host has reported something meanwhile, so the comparison is out of date.
+    /// Another host has written the ledger meanwhile, so the comparison is out of date.
     Outdated,
 }
 
 impl Alert {
-    fn report_or_wait_for_store(&mut self, outage: &OutageMark) -> Result<Exit, Error> {
-        let was_away = self.away_since.is_some();
+    fn report_or_wait_for_store(&mut self) -> Result<Exit, Error> {
+        let console = self.session.console;
         let mut first_failure = None;
         let (since, error) = loop {
             let error = match self.report() {
-                Ok(Round::Finished(exit)) => {
-                    if was_away && self.away_since.is_none() {
-                        outage.clear();
-                    }
-                    return Ok(exit);
-                }
+                Ok(Round::Finished(exit)) => return Ok(exit),
                 Ok(Round::Outdated) => continue,
                 Err(error) => error.downcast::<StoreError>()?,
             };
-            if was_away {
-                let line = format!("the store is still down: {error}");
-                self.session.console.info(&line);
+            if self.away_since.is_some() {
+                console.info(&format_args!("the store is still down: {error}"));
                 return Ok(Exit::SUCCESS);
             }
             let (began, since) = *first_failure.get_or_insert((clock::now(), clock::host_time()));
@@ -100,115 +144,178 @@ impl Alert {
             }
             clock::pause(RETRY);
         };
-        // An earlier start may have waited through the same minute.
-        if outage.since().is_none() {
-            let message = Message::store_down(&self.receiver.host, since, &error.to_string());
-            self.receiver.deliver(&message, || {})?;
-            outage.set(since, self.session.console);
-        }
+        let why = error.to_string();
+        report_outage(&self.receiver, &self.outage, since, &why, console)?;
         Ok(Exit::SUCCESS)
     }
 
     /// Reports what has changed, if anything has.
     fn report(&mut self) -> Result<Round, Error> {
         let key = self.receiver.key.clone();
-        let (mut ledger, now) = self.session.ask(|store| read_ledger(store, &key))?;
-        let known = ledger.entries();
-        let overview = self.survey()?;
-        let pending = PendingAlerts::of(&overview, &known, now).with_suspicions(&overview, &key);
-        let has_nothing_to_record = pending.known == known && pending.suspected.is_empty();
+        let stored = ledgers::read(&mut self.session, &key)?;
+        let updates = updates_for(&key, &stored.ledger.entries(), &self.survey()?, stored.now);
         // If a host has died with the lock, it is taken over, or its lease would stay in `status`.
-        if has_nothing_to_record && self.session.rows(&key)?.is_empty() {
-            self.deliver(&pending, || {})?;
+        if updates.is_empty() && stored.outdated.is_empty() && self.session.rows(&key)?.is_empty() {
+            self.deliver(&[], || {})?;
             return Ok(Round::Finished(Exit::SUCCESS));
         }
+
         let settings = self.session.settings()?;
-        let mut lock = match LedgerLock::take(&key, settings, self.started + TIMEOUT)? {
-            Ok(lock) => lock,
-            Err(holders) => {
-                let exit = ledger_lock::gave_up(&key, &holders, self.session.console);
-                return Ok(Round::Finished(exit));
+        let lock = LedgerLock::take(&key, settings, self.started + TIMEOUT)?;
+        let current = ledgers::read(&mut self.session, &key)?;
+        let is_overtaken = self.has_told_any(&updates, &stored.ledger, &current.ledger)?;
+        self.has_seen_progress |= is_overtaken;
+        match lock {
+            Err(holders) => Ok(Round::Finished(self.give_up(&updates, &holders))),
+            Ok(_) if is_overtaken || current.ledger != stored.ledger => Ok(Round::Outdated),
+            Ok(lock) => {
+                self.tell(&updates, current, lock)?;
+                Ok(Round::Finished(Exit::SUCCESS))
             }
-        };
-        let (current, _) = self.session.ask(|store| read_ledger(store, &key))?;
-        if current != ledger || self.has_been_told_of_any(&pending.suspected)? {
-            return Ok(Round::Outdated);
         }
-        self.deliver(&pending, || lock.keep())?;
-        let changed = ledger.replace(pending.known);
-        let written = changed.chunks(PAGES_PER_CALL).try_for_each(|slots| {
-            lock.keep();
-            let write = |rows: &mut _, now| ledger.write(&key, slots, rows, now);
-            self.session.ask(|store| store.amend(&key, &write))
-        });
-        let written = written.and_then(|()| self.mark_suspicions(&pending.suspected, &mut lock));
-        drop(lock);
-        if let Err(error) = written.and_then(|()| self.mark_misses(&pending.misses)) {
-            let line =
-                format!("warning: the message was delivered, but may be repeated: {error:#}");
-            self.session.console.warn(&line);
-        }
-        Ok(Round::Finished(Exit::SUCCESS))
     }
 
     fn survey(&mut self) -> Result<Overview, Error> {
-        let mut overview = survey_with_output(&mut self.session, &self.filter)?;
+        let overview = survey_with_output(&mut self.session, &self.filter)?;
         if let Some(gap) = &overview.gap {
             // Keys in trouble would seem to have recovered.
             return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());
         }
-        overview.diagnoses.retain(|key, _| !Receiver::owns(key));
         Ok(overview)
     }
 
-    fn deliver(&mut self, pending: &PendingAlerts, meanwhile: impl FnMut()) -> Result<(), Error> {
-        match Message::of(&self.receiver.host, pending, self.away_since) {
-            Some(message) => self.receiver.deliver(&message, meanwhile)?,
-            None => self.session.console.info(&"nothing has changed"),
-        }
-        self.away_since = None;
-        Ok(())
-    }
-
-    /// The ledger does not show whether another host has told of a suspicion meanwhile.
-    fn has_been_told_of_any(&mut self, suspected: &[Key]) -> Result<bool, Error> {
-        for key in suspected {
-            let schedules = self.session.ask(|store| store.logbooks(Some(key)))?;
-            let suspicion = schedules.first().and_then(ScheduleState::suspicion);
-            if !suspicion.is_some_and(|suspicion| suspicion.is_news_to(&self.receiver.key)) {
+    /// Returns whether another host has told the receiver about one of these keys since `before`.
+    fn has_told_any(
+        &mut self,
+        updates: &[KeyUpdate],
+        before: &Ledger,
+        now: &Ledger,
+    ) -> Result<bool, Error> {
+        let (before, now) = (before.entries(), now.entries());
+        for update in updates.iter().filter(|update| !update.notices.is_empty()) {
+            let key = &update.key;
+            let [before, now] =
+                [&before, &now].map(|all| all.get(key).cloned().unwrap_or_default());
+            if !now.has_told_the_same_as(&before) {
                 return Ok(true);
+            }
+            // The ledger does not show suspicions.
+            if update.tells_of_suspicion() {
+                let schedules = self.session.ask(|store| store.logbooks(Some(key)))?;
+                let suspicion = schedules.first().and_then(ScheduleState::suspicion);
+                if !suspicion.is_some_and(|suspicion| suspicion.is_news_to(&self.receiver.key)) {
+                    return Ok(true);
+                }
             }
         }
         Ok(false)
     }
 
-    fn mark_suspicions(&mut self, suspected: &[Key], lock: &mut LedgerLock) -> Result<(), Error> {
-        suspected.iter().try_for_each(|key| {
+    /// Returns the status of a host that has waited for the lock in vain. A watchdog relies on it.
+    fn give_up(&self, updates: &[KeyUpdate], holders: &[Holder]) -> Exit {
+        let console = self.session.console;
+        let why = output::held_by(&self.receiver.key, holders);
+        let has_news = updates.iter().any(|update| !update.notices.is_empty());
+        if !has_news || self.has_seen_progress {
+            console.info(&format_args!("another host is telling the news: {why}"));
+            return Exit::SUCCESS;
+        }
+        if holders.iter().any(|row| row.state == State::Blocked) {
+            console.warn(&format_args!("there is news that cannot be told: {why}"));
+            return Status::Busy.into();
+        }
+        console.warn(&format_args!(
+            "there is news that no host has managed to tell within {}s, so the next start will try \
+             again: {why}",
+            TIMEOUT.as_secs()
+        ));
+        Status::Unavailable.into()
+    }
+
+    /// Delivers and records one batch after another. If the store fails in between, the receiver
+    /// still gets the rest.
+    fn tell(
+        &mut self,
+        updates: &[KeyUpdate],
+        mut stored: StoredLedger,
+        mut lock: LedgerLock,
+    ) -> Result<(), Error> {
+        let mut is_recording = true;
+        let has_outage_to_end = self.away_since.is_some();
+        for batch in self.receiver.batches(updates, has_outage_to_end.into()) {
+            if is_recording {
+                // If this fails, the message is still worth delivering.
+                self.record_attempt(batch, &mut stored.ledger, &mut lock)
+                    .ok();
+            }
+            let was_delivered = self.deliver(batch, || lock.keep())?;
+            if is_recording && let Err(error) = self.record(batch, &mut stored, &mut lock) {
+                is_recording = false;
+                if was_delivered {
+                    self.session.console.warn(&format_args!(
+                        "warning: the message was delivered, but may be repeated: {error:#}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether there was anything to deliver.
+    fn deliver(&mut self, batch: &[KeyUpdate], meanwhile: impl FnMut()) -> Result<bool, Error> {
+        let Some(message) = Message::of(&self.receiver.host, batch, self.away_since) else {
+            self.session.console.info(&"nothing has changed");
+            return Ok(false);
+        };
+        self.receiver.deliver(&message, meanwhile)?;
+        if self.away_since.take().is_some() {
+            self.outage.clear();
+        }
+        Ok(true)
+    }
+
+    fn record_attempt(
+        &mut self,
+        batch: &[KeyUpdate],
+        ledger: &mut Ledger,
+        lock: &mut LedgerLock,
+    ) -> Result<(), Error> {
+        let entries = batch
+            .iter()
+            .filter_map(|update| Some((&update.key, update.entry_meanwhile.as_ref()?)));
+        let slots = ledger.update(entries);
+        ledgers::write(&mut self.session, &self.receiver.key, ledger, slots, || {
+            lock.keep()
+        })
+    }
+
+    fn record(
+        &mut self,
+        batch: &[KeyUpdate],
+        stored: &mut StoredLedger,
+        lock: &mut LedgerLock,
+    ) -> Result<(), Error> {
+        let (session, receiver) = (&mut self.session, &self.receiver.key);
+        let ledger = &mut stored.ledger;
+        let mut slots = std::mem::take(&mut stored.outdated);
+        slots.extend(ledger.update(batch.iter().map(|update| (&update.key, &update.entry))));
+        ledgers::write(session, receiver, ledger, slots, || lock.keep())?;
+
+        for update in batch {
             lock.keep();
-            let receiver = &self.receiver.key;
-            let mark = |rows: &mut _, now| schedule::note_suspicion_told(rows, receiver, now);
-            self.session.ask(|store| store.amend(key, &mark))
-        })
+            if update.tells_of_suspicion() {
+                let mark = |rows: &mut _, now| schedule::note_suspicion_told(rows, receiver, now);
+                session.ask(|store| store.amend(&update.key, &mark))?;
+            }
+            if update.has_unnoted_block {
+                session.ask(|store| store.amend(&update.key, &schedule::note_block))?;
+            }
+            // This takes the miss off the list of `status`.
+            if let Some(last) = update.last_miss {
+                let mark = |rows: &mut _, now| schedule::note_told(rows, last, now);
+                session.ask(|store| store.amend(&update.key, &mark))?;
+            }
+        }
+        Ok(())
     }
-
-    /// Takes misses that have been reported off the list of `status`.
-    fn mark_misses(&mut self, misses: &[(Key, StoreTime)]) -> Result<(), Error> {
-        misses.iter().try_for_each(|(key, last)| {
-            let mark = |rows: &mut _, now| schedule::note_told(rows, *last, now);
-            self.session.ask(|store| store.amend(key, &mark))
-        })
-    }
-}
-
-/// Returns a ledger, and the store's time.
-fn read_ledger(store: &mut dyn Store, key: &Key) -> Result<(Ledger, StoreTime), StoreError> {
-    let copies = store::amend(store, key, |rows, now| (rows.clone(), now))?;
-    let mut ledger = Ledger::default();
-    for (rows, _) in &copies {
-        ledger.merge(rows);
-    }
-    let now = copies
-        .last()
-        .map_or(StoreTime::EPOCH, |(_, now)| now.store_time());
-    Ok((ledger, now))
 }

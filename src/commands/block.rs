@@ -1,21 +1,32 @@
-//! Maintenance of a key: `dblock block` and `unblock` stop and resume its grants, and
-//! `retire` drops its schedule.
+//! `dblock block` and `unblock`: stop and resume the grants of a key, or of all that match a pattern.
 
-use anyhow::Error;
+use std::time::Duration;
 
-use super::listing::{did_you_mean, is_unknown, similar};
-use super::session::Session;
-use crate::cli::{BlockArgs, KeyArgs, KeyOnlyArgs, RetireArgs};
-use crate::config::{self, ConfigError};
+use anyhow::{Context as _, Error};
+
+use super::listing::{RowFilter, did_you_mean, each_row, is_unknown, similar, survey};
+use super::session::{Session, required_key};
+use crate::cli::{BlockArgs, KeyOnlyArgs, WithPattern};
+use crate::config;
 use crate::exit::{Exit, Status};
-use crate::lock::{Key, Kind};
-use crate::output::{self, on_key};
+use crate::lock::{Claimant, Holder, Key, Kind, State};
+use crate::output::{self, Console, on_key};
+use crate::records::Ledger;
+use crate::schedule;
+use crate::store::StoreError;
 
-pub(super) fn block(mut session: Session, args: &BlockArgs) -> Result<Exit, Error> {
-    let key = key(&args.key)?;
+/// How many keys a message names.
+const NAMED: usize = 10;
+
+pub(super) fn block(mut session: Session, args: &WithPattern<BlockArgs>) -> Result<Exit, Error> {
+    if let Some(pattern) = &args.r#match {
+        return block_all(session, pattern, &args.rest);
+    }
+    let args = &args.rest;
+    let key = required_key(&args.key)?;
     let console = session.console;
     let claimant = config::claimant(&[], args.reason.clone());
-    session.ask(|store| store.block(key, args.length, &claimant))?;
+    block_key(&mut session, key, args.length, &claimant)?;
     // Like the rest of the message, this must not fail a block that stands.
     let doubt = unknown_key_hint(&mut session, key).unwrap_or_default();
     let unblock = format!("'{}'", on_key("unblock", key));
@@ -27,11 +38,16 @@ pub(super) fn block(mut session: Session, args: &BlockArgs) -> Result<Exit, Erro
     Ok(Exit::SUCCESS)
 }
 
-pub(super) fn unblock(mut session: Session, args: &KeyOnlyArgs) -> Result<Exit, Error> {
-    let key = key(&args.key)?;
+pub(super) fn unblock(
+    mut session: Session,
+    args: &WithPattern<KeyOnlyArgs>,
+) -> Result<Exit, Error> {
+    if let Some(pattern) = &args.r#match {
+        return unblock_all(session, pattern);
+    }
+    let key = required_key(&args.rest.key)?;
     let console = session.console;
-    // An earlier attempt whose outcome is unknown may have removed the block.
-    let was_blocked = session.ask_again(|store, doubtful| Ok(store.unblock(key)? || doubtful))?;
+    let was_blocked = unblock_key(&mut session, key)?;
     if !was_blocked {
         let hint = did_you_mean(&mut session, key);
         console.warn(&format_args!("\"{key}\" was not blocked{hint}"));
@@ -42,32 +58,113 @@ pub(super) fn unblock(mut session: Session, args: &KeyOnlyArgs) -> Result<Exit, 
     Ok(Exit::SUCCESS)
 }
 
-pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Error> {
-    let key = key(&args.key)?;
+/// Blocks all known keys that match. A block that lasts longer stays, because somebody has stopped
+/// that job for a reason of their own.
+fn block_all(mut session: Session, pattern: &str, args: &BlockArgs) -> Result<Exit, Error> {
     let console = session.console;
-    // An earlier attempt whose outcome is unknown may have removed the schedule.
-    let was_known = session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
-    let connected = session.store()?.take_connected();
-    if let Some(advice) = connected.and_then(|connected| connected.advice) {
-        console.warn(&format_args!("warning: {advice}"));
+    let overview = survey(&mut session, &RowFilter::matching(Some(pattern)))?;
+    if let Some(gap) = &overview.gap {
+        // Jobs that only the history knows would run during the maintenance.
+        return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());
     }
-    if !was_known {
-        let hint = did_you_mean(&mut session, key);
+    let mut keys = overview.keys();
+    keys.retain(|key| !Ledger::is_key(key));
+    if keys.is_empty() {
         console.warn(&format_args!(
-            "\"{key}\" has no schedule, and no run with --once or --order{hint}"
+            "no known key matches '{pattern}', so nothing is blocked; see 'dblock status --all'"
         ));
         return Ok(Status::NotHeld.into());
     }
-    let text = format_args!(
-        "\"{key}\" is retired and will no longer be reported as overdue, and --once and --order \
-         start afresh; this does not stop or repair its job"
-    );
-    if output::is_attended() {
-        console.notice(&text);
-    } else {
-        console.info(&text);
+    let lasts_longer = |row: &Holder| {
+        let outlasts = |length| row.remaining > length;
+        row.kind == Kind::Block && (row.has_no_end() || args.length.is_some_and(outlasts))
+    };
+    let (kept, blocked): (Vec<&Key>, Vec<&Key>) = keys
+        .iter()
+        .partition(|key| overview.rows_of(key).iter().any(lasts_longer));
+    let claimant = config::claimant(&[], args.reason.clone());
+    for (done, key) in blocked.iter().enumerate() {
+        block_key(&mut session, key, args.length, &claimant)
+            .with_context(|| format!("only {done} of {} keys are blocked", blocked.len()))?;
     }
+
+    let unblock = || "they are unblocked".to_owned();
+    let until = args.length.map_or_else(unblock, output::after);
+    let mut running = Vec::new();
+    // A job may have started while the blocks were being placed.
+    each_row(&mut session, &RowFilter::matching(Some(pattern)), |row| {
+        if row.state.is_live() && keys.contains(&row.grant.key) {
+            running.push(row.grant.key);
+        }
+    })
+    .ok();
+    running.dedup();
+    report(console, &format!("blocked until {until}"), &blocked);
+    report(console, "already blocked for longer, and left alone", &kept);
+    report(console, "still held, which a block does not end", &running);
     Ok(Exit::SUCCESS)
+}
+
+fn unblock_all(mut session: Session, pattern: &str) -> Result<Exit, Error> {
+    let console = session.console;
+    let mut blocked = Vec::new();
+    each_row(&mut session, &RowFilter::matching(Some(pattern)), |row| {
+        if row.state == State::Blocked {
+            blocked.push(row.grant.key);
+        }
+    })?;
+    if blocked.is_empty() {
+        console.warn(&format_args!("no blocked key matches '{pattern}'"));
+        return Ok(Status::NotHeld.into());
+    }
+    for (done, key) in blocked.iter().enumerate() {
+        unblock_key(&mut session, key)
+            .with_context(|| format!("only {done} of {} keys are unblocked", blocked.len()))?;
+    }
+    report(console, "no longer blocked", &blocked);
+    Ok(Exit::SUCCESS)
+}
+
+fn block_key(
+    session: &mut Session,
+    key: &Key,
+    length: Option<Duration>,
+    claimant: &Claimant,
+) -> Result<(), Error> {
+    session.ask(|store| store.block(key, length, claimant))?;
+    note_block(session, key);
+    Ok(())
+}
+
+/// Returns whether the key was blocked.
+fn unblock_key(session: &mut Session, key: &Key) -> Result<bool, Error> {
+    // An earlier attempt whose outcome is unknown may have removed the block.
+    let was_blocked = session.ask_again(|store, doubtful| Ok(store.unblock(key)? || doubtful))?;
+    if was_blocked {
+        note_block(session, key);
+    }
+    Ok(was_blocked)
+}
+
+/// If this fails, the next start of the job makes up for it.
+fn note_block(session: &mut Session, key: &Key) {
+    session
+        .ask(|store| store.amend(key, &schedule::note_block))
+        .ok();
+}
+
+/// Prints a line with the keys that are in some state, if there are any.
+fn report(console: Console, state: &str, keys: &[impl ToString]) {
+    let count = match keys.len() {
+        0 => return,
+        1 => "1 key is".to_owned(),
+        count => format!("{count} keys are"),
+    };
+    let mut names = Vec::from_iter(keys.iter().take(NAMED).map(ToString::to_string));
+    if keys.len() > NAMED {
+        names.push(format!("and {} more", keys.len() - NAMED));
+    }
+    console.notice(&format_args!("{count} {state}: {}", names.join(", ")));
 }
 
 /// Points out a key that no job is known to use, which may be misspelled.
@@ -77,7 +174,7 @@ fn unknown_key_hint(session: &mut Session, key: &Key) -> Result<String, Error> {
     }
     let mut text = "; but this key is unknown".to_owned();
     if key.as_str().contains(['*', '?']) {
-        text += ", and block takes no pattern";
+        text += ", and a pattern needs --match";
     }
     text.extend(similar(session, key)?.map(|other| format!("; did you mean {other}?")));
     Ok(text)
@@ -101,9 +198,4 @@ fn holders_and_waiters(session: &mut Session, key: &Key) -> String {
         0 => text,
         count => format!("{text}; {count} waiting"),
     }
-}
-
-fn key(args: &KeyArgs) -> Result<&Key, Error> {
-    let missing = || ConfigError::Usage("a key is required".to_owned());
-    Ok(args.get().ok_or_else(missing)?)
 }

@@ -13,6 +13,12 @@ pub(super) fn screen() -> Option<Screen> {
     Screen::of_stdout(config::wants_colors())
 }
 
+/// Returns the text that [`replace`] would replace. Reading a device or a pipe could block.
+pub(super) fn previous_text(path: &Path) -> Option<String> {
+    let path = expand_home(path);
+    path.is_file().then(|| fs::read_to_string(path).ok())?
+}
+
 /// Replaces a file atomically. A link stays a link, and a device or a pipe is written to.
 pub(super) fn replace(path: &Path, text: &str) -> Result<(), ConfigError> {
     let path = &expand_home(path);

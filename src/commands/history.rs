@@ -101,10 +101,14 @@ fn table(
         let page = table.page(entries, &outputs(session, quoted)?);
         Ok(output::deliver(&page)?)
     })?;
-    output::deliver(table.end())?;
     let footer = footer(&mut session, args, query, matches.count)?;
-    if !footer.is_empty() {
-        output::deliver(format!("\n{footer}"))?;
+    // A run that has lost the store cannot record its end, so the footer is all that shows it.
+    if matches.count == 0 && args.failed && footer.has_keys {
+        return Ok(output::deliver(&footer.text)?);
+    }
+    output::deliver(table.end())?;
+    if !footer.text.is_empty() {
+        output::deliver(format!("\n{}", footer.text))?;
     }
     Ok(())
 }

@@ -2,10 +2,11 @@
 
 use anyhow::Error;
 
-use super::destination::replace;
+use super::destination::{previous_text, replace};
 use super::listing::{RowFilter, read_runs, survey};
 use super::session::Session;
 use crate::cli::MetricsArgs;
+use crate::config::ConfigError;
 use crate::exit::Exit;
 use crate::lock::{Ends, Query};
 use crate::output;
@@ -17,7 +18,11 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
     let (text, collected) = match collect(&mut session, args) {
         Ok(text) => (text, Ok(Exit::SUCCESS)),
         // The last good file would keep every alert quiet.
-        Err(error) if error.is::<StoreError>() => (render_outage(clock::host_time()), Err(error)),
+        Err(error) if is_outage(&error) => {
+            let previous = args.output.as_deref().and_then(previous_text);
+            let text = render_outage(&previous.unwrap_or_default(), clock::host_time());
+            (text, Err(error))
+        }
         Err(error) => return Err(error),
     };
     let written = match &args.output {
@@ -25,6 +30,11 @@ pub(super) fn metrics(mut session: Session, args: &MetricsArgs) -> Result<Exit, 
         Some(path) => replace(path, &text).map_err(Error::from),
     };
     collected.and_then(|exit| written.map(|()| exit))
+}
+
+/// Returns whether an error keeps this host's jobs from running too.
+fn is_outage(error: &Error) -> bool {
+    error.is::<StoreError>() || matches!(error.downcast_ref(), Some(ConfigError::Config(_)))
 }
 
 fn collect(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {

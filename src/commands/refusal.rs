@@ -33,8 +33,9 @@ pub(super) enum RefusalKind {
     Served,
     /// Served, but not provably the same job for the same due time.
     Dropped,
-    /// Busy, but not worth an email from cron.
-    Overrun,
+    /// Busy, but not worth an email from cron: an earlier run is still going, or another start has
+    /// reported the block.
+    Excused,
     OutOfTries {
         /// Whether this is the start that tells cron. The others are silent there.
         is_reported: bool,
@@ -176,7 +177,7 @@ impl Refused {
                 SkipReason::Done { .. } | SkipReason::Running => {
                     (RefusalKind::Served, Exit::SUCCESS)
                 }
-                SkipReason::Overrun => (RefusalKind::Overrun, busy.exit),
+                SkipReason::Overrun => (RefusalKind::Excused, busy.exit),
                 SkipReason::OutOfTries(_) => {
                     let is_reported = due.reports_last_try;
                     (RefusalKind::OutOfTries { is_reported }, busy.exit)
@@ -186,6 +187,11 @@ impl Refused {
         }
         let mut refused = Self::of(refusal, claim);
         refused.reason = refused.reason.map(|why| output::not_run(key, due, &why));
+        if due.is_block_reported && matches!(refused.kind, RefusalKind::Busy) {
+            refused.kind = RefusalKind::Excused;
+            refused.advice = String::new();
+            return refused;
+        }
         refused.advice = match refused.kind {
             RefusalKind::Busy => match diagnosis(session, key) {
                 Some(diagnosis) => format!(". {diagnosis}; do now: {}", diagnosis.advice()),
@@ -212,7 +218,7 @@ impl Refused {
                 | RefusalKind::Error
                 | RefusalKind::Reported => console.warn(&line),
                 RefusalKind::Served
-                | RefusalKind::Overrun
+                | RefusalKind::Excused
                 | RefusalKind::OutOfTries { is_reported: false } => console.waiting(&line),
             }
         }

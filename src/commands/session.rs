@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Error;
 
-use crate::cli::{Invocation, StoreArgs};
+use crate::cli::{Invocation, KeyArgs, StoreArgs};
 use crate::config::{self, ConfigError, Settings, Sources};
 use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Query, Token};
 use crate::output::Console;
@@ -206,6 +206,12 @@ impl Session {
             *retry_limit,
         )?)
     }
+}
+
+/// Returns the key of a command that clap has made sure to have one.
+pub(super) fn required_key(args: &KeyArgs) -> Result<&Key, Error> {
+    let missing = || ConfigError::Usage("a key is required".to_owned());
+    Ok(args.get().ok_or_else(missing)?)
 }
 
 fn reviews_input(invocation: &Invocation) -> bool {

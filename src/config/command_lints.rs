@@ -20,11 +20,8 @@ const SETTING_VARIABLES: [&str; 5] = [
     "CONFIG",
 ];
 
-/// Returns advice about a command line and its environment. `alert` and `crontab` get none.
+/// Returns advice about a command line and its environment.
 pub(crate) fn command_line_lints(invocation: &Invocation, matches: &ArgMatches) -> Vec<String> {
-    if let Invocation::Alert(_) | Invocation::Crontab(_) = invocation {
-        return Vec::new();
-    }
     let (Some(store), Some((_, options))) = (invocation.store(), matches.subcommand()) else {
         return Vec::new();
     };
@@ -50,9 +47,9 @@ fn claimed_key(invocation: &Invocation) -> Option<&Key> {
 }
 
 fn key_or_pattern(invocation: &Invocation) -> Option<String> {
-    match invocation {
-        Invocation::Status(args) => pattern(args.r#match.as_deref()?),
-        _ => lookalike(claimed_key(invocation)?.as_str()),
+    match invocation.pattern() {
+        Some(text) => pattern(text),
+        None => lookalike(claimed_key(invocation)?.as_str()),
     }
 }
 

@@ -2,7 +2,7 @@
 //! LIVES" and "LOGIN".
 
 use std::ffi::{OsStr, OsString};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use clap::ValueEnum as _;
 use super::environment::Environment;
 use super::file::ConfigFile;
 use super::layer::Layer;
+use super::masking::without_passwords;
 use super::mysql_options::MysqlOptions;
 use super::settings::{HistoryKeep, Settings};
 use super::sourced::{ConfigError, Sourced, invalid, not_utf8};
@@ -83,6 +84,21 @@ impl Sources {
     /// Returns the password file that the configuration file names.
     pub(crate) fn password_file(&self) -> Option<PathBuf> {
         Some(PathBuf::from(&self.file().ok()?.get("password-file")?.text))
+    }
+
+    /// Describes how the command line and the environment choose a store. It reads no file, and has
+    /// no password.
+    pub(crate) fn choice_of_store(&self) -> String {
+        let args = &self.args;
+        let url = args.url.as_deref().or(self.environment.get("DBLOCK_URL"));
+        let url = without_passwords(&url.unwrap_or_default().to_string_lossy());
+        let config = args.config.as_deref().map(Path::as_os_str);
+        let config = config.or(self.environment.get("DBLOCK_CONFIG"));
+        format!(
+            "{} {url} {}",
+            args.local,
+            config.unwrap_or_default().display()
+        )
     }
 
     /// Merges all sources. Returns `None` if none of them names a store.

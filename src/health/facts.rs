@@ -7,7 +7,7 @@ use super::past::{Past, Success};
 use crate::lock::{Claimant, Holder, Key, State, Waiter};
 use crate::output::Suggester;
 use crate::output::text::moment_in_zone;
-use crate::schedule::ScheduleState;
+use crate::schedule::{ScheduleState, is_usual};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// Everything known about a key.
@@ -29,6 +29,21 @@ impl Facts<'_> {
     /// Returns how long the job usually takes.
     pub(crate) fn usual(&self) -> Option<Duration> {
         self.past.usual.or_else(|| self.schedule?.took())
+    }
+
+    /// Returns the oldest run in progress, if it has taken much longer than usual.
+    pub(super) fn slow_run(&self) -> Option<&Holder> {
+        let run = self.oldest_row(Holder::is_running)?;
+        let usual = self.usual();
+        // Without a schedule or earlier runs, it may be a service that never ends.
+        let has_to_end = usual.is_some() || self.is_overdue();
+        (has_to_end && !is_usual(run.held, usual)).then_some(run)
+    }
+
+    /// Returns the length of the longest recent success.
+    pub(super) fn longest_success(&self) -> Option<Duration> {
+        let in_schedule = self.schedule.and_then(ScheduleState::longest_success);
+        self.past.longest.max(in_schedule)
     }
 
     /// Returns the last success. A schedule state also covers hosts that write no history.
@@ -91,6 +106,12 @@ impl Facts<'_> {
             schedule.last_host().is_some() && schedule.since() >= failed_at
         });
         if has_recovered { None } else { Some(failed_at) }
+    }
+
+    /// Returns whether the last run that has ended was a failure.
+    pub(super) fn has_failed(&self) -> bool {
+        let in_schedule = self.schedule.and_then(ScheduleState::failed_at);
+        self.recorded_failure().or(in_schedule).is_some()
     }
 
     /// Formats a moment for a sentence.

@@ -16,7 +16,7 @@ mod rules;
 pub(crate) mod suggestions;
 mod trouble;
 
-pub(crate) use alerts::{Notice, PendingAlerts};
+pub(crate) use alerts::{KeyUpdate, Notice, Problem, updates_for};
 pub(crate) use check::{CheckResult, Level, SuccessAge};
 pub(crate) use deadlock::Deadlock;
 pub(crate) use diagnosis::{Diagnosis, NextStep};
@@ -25,4 +25,4 @@ pub(crate) use overview::Overview;
 pub(crate) use past::{Past, RUNS, Success};
 #[cfg(test)]
 pub(crate) use rules::tests;
-pub(crate) use trouble::{Gravity, Trouble};
+pub(crate) use trouble::{Gravity, Severity, Trouble};

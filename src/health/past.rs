@@ -30,6 +30,8 @@ pub(crate) struct Past {
     pub success: Option<Success>,
     /// The median length of the last successes.
     pub usual: Option<Duration>,
+    /// The longest of them.
+    pub longest: Option<Duration>,
     /// How many runs in a row have failed, and the end of the first of them.
     pub failures: u32,
     pub failing_since: Option<StoreTime>,
@@ -48,12 +50,18 @@ impl Past {
         directory: None,
         success: None,
         usual: None,
+        longest: None,
         failures: 0,
         failing_since: None,
         refused_at: None,
         has_slots: false,
         old_host: None,
     };
+
+    /// Returns whether `dblock retire` has closed the key's failures, and no job has run since.
+    pub(crate) fn is_retired(&self) -> bool {
+        self.last.as_deref().is_some_and(Entry::is_retirement)
+    }
 
     /// Sums up the last entries of a key and its last successes, both oldest first.
     pub(crate) fn of(entries: &[Entry], successes: &[Entry]) -> Self {
@@ -72,6 +80,7 @@ impl Past {
                 })
             }),
             usual: (lengths.len() >= ENOUGH).then(|| lengths[lengths.len() / 2]),
+            longest: lengths.last().copied(),
             failures: u32::try_from(failed.len()).unwrap_or(RUNS),
             failing_since: failed.last().and_then(|entry| entry.end_time()),
             directory: None,

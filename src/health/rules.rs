@@ -22,6 +22,9 @@ use crate::system::signals;
 /// schedule, which may no longer be wanted.
 const REMEMBERED: Duration = Duration::from_secs(7 * 86_400);
 
+/// All that an expired lease proves. If the store was away, the host is fine and has stopped the job.
+const FELL_SILENT: &str = "which then died or could not reach the store";
+
 /// The first rule that applies gives the diagnosis, so current obstacles come before past failures.
 const RULES: &[fn(Facts<'_>) -> Option<Diagnosis>] = &[
     silent_holder,
@@ -64,17 +67,14 @@ fn deadlocked(facts: Facts<'_>) -> Option<Diagnosis> {
     Some(Diagnosis::of_command(Trouble::Stuck, &headline, &release.command).with_effect(&effect))
 }
 
-/// A run takes much longer than usual.
+/// A run takes much longer than any recent success. A job may be slow on one day of the week.
 fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
-    let row = facts.oldest_row(Holder::is_running)?;
-    let usual = facts.usual();
-    // Without a schedule or earlier runs, it may be a service that never ends.
-    let has_to_end = usual.is_some() || facts.is_overdue();
-    if !has_to_end || is_usual(row.held, usual) {
+    let row = facts.slow_run()?;
+    if is_usual(row.held, facts.longest_success()) {
         return None;
     }
     let mut headline = format!("held for {} by {}", rough(row.held), at_host(&row.claimant));
-    if let Some(usual) = usual {
+    if let Some(usual) = facts.usual() {
         headline += &format!(", usually {}", rough(usual));
     }
     let release = suggestions::force_release(facts, row);
@@ -110,7 +110,7 @@ fn expired(facts: Facts<'_>) -> Option<Diagnosis> {
         let step = format!("ask {who} whether the work was finished");
         return Some(Diagnosis::new(Trouble::HostDied, &headline, &step));
     }
-    let headline = format!("started {ago} ago by {who}, then went silent");
+    let headline = format!("started {ago} ago by {who}, {FELL_SILENT}");
     let rerun = Rerun::on_another_host(&row.claimant);
     Some(rerun.diagnosis(facts, Trouble::HostDied, &headline))
 }
@@ -200,7 +200,7 @@ fn failing_by_history(facts: Facts<'_>, run: &Entry, failed_at: StoreTime) -> Op
     let who = &run.claimant;
     if run.ending == Ending::Expired {
         let start = facts.time(run.grant_time().unwrap_or(failed_at));
-        let headline = format!("started at {start} by {}, then went silent", at_host(who));
+        let headline = format!("started at {start} by {}, {FELL_SILENT}", at_host(who));
         let rerun = Rerun::on_another_host(who);
         return Some(rerun.diagnosis(facts, Trouble::HostDied, &headline));
     }

@@ -5,6 +5,8 @@
 
 use std::fmt;
 
+use serde::Serialize;
+
 /// The kinds of trouble, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Trouble {
@@ -37,6 +39,18 @@ pub(crate) enum Gravity {
     Over,
 }
 
+/// How urgently the receiver of `dblock alert` has to act. Scripts rely on these words.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Severity {
+    /// There is nothing to do.
+    Info,
+    /// The job runs, but somebody should have a look.
+    Warning,
+    /// The job does not succeed.
+    Critical,
+}
+
 /// When `dblock alert` tells its receiver of a kind of trouble.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Alerting {
@@ -57,6 +71,7 @@ pub(crate) struct Policy {
     name: &'static str,
     pub gravity: Gravity,
     pub(super) alerting: Alerting,
+    pub(super) severity: Severity,
     /// Whether the last lines of the job explain the trouble, and are shown with it.
     pub quotes_output: bool,
 }
@@ -74,24 +89,32 @@ impl Trouble {
         Self::Missed,
     ];
 
+    /// Returns the kind that has this name.
+    pub(super) fn named(name: &str) -> Option<Self> {
+        let mut kinds = Self::ALL.into_iter();
+        kinds.find(|kind| kind.policy().name == name)
+    }
+
     pub(crate) fn policy(self) -> Policy {
         use Alerting::{Always, IfConfirmed, IfOverdue, OncePerGap};
         use Gravity::{Deliberate, Fault, Over};
+        use Severity::{Critical, Warning};
         #[rustfmt::skip]
-        let (name, gravity, alerting, quotes_output) = match self {
-            Self::Stuck    => ("STUCK",     Fault,      Always,      false),
-            Self::HostDied => ("HOST DIED", Fault,      Always,      false),
-            Self::Mismatch => ("MISMATCH",  Fault,      IfConfirmed, false),
-            Self::NotTried => ("NOT TRIED", Fault,      Always,      false),
-            Self::Failing  => ("FAILING",   Fault,      Always,      true),
-            Self::Blocked  => ("BLOCKED",   Deliberate, Always,      false),
-            Self::Late     => ("LATE",      Fault,      IfOverdue,   false),
-            Self::Missed   => ("MISSED",    Over,       OncePerGap,  false),
+        let (name, gravity, alerting, severity, quotes_output) = match self {
+            Self::Stuck    => ("STUCK",     Fault,      Always,      Critical, false),
+            Self::HostDied => ("HOST DIED", Fault,      Always,      Critical, false),
+            Self::Mismatch => ("MISMATCH",  Fault,      IfConfirmed, Warning,  false),
+            Self::NotTried => ("NOT TRIED", Fault,      Always,      Critical, false),
+            Self::Failing  => ("FAILING",   Fault,      Always,      Critical, true),
+            Self::Blocked  => ("BLOCKED",   Deliberate, Always,      Critical, false),
+            Self::Late     => ("LATE",      Fault,      IfOverdue,   Critical, false),
+            Self::Missed   => ("MISSED",    Over,       OncePerGap,  Warning,  false),
         };
         Policy {
             name,
             gravity,
             alerting,
+            severity,
             quotes_output,
         }
     }

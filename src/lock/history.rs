@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 
-use crate::lock::{Claimant, Grant, Holder, Key, Kind, State, Token, fit, foremost};
+use crate::lock::{Claimant, Grant, Holder, Key, Kind, Owner, State, Token, fit, foremost};
 use crate::system::moment::StoreTime;
 
 /// How a lease ended.
@@ -168,6 +168,26 @@ impl Entry {
     /// The `reason` recorded when a non-zero exit status counts as a success. It is a stored
     /// format: other words would turn past successes into failures.
     pub(crate) const ACCEPTED: &str = "accepted by --success-exit";
+
+    /// The `reason` of the entry that `dblock retire` adds. It is a stored format as well.
+    const RETIRED: &str = "retired";
+
+    /// Returns the entry that closes a series of failures. To every version it is a run that a
+    /// program has released, which is neither a success nor a failure.
+    pub(crate) fn retirement(last_run: &Grant, by: Claimant) -> Self {
+        let grant = Grant {
+            owner: Owner::generate(),
+            ..last_run.clone()
+        };
+        Self {
+            reason: Some(Self::RETIRED.to_owned()),
+            ..Self::new(grant, Kind::Run, by, Ending::Released)
+        }
+    }
+
+    pub(crate) fn is_retirement(&self) -> bool {
+        self.ending == Ending::Released && self.reason.as_deref() == Some(Self::RETIRED)
+    }
 
     /// Returns whether the job exited with 0, or with another status that counts as a success.
     #[must_use]

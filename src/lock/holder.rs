@@ -82,6 +82,11 @@ impl Holder {
         self.state == State::Blocked && self.remaining > Duration::from_secs(100 * 366 * 86_400)
     }
 
+    /// Returns whether this is a block that a person has given an end.
+    pub(crate) fn is_maintenance(&self) -> bool {
+        self.state == State::Blocked && !self.has_no_end() && !self.is_settling()
+    }
+
     /// Returns the time since the last renewal, or since the grant.
     pub(crate) fn silent(&self) -> Duration {
         self.ttl.saturating_sub(self.remaining)

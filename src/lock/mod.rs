@@ -26,8 +26,8 @@ pub use row::{Moments, Now, Row, millis};
 pub(crate) use slots::SCHEDULE_SLOTS;
 pub use slots::{BLOCK_SLOT, SCHEDULE_SLOT, SLOTS_MAX};
 pub(crate) use slots::{
-    COVERAGE_SLOT, INTENT_SLOT, JOURNAL_SLOT, ONCE_SLOT, ORDER_SLOT, ORIGINS_SLOT, RETIRED_SLOTS,
-    SHARED, SHARED_SLOTS, VARIANTS_SLOT, is_state_slot,
+    COVERAGE_SLOT, INTENT_SLOT, JOURNAL_SLOT, LEDGER_SLOTS, ONCE_SLOT, ORDER_SLOT, ORIGINS_SLOT,
+    RETIRED_SLOTS, SHARED, SHARED_SLOTS, VARIANTS_SLOT, is_state_slot,
 };
 
 // These are the public paths of types that `schedule/` defines. dblock imports them from there.

@@ -26,6 +26,9 @@ pub(crate) const ORIGINS_SLOT: u16 = SHARED_SLOTS.start - 1;
 pub(crate) const COVERAGE_SLOT: u16 = SHARED_SLOTS.start - 2;
 pub(crate) const VARIANTS_SLOT: u16 = SHARED_SLOTS.start - 3;
 
+/// The slots of the pages of a ledger, under the key of a receiver of alerts.
+pub(crate) const LEDGER_SLOTS: Range<u16> = SLOTS_MAX..VARIANTS_SLOT;
+
 /// The slots of all records of a scheduled job.
 #[cfg(any(feature = "net", feature = "sqlite"))]
 pub(crate) const SCHEDULE_SLOTS: [u16; 5] = [

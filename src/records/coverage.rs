@@ -1,6 +1,5 @@
-//! The due times that had no run of their own, and that the journal does not know of: those of
-//! lines that another line has replaced, and those that passed during a long run. Most keys have
-//! neither, and so no such record.
+//! What the journal has no room for about due times without a run of their own: lines that another
+//! has replaced, long runs, and maintenance. A key with none of these has no such record.
 
 use serde::{Deserialize, Serialize};
 
@@ -21,6 +20,10 @@ pub(crate) struct Coverage {
     pub token: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub overrun: Option<Overrun>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub long_run: Option<LongRun>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub maintenance: Option<Maintenance>,
 }
 
 /// A line that the alarm no longer follows. It may have been removed, or it may start again.
@@ -55,6 +58,25 @@ pub(crate) struct Overrun {
     pub ended: StoreTime,
     /// The last of these due times, as long as it may still get a run of its own.
     pub open: Option<HostTime>,
+}
+
+/// The longest recent success. The schedule's note has only the last one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct LongRun {
+    /// In milliseconds.
+    pub took: u64,
+    pub ended: StoreTime,
+}
+
+/// The last block that had an end. Its own row disappears with it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Maintenance {
+    pub from: StoreTime,
+    pub until: StoreTime,
+    /// The id of the start that has reported the block to cron, if one has.
+    pub reporter: Option<i64>,
 }
 
 impl Coverage {

@@ -7,7 +7,7 @@
 //! | 65533 | [`Journal`] | JSON across the four text columns |
 //! | 65532, 65531 | the [`Mark`] of `--once`, and that of `--order` | the run that set it |
 //! | 59999 to 59997 | [`Origins`], [`Coverage`] and [`Variants`] | JSON across the four text columns |
-//! | 1000 to 59999 of a receiver's key | the pages of a [`Ledger`] | JSON across the four text columns |
+//! | 1000 to 59996 of a receiver's key | the pages of a [`Ledger`] | JSON across the four text columns |
 //!
 //! Each record is a released lease, so it needs neither a table nor a privilege of its own.
 
@@ -27,7 +27,7 @@ pub(crate) mod variants;
 pub(crate) use coverage::Coverage;
 pub(crate) use job_identity::JobIdentity;
 pub(crate) use journal::Journal;
-pub(crate) use ledger::{Ledger, LedgerEntry};
+pub(crate) use ledger::{Ledger, LedgerEntry, Story};
 pub(crate) use mark::{Condition, Mark, MarkCheck, MarkKind};
 pub(crate) use note::ScheduleNote;
 pub(crate) use origins::{Origin, Origins};

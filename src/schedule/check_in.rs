@@ -33,7 +33,7 @@ use super::last_success;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Holder, Key, Now, Terms, Token};
-use crate::records::{Coverage, ScheduleRow};
+use crate::records::ScheduleRow;
 use crate::system::moment::HostTime;
 
 /// How many starts of one due time may ask for the key and wait in its queue. The others poll, so
@@ -82,13 +82,12 @@ impl CheckIn {
         if is_unknown_job && !is_done {
             row.write(rows);
             state.journal.set_grace_and_offset(&decision.due);
-            // The `retire` of an earlier version leaves this record behind.
-            Coverage::default().write(rows, now);
         } else if is_done && state.has_to_adopt_named_zone(&decision.due) {
             row.set_times(decision.due.period(), decision.due.cron_expression());
             row.write(rows);
         }
         state.origins.clone().write(rows, now);
+        state.coverage.clone().write(rows, now);
         state.variants.clone().write(rows, now);
         if state.journal != stored_journal {
             state.journal.clone().write(rows, now);
@@ -140,6 +139,11 @@ impl ScheduleState {
             let is_out_of_tries = matches!(skip_reason, Some(SkipReason::OutOfTries(_)));
             due.reports_last_try = is_out_of_tries && self.reports_last_try(&due);
         }
+
+        self.follow_block(&holders);
+        let gives_up = call.stage == Stage::Refused && skip_reason.is_none();
+        due.is_block_reported =
+            gives_up && !due.attended && self.has_reported_block(&due, &holders);
 
         // Is something wrong with the setup? Any start can show a wrong clock.
         let mut mismatch = clock.mismatch(&due);

@@ -49,7 +49,10 @@ impl ScheduleState {
         if entry.succeeded() {
             gap = self.follow_lines(&mut coverage.lines, due);
             coverage.overrun = self.overrun_after(entry, due);
+            coverage.long_run = self.long_run_after(entry);
             token = entry.grant.token;
+        } else if let Some(maintenance) = coverage.maintenance.filter(|it| it.until > self.now) {
+            coverage.maintenance = Some(maintenance.after_failure(self.now));
         }
         coverage.lines.retain(|line| line.is_followed(self.now));
         coverage.token = if coverage.lines.is_empty() {

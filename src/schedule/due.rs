@@ -63,7 +63,7 @@ pub(crate) fn default_grace(period: Duration) -> Duration {
 }
 
 /// Returns the time between two moments, whichever comes first.
-pub(super) fn distance(one: HostTime, other: HostTime) -> Duration {
+pub(super) fn distance<C: Clock>(one: Moment<C>, other: Moment<C>) -> Duration {
     one.max(other).since(one.min(other))
 }
 
@@ -78,6 +78,8 @@ pub(super) fn are_together(one: HostTime, other: HostTime) -> bool {
 #[derive(Clone, Debug, Hash)]
 pub struct Due {
     pub(crate) every: Every,
+    /// Tells this start from the others of its key.
+    pub(crate) id: i64,
     /// When dblock was started.
     pub(crate) started: HostTime,
     /// The due time of this start, and its neighbours.
@@ -105,6 +107,8 @@ pub struct Due {
     pub(crate) last_due: Option<HostTime>,
     /// Whether this start has to report that no try is left.
     pub(crate) reports_last_try: bool,
+    /// Whether another start has reported the block that turns this one away.
+    pub(crate) is_block_reported: bool,
     /// A host of the key that would refuse `--grace`.
     pub(crate) old_host: Option<String>,
 }
@@ -121,6 +125,7 @@ impl Due {
         let [previous, at, next] = due_times(&every, started);
         Self {
             every,
+            id: started.unix_millis(),
             started,
             at,
             previous,
@@ -136,6 +141,7 @@ impl Due {
             skew: 0,
             last_due: None,
             reports_last_try: false,
+            is_block_reported: false,
             old_host: None,
         }
     }

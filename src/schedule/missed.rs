@@ -14,6 +14,16 @@ use crate::system::moment::StoreTime;
 /// The most due times that are counted as missed in one gap. Each takes a search in the calendar.
 pub(super) const MISSED_MAX: usize = 1000;
 
+/// How much missed due times matter, the least first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum MissKind {
+    /// A later run has succeeded within a `--grace` that allows for that.
+    WithinGrace,
+    /// A block with an end has covered them.
+    Planned,
+    Lost,
+}
+
 /// Records that somebody has been told of the gap that ends with the due time `last`.
 pub(crate) fn note_told(rows: &mut Rows, last: StoreTime, now: Now) {
     let mut journal = Journal::read(rows);
@@ -50,6 +60,30 @@ impl ScheduleState {
         let last = self.missed().map(|gap| (gap.first, gap.last));
         let current = self.is_overdue().then(|| (self.due_at(), self.now));
         self.journal.gaps.iter().copied().chain(last).chain(current)
+    }
+
+    /// Returns the gravest kind among the gaps after the due time `known`.
+    pub(crate) fn kind_of_gaps_after(&self, known: StoreTime) -> MissKind {
+        let earlier = &self.journal.gaps;
+        let is_new = |(_first, last): &(StoreTime, StoreTime)| *last > known;
+        let may_have_forgotten_some = earlier.len() == GAPS_MAX && earlier.iter().all(is_new);
+        if may_have_forgotten_some {
+            return MissKind::Lost;
+        }
+        let latest = self.missed().map(|gap| (gap.first, gap.last));
+        let gaps = earlier.iter().copied().filter(is_new).chain(latest);
+        let kinds = gaps.map(|(first, last)| self.kind_of_gap(first, last));
+        kinds.max().unwrap_or(MissKind::Lost)
+    }
+
+    fn kind_of_gap(&self, first: StoreTime, last: StoreTime) -> MissKind {
+        if self.tolerates_failure(first) && !self.is_past_grace(first, self.next_due(last)) {
+            MissKind::WithinGrace
+        } else if self.is_maintenance(first, last) {
+            MissKind::Planned
+        } else {
+            MissKind::Lost
+        }
     }
 
     /// Returns the gap between the last success and a success for `due`, if there is a new one.

@@ -10,7 +10,8 @@
 //! | `skip_reason.rs` | whether a start has to run the job |
 //! | `check_out.rs`, `missed.rs` | what the end of a run records |
 //! | `coverage.rs` | what it means for the lines that another has replaced |
-//! | `overrun.rs` | which due times a long run has outlasted |
+//! | `long_runs.rs` | what a long run leaves behind |
+//! | `maintenance.rs` | which due times a block with an end excuses, and which start reports it |
 //! | `last_success.rs` | what any run records, even one without `--every` |
 //! | `declaration.rs` | what `dblock crontab --declare` records |
 //! | `journal.rs` | which entries of the journal belong to a start |
@@ -32,10 +33,11 @@ mod fixtures;
 mod identity;
 mod journal;
 pub(crate) mod last_success;
+mod long_runs;
+mod maintenance;
 mod mismatch;
 mod missed;
 mod overdue;
-mod overrun;
 mod skip_reason;
 mod state;
 #[cfg(test)]
@@ -54,8 +56,9 @@ pub(crate) use declaration::{Declarer, declare};
 pub(crate) use due::default_grace;
 pub use due::{Due, Every};
 pub use last_success::Schedule;
+pub(crate) use maintenance::note_block;
 pub(crate) use mismatch::Mismatch;
-pub(crate) use missed::note_told;
+pub(crate) use missed::{MissKind, note_told};
 pub(crate) use overdue::is_usual;
 pub use state::ScheduleState;
 pub(crate) use suspicion::note_suspicion_told;

@@ -51,7 +51,7 @@ impl ScheduleState {
 
     /// Returns whether a run is in progress that began within half a period after `due`, and is
     /// within its normal duration. The due time was `late` ago.
-    fn is_under_way(&self, due: StoreTime, late: Duration) -> bool {
+    pub(super) fn is_under_way(&self, due: StoreTime, late: Duration) -> bool {
         let Some(held) = self.running else {
             return false;
         };
@@ -110,6 +110,17 @@ impl ScheduleState {
     /// Returns whether `moment` is later than a due time and its grace.
     pub(super) fn is_past_grace<C: Clock>(&self, due: Moment<C>, moment: Moment<C>) -> bool {
         moment > due && moment.since(due) > self.grace(due)
+    }
+
+    /// Returns whether the job is not overdue yet, and its user expects a later run to make up for
+    /// a failure.
+    pub(crate) fn may_recover_within_grace(&self) -> bool {
+        self.tolerates_failure(self.due_at()) && !self.is_overdue()
+    }
+
+    /// Returns whether `--grace` is so long that the run after that for `due` fits into it.
+    pub(super) fn tolerates_failure(&self, due: StoreTime) -> bool {
+        self.journal.grace.is_some() && self.grace(due) >= self.period(due) * 2
     }
 
     fn grace<C: Clock>(&self, due: Moment<C>) -> Duration {

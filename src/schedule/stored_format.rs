@@ -11,11 +11,11 @@ use std::time::Duration;
 use super::{Due, Every};
 use crate::lock::rules::Rows;
 use crate::lock::{Claimant, Grant, Key, Now, Owner, Phase, Row, Terms, Token};
-use crate::records::coverage::{Overrun, ReplacedLine};
+use crate::records::coverage::{LongRun, Maintenance, Overrun, ReplacedLine};
 use crate::records::journal::{Conflict, Declaration, DueRecord, Missed, RunRecord, WrongClock};
 use crate::records::origins::{Clash, Runner, Start, Watch, WatchedMachine};
 use crate::records::variants::{Suspicion, Variant};
-use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind};
+use crate::records::{Condition, Ledger, LedgerEntry, MarkCheck, MarkKind, Story};
 use crate::records::{Coverage, Origin, Origins, Variants};
 use crate::records::{JobIdentity, Journal, ScheduleNote, ScheduleRow, Stamp};
 use crate::system::moment::{Clock, HostTime, Moment};
@@ -373,17 +373,43 @@ fn page_of_a_ledger() {
         trouble: Some("MISMATCH".into()),
         at: time(1799208000000),
         missed: Some((time(1799107200000), 2)),
+        ..LedgerEntry::default()
     };
     let entries = BTreeMap::from([(key(), told)]);
     let page = row(1000, [text, "", "", ""]);
 
-    let mut read = Ledger::default();
-    read.merge(&Rows::from([page.clone()]));
+    let read = Ledger::read(&[Rows::from([page.clone()])]);
     assert_eq!(read.entries(), entries);
 
     let (mut ledger, mut written) = (Ledger::default(), Rows::new());
-    let changed = ledger.replace(entries);
+    let changed = Vec::from_iter(ledger.update(&entries));
     ledger.write(&key(), &changed, &mut written, NOW);
+    assert_stored(&written, page);
+}
+
+#[test]
+fn page_of_a_ledger_with_a_story() {
+    let text = r#"{"revision":1,"keys":{"report":{"trouble":"STUCK","at":1,"story":{"told":["FAILING","LATE"],"heard":"LATE","unconfirmed":"LATE","returned":true,"planned":true,"scheduled":true,"calm":2,"needed":3}}}}"#;
+    let told = LedgerEntry {
+        trouble: Some("STUCK".into()),
+        at: time(1),
+        missed: None,
+        story: Story {
+            told: vec!["FAILING".into(), "LATE".into()],
+            heard: Some("LATE".into()),
+            unconfirmed: Some("LATE".into()),
+            has_returned: true,
+            is_planned: true,
+            is_scheduled: true,
+            calm_since: Some(time(2)),
+            calm_needed: 3,
+        },
+    };
+    let page = row(1000, [text, "", "", ""]);
+    let (mut ledger, mut written) = (Ledger::default(), Rows::new());
+    ledger.update([(&key(), &told)]);
+    assert_eq!(Ledger::read(&[Rows::from([page.clone()])]), ledger);
+    ledger.write(&key(), &[1000], &mut written, NOW);
     assert_stored(&written, page);
 }
 
@@ -518,6 +544,7 @@ fn the_coverage_has_replaced_lines_and_long_runs() {
             ended: Moment::from_unix_millis(8),
             open: Some(Moment::from_unix_millis(9)),
         }),
+        ..Coverage::default()
     };
     let json = concat!(
         r#"{"lines":[{"every":"0 2 * * 1-6","grace":1,"offset":2,"alternates":true,"since":3,"next":4,"#,
@@ -556,4 +583,23 @@ fn the_variants_have_their_due_times_and_who_has_been_told() {
         r#""count":2,"first":3,"last":4,"printed":5,"told_to":[6]}}"#,
     );
     assert_record(59997, json, &variants, Variants::read, Variants::write);
+}
+
+#[test]
+fn the_coverage_has_the_longest_run_and_the_last_maintenance() {
+    let coverage = Coverage {
+        long_run: Some(LongRun {
+            took: 1,
+            ended: time(2),
+        }),
+        maintenance: Some(Maintenance {
+            from: time(3),
+            until: time(4),
+            reporter: Some(5),
+        }),
+        ..Coverage::default()
+    };
+    let json =
+        r#"{"long_run":{"took":1,"ended":2},"maintenance":{"from":3,"until":4,"reporter":5}}"#;
+    assert_record(59998, json, &coverage, Coverage::read, Coverage::write);
 }

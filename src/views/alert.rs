@@ -2,16 +2,21 @@
 
 mod item;
 
+use std::cmp::Reverse;
+
 use serde::Serialize;
 
 use self::item::{AlertEvent, AlertItem};
-use crate::health::PendingAlerts;
+use crate::health::{KeyUpdate, Severity};
 use crate::output::text::{moment_in_zone, plain};
 use crate::system::clock;
 use crate::system::moment::HostTime;
 
 /// How many items the text describes in full.
 const DESCRIBED: usize = 20;
+/// The most bytes of text in a batch. Slack cuts a message at 40 000 characters, and escaping can
+/// make a text five times as long.
+const BATCH_BYTES: usize = 8000;
 /// How many items the subject names.
 const NAMED: usize = 3;
 
@@ -30,30 +35,38 @@ impl Message {
         let since = moment_in_zone(since, clock::host_time());
         let problem = format!("{host} cannot use the store, at least since {since}: {why}");
         let step = format!("run 'dblock doctor' on {host}; no job can run there");
-        let item = AlertItem::new(AlertEvent::StoreDown, &problem, Some(&step));
+        let item = AlertItem::new(
+            AlertEvent::StoreDown,
+            Severity::Critical,
+            &problem,
+            Some(&step),
+        );
         Self::new(host, vec![item])
     }
 
-    /// Returns the message with the pending alerts, or `None` if there is nothing to report.
+    /// Returns the message with these updates, or `None` if there is nothing to report.
     /// `away_since` is the beginning of an outage that has ended.
     pub(crate) fn of(
         host: &str,
-        pending: &PendingAlerts,
+        updates: &[KeyUpdate],
         away_since: Option<HostTime>,
     ) -> Option<Self> {
         let mut items = Vec::new();
         if let Some(since) = away_since {
             let since = moment_in_zone(since, clock::host_time());
             let text = format!("{host} can use the store again, which it could not since {since}");
-            items.push(AlertItem::new(AlertEvent::StoreUp, &text, None));
+            items.push(AlertItem::new(
+                AlertEvent::StoreUp,
+                Severity::Info,
+                &text,
+                None,
+            ));
         }
-        for (key, notice) in &pending.notices {
-            items.push(AlertItem::of_notice(key, notice, pending.surveyed_at));
-        }
+        items.extend(updates.iter().flat_map(items_of));
         if items.is_empty() {
             return None;
         }
-        items.sort_by_key(|item| item.event);
+        items.sort_by_key(|item| (item.event, Reverse(item.severity)));
         Some(Self::new(host, items))
     }
 
@@ -65,6 +78,32 @@ impl Message {
             changes: items,
         }
     }
+}
+
+/// Splits updates into batches that each make a short message, in which every item is described.
+/// There is at least one batch. `reserved` is the number of other items in the first message.
+pub(crate) fn batches(updates: &[KeyUpdate], reserved: usize) -> Vec<&[KeyUpdate]> {
+    let mut batches = Vec::new();
+    let (mut first, mut count, mut bytes) = (0, reserved, 0);
+    for (index, update) in updates.iter().enumerate() {
+        let items = Vec::from_iter(items_of(update));
+        let own_bytes: usize = items.iter().map(|item| item.text.len() + 1).sum();
+        let fits = count + items.len() <= DESCRIBED && bytes + own_bytes <= BATCH_BYTES;
+        if count > 0 && !fits {
+            batches.push(&updates[first..index]);
+            (first, count, bytes) = (index, 0, 0);
+        }
+        count += items.len();
+        bytes += own_bytes;
+    }
+    batches.push(&updates[first..]);
+    batches
+}
+
+fn items_of(update: &KeyUpdate) -> impl Iterator<Item = AlertItem> {
+    let now = clock::host_time();
+    let notices = update.notices.iter();
+    notices.map(move |notice| AlertItem::of_notice(&update.key, notice, now))
 }
 
 fn subject(items: &[AlertItem]) -> String {

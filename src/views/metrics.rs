@@ -15,6 +15,12 @@ use crate::system::moment::{AnyTime, HostTime, StoreTime};
 /// Maximum number of keys that become labels only because they are in trouble.
 const UNNAMED: usize = 100;
 
+/// The name and the help text of the one metric that outlasts an outage.
+const LAST_SUCCESS: (&str, &str) = (
+    "dblock_last_success_timestamp_seconds",
+    "Time when the key's last successful run ended.",
+);
+
 /// A key that the user named. Times are in milliseconds since 1970 UTC.
 pub(crate) struct NamedKey<'a> {
     pub facts: Facts<'a>,
@@ -40,9 +46,21 @@ pub(crate) fn render(overview: &Overview, named: &[NamedKey<'_>]) -> String {
     text(metrics)
 }
 
-/// Returns all that can be said without the store.
-pub(crate) fn render_outage(now: HostTime) -> String {
-    text(liveness(false, now))
+/// Returns all that can be said without the store. The last successes are taken from the `previous`
+/// metrics: an alert on their age would fall silent without them, just when no job can run.
+pub(crate) fn render_outage(previous: &str, now: HostTime) -> String {
+    let (name, help) = LAST_SUCCESS;
+    let sample_in = |line: &str| {
+        let (labels, value) = line.strip_prefix(name)?.rsplit_once(' ')?;
+        let is_sample = labels.starts_with('{') && value.parse::<f64>().is_ok();
+        is_sample.then(|| (labels.to_owned(), value.to_owned()))
+    };
+    let last_successes = Vec::from_iter(previous.lines().filter_map(sample_in));
+    let mut metrics = liveness(false, now);
+    if !last_successes.is_empty() {
+        metrics.push((name, help, last_successes));
+    }
+    text(metrics)
 }
 
 fn text(metrics: Vec<Metric>) -> String {
@@ -209,8 +227,8 @@ fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
             keys(|key| key.last_end.map(timestamp)),
         ),
         (
-            "dblock_last_success_timestamp_seconds",
-            "Time when the key's last successful run ended.",
+            LAST_SUCCESS.0,
+            LAST_SUCCESS.1,
             keys(|key| key.last_success.map(timestamp)),
         ),
     ]

@@ -139,6 +139,8 @@ mod beside_c54d5ca {
             state::two_jobs_under_one_key_are_noticed,
             state::a_declared_job_is_known_to_be_gone,
             state::an_alert_is_told_once,
+            state::a_retired_job_stays_recovered,
+            state::a_flapping_job_causes_no_contradictions,
             stored::schedules_stay
         ]
     );

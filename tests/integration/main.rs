@@ -96,6 +96,7 @@ mod output {
 }
 mod commands {
     mod alert;
+    mod block;
     mod check;
     mod completions;
     mod crontab;

@@ -137,6 +137,17 @@ fn a_ledger_has_the_diagnosis_that_was_told(store: &TestStore<'_>) {
     );
 }
 
+#[test]
+fn a_retirement_is_a_released_run_in_the_history() {
+    let store = TestStore::embedded();
+    fail(&store);
+    fail(&store);
+    store.dblock().args(["retire", "k"]).run().code(0);
+    let last = store
+        .query("SELECT kind, outcome, reason FROM dblock_history ORDER BY ended_at DESC LIMIT 1");
+    assert_eq!(last, [["run", "released", "retired"]]);
+}
+
 /// A ledger compares these texts, so hosts with another wording would tell the same trouble in
 /// turns. Only the metrics list all of them.
 #[test]

@@ -5,12 +5,10 @@ use std::time::Duration;
 use anyhow::Error;
 
 use crate::config::{self, Settings};
-use crate::exit::{Exit, Status};
 use crate::lease::Timeline;
 use crate::lease::hold::{HeldLease, LeasePlan};
 use crate::lease::renewer::Renewer;
-use crate::lock::{Holder, Key, Kind, Owner, Request, State, Terms, Ttl};
-use crate::output::{self, Console};
+use crate::lock::{Holder, Key, Kind, Owner, Request, Terms, Ttl};
 use crate::store::{Acquired, End, Limits, Store, retry};
 use crate::system::clock::{self, Tick};
 
@@ -101,15 +99,4 @@ impl Drop for LedgerLock {
         // There is only one attempt. If it fails, the lease expires.
         self.make_due_calls();
     }
-}
-
-/// Returns the status of a host that did not get the lock.
-pub(super) fn gave_up(key: &Key, holders: &[Holder], console: Console) -> Exit {
-    let why = output::held_by(key, holders);
-    if holders.iter().any(|row| row.state == State::Blocked) {
-        console.warn(&format_args!("there is news that cannot be told: {why}"));
-        return Status::Busy.into();
-    }
-    console.info(&format_args!("another host is telling the news: {why}"));
-    Exit::SUCCESS
 }

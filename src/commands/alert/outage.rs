@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use nix::unistd::geteuid;
 
 use super::receiver::Receiver;
-use crate::config;
+use crate::config::{self, Sources};
 use crate::output::Console;
 use crate::store::Endpoint;
 use crate::system::moment::HostTime;
@@ -19,14 +19,19 @@ pub(super) struct OutageMark {
 }
 
 impl OutageMark {
-    pub(super) fn of(receiver: &Receiver, store: &dyn Endpoint) -> Self {
-        // Several hosts may share a home directory.
-        let place = format!("{} {} {store:?}", receiver.host, geteuid());
-        let name = format!("{}-{:08x}", receiver.key, crc32fast::hash(place.as_bytes()));
-        let directories = config::state_directories().into_iter();
-        Self {
-            paths: directories.map(|directory| directory.join(&name)).collect(),
+    /// The mark is named after the `store`. If the settings are too broken to show one, it is named
+    /// after what the line says about it, so a line that works again has to look for both.
+    pub(super) fn of(receiver: &Receiver, store: Option<&dyn Endpoint>, sources: &Sources) -> Self {
+        let store = store.map(|store| format!("{store:?}"));
+        let mut paths = Vec::new();
+        for subject in store.into_iter().chain([sources.choice_of_store()]) {
+            // Several hosts may share a home directory.
+            let place = format!("{} {} {subject}", receiver.host, geteuid());
+            let name = format!("{}-{:08x}", receiver.key, crc32fast::hash(place.as_bytes()));
+            let directories = config::state_directories().into_iter();
+            paths.extend(directories.map(|directory| directory.join(&name)));
         }
+        Self { paths }
     }
 
     /// Returns the beginning of the outage that has been told of, if there is one.

@@ -13,13 +13,12 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 use crate::cli::AlertArgs;
 use crate::commands::destination::screen;
 use crate::config::{self, Settings};
+use crate::health::KeyUpdate;
 use crate::job::hook::{HookError, RunningHook};
 use crate::lock::Key;
 use crate::output;
-use crate::views::alert::Message;
-
-/// The beginning of the keys of all ledgers.
-const PREFIX: &str = "dblock-alert-";
+use crate::records::Ledger;
+use crate::views::alert::{Message, batches};
 
 /// How long `--command` may take.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -42,7 +41,7 @@ pub(super) struct Receiver {
 }
 
 impl Receiver {
-    pub(super) fn new(args: &AlertArgs, settings: &Settings) -> Result<Self, Error> {
+    pub(super) fn new(args: &AlertArgs, settings: Option<&Settings>) -> Result<Self, Error> {
         let who = config::claimant(&[], None);
         // This is a stored format: another checksum makes a receiver that has been told nothing.
         let (kind, name): (&str, OsString) = match (&args.name, &args.command) {
@@ -55,17 +54,34 @@ impl Receiver {
         let pattern = args.r#match.as_deref().unwrap_or("*");
         let identity = [kind.as_bytes(), name.as_bytes(), pattern.as_bytes()].join(&0);
         Ok(Self {
-            key: Key::new(format!("{PREFIX}{:08x}", crc32fast::hash(&identity)))?,
+            key: Key::new(format!(
+                "{}{:08x}",
+                Ledger::KEY_PREFIX,
+                crc32fast::hash(&identity)
+            ))?,
             host: who.host,
             command: args.command.clone(),
-            hidden: config::credential_variables(Some(settings)),
+            hidden: config::credential_variables(settings),
         })
     }
 
-    /// Returns whether a key is that of any receiver's ledger.
-    pub(super) fn owns(key: &Key) -> bool {
-        let rest = key.as_str().strip_prefix(PREFIX);
-        rest.is_some_and(|id| id.len() == 8 && id.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    /// Returns the updates in the portions in which they are delivered. `reserved` is the number of
+    /// other items in the first.
+    pub(super) fn batches<'a>(
+        &self,
+        updates: &'a [KeyUpdate],
+        reserved: usize,
+    ) -> Vec<&'a [KeyUpdate]> {
+        match self.command {
+            Some(_) => batches(updates, reserved),
+            // Cron makes one mail of all that is printed.
+            None => vec![updates],
+        }
+    }
+
+    /// Returns whether this is a person who has typed the command.
+    pub(super) fn is_terminal(&self) -> bool {
+        self.command.is_none() && screen().is_some()
     }
 
     /// Delivers a message, and calls `meanwhile` now and then while a command does that.

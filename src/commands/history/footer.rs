@@ -21,21 +21,26 @@ const FOOTER_KEYS_MAX: usize = 5;
 /// With this many entries, the table suggests `--timeline`.
 const WORTH_DRAWING: u32 = 3;
 
-/// Returns the footer of a table with `count` entries. It may be empty.
+pub(super) struct Footer {
+    /// It may be empty.
+    pub text: String,
+    /// Whether it describes any key.
+    pub has_keys: bool,
+}
+
+/// Returns the footer of a table with `count` entries.
 pub(super) fn footer(
     session: &mut Session,
     args: &HistoryArgs,
     query: &Query,
     count: u32,
-) -> Result<String, Error> {
-    let (mut footer, keys) = if args.failed {
+) -> Result<Footer, Error> {
+    let mut footer = if args.failed {
         troubled_keys(session, query)?
     } else {
         busy_keys(session, query)?
     };
-    if keys > FOOTER_KEYS_MAX {
-        footer += &format!("and {} more: see 'dblock status'\n", keys - FOOTER_KEYS_MAX);
-    }
+    let has_keys = !footer.is_empty();
     if count == 0 {
         footer += &unknown_keys(session, query);
     }
@@ -44,7 +49,10 @@ pub(super) fn footer(
         let command = on_key("history", key);
         footer += &format!("'{command} --timeline' shows this as a chart\n");
     }
-    Ok(footer)
+    Ok(Footer {
+        text: footer,
+        has_keys,
+    })
 }
 
 /// Returns a line for each named key that is unknown, and is near to one that is known.
@@ -74,9 +82,8 @@ pub(super) fn is_shown(row: &Holder, query: &Query) -> bool {
         .is_none_or(|host| *host == row.claimant.host)
 }
 
-/// Explains why nothing may have run lately. Returns lines for the first few keys, and the
-/// number of keys.
-fn busy_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Error> {
+/// Explains why nothing may have run lately. Returns lines for the first few keys.
+fn busy_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
     let mut overview = Overview::default();
     listing::each_row(session, &RowFilter::of_keys(query.keys.clone()), |row| {
         if is_shown(&row, query) && overview.rows.len() < CURRENT_ROWS_MAX {
@@ -88,7 +95,7 @@ fn busy_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Er
     let mut keys: Vec<&Key> = query.keys.iter().chain(busy).collect();
     let mut unique = HashSet::new();
     keys.retain(|key| unique.insert(*key));
-    let count = keys.len();
+    let omitted = keys.len().saturating_sub(FOOTER_KEYS_MAX);
     let listed = Vec::from_iter(keys.into_iter().take(FOOTER_KEYS_MAX).cloned());
     // Skips and schedules are not kept by host.
     if query.host.is_none() {
@@ -97,11 +104,16 @@ fn busy_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Er
     }
     overview.now = clock::host_time();
     let line = |key| Some(format!("{key}: {}\n", view::current_state(key, &overview)?));
-    Ok((listed.iter().filter_map(line).collect(), count))
+    let mut text: String = listed.iter().filter_map(line).collect();
+    if omitted > 0 {
+        text += &format!("and {omitted} more: see 'dblock status'\n");
+    }
+    Ok(text)
 }
 
-/// Like [`busy_keys`], for the diagnoses of the keys that are named, busy or scheduled.
-fn troubled_keys(session: &mut Session, query: &Query) -> Result<(String, usize), Error> {
+/// Returns the diagnoses of the keys that are named, busy or scheduled. None is left out, because
+/// after an outage they are the list of jobs to run again.
+fn troubled_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
     let mut filter = RowFilter::of_keys(query.keys.clone());
     filter.skips_former_keys = true;
     let mut overview = listing::survey(session, &filter)?;
@@ -117,8 +129,5 @@ fn troubled_keys(session: &mut Session, query: &Query) -> Result<(String, usize)
         let key = output::plain(key.as_str());
         format!("{key}: {diagnosis}\n  do now    {}\n", diagnosis.step)
     });
-    Ok((
-        lines.take(FOOTER_KEYS_MAX).collect(),
-        overview.diagnoses.len(),
-    ))
+    Ok(lines.collect())
 }

@@ -50,7 +50,7 @@ impl Epilogue {
     ) -> Exit {
         let exit = refused.print(console);
         let (outcome, hook) = match refused.kind {
-            RefusalKind::Busy | RefusalKind::Overrun => ("busy", Some(Hook::Busy)),
+            RefusalKind::Busy | RefusalKind::Excused => ("busy", Some(Hook::Busy)),
             RefusalKind::Served | RefusalKind::Dropped => ("served", None),
             RefusalKind::OutOfTries { .. } => ("out-of-tries", None),
             RefusalKind::Overtaken => ("overtaken", None),

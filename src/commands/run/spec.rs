@@ -116,6 +116,8 @@ impl RunSpec {
             names_zone = calendar.remove_zone(&name);
         }
         let mut due = Due::starting_at(every, clock::host_time());
+        // Hosts whose clocks agree may well start in the same millisecond.
+        due.id = uuid::Uuid::new_v4().as_fields().0.into();
         due.names_zone = names_zone;
         due.tries = self.tries;
         due.grace = self.grace;

@@ -60,7 +60,8 @@ fn waiter(key: &str) -> Waiter {
 }
 
 /// Returns the judged overview of keys, each with its story: events such as `ok 5h`, the oldest
-/// first. Runs take 50 minutes. `daily` and `cron` give the later ones a schedule, `unnoted`
+/// first. Runs take 50 minutes, and a `long` one five times that.
+/// `daily` and `cron` give the later ones a schedule, `unnoted`
 /// keeps them out of the schedule state as earlier versions do, and `no-history` forgets the earlier ones.
 pub(crate) fn overview_of(stories: &[(&str, &str)]) -> Overview {
     let mut overview = Overview {
@@ -109,9 +110,10 @@ fn add_story(overview: &mut Overview, name: &str, story: &str) {
             "closing" => overview.rows.push(new(State::Closing, 60)),
             "done" => overview.rows.push(new(State::Done, 60)),
             "blocked" => overview.rows.push(new(State::Blocked, 1 << 40)),
+            "paused" => overview.rows.push(new(State::Blocked, 3600)),
             run => {
                 let (ending, status) = match run {
-                    "ok" => (Ending::Exited, Some(0)),
+                    "ok" | "long" => (Ending::Exited, Some(0)),
                     "failed" => (Ending::Exited, Some(3)),
                     "died" => (Ending::Expired, None),
                     "released" => (Ending::Released, None),
@@ -119,7 +121,7 @@ fn add_story(overview: &mut Overview, name: &str, story: &str) {
                 };
                 let mut entry = Entry::reported_by_others(&new(State::Held, 0), ending, None);
                 entry.status = status;
-                entry.held = seconds(3000);
+                entry.held = seconds(if run == "long" { 15_000 } else { 3000 });
                 entry.grant.token = Token(token);
                 entry.ended_at = Some(ago(age));
                 if let Some(every) = every.clone() {
@@ -184,17 +186,20 @@ fn each_trouble_has_its_word_and_its_step() {
         ok 5d, ok 4d, ok 3d, slot 3h
             STUCK: held for 3h by deploy@web-2, usually 50m
             dblock force-release k --slot 0 (stops ./job.sh on web-2; nobody is waiting)
+        ok 5d, long 4d, ok 3d, ok 2d, held 13h
+            STUCK: held for 13h by deploy@web-2, usually 50m
+            dblock force-release k (stops ./job.sh on web-2; nobody is waiting)
         expired 3h
-            HOST DIED: started 3h ago by deploy@web-2, then went silent
+            HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
             start the job again (as deploy on a host that is up)
         ok 1d, expired 3h
-            HOST DIED: started 3h ago by deploy@web-2, then went silent
+            HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
             cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up)
         expired 3h, waiter
-            HOST DIED: started 3h ago by deploy@web-2, then went silent
+            HOST DIED: started 3h ago by deploy@web-2, which then died or could not reach the store
             wait: db-1 starts next
         daily, ok 2d, unnoted, died 5h
-            HOST DIED: started at <5h> by deploy@web-2, then went silent
+            HOST DIED: started at <5h> by deploy@web-2, which then died or could not reach the store
             cd /srv && dblock run --key k -- ./job.sh (as deploy on a host that is up)
         cron, ok 29h
             NOT TRIED: no host has tried since <29h>, or none has reached the store
@@ -248,6 +253,7 @@ fn healthy_key_has_no_diagnosis() {
         "cron, failed 6h, ok 5h",
         "cron, ok 29h, failed 5h, held 1m",
         "ok 5d, ok 4d, ok 3d, held 2h",
+        "ok 5d, long 4d, ok 3d, ok 2d, held 12h",
         "held 30d",
         "hand 30d",
         "ok 2h, failed 1h",

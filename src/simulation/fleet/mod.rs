@@ -9,7 +9,9 @@
 //! | `story.rs` | a fleet made of these, and its starts |
 //! | `play.rs` | starts, runs and checks in virtual time |
 //! | `oracle.rs` | what has to be true afterwards |
+//! | `alerts/` | a month of failures, blocks and outages, judged by what receivers of alerts hear |
 
+mod alerts;
 mod command;
 mod host;
 mod line;

@@ -2,14 +2,17 @@
 
 use std::collections::HashMap;
 use std::fmt::Debug;
+use std::ops::Range;
 use std::time::Duration;
 
 use super::packet::{Exchange, Handle, SqlClient};
 use super::server::{LockTable, holders, read_as, read_row, turn_to_trim};
 use super::tables::Tables;
 use crate::lock::rules::Rows;
-use crate::lock::{Ending, Entry, Grant, Key, Now, Query, RETIRED_SLOTS, Row, Skip, Skips};
-use crate::records::Mark;
+use crate::lock::{
+    Ending, Entry, Grant, Key, LEDGER_SLOTS, Now, Query, RETIRED_SLOTS, Row, Skip, Skips,
+};
+use crate::records::{Ledger, Mark};
 use crate::schedule::{self, ScheduleState};
 use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
@@ -113,6 +116,12 @@ impl<S: SqlStore> Records for S {
     fn marks(&mut self, key: &Key) -> Result<Vec<Mark>> {
         let query = S::Client::select_locks(&S::Client::SQL.of_keys([key]));
         read_as(&self.client().ask(query)?, Mark::read)
+    }
+
+    fn ledger_keys(&mut self) -> Result<Vec<Key>> {
+        let Range { start, end } = LEDGER_SLOTS;
+        let query = S::Client::select_locks(&format!("slot>={start} AND slot<{end}"));
+        read_as(&self.client().ask(query)?, Ledger::key_of_page)
     }
 
     fn amend<T: Send>(

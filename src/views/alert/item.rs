@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::health::{Diagnosis, Notice, Success};
+use crate::health::{Notice, Problem, Severity, Success};
 use crate::lock::Key;
 use crate::output::text::{moment_in_zone, plain};
 use crate::system::moment::HostTime;
@@ -25,6 +25,7 @@ pub(super) enum AlertEvent {
 #[derive(Debug, Serialize)]
 pub(super) struct AlertItem {
     pub(super) event: AlertEvent,
+    pub(super) severity: Severity,
     key: Option<Key>,
     diagnosis: Option<String>,
     /// One line.
@@ -39,7 +40,12 @@ pub(super) struct AlertItem {
 
 impl AlertItem {
     /// Returns an item that is about no key.
-    pub(super) fn new(event: AlertEvent, summary: &str, step: Option<&str>) -> Self {
+    pub(super) fn new(
+        event: AlertEvent,
+        severity: Severity,
+        summary: &str,
+        step: Option<&str>,
+    ) -> Self {
         let summary = plain(summary);
         let step = step.map(plain);
         let mut text = format!("{summary}\n");
@@ -48,6 +54,7 @@ impl AlertItem {
         }
         Self {
             event,
+            severity,
             key: None,
             diagnosis: None,
             summary,
@@ -60,25 +67,21 @@ impl AlertItem {
     /// `now` is this host's time of day.
     pub(super) fn of_notice(key: &Key, notice: &Notice, now: HostTime) -> Self {
         match notice {
-            Notice::Trouble { diagnosis, output } => {
-                Self::of_diagnosis(AlertEvent::Trouble, key, diagnosis, output.as_ref())
-            }
-            Notice::Reminder { diagnosis, output } => {
-                let item =
-                    Self::of_diagnosis(AlertEvent::Reminder, key, diagnosis, output.as_ref());
+            Notice::Trouble(problem) => Self::of_problem(AlertEvent::Trouble, key, problem),
+            Notice::Reminder(problem) => {
+                let item = Self::of_problem(AlertEvent::Reminder, key, problem);
                 let text = format!("Reminder: {}", item.text);
                 Self { text, ..item }
             }
             Notice::Recovered { from, success } => {
                 Self::of_recovery(key, from, success.as_ref(), now)
             }
-            Notice::Missed(diagnosis) => {
-                Self::of_diagnosis(AlertEvent::Missed, key, diagnosis, None)
-            }
+            Notice::Missed(problem) => Self::of_problem(AlertEvent::Missed, key, problem),
             Notice::Suspected { problem, step } => Self {
                 key: Some(key.clone()),
                 ..Self::new(
                     AlertEvent::Suspected,
+                    notice.severity(),
                     &format!("{key}: {problem}"),
                     Some(step),
                 )
@@ -86,14 +89,12 @@ impl AlertItem {
         }
     }
 
-    fn of_diagnosis(
-        event: AlertEvent,
-        key: &Key,
-        diagnosis: &Diagnosis,
-        output: Option<&String>,
-    ) -> Self {
+    fn of_problem(event: AlertEvent, key: &Key, problem: &Problem) -> Self {
+        let diagnosis = &problem.diagnosis;
+        let output = problem.output.as_ref();
         Self {
             event,
+            severity: problem.severity,
             key: Some(key.clone()),
             diagnosis: Some(diagnosis.kind.to_string()),
             summary: plain(&format!("{key}: {diagnosis}")),
@@ -115,7 +116,7 @@ impl AlertItem {
         Self {
             key: Some(key.clone()),
             diagnosis: Some(trouble.to_owned()),
-            ..Self::new(AlertEvent::Recovered, &summary, None)
+            ..Self::new(AlertEvent::Recovered, Severity::Info, &summary, None)
         }
     }
 

@@ -122,13 +122,14 @@ impl<'a> Sections<'a> {
         let (idle, mut busy): (Vec<_>, Vec<_>) = lines.partition(|line| line.schedule.is_some());
         busy.retain(|line| all || !line.is_in_trouble);
         let idle = idle.iter().filter(|line| !line.is_in_trouble);
+        let is_retired = |key: &Key| overview.facts(key).past.is_retired();
         Self {
             overview,
             troubles: overview.troubles(),
             busy,
             idle: idle
                 .map(|line| line.key)
-                .chain(former_keys(overview))
+                .chain(former_keys(overview).filter(|key| all || !is_retired(key)))
                 .collect(),
         }
     }

@@ -9,7 +9,7 @@ use crate::support::dblock::Output;
 use crate::support::fleet::{Fleet, NIGHTLY, on_every_fleet, on_fleets_with_one_clock};
 use crate::support::proxy::Proxy;
 use crate::support::redis::Redis;
-use crate::support::wait;
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 on_every_fleet!(
     many_hosts_report_each_change_once,
@@ -17,9 +17,16 @@ on_every_fleet!(
     host_that_dies_while_it_tells_loses_no_message,
     receivers_do_not_swallow_each_others_news,
     ledger_holds_more_keys_than_one_row,
+    a_job_that_fails_on_and_off_is_one_trouble,
+    a_retired_job_has_recovered_whatever_its_trouble_was,
 );
 
-on_fleets_with_one_clock!(reminder_comes_after_a_day_and_a_healed_miss_is_told);
+on_fleets_with_one_clock!(
+    reminder_comes_after_a_day_and_a_healed_miss_is_told,
+    a_failure_that_is_mended_within_a_long_grace_is_not_told,
+    maintenance_is_two_messages_that_page_nobody,
+    gc_removes_only_receivers_that_have_long_been_unused,
+);
 
 /// The tests share some servers, so each watches only its own keys.
 const ALERT: &str = "alert --match \"$K*\"";
@@ -35,6 +42,15 @@ impl Fleet<'_> {
     #[track_caller]
     fn news(&self) -> String {
         self.alert("").code(0).quiet().text().to_owned()
+    }
+
+    /// Returns the event and the severity of each change that a command is told.
+    #[track_caller]
+    fn changes(&self) -> Vec<String> {
+        let tell = r#"jq -r '.changes[] | .event + " " + .severity' "$DBLOCK_JSON_FILE""#;
+        let alert = self.shell(&format!("dblock {ALERT} --command \"$TELL\""));
+        let told = alert.env("TELL", tell).run().code(0);
+        told.told().lines().map(str::to_owned).collect()
     }
 
     #[track_caller]
@@ -136,6 +152,126 @@ fn ledger_holds_more_keys_than_one_row(fleet: &Fleet) {
     for_each("retire $K-$n");
     assert_eq!(fleet.news().matches("RECOVERED").count(), 25);
     assert_eq!(fleet.news(), "");
+}
+
+#[test]
+fn a_command_gets_batches_and_the_next_start_goes_on_after_a_failure() {
+    let fleet = Fleet::embedded();
+    let fail = "sh -c 'for n in $(seq 45); do dblock run --every 1h --key $K-$n false; done'";
+    fleet.shell(fail).run();
+    let (told, limit) = (fleet.store.file("told"), fleet.store.file("limit"));
+    // Like a rate limit, it takes one message at each start.
+    let tell = format!(
+        "mkdir {} 2>/dev/null && grep -c FAILING >>{}",
+        limit.display(),
+        told.display()
+    );
+    for status in [69, 69, 0] {
+        let alert = fleet.shell(&format!("dblock {ALERT} --name ops --command \"$TELL\""));
+        alert.env("TELL", &tell).run().code(status);
+        fs::remove_dir(&limit).expect("a message");
+    }
+    assert_eq!(fs::read_to_string(told).expect("a file"), "20\n20\n5\n");
+    fleet.alert("--name ops").code(0).stdout("");
+}
+
+fn a_job_that_fails_on_and_off_is_one_trouble(fleet: &Fleet) {
+    let mut told = Vec::new();
+    for _ in 0..3 {
+        fleet.fails(HOURLY);
+        told.extend(fleet.changes());
+        // Without --every, the success leaves the due time open for the next failure.
+        assert!(fleet.runs(""));
+        told.extend(fleet.changes());
+    }
+    assert_eq!(
+        told,
+        ["trouble critical", "recovered info", "trouble critical"]
+    );
+    fleet.dblock("retire $K").code(0);
+    assert_eq!(fleet.changes(), ["recovered info"]);
+}
+
+fn a_retired_job_has_recovered_whatever_its_trouble_was(fleet: &Fleet) {
+    let retire = |diagnosis: &str| {
+        wait::until("the trouble", || {
+            let news = fleet.news();
+            wait::check(news.contains(diagnosis), news)
+        });
+        fleet.dblock("retire $K").code(0).quiet();
+        assert!(
+            fleet
+                .news()
+                .contains(&format!("RECOVERED from {diagnosis}"))
+        );
+        let status = fleet.dblock("status --match $K");
+        assert!(!status.text().contains(diagnosis), "{status:?}");
+        fleet.dblock("retire $K").code(77);
+    };
+    let has_history = fleet.url == fleet.store.url();
+    for options in [HOURLY, "--once"] {
+        if options == HOURLY || has_history {
+            fleet.fails(options);
+            fleet.fails(options);
+            retire("FAILING");
+        }
+    }
+    fleet.dblock("acquire --key $K --ttl 2s").code(0);
+    retire("HOST DIED");
+}
+
+fn a_failure_that_is_mended_within_a_long_grace_is_not_told(fleet: &Fleet) {
+    let line = "--every '*/5 * * * *' --grace 10m";
+    assert!(fleet.at("01-04 02:00").runs(line));
+    fleet.at("01-04 02:05").fails(line);
+    assert_eq!(fleet.news(), "");
+    assert!(fleet.at("01-04 02:10").runs(line));
+    assert_eq!(fleet.news(), "");
+    assert!(!fleet.dblock("status").text().contains("MISSED"));
+
+    for minute in [15, 20, 25] {
+        fleet.at(&format!("01-04 02:{minute}")).fails(line);
+    }
+    assert!(fleet.at("01-04 02:26").news().contains("FAILING"));
+}
+
+fn maintenance_is_two_messages_that_page_nobody(fleet: &Fleet) {
+    assert!(fleet.at("01-04 02:00").runs(NIGHTLY));
+    fleet.at("01-04 20:00").dblock("block $K --for 62h").code(0);
+    let mut told = Vec::from(["01-05 04:00", "01-06 12:00"].map(|at| fleet.at(at).changes()));
+    // The job stays overdue until its next run.
+    fleet.dblock("unblock $K").code(0);
+    told.push(fleet.at("01-06 23:00").changes());
+    fleet.dblock("status --check").code(2);
+    assert!(fleet.at("01-07 02:00").runs(NIGHTLY));
+    told.push(fleet.changes());
+    let end = vec!["recovered info", "missed info"];
+    assert_eq!(told, [vec!["trouble info"], vec![], vec![], end]);
+}
+
+fn gc_removes_only_receivers_that_have_long_been_unused(fleet: &Fleet) {
+    let monthly = "--every '0 2 1 * *'";
+    let is_told = |name: &str| {
+        let output = fleet.alert(&format!("--name {name}")).code(0);
+        output.text().contains("MISSED")
+    };
+    let removed = || {
+        let gc = fleet.dblock("gc --keep 1d -v").code(0);
+        gc.told().contains("unused receivers of alerts: 1")
+    };
+    assert!(fleet.at("01-01 02:00").runs(monthly));
+    assert!(fleet.at("03-01 02:00").runs(monthly));
+    assert!(is_told("kept") && is_told("gone"));
+    // Without news, nothing shows whether they are in use.
+    for month in 4..=7 {
+        assert!(fleet.at(&format!("0{month}-01 02:00+02")).runs(monthly));
+    }
+    assert!(!removed());
+
+    fleet.at("08-02 12:00+02");
+    assert!(!is_told("kept"));
+    assert!(removed());
+    assert!(!is_told("kept") && is_told("gone"));
 }
 
 fn reminder_comes_after_a_day_and_a_healed_miss_is_told(fleet: &Fleet) {
@@ -241,5 +377,55 @@ fn each_host_tells_an_outage_and_its_end_once() {
     for host in ["web-1", "web-2"] {
         assert!(news(host).contains("can use the store again"));
         assert_eq!(news(host), "");
+    }
+}
+
+#[test]
+fn a_missing_password_file_is_an_outage_for_alerts_and_metrics() {
+    let server = Redis::start(&[]);
+    let fleet = Fleet::at_url(server.url(0));
+    let (password, metrics) = (fleet.store.file("password"), fleet.store.file("metrics"));
+    let dblock = |words: &str| {
+        let call = fleet
+            .shell(&format!("dblock {words}"))
+            .env_remove(PASSWORD_VARIABLE);
+        let call = call.env("DBLOCK_PASSWORD_FILE", &password);
+        call.env("XDG_STATE_HOME", fleet.store.file("state")).run()
+    };
+    let first = dblock("alert").code(78);
+    assert!(first.text().contains("cannot use the store"), "{first:?}");
+    dblock("alert").code(78).stdout("");
+    dblock(&format!("metrics --output {}", metrics.display())).code(78);
+    let written = fs::read_to_string(metrics).expect("the metrics");
+    assert!(written.contains("\ndblock_up 0\n"), "{written}");
+
+    fs::write(&password, PASSWORD).expect("a file");
+    let again = dblock("alert").code(0);
+    assert!(
+        again.text().contains("can use the store again"),
+        "{again:?}"
+    );
+    dblock("alert").code(0).stdout("");
+}
+
+#[test]
+fn a_host_that_waits_in_vain_with_news_fails() {
+    let fleet = Fleet::on_server();
+    fleet.fails(HOURLY);
+    // This is the ledger of `--name ops`, as a host holds it whose command hangs.
+    fleet
+        .dblock("acquire --key dblock-alert-088d40a5 --ttl 1d")
+        .code(0);
+    let line = "faketime -f '+0 x20' dblock alert --name ops --connect-timeout 10m";
+    let alert = fleet.store.shell(line).env("DBLOCK_URL", &fleet.url).run();
+    alert.code(69).one_line(&["no host has managed to tell"]);
+}
+
+#[test]
+fn advice_about_a_pattern_is_given_as_by_status() {
+    let fleet = Fleet::embedded();
+    for (command, status) in [("alert", 0), ("block", 77), ("unblock", 77)] {
+        let output = fleet.dblock(&format!("{command} -v --match '“backup-*”'"));
+        output.code(status).says(&["includes its quotes"]);
     }
 }

@@ -675,3 +675,26 @@ fn locked_history_does_not_block_acquire() {
     store.run("last").job("true").run().code(0).quiet();
     assert_eq!(only(&store, "last")["outcome"], "exited");
 }
+
+#[test]
+fn failed_lists_every_lease_that_has_expired_without_a_record() {
+    let store = TestStore::embedded();
+    for number in 1..=7 {
+        let key = format!("job-{number}");
+        store
+            .dblock()
+            .args(["acquire", "--ttl", "1s", "--key", &key])
+            .run()
+            .code(0);
+    }
+    wait::until("the leases to expire", || {
+        let list = store
+            .dblock()
+            .args(["history", "--since", "1h", "--failed"])
+            .run()
+            .code(0);
+        let is_whole =
+            list.text().starts_with("job-1: ") && list.text().matches("HOST DIED").count() == 7;
+        wait::check(is_whole, list.text().to_owned())
+    });
+}

@@ -82,7 +82,7 @@ fn block_says_when_no_job_has_the_key() {
     store.run("etl-orders").job("true").run().code(0);
     let block = |key| store.dblock().args(["block", key]).run().code(0);
     block("etl-ordres").one_line(&["unknown", "did you mean etl-orders?"]);
-    block("etl-*").one_line(&["unknown", "no pattern"]);
+    block("etl-*").one_line(&["unknown", "needs --match"]);
     assert!(!block("etl-orders").told().contains("unknown"));
 }
 

@@ -71,3 +71,36 @@ pub(super) fn an_alert_is_told_once(pairing: Pairing) {
         first.ok("alert").stdout("").quiet();
     });
 }
+
+/// The earlier version has to see the recovery too, or the two would contradict each other.
+pub(super) fn a_retired_job_stays_recovered(pairing: Pairing) {
+    pairing.old_then_new(|old, new| {
+        for host in [old, new] {
+            host.call("run -k k --every 1h false").run().code(1);
+        }
+        assert!(old.ok("alert").text().contains("FAILING"));
+        new.ok("retire k");
+        assert!(new.ok("alert").text().contains("RECOVERED"));
+        for host in [old, new, old] {
+            host.ok("alert").stdout("").quiet();
+        }
+    });
+}
+
+/// Whoever comes first tells a change, or leaves it to the other. Neither takes it back.
+pub(super) fn a_flapping_job_causes_no_contradictions(pairing: Pairing) {
+    pairing.both_ways(|first, second| {
+        for _ in 0..3 {
+            for (job, words) in [("--every 1h false", "k: FAILING"), ("true", "k: RECOVERED")] {
+                first.call(&format!("run -k k {job}")).run();
+                let told =
+                    [first, second, first, second].map(|host| host.ok("alert").text().to_owned());
+                let messages = Vec::from_iter(told.iter().filter(|text| !text.is_empty()));
+                assert!(
+                    matches!(messages[..], [text] if text.starts_with(words)),
+                    "{told:?}"
+                );
+            }
+        }
+    });
+}

@@ -1,5 +1,6 @@
 //! The recipes of docs/alerts.md. Their services are a local HTTP server.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -158,6 +159,72 @@ fn pagerduty() {
 }
 
 #[test]
+fn pagerduty_keeps_no_incident_for_what_has_no_end() {
+    let host = Host::new(&[]);
+    let [_, script] = recipe_in(PAGE, "PagerDuty")[..] else {
+        panic!("a line and a script are expected");
+    };
+    host.program("tell", script);
+    host.program(
+        "curl",
+        r#"while [ "$1" != --data-binary ]; do shift; done; printf '%s\n' "$2""#,
+    );
+    let change = |event, severity| json!({"event": event, "severity": severity, "key": "k", "summary": event});
+    let changes = [
+        change("missed", "warning"),
+        change("suspected", "info"),
+        change("trouble", "info"),
+        change("trouble", "warning"),
+    ];
+    let file = host.store.file("message");
+    fs::write(
+        &file,
+        json!({"host": "web-1", "changes": changes}).to_string(),
+    )
+    .expect("a file");
+    let sent = host
+        .call("tell")
+        .env("DBLOCK_JSON_FILE", file)
+        .run()
+        .code(0);
+
+    let mut open = BTreeMap::new();
+    let mut triggers = 0;
+    for line in sent.text().lines() {
+        let event: Value = serde_json::from_str(line).expect(line);
+        let key = event["dedup_key"].as_str().expect(line).to_owned();
+        if event["event_action"] == "trigger" {
+            triggers += 1;
+            open.insert(key, event["payload"]["severity"].clone());
+        } else {
+            open.remove(&key);
+        }
+    }
+    assert_eq!(json!([triggers, open]), json!([4, {"k": "warning"}]));
+}
+
+#[test]
+fn kubernetes() {
+    let host = Host::new(&[]);
+    host.program("tell-slack", "cat >>\"$CALLS\"");
+    host.job("report", "exit 3");
+    let mut lines = recipe_in(PAGE, "Kubernetes")[0].lines();
+    let command = lines.find_map(|line| line.trim().strip_prefix("command: "));
+    let command: Vec<String> =
+        serde_json::from_str(command.expect("a command")).expect("an array of texts");
+    host.call("exec \"$@\"")
+        .arg("sh")
+        .args(command)
+        .run()
+        .code(0);
+    assert!(
+        host.calls().contains("report: FAILING."),
+        "{}",
+        host.calls()
+    );
+}
+
+#[test]
 fn watcher_is_pinged_unless_the_line_could_not_tell() {
     let (host, service) = (Host::new(&[]), Service::start());
     let line = cron_command(recipe_in(PAGE, "Who watches")[0]);
@@ -213,6 +280,14 @@ fn prometheus() {
         down.contains("\ndblock_collected_timestamp_seconds "),
         "{down}"
     );
+    let successes = |text: &str| {
+        let lines = text
+            .lines()
+            .filter(|line| line.contains("dblock_last_success"));
+        Vec::from_iter(lines.map(str::to_owned))
+    };
+    assert_eq!(successes(&down), successes(&up));
+    assert_eq!(down.matches("# TYPE ").count(), 3, "{down}");
 
     // The rules use only metrics that exist, and fire when they should.
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));

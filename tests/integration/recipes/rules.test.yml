@@ -69,3 +69,33 @@ tests:
       - { alertname: DblockJobMissed, eval_time: 100m }
       - { alertname: DblockJobMissed, eval_time: 140m, exp_alerts: *missed }
       - { alertname: DblockJobMissed, eval_time: 220m }
+
+  - name: a host whose file is stale keeps no key in trouble, and hides no miss
+    interval: 1m
+    input_series:
+      - { series: 'dblock_collected_timestamp_seconds{instance="web-1"}', values: 0+60x240 }
+      - { series: 'dblock_collected_timestamp_seconds{instance="web-2"}', values: 0x240 }
+      - { series: 'dblock_up{instance="web-2"}', values: 0x240 }
+      - { series: 'dblock_key_trouble{instance="web-1",key="report",diagnosis="FAILING"}', values: 1x10 stale }
+      - { series: 'dblock_key_trouble{instance="web-2",key="report",diagnosis="FAILING"}', values: 1x240 }
+      - { series: 'dblock_key_trouble{instance="web-2",key="sync",diagnosis="MISMATCH"}', values: 1x240 }
+      - { series: 'dblock_missed_due_times_total{instance="web-1",key="report"}', values: _x100 1x140 }
+      - { series: 'dblock_missed_due_times_total{instance="web-2",key="report"}', values: 9x240 }
+    alert_rule_test:
+      - { alertname: DblockStoreDown, eval_time: 30m }
+      - { alertname: DblockJobInTrouble, eval_time: 30m }
+      - { alertname: DblockJobMismatch, eval_time: 30m }
+      - { alertname: DblockJobMissed, eval_time: 110m, exp_alerts: *missed }
+      - { alertname: DblockJobMissed, eval_time: 180m }
+
+  - name: the misses of staging do not hide one of production
+    interval: 1m
+    input_series:
+      - { series: 'dblock_missed_due_times_total{instance="a",env="staging",key="report"}', values: 9x120 }
+      - { series: 'dblock_missed_due_times_total{instance="b",env="production",key="report"}', values: _x100 1x20 }
+    alert_rule_test:
+      - alertname: DblockJobMissed
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: { env: production, key: report, severity: warning }
+            exp_annotations: { summary: "report runs again, but has missed a due time; see dblock status" }

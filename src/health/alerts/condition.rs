@@ -1,0 +1,109 @@
+//! How a key is doing, as far as a receiver of alerts is concerned.
+
+use std::time::Duration;
+
+use super::notice::Problem;
+use crate::health::diagnosis::Diagnosis;
+use crate::health::facts::Facts;
+use crate::health::overview::Overview;
+use crate::health::trouble::{Alerting, Trouble};
+use crate::lock::{Holder, Key};
+use crate::output::sentences::{at_host, end_of, note};
+use crate::schedule::{ScheduleState, is_usual};
+
+const SERVICE_PROVEN: Duration = Duration::from_secs(3 * 3600);
+
+pub(super) enum Condition {
+    InTrouble(Problem),
+    /// The job is overdue because of a block that has an end.
+    InMaintenance(Problem),
+    /// It is not well, but may yet be without anybody's help. Nothing begins or ends.
+    Undecided,
+    /// Its last run has succeeded, and the next one is in progress.
+    Running,
+    Well,
+}
+
+impl Condition {
+    pub(super) fn of(overview: &Overview, key: &Key) -> Self {
+        let facts = overview.facts(key);
+        let diagnosis = overview.diagnoses.get(key);
+        let Some(diagnosis) = diagnosis.filter(|it| is_worth_an_alert(it.kind, facts)) else {
+            return Self::without_diagnosis(facts);
+        };
+        let may_recover = facts
+            .schedule
+            .is_some_and(ScheduleState::may_recover_within_grace);
+        if diagnosis.kind == Trouble::Failing && may_recover {
+            return Self::Undecided;
+        }
+        match describe_maintenance(diagnosis.kind, facts) {
+            Some(planned) => Self::InMaintenance(Problem::planned(planned)),
+            None => Self::InTrouble(Problem {
+                output: overview.output_for(key, diagnosis).cloned(),
+                ..Problem::new(diagnosis.clone())
+            }),
+        }
+    }
+
+    fn without_diagnosis(facts: Facts<'_>) -> Self {
+        // Version 0.2.1 calls such a run STUCK, and would contradict a recovery.
+        if facts.slow_run().is_some() {
+            return Self::Undecided;
+        }
+        if !facts.is_held() || is_running_service(facts) {
+            return Self::Well;
+        }
+        let is_due = |schedule: &ScheduleState| schedule.due_at() <= schedule.now;
+        if facts.has_failed() {
+            Self::Undecided
+        } else if facts.schedule.is_some_and(is_due) {
+            Self::Running
+        } else {
+            Self::Well
+        }
+    }
+}
+
+/// A job without a schedule may never end. Once it has run for hours, and for much longer than the
+/// run that failed, it has got past that fault.
+fn is_running_service(facts: Facts<'_>) -> bool {
+    let last_length = facts.past.last.as_ref().map(|run| run.held);
+    let has_lasted = |run: &Holder| run.held >= SERVICE_PROVEN && !is_usual(run.held, last_length);
+    facts.schedule.is_none() && facts.oldest_row(Holder::is_running).is_some_and(has_lasted)
+}
+
+fn is_worth_an_alert(kind: Trouble, facts: Facts<'_>) -> bool {
+    match kind.policy().alerting {
+        Alerting::Always => true,
+        Alerting::IfOverdue => facts.is_overdue(),
+        Alerting::IfConfirmed => facts.has_confirmed_mismatch(),
+        // Gaps are reported from the schedule, whatever the diagnosis is.
+        Alerting::OncePerGap => false,
+    }
+}
+
+/// Returns the diagnosis in other words, if a block with an end is all that is wrong.
+fn describe_maintenance(kind: Trouble, facts: Facts<'_>) -> Option<Diagnosis> {
+    if kind == Trouble::Blocked {
+        let block = facts.oldest_row(Holder::is_maintenance)?;
+        let who = &block.claimant;
+        let end = end_of(block, facts.now);
+        let headline = format!("paused by {} until {end}{}", at_host(who), note(who));
+        let step = "nothing, unless the job has to run before that";
+        let unblock = facts.suggester.on_key("unblock", facts.key);
+        return Some(Diagnosis::new(kind, &headline, step).followed_by("if so", unblock));
+    }
+    if !matches!(kind, Trouble::NotTried | Trouble::Late) {
+        return None;
+    }
+    let schedule = facts.schedule?;
+    let end = schedule.excusing_maintenance()?;
+    let headline = format!(
+        "it was due during a block that ended at {}",
+        facts.time(end)
+    );
+    let due_again = facts.time(schedule.next_due(end));
+    let step = format!("nothing, if its run at {due_again} is soon enough");
+    Some(Diagnosis::new(kind, &headline, &step))
+}

@@ -1,0 +1,100 @@
+//! What a receiver is told about a key.
+
+use crate::health::diagnosis::Diagnosis;
+use crate::health::past::Success;
+use crate::health::trouble::Severity;
+use crate::lock::Key;
+use crate::records::LedgerEntry;
+use crate::system::moment::StoreTime;
+
+/// Something about one key that the receiver does not know yet.
+#[derive(Debug)]
+pub(crate) enum Notice {
+    /// The key is in trouble, or in another kind of trouble than before.
+    Trouble(Problem),
+    /// Trouble has lasted for a day since it was last reported.
+    Reminder(Problem),
+    Recovered {
+        /// The name of the trouble that was last reported.
+        from: String,
+        /// The last success, if it came after that report.
+        success: Option<Success>,
+    },
+    /// The job has had new gaps of due times without a success.
+    Missed(Problem),
+    /// The key may have two jobs. This is said once, and has no end.
+    Suspected { problem: String, step: String },
+}
+
+/// A diagnosis as the receiver gets it.
+#[derive(Debug)]
+pub(crate) struct Problem {
+    pub diagnosis: Diagnosis,
+    pub severity: Severity,
+    /// The last lines of the job, if they explain the trouble.
+    pub output: Option<String>,
+}
+
+impl Problem {
+    pub(super) fn new(diagnosis: Diagnosis) -> Self {
+        Self {
+            severity: diagnosis.kind.policy().severity,
+            diagnosis,
+            output: None,
+        }
+    }
+
+    pub(super) fn planned(diagnosis: Diagnosis) -> Self {
+        Self {
+            severity: Severity::Info,
+            ..Self::new(diagnosis)
+        }
+    }
+}
+
+impl Notice {
+    /// Returns the diagnosis that this begins or ends, unless it is maintenance.
+    pub(super) fn turning_point(&self) -> Option<String> {
+        match self {
+            Self::Trouble(problem) if problem.severity > Severity::Info => {
+                Some(problem.diagnosis.kind.to_string())
+            }
+            Self::Recovered { from, .. } => Some(from.clone()),
+            Self::Trouble(_) | Self::Reminder(_) | Self::Missed(_) | Self::Suspected { .. } => None,
+        }
+    }
+
+    pub(crate) fn severity(&self) -> Severity {
+        match self {
+            Self::Trouble(problem) | Self::Reminder(problem) | Self::Missed(problem) => {
+                problem.severity
+            }
+            Self::Recovered { .. } | Self::Suspected { .. } => Severity::Info,
+        }
+    }
+}
+
+/// What has to be reported about one key, and what to record once that has been delivered.
+#[derive(Debug)]
+pub(crate) struct KeyUpdate {
+    pub key: Key,
+    /// Empty if there is only something to record.
+    pub notices: Vec<Notice>,
+    /// What the receiver will know afterwards.
+    pub entry: LedgerEntry,
+    /// What to record before the delivery. A command that fails may have passed on a part of its
+    /// message, such as the beginning of an incident that would then never be resolved.
+    pub entry_meanwhile: Option<LedgerEntry>,
+    /// The last missed due time, if this update deals with it.
+    pub last_miss: Option<StoreTime>,
+    /// Whether the job's records lack the state of its block, as after `block` or `unblock` by an
+    /// earlier version.
+    pub has_unnoted_block: bool,
+}
+
+impl KeyUpdate {
+    pub(crate) fn tells_of_suspicion(&self) -> bool {
+        let mut notices = self.notices.iter();
+        notices.any(|notice| matches!(notice, Notice::Suspected { .. }))
+    }
+}

@@ -1,0 +1,204 @@
+//! A block with an end is planned maintenance. The due times that it covers have no run, but need
+//! nobody's attention.
+//!
+//! The job stays overdue after the block has gone, until it is due again. So the block is copied
+//! into the job's records, by `dblock block`, and for an earlier version by any start or alert.
+
+use super::due::{Due, MINUTE, distance};
+use super::state::ScheduleState;
+use crate::lock::rules::{self, Rows};
+use crate::lock::{Holder, Now};
+use crate::records::coverage::Maintenance;
+use crate::system::moment::StoreTime;
+
+/// Brings the records of a scheduled job up to date with its block.
+pub(crate) fn note_block(rows: &mut Rows, now: Now) {
+    if let Some(mut state) = ScheduleState::of(rows, now) {
+        state.follow_block(&rules::holders(rows, now));
+        state.coverage.write(rows, now);
+    }
+}
+
+impl ScheduleState {
+    pub(super) fn follow_block(&mut self, holders: &[Holder]) {
+        self.coverage.maintenance = self.maintenance_after(holders);
+    }
+
+    fn maintenance_after(&self, holders: &[Holder]) -> Option<Maintenance> {
+        let known = self.coverage.maintenance;
+        let Some(block) = holders.iter().find(|row| row.is_maintenance()) else {
+            // It may have been removed before its time.
+            let until = known?.until.min(self.now);
+            return Some(Maintenance { until, ..known? });
+        };
+        let until = self.now + block.remaining;
+        let is_same =
+            |known: Maintenance| known.until > self.now && distance(known.until, until) < MINUTE;
+        if known.is_some_and(is_same) {
+            return known;
+        }
+        // Two blocks are one window unless the job was due between them.
+        let began = self.now - block.held;
+        let continued = known.filter(|known| self.next_due(known.until) >= began);
+        let maintenance = Maintenance {
+            from: continued.map_or(began, |known| known.from.min(began)),
+            until,
+            reporter: None,
+        };
+        Some(
+            self.failed_at()
+                .map_or(maintenance, |at| maintenance.after_failure(at)),
+        )
+    }
+
+    /// Returns whether [`note_block`] would change anything.
+    pub(crate) fn has_unnoted_block(&self, holders: &[Holder]) -> bool {
+        self.maintenance_after(holders) != self.coverage.maintenance
+    }
+
+    /// Returns whether another start has reported the block that makes this one give up. If none
+    /// has, this one is recorded as doing so.
+    pub(super) fn has_reported_block(&mut self, due: &Due, holders: &[Holder]) -> bool {
+        match &mut self.coverage.maintenance {
+            Some(maintenance) if holders.iter().any(Holder::is_maintenance) => {
+                // A repeated call finds its own start recorded, and gets the same answer again.
+                *maintenance.reporter.get_or_insert(due.id) != due.id
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns the end of the maintenance that has left the job overdue, as long as the job has had
+    /// no chance to succeed since.
+    pub(crate) fn excusing_maintenance(&self) -> Option<StoreTime> {
+        let until = self.coverage.maintenance?.until.min(self.now);
+        let due_at = self.due_at();
+        if due_at > until || !self.is_maintenance(due_at, due_at) {
+            return None;
+        }
+        let due_again = self.next_due(until);
+        let is_running = self.is_under_way(due_again, self.now.since(due_again));
+        (is_running || !self.was_due_after(until)).then_some(until)
+    }
+
+    /// Returns whether maintenance has covered the due times from `first` to `last`.
+    pub(super) fn is_maintenance(&self, first: StoreTime, last: StoreTime) -> bool {
+        self.coverage.maintenance.is_some_and(|maintenance| {
+            // A start comes a little after its due time.
+            first + MINUTE > maintenance.from && last < self.next_due(maintenance.until)
+        })
+    }
+}
+
+impl Maintenance {
+    /// A due time whose run has failed is not excused, however soon after it the block began.
+    pub(super) fn after_failure(self, failed_at: StoreTime) -> Self {
+        let from = self.from.max(failed_at + MINUTE);
+        Self { from, ..self }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::lock::{Claimant, Token};
+    use crate::schedule::fixtures::{TestKey, at, hourly, key_name, lease, now};
+    use crate::schedule::{MissKind, Stage};
+
+    /// Blocks a key at a minute, as version 0.2.1 does: without a record.
+    fn block(key: &mut TestKey, minute: u32, minutes: Option<u32>) {
+        let length = minutes.map(|minutes| minutes * MINUTE);
+        let who = Claimant::default();
+        rules::block(
+            &mut key.rows,
+            &key_name(),
+            length,
+            &who,
+            Token(9),
+            now(minute),
+        );
+    }
+
+    fn is_silent(key: &mut TestKey, minute: u32) -> bool {
+        let decision = key.check_in(&hourly(minute), Stage::Refused, minute);
+        decision.due.is_block_reported
+    }
+
+    #[test]
+    fn only_the_first_start_reports_a_block_with_an_end() {
+        let mut key = TestKey::with_successes(&[60]);
+        block(&mut key, 70, Some(200));
+        let silent = [120, 120, 121, 180].map(|minute| is_silent(&mut key, minute));
+        assert_eq!(silent, [false, false, true, true]);
+        block(&mut key, 200, Some(200));
+        assert_eq!([240, 300].map(|at| is_silent(&mut key, at)), [false, true]);
+        block(&mut key, 310, None);
+        assert_eq!([360, 420].map(|at| is_silent(&mut key, at)), [false; 2]);
+    }
+
+    #[test]
+    fn only_one_of_the_starts_of_one_millisecond_reports_a_block() {
+        let mut key = TestKey::with_successes(&[60]);
+        block(&mut key, 70, Some(200));
+        let silent = [1, 2].map(|id| {
+            let mut due = hourly(120);
+            due.id = id;
+            key.check_in(&due, Stage::Refused, 120)
+                .due
+                .is_block_reported
+        });
+        assert_eq!(silent, [false, true]);
+    }
+
+    #[test]
+    fn a_job_is_excused_until_it_has_missed_a_due_time_after_the_block() {
+        let mut key = TestKey::with_successes(&[60]);
+        block(&mut key, 70, Some(600));
+        note_block(&mut key.rows, now(70));
+        rules::unblock(&mut key.rows, now(200));
+        note_block(&mut key.rows, now(200));
+        assert_eq!(key.state(255).excusing_maintenance(), Some(at(200)));
+        let mut later = key.state(256);
+        assert_eq!(later.excusing_maintenance(), None);
+        later.running = Some(16 * MINUTE);
+        later.note.took = Some(20 * 60_000);
+        assert_eq!(later.excusing_maintenance(), Some(at(200)));
+    }
+
+    #[test]
+    fn a_run_that_fails_just_before_or_during_a_block_is_not_excused() {
+        for fails_first in [true, false] {
+            let mut key = TestKey::with_successes(&[60]);
+            let fail = |key: &mut TestKey| key.check_out(&lease(2, 0), 3, &hourly(120), 120);
+            if fails_first {
+                fail(&mut key);
+            }
+            block(&mut key, 120, Some(100));
+            note_block(&mut key.rows, now(120));
+            if !fails_first {
+                fail(&mut key);
+            }
+            key.check_out(&lease(3, 0), 0, &hourly(240), 240);
+            assert_eq!(
+                key.state(240).kind_of_gaps_after(StoreTime::EPOCH),
+                MissKind::Lost
+            );
+        }
+    }
+
+    #[test]
+    fn a_gap_is_planned_only_if_all_of_it_lies_in_the_window() {
+        let kind = |blocked_at, success| {
+            let mut key = TestKey::with_successes(&[60]);
+            for (minute, length) in [(blocked_at, 40), (blocked_at + 30, 220 - blocked_at)] {
+                block(&mut key, minute, Some(length));
+                note_block(&mut key.rows, now(minute));
+            }
+            key.run(&hourly(success), 0);
+            key.state(success).kind_of_gaps_after(StoreTime::EPOCH)
+        };
+        assert_eq!(kind(100, 300), MissKind::Planned);
+        assert_eq!(kind(130, 300), MissKind::Lost);
+        assert_eq!(kind(100, 360), MissKind::Lost);
+    }
+}

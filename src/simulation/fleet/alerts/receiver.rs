@@ -1,0 +1,79 @@
+//! A receiver of alerts: its ledger, and the messages that it gets.
+
+use super::earlier;
+use super::message::{Event, Message};
+use super::plan::HOUR;
+use crate::health::{Notice, Overview, Severity, updates_for};
+use crate::lock::rules::Rows;
+use crate::lock::{Key, Now};
+use crate::records::Ledger;
+use crate::simulation::world::key;
+
+/// The dblock of the host that gets the ledger's lock.
+#[derive(Clone, Copy)]
+pub(super) enum Version {
+    Current,
+    /// Its command exits with an error, and has passed nothing on.
+    CurrentButFails,
+    Earlier,
+}
+
+#[derive(Default)]
+pub(super) struct Receiver {
+    rows: Rows,
+    pub messages: Vec<Message>,
+}
+
+impl Receiver {
+    /// How long the command of an unreliable receiver fails at a time.
+    pub(super) const DOWN_FOR: u32 = 5 * HOUR;
+
+    pub(super) fn is_down_at(minute: u32) -> bool {
+        minute % (17 * HOUR) < Self::DOWN_FOR
+    }
+
+    pub(super) fn alert(&mut self, version: Version, overview: &Overview, minute: u32, now: Now) {
+        let own_key = Key::from_store("receiver".into());
+        let mut ledger = Ledger::read(std::slice::from_ref(&self.rows));
+        let mut known = ledger.entries();
+        let (entry, events, severity) = match version {
+            Version::Current | Version::CurrentButFails => {
+                let Some(update) = updates_for(&own_key, &known, overview, now.store_time()).pop()
+                else {
+                    return;
+                };
+                let events = Vec::from_iter(update.notices.iter().map(event_of));
+                let severity = update.notices.iter().map(Notice::severity).max();
+                match (version, update.entry_meanwhile) {
+                    (Version::CurrentButFails, Some(entry)) => (entry, Vec::new(), None),
+                    (Version::CurrentButFails, None) if !events.is_empty() => return,
+                    _ => (update.entry, events, severity),
+                }
+            }
+            Version::Earlier => {
+                let entry = known.remove(&key()).unwrap_or_default();
+                let (entry, events) = earlier::alert(overview, entry, now.store_time());
+                (entry, events, None)
+            }
+        };
+        let slots = Vec::from_iter(ledger.update([(&key(), &entry)]));
+        ledger.write(&own_key, &slots, &mut self.rows, now);
+        if !events.is_empty() {
+            self.messages.push(Message {
+                minute,
+                events,
+                severity: severity.unwrap_or(Severity::Critical),
+            });
+        }
+    }
+}
+
+fn event_of(notice: &Notice) -> Event {
+    match notice {
+        Notice::Trouble(_) => Event::Trouble,
+        Notice::Reminder(_) => Event::Reminder,
+        Notice::Recovered { .. } => Event::Recovered,
+        Notice::Missed(_) => Event::Missed,
+        Notice::Suspected { .. } => panic!("there is only one command"),
+    }
+}
