@@ -17,6 +17,7 @@
     reason = "the report is what a benchmark is for"
 )]
 
+mod exchanges;
 mod memory;
 mod report;
 mod statements;
@@ -43,6 +44,7 @@ type Group = (&'static str, fn(&mut Report));
 const GROUPS: &[Group] = &[
     ("stores", stores::measure),
     ("memory", memory::measure),
+    ("exchanges", exchanges::measure),
     ("due-time", statements::due_time),
     ("waiters", statements::many_waiters),
 ];

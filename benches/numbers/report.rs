@@ -18,6 +18,8 @@ pub(crate) enum Goal {
     PerSecond(f64),
     /// At most this many per host.
     PerHost(f64),
+    /// At most this many per run.
+    PerRun(f64),
 }
 
 impl Goal {
@@ -26,6 +28,7 @@ impl Goal {
             Self::Times(limit) => (limit, "x"),
             Self::PerSecond(limit) => (limit, "/s"),
             Self::PerHost(limit) => (limit, "/host"),
+            Self::PerRun(limit) => (limit, "/run"),
         }
     }
 }

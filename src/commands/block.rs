@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Error};
 
-use super::listing::{RowFilter, did_you_mean, each_row, is_unknown, similar, survey};
+use super::listing::{FormerKeys, RowFilter, did_you_mean, each_row, is_unknown, similar, survey};
 use super::session::{Session, required_key};
 use crate::cli::{BlockArgs, KeyOnlyArgs, WithPattern};
 use crate::config;
@@ -62,7 +62,9 @@ pub(super) fn unblock(
 /// that job for a reason of their own.
 fn block_all(mut session: Session, pattern: &str, args: &BlockArgs) -> Result<Exit, Error> {
     let console = session.console;
-    let overview = survey(&mut session, &RowFilter::matching(Some(pattern)))?;
+    let mut filter = RowFilter::matching(Some(pattern));
+    filter.former_keys = FormerKeys::All;
+    let overview = survey(&mut session, &filter)?;
     if let Some(gap) = &overview.gap {
         // Jobs that only the history knows would run during the maintenance.
         return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());

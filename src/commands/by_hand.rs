@@ -16,7 +16,7 @@ use crate::cli::{AcquireOptions, ReleaseArgs, RenewArgs};
 use crate::config;
 use crate::exit::{Exit, Status};
 use crate::lease::acquire::Granted;
-use crate::lease::events::Events;
+use crate::lease::events::{Connect, Events};
 use crate::lease::obtain::give_back_unused;
 use crate::lock::{Entry, Grant, Holder, Key, Kind, Owner, State, Ttl, to_millis};
 use crate::output::{self, Console, rough};
@@ -42,7 +42,7 @@ pub(super) fn acquire(mut session: Session, args: &AcquireOptions) -> Result<Exi
     if let Err(refused) = enclosing_lease(&claim, false, Some(settings), &config::outer_leases()?) {
         return Ok(refused.print(console));
     }
-    let mut events = claim.open_store(settings, settings.connect_timeout)?;
+    let mut events = claim.open_store(settings, settings.connect_timeout, Connect::AtOnce)?;
     if let Some(keeper) = &keeper {
         // Somebody obeys a revocation, so `force-release` has to wait, as it does for a job.
         claim.kind = Kind::Run;

@@ -10,8 +10,9 @@ use crate::cli::{LockArgs, WakeArg};
 use crate::config::{self, Settings};
 use crate::lease::acquire::{Acquisition, Refusal, WaitLimit, Wanted};
 use crate::lease::call::Call;
-use crate::lease::events::{Events, Incoming};
+use crate::lease::events::{Connect, Events, Incoming};
 use crate::lease::obtain::{AcquireObserver, Obtained, obtain_through_outages};
+use crate::lease::turns::Turns;
 use crate::lock::{Cause, Claimant, Key, Kind, Skip, Terms, Ttl, slot_of};
 use crate::output::{self, Console};
 use crate::records::Condition;
@@ -38,6 +39,11 @@ pub(super) struct Claim {
     pub busy_exit: u8,
     queues: bool,
     has_wait_option: bool,
+}
+
+pub(super) struct ScheduledStart<'a> {
+    pub due: &'a Due,
+    pub turns: Option<Turns>,
 }
 
 impl Claim {
@@ -83,7 +89,12 @@ impl Claim {
     }
 
     /// Starts the store's thread, with `call` as the limit for each call.
-    pub(super) fn open_store(&self, settings: &Settings, call: Duration) -> Result<Events, Error> {
+    pub(super) fn open_store(
+        &self,
+        settings: &Settings,
+        call: Duration,
+        connects: Connect,
+    ) -> Result<Events, Error> {
         let store = settings.open(Limits {
             connect: settings.connect_timeout,
             call,
@@ -92,7 +103,7 @@ impl Claim {
             history: settings.history,
         });
         // The store connects while the handlers are installed.
-        let (events, relay) = Relay::install_after(|| Events::new(store))
+        let (events, relay) = Relay::install_after(|| Events::connecting(store, connects))
             .context("cannot install signal handlers")?;
         Ok(events
             .context("cannot wait for events")?
@@ -103,12 +114,17 @@ impl Claim {
     pub(super) fn acquire_with_progress(
         &self,
         claimant: Claimant,
-        due: Option<&Due>,
+        start: Option<ScheduledStart<'_>>,
         settings: &Settings,
         events: &mut Events,
         console: Console,
         on_outage: impl FnMut(&StoreError, Duration, &mut Events) -> Option<Sig>,
     ) -> io::Result<Obtained> {
+        // The turn ends on return, after a start that runs nothing has disconnected.
+        let (due, mut turns) = match start {
+            Some(ScheduledStart { due, turns }) => (Some(due), turns),
+            None => (None, None),
+        };
         let outers = config::outer_leases().unwrap_or_default();
         let mut wanted = Wanted {
             key: self.key.clone(),
@@ -137,7 +153,8 @@ impl Claim {
             attended: due.is_some_and(|due| due.attended),
             probe: BlockerProbe::Idle(settings),
         };
-        let obtained = obtain_through_outages(wanted, events, &mut command, on_outage)?;
+        let obtained =
+            obtain_through_outages(wanted, turns.as_mut(), events, &mut command, on_outage)?;
         if let Err(refusal) = &obtained.answer {
             if let Some(skip) = self.skip_for(refusal) {
                 events.ask(Call::Skip(skip));

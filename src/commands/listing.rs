@@ -1,6 +1,7 @@
 //! Reads the state of the keys, for `dblock status` and for the commands that report on them.
 
 mod filter;
+mod former_keys;
 mod reader;
 mod rows;
 mod runs;
@@ -8,6 +9,7 @@ mod similar_keys;
 mod text;
 
 pub(super) use self::filter::RowFilter;
+pub(super) use self::former_keys::FormerKeys;
 pub(super) use self::reader::{survey, survey_with_output};
 pub(super) use self::rows::{each_page, each_row, schedules, waiters};
 pub(super) use self::runs::read_runs;

@@ -3,7 +3,7 @@
 use anyhow::Error;
 
 use super::destination::{previous_text, replace};
-use super::listing::{RowFilter, read_runs, survey};
+use super::listing::{FormerKeys, RowFilter, read_runs, survey};
 use super::session::Session;
 use crate::cli::MetricsArgs;
 use crate::config::ConfigError;
@@ -40,7 +40,7 @@ fn is_outage(error: &Error) -> bool {
 fn collect(session: &mut Session, args: &MetricsArgs) -> Result<String, Error> {
     // A scrape must not grow with every key that was ever used.
     let mut filter = RowFilter::default();
-    filter.skips_former_keys = true;
+    filter.former_keys = FormerKeys::None;
     let mut overview = survey(session, &filter)?;
     if let Some(gap) = &overview.gap {
         // Missing series would resolve their alerts.

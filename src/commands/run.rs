@@ -17,6 +17,7 @@ use self::outage::OutageAlarm;
 use self::runner::{Runner, job_variables};
 use self::setup::{Setup, fork_helpers};
 use self::spec::RunSpec;
+use super::claim::ScheduledStart;
 use super::nested::enclosing_lease;
 use super::refusal::{RefusalKind, Refused};
 use super::session::Session;
@@ -65,8 +66,10 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
     let due = due_at_start.as_ref();
     let mut outage = OutageAlarm::new(epilogue, due, started, console);
     let on_outage = |error: &_, length, events: &mut _| outage.observe(error, length, events);
+    let turns = setup.turns.take();
+    let start = due.map(|due| ScheduledStart { due, turns });
     let obtained =
-        claim.acquire_with_progress(claimant, due, settings, events, console, on_outage)?;
+        claim.acquire_with_progress(claimant, start, settings, events, console, on_outage)?;
     let waited = clock::now() - started;
     setup.due = obtained.due;
 

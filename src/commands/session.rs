@@ -10,6 +10,7 @@ use crate::lock::{self, Ends, Entry, Grant, Holder, Key, Kind, Query, Token};
 use crate::output::Console;
 use crate::schedule::ScheduleState;
 use crate::store::{self, End, Feature, Limits, Released, Requirement, Store, StoreError, retry};
+use crate::system::clock;
 
 /// State shared by all commands. Settings are read, and the store is opened, when a
 /// command first asks for them.
@@ -37,6 +38,20 @@ pub(super) fn last_grant<'a>(
     let held = held.map(|row| row.grant.token);
     held.chain(ended.iter().map(|entry| entry.grant.token))
         .max()
+}
+
+/// Returns how far back to read a key's skip counters: at least to its last grant, if that is known.
+/// It is a power of two in hours, so that many keys can share a query.
+pub(super) fn reach_of_skips(rows: &[Holder], ended: &[Entry]) -> Option<Duration> {
+    let now = clock::host_time().taken_as_store_time();
+    let held = rows.iter().filter(|row| row.kind != Kind::Block);
+    let held = held.map(|row| (row.grant.token, Some(row.held)));
+    let age = |entry: &Entry| Some(now.since(entry.grant_time()?));
+    let ended = ended.iter().map(|entry| (entry.grant.token, age(entry)));
+    let (_, age) = held.chain(ended).max()?;
+    // One more hour allows for a host whose clock is behind.
+    let hours = (age?.as_secs() / 3600 + 2).checked_next_power_of_two()?;
+    Some(Duration::from_secs(hours.checked_mul(3600)?))
 }
 
 /// How long a store may be away without an alarm: enough for a restart or a failover.
@@ -180,13 +195,14 @@ impl Session {
     /// Returns how many attempts found a key busy since it was last granted.
     pub(super) fn skipped_in_a_row(&mut self, key: &Key) -> Result<u64, Error> {
         let keys = [key.clone()];
-        let counters = self.ask(|store| store.skips(&keys, None, COUNTERS))?;
-        if counters.is_empty() {
+        if self.ask(|store| store.skips(&keys, None, 1))?.is_empty() {
             return Ok(0);
         }
         let last = Query::last(key, Ends::All);
         let ended = self.ask(|store| store.history(&last))?;
         let held = self.rows(key)?;
+        let reach = reach_of_skips(&held, &ended);
+        let counters = self.ask(|store| store.skips(&keys, reach, COUNTERS))?;
         Ok(lock::skipped_in_a_row(&counters, last_grant(&held, &ended)))
     }
 

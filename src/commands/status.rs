@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Error;
 
-use super::listing::{self, RowFilter, each_page, each_row, schedules, waiters};
+use super::listing::{self, FormerKeys, RowFilter, each_page, each_row, schedules, waiters};
 use super::session::Session;
 use super::watch::watch;
 use crate::cli::StatusArgs;
@@ -47,7 +47,7 @@ pub(super) fn status(mut session: Session, args: &StatusArgs) -> Result<Exit, Er
 /// Streams the array, so that it may be of any length.
 fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> {
     let mut listed = filter.clone();
-    listed.skips_former_keys = true;
+    listed.former_keys = FormerKeys::None;
     let diagnoses = listing::survey(session, &listed)?.diagnoses;
     let waiters = waiters(session, filter)?;
     let mut array = output::JsonArray::default();

@@ -23,6 +23,7 @@ pub(crate) use diagnosis::{Diagnosis, NextStep};
 pub(crate) use facts::Facts;
 pub(crate) use overview::Overview;
 pub(crate) use past::{Past, RUNS, Success};
+pub(crate) use rules::REMEMBERED;
 #[cfg(test)]
 pub(crate) use rules::tests;
 pub(crate) use trouble::{Gravity, Severity, Trouble};

@@ -25,6 +25,8 @@ pub(crate) struct Overview {
     pub free: Vec<Key>,
     /// Whether the user has asked for some of the locks only.
     pub is_filtered: bool,
+    /// Whether healthy keys that appear only in the history may be missing, because they are many.
+    pub omits_old_keys: bool,
     /// Keys that are held by a host that the filter leaves out.
     pub held_elsewhere: HashSet<Key>,
     /// The waiters, in order of arrival.

@@ -20,7 +20,7 @@ use crate::system::signals;
 
 /// How long past trouble is listed: missed due times, and the failures of a job without a
 /// schedule, which may no longer be wanted.
-const REMEMBERED: Duration = Duration::from_secs(7 * 86_400);
+pub(crate) const REMEMBERED: Duration = Duration::from_secs(7 * 86_400);
 
 /// All that an expired lease proves. If the store was away, the host is fine and has stopped the job.
 const FELL_SILENT: &str = "which then died or could not reach the store";

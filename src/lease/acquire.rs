@@ -70,6 +70,8 @@ const FINAL_WAIT: Duration = Duration::from_secs(1);
 pub struct Acquisition {
     wanted: Wanted,
     started: Tick,
+    /// It is later than `started` if the caller had to wait for its turn.
+    first_call_at: Tick,
     last_attempt_at: Tick,
     rng: AcquireRng,
     activity: Activity,
@@ -136,9 +138,21 @@ enum NextCall {
 
 impl Acquisition {
     /// Returns the machine and its first step.
+    #[cfg(test)]
     pub(crate) fn begin(wanted: Wanted, rng: AcquireRng, now: Tick) -> (Self, Step) {
+        Self::begin_late(wanted, rng, now, now)
+    }
+
+    /// Returns the machine and its first step, for a caller that has been waiting since `started`.
+    pub(crate) fn begin_late(
+        wanted: Wanted,
+        rng: AcquireRng,
+        started: Tick,
+        now: Tick,
+    ) -> (Self, Step) {
         let mut machine = Self {
-            started: now,
+            started,
+            first_call_at: now,
             last_attempt_at: now,
             rng,
             activity: Activity::Pausing {

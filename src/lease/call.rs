@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use crate::lock::rules::Rows;
 use crate::lock::{Entry, Grant, Holder, Key, Owner, Request, Skip, Ttl, Waiter};
 use crate::records::{Condition, Mark, MarkCheck};
-use crate::schedule::{CheckIn, Due, ScheduleState};
+use crate::schedule::{self, CheckIn, Due, ScheduleState};
 use crate::store::{
     self, Acquired, Connected, End, Released, Renewed, Revive, RunContext, Store, StoreError,
     Waited,
@@ -30,8 +31,9 @@ pub(crate) enum Call {
     Renew(Grant, Ttl),
     /// Release the lease, and record its end.
     Release(Grant, End, Option<Box<Entry>>),
-    /// Record the end of a scheduled run in its schedule, then release the lease.
-    FinishScheduled(Box<Due>, End, Box<Entry>),
+    /// Record the end of a scheduled run in its schedule, then release the lease. The store may keep
+    /// the context too, and then ignores [`Call::KeepContext`].
+    FinishScheduled(Box<Due>, End, Box<Entry>, RunContext),
     /// Remember the success of `--once`, then release the lease.
     FinishOnce(Box<Entry>),
     /// Record the end of a lease that is already over.
@@ -96,8 +98,8 @@ impl Call {
             Self::Release(grant, end, entry) => {
                 Reply::Released(release(store, &grant, end, entry.as_deref()))
             }
-            Self::FinishScheduled(due, end, entry) => {
-                Reply::Released(finish_scheduled(store, &due, end, &entry))
+            Self::FinishScheduled(due, end, entry, context) => {
+                Reply::Released(finish_scheduled(store, &due, end, &entry, &context))
             }
             Self::FinishOnce(entry) => Reply::Released(finish_once(store, &entry)),
             Self::Record(entry) => Reply::Recorded(store.record(&entry)),
@@ -120,7 +122,17 @@ fn check_mark(store: &mut dyn Store, check: &MarkCheck) -> Result<Option<Box<Mar
     Ok(highest.map(Box::new))
 }
 
-fn finish_scheduled(store: &mut dyn Store, due: &Due, end: End, entry: &Entry) -> Result<Released> {
+fn finish_scheduled(
+    store: &mut dyn Store,
+    due: &Due,
+    end: End,
+    entry: &Entry,
+    context: &RunContext,
+) -> Result<Released> {
+    let note = |rows: &mut Rows, now| schedule::note_run(rows, entry, due, now);
+    if store.release_with_records(entry, end, Some(context), &note)? {
+        return Ok(Released::Released);
+    }
     match store.note_run(entry, due) {
         // The next holder must find the note, unless it can never be written.
         Ok(()) | Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
@@ -136,8 +148,15 @@ fn finish_once(store: &mut dyn Store, entry: &Entry) -> Result<Released> {
         condition: Condition::Once,
         setter: Some(entry.claimant.clone()),
     };
-    check_mark(store, &check)?;
     let end = End::Finished { succeeded: true };
+    let note = |rows: &mut Rows, now| {
+        check.apply(rows, now);
+        schedule::note_unscheduled(rows, entry, now);
+    };
+    if store.release_with_records(entry, end, None, &note)? {
+        return Ok(Released::Released);
+    }
+    check_mark(store, &check)?;
     release(store, &entry.grant, end, Some(entry))
 }
 

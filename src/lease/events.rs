@@ -10,6 +10,7 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::eventfd::{EfdFlags, EventFd};
 
+pub(crate) use super::store_thread::Connect;
 use super::store_thread::StoreThread;
 use crate::lease::call::{Answer, Call, Reply};
 use crate::lock::{Key, Owner};
@@ -70,10 +71,19 @@ const DISCONNECT_TIMEOUT: Duration = Duration::from_millis(200);
 impl Events {
     /// Starts the thread that talks to `store`.
     pub(crate) fn new(store: Box<dyn Store>) -> io::Result<Self> {
+        Self::connecting(store, Connect::AtOnce)
+    }
+
+    pub(crate) fn connecting(store: Box<dyn Store>, connects: Connect) -> io::Result<Self> {
         let (sender, answers) = mpsc::channel();
         let bell = Arc::new(bell()?);
         let timer = Timer::new()?;
-        let store = Some(StoreThread::start(store, sender, Arc::clone(&bell))?);
+        let store = Some(StoreThread::start(
+            store,
+            connects,
+            sender,
+            Arc::clone(&bell),
+        )?);
         Ok(Self {
             relay: None,
             answers,

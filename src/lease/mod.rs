@@ -9,6 +9,7 @@ pub(crate) mod obtain;
 pub(crate) mod renewer;
 mod store_thread;
 mod timeline;
+pub(crate) mod turns;
 
 pub(crate) use hold::Loss;
 pub(crate) use timeline::{GraceError, Timeline};

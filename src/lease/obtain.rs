@@ -14,6 +14,7 @@ use crate::lease::acquire::{
 };
 use crate::lease::call::{Call, Reply};
 use crate::lease::events::{Events, Incoming, bell};
+use crate::lease::turns::Turns;
 use crate::lock::Grant;
 use crate::schedule::{Due, Mismatch};
 use crate::store::{End, StoreError};
@@ -115,7 +116,7 @@ pub(crate) fn obtain_from_store(
     events: &mut Events,
     observer: &mut impl AcquireObserver,
 ) -> io::Result<Result<Granted, Refusal>> {
-    Ok(obtain_through_outages(wanted, events, observer, |_, _, _| None)?.answer)
+    Ok(obtain_through_outages(wanted, None, events, observer, |_, _, _| None)?.answer)
 }
 
 /// The end of an attempt.
@@ -130,21 +131,43 @@ pub(crate) struct Obtained {
 /// Like [`obtain_from_store`], and calls `on_outage` with the error and the length of an outage
 /// before each retry. No call is in flight then, so it may wait for events itself. It returns any
 /// signal that it has received and that ends the attempt.
+///
+/// With `turns`, a scheduled start waits for its turn before each series of calls. It still has the
+/// last turn on return.
 pub(crate) fn obtain_through_outages(
     wanted: Wanted,
+    mut turns: Option<&mut Turns>,
     events: &mut Events,
     observer: &mut impl AcquireObserver,
     mut on_outage: impl FnMut(&StoreError, Duration, &mut Events) -> Option<Sig>,
 ) -> io::Result<Obtained> {
     let key = wanted.key.clone();
-    let (mut machine, first) = Acquisition::begin(wanted, AcquireRng::from_system(), clock::now());
+    let started = turns
+        .as_ref()
+        .map_or_else(clock::now, |turns| turns.started);
+    if let (Some(turns), Some(due)) = (&mut turns, &wanted.due)
+        && let Some(sig) = turns.take(due, events, |incoming| observer.ends(incoming))?
+    {
+        return Ok(Obtained {
+            answer: Err(Refusal::Interrupted(sig)),
+            due: wanted.due,
+            mismatch: None,
+        });
+    }
+    let rng = AcquireRng::from_system();
+    let (mut machine, first) = Acquisition::begin_late(wanted, rng, started, clock::now());
     let mut steps = vec![first];
     let mut wake_socket: Option<WakeSocket> = None;
     let mut failing_since = None;
     let answer = 'attempt: loop {
         for step in steps {
             match step {
-                Step::Ask(call) => events.ask(call),
+                Step::Ask(call) => {
+                    if let Some(turns) = &mut turns {
+                        turns.note_call(&call);
+                    }
+                    events.ask(call);
+                }
                 Step::Cancel => events.cancel_call(),
                 Step::Wait => {}
                 Step::Granted(mut granted) => {
@@ -155,6 +178,9 @@ pub(crate) fn obtain_through_outages(
                 Step::End(refusal) => break 'attempt Err(refusal),
             }
         }
+        let turn_ends_at = turns
+            .as_mut()
+            .and_then(|turns| turns.end_if_idle(machine.is_pausing()));
         let show_at = observer.show(&machine);
         failing_since = machine
             .last_error()
@@ -166,7 +192,10 @@ pub(crate) fn obtain_through_outages(
             steps = machine.handle_all(vec![AcquireEvent::Signal(sig)], clock::now());
             continue;
         }
-        let until = machine.wake_at().into_iter().chain(show_at).min();
+        let until = [machine.wake_at(), show_at, turn_ends_at]
+            .into_iter()
+            .flatten()
+            .min();
         // If the wake socket cannot be created, the pause simply runs to its end.
         wake_socket = machine
             .far_waiter()
@@ -183,7 +212,15 @@ pub(crate) fn obtain_through_outages(
             (None, Incoming::Timer) => Some(AcquireEvent::Timer),
             (None, Incoming::Signal(_) | Incoming::Readable) => None,
         };
-        let batch = incoming.into_iter().filter_map(event).collect();
+        let mut batch = Vec::from_iter(incoming.into_iter().filter_map(event));
+        let is_pause_over = machine.is_pausing() && machine.wake_at() <= Some(clock::now());
+        if is_pause_over
+            && let [AcquireEvent::Timer] = batch[..]
+            && let (Some(turns), Some(due)) = (&mut turns, machine.due())
+            && let Some(sig) = turns.take(due, events, |incoming| observer.ends(incoming))?
+        {
+            batch = vec![AcquireEvent::Signal(sig)];
+        }
         steps = machine.handle_all(batch, clock::now());
     };
     Ok(Obtained {

@@ -15,6 +15,13 @@ use crate::system::clock;
 /// How long a store waits for another call before it rests.
 const REST_AFTER: Duration = Duration::from_millis(30);
 
+/// When a store first connects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Connect {
+    AtOnce,
+    WithFirstCall,
+}
+
 /// The thread's handle. Once it is dropped, the thread finishes its calls and ends.
 #[derive(Debug)]
 pub(super) struct StoreThread {
@@ -28,7 +35,8 @@ pub(super) struct StoreThread {
 impl StoreThread {
     /// Starts the thread, which writes to `bell` after each answer.
     pub(super) fn start(
-        store: Box<dyn Store>,
+        mut store: Box<dyn Store>,
+        connects: Connect,
         sender: mpsc::Sender<Answer>,
         bell: Arc<EventFd>,
     ) -> io::Result<Self> {
@@ -40,9 +48,13 @@ impl StoreThread {
             pending: Arc::clone(&pending),
             needs_disconnect: store.needs_disconnect(),
         };
-        thread::Builder::new()
-            .name("store".into())
-            .spawn(move || work(store, &receiver, &pending, &AnswerSender { sender, bell }))?;
+        thread::Builder::new().name("store".into()).spawn(move || {
+            let answers = AnswerSender { sender, bell };
+            if connects == Connect::AtOnce {
+                store.prepare();
+            }
+            work(store, &receiver, &pending, &answers);
+        })?;
         Ok(handle)
     }
 
@@ -72,7 +84,6 @@ fn work(
     pending: &AtomicUsize,
     answers: &AnswerSender,
 ) {
-    store.prepare();
     loop {
         let call = match calls.recv_timeout(REST_AFTER) {
             Err(mpsc::RecvTimeoutError::Timeout) => {

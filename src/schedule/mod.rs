@@ -47,9 +47,7 @@ mod suspicion;
 pub use calendar::Calendar;
 pub(crate) use calendar::named_zone;
 pub(crate) use check_in::{CheckIn, Stage};
-#[cfg(any(feature = "mysql", feature = "postgres"))]
-pub(crate) use check_out::note_unscheduled;
-pub(crate) use check_out::{note_run, release};
+pub(crate) use check_out::{note_run, note_unscheduled, release};
 pub(crate) use decision::Decision;
 pub use decision::SkipReason;
 pub(crate) use declaration::{Declarer, declare};

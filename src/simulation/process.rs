@@ -12,6 +12,7 @@ use crate::job::supervisor::{Action, Event, Leftovers, Note, Supervisor};
 use crate::lease::acquire::{AcquireEvent, AcquireRng, Acquisition, Step, Wanted};
 use crate::lease::call::Call;
 use crate::lock::{End, Ending, Entry, Grant, Kind};
+use crate::store::RunContext;
 use crate::system::clock::Tick;
 use crate::system::processes::Ended;
 use crate::system::signals::Sig;
@@ -103,7 +104,12 @@ impl Run {
             held: now - self.job.map_or(now, |job| job.started),
             ..Entry::new(grant, Kind::Run, claimant, ending)
         };
-        let call = Call::FinishScheduled(Box::new(due.clone()), end, Box::new(entry));
+        let call = Call::FinishScheduled(
+            Box::new(due.clone()),
+            end,
+            Box::new(entry),
+            RunContext::default(),
+        );
         self.calls.push_back(call);
     }
 }

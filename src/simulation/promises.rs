@@ -102,7 +102,7 @@ impl World {
             (Call::Release(grant, ..), Reply::Released(Ok(answer))) => {
                 self.note_release(id, grant, *answer, &mut truth)
             }
-            (Call::FinishScheduled(_, _, entry), Reply::Released(Ok(answer))) => {
+            (Call::FinishScheduled(_, _, entry, _), Reply::Released(Ok(answer))) => {
                 self.note_release(id, &entry.grant, *answer, &mut truth);
                 if truth.released && entry.ending == Ending::Exited {
                     truth.recorded.get_or_insert((self.now, entry.succeeded()));

@@ -138,6 +138,20 @@ pub trait Store: Debug + Send {
         Ok(())
     }
 
+    /// Tries to end a run with one commit: applies a rule to the records of its key, releases the
+    /// lease, and adds the entry with its context to the history. Returns whether the lease has
+    /// ended. If not, any part of the rest may have been done, and the caller takes each step singly.
+    #[doc(hidden)]
+    fn release_with_records(
+        &mut self,
+        _entry: &Entry,
+        _end: End,
+        _context: Option<&RunContext>,
+        _rule: &(dyn Fn(&mut Rows, Now) + Sync),
+    ) -> Result<bool> {
+        Ok(false)
+    }
+
     /// Returns the schedule in each of [`logbooks`](Store::logbooks).
     fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<Schedule>> {
         let states = self.logbooks(key)?.into_iter();

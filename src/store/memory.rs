@@ -10,7 +10,7 @@ use super::parts::Amendment;
 use super::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
 use super::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Page, Place, Released, Renewed,
-    Result, Revive, Swept, Turn, WAITER_FORGOTTEN, Waited,
+    Result, Revive, RunContext, Swept, Turn, WAITER_FORGOTTEN, Waited,
 };
 use crate::lock::rules::Rows;
 use crate::lock::{
@@ -174,6 +174,16 @@ impl<A: Access> Records for MemoryStore<A> {
         rule: impl Fn(&mut Rows, Now) -> T + Sync,
     ) -> Result<Vec<T>> {
         Ok(vec![self.0.lock().apply(key, rule)?])
+    }
+
+    fn release_with_records(
+        &mut self,
+        _: &Entry,
+        _: End,
+        _: Option<&RunContext>,
+        _: &(dyn Fn(&mut Rows, Now) + Sync),
+    ) -> Result<bool> {
+        Ok(false)
     }
 
     fn pause_until_next_poll(&mut self) {}

@@ -63,6 +63,14 @@ pub(super) trait Records {
         amendment: Amendment,
         rule: impl Fn(&mut Rows, Now) -> T + Sync,
     ) -> Result<Vec<T>>;
+    /// See [`Store::release_with_records`].
+    fn release_with_records(
+        &mut self,
+        entry: &Entry,
+        end: End,
+        context: Option<&RunContext>,
+        rule: &(dyn Fn(&mut Rows, Now) + Sync),
+    ) -> Result<bool>;
     /// Tells the store that its next call is seconds away. Hundreds of starts may be polling, so
     /// a server with few connections needs this one back.
     fn pause_until_next_poll(&mut self);
@@ -207,6 +215,16 @@ impl<B: Backend> Store for B {
     fn note_run(&mut self, entry: &Entry, due: &Due) -> Result<()> {
         let rule = |rows: &mut Rows, now| schedule::note_run(rows, entry, due, now);
         Records::amend(self, &entry.grant.key, Amendment::EndOfRun, rule).map(drop)
+    }
+
+    fn release_with_records(
+        &mut self,
+        entry: &Entry,
+        end: End,
+        context: Option<&RunContext>,
+        rule: &(dyn Fn(&mut Rows, Now) + Sync),
+    ) -> Result<bool> {
+        Records::release_with_records(self, entry, end, context, rule)
     }
 
     fn retire(&mut self, key: &Key) -> Result<bool> {

@@ -18,5 +18,6 @@ pub mod processes;
 pub mod shell;
 pub mod signals;
 pub mod terminal;
+pub(crate) mod turnstile;
 pub(crate) mod wake_socket;
 pub(crate) mod watched;

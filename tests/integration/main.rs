@@ -56,6 +56,7 @@ mod store {
     mod clusters;
     mod connections;
     mod contract;
+    mod cost;
     mod ensembles;
     mod etcd;
     mod failover;

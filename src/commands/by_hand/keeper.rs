@@ -27,6 +27,7 @@ use crate::commands::claim::Claim;
 use crate::config::{self, ConfigError, Settings};
 use crate::lease::Timeline;
 use crate::lease::acquire::Granted;
+use crate::lease::events::Connect;
 use crate::lease::hold::LeasePlan;
 use crate::lock::{Claimant, Grant, Key, Owner, Token};
 use crate::output::Console;
@@ -208,7 +209,7 @@ fn serve(
             token: Token(lease.token),
         };
         let release_notices = NoticeListener::new(&listener_name(&grant.key, &grant.owner))?;
-        let events = claim.open_store(settings, plan.lease.line.call_limit())?;
+        let events = claim.open_store(settings, plan.lease.line.call_limit(), Connect::AtOnce)?;
         // The handlers now absorb the signals, and a hook must not inherit them blocked.
         mask.thread_set_mask()?;
         let sent = Tick::from_boot(lease.sent);

@@ -7,7 +7,7 @@ use anyhow::Error;
 
 use crate::cli::HistoryArgs;
 use crate::commands::destination::screen;
-use crate::commands::listing::{self, RowFilter};
+use crate::commands::listing::{self, FormerKeys, RowFilter};
 use crate::commands::session::Session;
 use crate::health::Overview;
 use crate::lock::{Holder, Key, Query, State};
@@ -115,7 +115,7 @@ fn busy_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
 /// after an outage they are the list of jobs to run again.
 fn troubled_keys(session: &mut Session, query: &Query) -> Result<String, Error> {
     let mut filter = RowFilter::of_keys(query.keys.clone());
-    filter.skips_former_keys = true;
+    filter.former_keys = FormerKeys::None;
     let mut overview = listing::survey(session, &filter)?;
     if let Some(host) = &query.host {
         let rows = overview

@@ -2,6 +2,7 @@
 
 use wildmatch::WildMatch;
 
+use super::former_keys::FormerKeys;
 use crate::cli::StatusArgs;
 use crate::health::{Overview, Past};
 use crate::lock::{Holder, Key, State};
@@ -17,20 +18,27 @@ pub(in crate::commands) struct RowFilter {
     expired: bool,
     /// Whether the list may be longer than the screen.
     pub(super) all: bool,
-    /// Whether to leave out keys that appear only in the history, unless they are named.
-    pub(in crate::commands) skips_former_keys: bool,
+    /// The keys to include that appear only in the history, unless keys are named.
+    pub(in crate::commands) former_keys: FormerKeys,
 }
 
 impl RowFilter {
     pub(in crate::commands) fn of(args: &StatusArgs) -> Self {
+        let former_keys = if args.check || args.expired {
+            // They raise no alarm, and may be so many that a monitoring system would give up.
+            FormerKeys::None
+        } else if args.all {
+            FormerKeys::All
+        } else {
+            FormerKeys::Relevant
+        };
         Self {
             keys: args.keys.get(),
             pattern: args.r#match.as_deref().map(WildMatch::new),
             host: args.host.clone(),
             expired: args.expired,
             all: args.all,
-            // They raise no alarm, and may be so many that a monitoring system would give up.
-            skips_former_keys: args.check || args.expired,
+            former_keys,
         }
     }
 

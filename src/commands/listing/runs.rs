@@ -1,11 +1,13 @@
 //! Reads as much of each key's history as its diagnosis needs.
 
 use std::collections::HashMap;
+use std::time::Duration;
 
 use anyhow::Error;
 
 use super::filter::RowFilter;
-use crate::commands::session::{Session, last_grant};
+use super::former_keys;
+use crate::commands::session::{Session, last_grant, reach_of_skips};
 use crate::health::{Overview, Past, RUNS};
 use crate::lock::{self, Cause, Key, Skips};
 use crate::schedule::ScheduleState;
@@ -26,9 +28,10 @@ pub(super) fn read_runs_of_all_keys(
     let (urgent, mut quiet): (Vec<_>, Vec<_>) =
         keys.partition(|key| is_busy_or_overdue(overview, key));
     read_runs(session, &urgent, overview)?;
-    if !filter.skips_former_keys {
-        quiet.extend(former_keys(session, filter, overview)?);
-    }
+    let former = former_keys::find(session, filter.former_keys)?;
+    overview.omits_old_keys = !former.is_complete;
+    let is_former = |key: &Key| filter.shows_key(key) && !overview.has(key);
+    quiet.extend(former.keys.into_iter().filter(is_former));
     let mut failed = Vec::new();
     for keys in quiet.chunks(KEYS as usize) {
         for (key, recent) in session.optional(|store| store.recent(keys, 1))? {
@@ -53,26 +56,6 @@ fn is_busy_or_overdue(overview: &Overview, key: &Key) -> bool {
             .is_some_and(ScheduleState::is_overdue)
 }
 
-/// Returns the selected keys that appear only in the history.
-fn former_keys(
-    session: &mut Session,
-    filter: &RowFilter,
-    overview: &Overview,
-) -> Result<Vec<Key>, Error> {
-    let mut former = Vec::new();
-    let mut after = None;
-    loop {
-        let mut page = session.optional(|store| store.known_keys(after.as_ref(), KEYS))?;
-        // Only a full page can be followed by another.
-        after = page.get(KEYS as usize - 1).cloned();
-        page.retain(|key| filter.shows_key(key) && !overview.has(key));
-        former.extend(page);
-        if after.is_none() {
-            return Ok(former);
-        }
-    }
-}
-
 /// Adds the last runs and the skips of each key.
 pub(in crate::commands) fn read_runs(
     session: &mut Session,
@@ -87,9 +70,19 @@ pub(in crate::commands) fn read_runs(
         }
         add_directories(session, &mut pasts)?;
         overview.pasts.extend(pasts);
-        for (key, counters) in counters(session, keys)? {
-            let ended = recent.get(&key).map_or(&[][..], |runs| &runs.entries);
-            let last_grant = last_grant(overview.rows_of(&key), ended);
+
+        let ended = |key: &Key| recent.get(key).map_or(&[][..], |runs| &runs.entries);
+        let mut by_reach: HashMap<Option<Duration>, Vec<Key>> = HashMap::new();
+        for key in keys {
+            let reach = reach_of_skips(overview.rows_of(key), ended(key));
+            by_reach.entry(reach).or_default().push(key.clone());
+        }
+        let mut by_key = HashMap::new();
+        for (reach, keys) in by_reach {
+            by_key.extend(counters(session, &keys, reach)?);
+        }
+        for (key, counters) in by_key {
+            let last_grant = last_grant(overview.rows_of(&key), ended(&key));
             let skipped = lock::skipped_in_a_row(&counters, last_grant);
             overview.skips.insert(key.clone(), skipped);
             let refusals = counters.iter().filter(|skips| skips.cause != Cause::Done);
@@ -117,13 +110,17 @@ fn add_directories(session: &mut Session, pasts: &mut [(Key, Past)]) -> Result<(
 
 /// Returns the skip counters by key. If they hit the limit, the keys are split in half, so
 /// that a frequent job cannot crowd out another.
-fn counters(session: &mut Session, keys: &[Key]) -> Result<HashMap<Key, Vec<Skips>>, Error> {
-    let all = session.optional(|store| store.skips(keys, None, COUNTERS))?;
+fn counters(
+    session: &mut Session,
+    keys: &[Key],
+    reach: Option<Duration>,
+) -> Result<HashMap<Key, Vec<Skips>>, Error> {
+    let all = session.optional(|store| store.skips(keys, reach, COUNTERS))?;
     let mut by_key: HashMap<Key, Vec<Skips>> = HashMap::new();
     let has_hit_limit = all.len() == COUNTERS as usize;
     if has_hit_limit && keys.len() > 1 {
         for half in keys.chunks(keys.len().div_ceil(2)) {
-            by_key.extend(counters(session, half)?);
+            by_key.extend(counters(session, half, reach)?);
         }
     } else {
         for skips in all {

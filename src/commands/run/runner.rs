@@ -53,6 +53,8 @@ pub(super) struct Runner<'a> {
     /// Why the guard was asked to name the survivors.
     naming: Option<Naming>,
     delivery: Delivery,
+    /// What the history gets for a scheduled or a failed run.
+    context: RunContext,
 }
 
 impl<'a> Runner<'a> {
@@ -69,6 +71,12 @@ impl<'a> Runner<'a> {
             grant.key, grant.token, grant.owner
         ));
         Self {
+            context: RunContext {
+                due: DueTimes::of(setup.due.as_ref()).due,
+                // Without a directory, no version suggests a command that repeats the run. This is
+                // decided before the job reads its input.
+                directory: spec.is_repeatable().then(config::directory).flatten(),
+            },
             delivery: Delivery::new(setup.capture.take(), spec.plan.runs_once),
             spec,
             setup,
@@ -94,8 +102,6 @@ impl<'a> Runner<'a> {
         let console = self.setup.console;
         let epilogue = &self.spec.epilogue;
         let acquired_at = epilogue.report.as_ref().map(|_| output::now_in_rfc3339());
-        // Before the job reads its input.
-        let is_repeatable = self.spec.is_repeatable();
         let (outcome, ended) = self.supervise()?;
         let grant = &self.record.grant;
         let held_ms = to_millis(self.held());
@@ -106,16 +112,7 @@ impl<'a> Runner<'a> {
         delivery.begin(ended.succeeded, events);
         let verdict = ended.with_loss(delivery.loss());
         if self.setup.due.is_some() || !verdict.succeeded {
-            let context = RunContext {
-                due: due.due.clone(),
-                // Without a directory, no version suggests a command that repeats the run.
-                directory: if is_repeatable {
-                    config::directory()
-                } else {
-                    None
-                },
-            };
-            events.ask(Call::KeepContext(grant.clone(), context));
+            events.ask(Call::KeepContext(grant.clone(), self.context));
         }
         if self.spec.keep_output && !verdict.succeeded {
             delivery.keep(grant, console, events);
@@ -350,7 +347,9 @@ impl<'a> Runner<'a> {
         events.forget(&grant.key, std::mem::take(&mut self.former));
         let is_once = self.spec.claim.condition == Some(Condition::Once);
         events.ask(match (&self.setup.due, entry) {
-            (Some(due), Some(entry)) => Call::FinishScheduled(Box::new(due.clone()), end, entry),
+            (Some(due), Some(entry)) => {
+                Call::FinishScheduled(Box::new(due.clone()), end, entry, self.context.clone())
+            }
             (_, Some(entry)) if is_once && entry.succeeded() => Call::FinishOnce(entry),
             (_, entry) => Call::Release(grant.clone(), end, entry),
         });

@@ -11,7 +11,8 @@ use crate::job::capture::Capture;
 use crate::job::guard::Guard;
 use crate::job::lease_file::LeaseFile;
 use crate::job::nesting::Outer;
-use crate::lease::events::Events;
+use crate::lease::events::{Connect, Events};
+use crate::lease::turns::Turns;
 use crate::lock::Claimant;
 use crate::output::Console;
 use crate::schedule::Due;
@@ -22,6 +23,7 @@ pub(super) struct Setup {
     pub console: Console,
     pub claimant: Claimant,
     pub due: Option<Due>,
+    pub turns: Option<Turns>,
     /// The leases of the enclosing jobs.
     pub outers: Vec<Outer>,
     pub lease_file: LeaseFile,
@@ -39,9 +41,17 @@ impl Setup {
         (guard, capture): (Guard, Option<Capture>),
         outers: Vec<Outer>,
     ) -> Result<Self, Error> {
-        // First, so that the store connects while the guard starts and the rest is set up.
+        // A nested run keeps the enclosing job's lease waiting, so it takes no turns.
+        let takes_turns = spec.is_scheduled() && outers.is_empty();
+        let mut turns = takes_turns.then(|| Turns::at(&*settings.endpoint));
+        let connects = if turns.as_mut().is_none_or(Turns::try_take) {
+            Connect::AtOnce
+        } else {
+            Connect::WithFirstCall
+        };
+        // Early, so that the store connects while the guard starts and the rest is set up.
         let call_limit = spec.plan.lease.line.call_limit();
-        let events = spec.claim.open_store(settings, call_limit)?;
+        let events = spec.claim.open_store(settings, call_limit, connects)?;
         let claimant = config::claimant(&spec.command, spec.claim.note.clone());
         let due = spec.due(&claimant, settings);
         console.mailed = due.as_ref().is_some_and(|due| !due.attended);
@@ -49,6 +59,7 @@ impl Setup {
             console,
             claimant,
             due,
+            turns,
             outers,
             lease_file: lease_file()?,
             events,
@@ -60,7 +71,7 @@ impl Setup {
         if setup.terminal.is_none() && terminal::is_orphaned() {
             setup.guard.orphan_job();
         }
-        let ready = setup.guard.confirm();
+        let ready = setup.guard.confirm_within(spec.claim.ttl.get());
         ready.context("cannot start the guard process")?;
         Ok(setup)
     }

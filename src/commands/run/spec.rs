@@ -105,6 +105,10 @@ impl RunSpec {
             && !terminal::has_input()
     }
 
+    pub(super) fn is_scheduled(&self) -> bool {
+        self.every.is_some()
+    }
+
     /// Returns the due time that this start belongs to, if the job is a scheduled one.
     pub(super) fn due(&self, who: &Claimant, settings: &config::Settings) -> Option<Due> {
         let mut every = self.every.clone()?;

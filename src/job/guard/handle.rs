@@ -19,8 +19,9 @@ use crate::system::signals::{Inherited, Sig};
 
 /// Number of kills in a row before the first pause.
 const KILL_ROUNDS: u32 = 20;
-/// How long the guard may take to start.
-const START_TIMEOUT: Duration = Duration::from_secs(5);
+/// The bounds of the time that the guard may take to start. Signals wait meanwhile.
+const START_TIMEOUT_MIN: Duration = Duration::from_secs(5);
+const START_TIMEOUT_MAX: Duration = Duration::from_secs(60);
 
 /// The guard of a job. Dropping it kills the job, if there is one.
 #[derive(Debug)]
@@ -82,8 +83,15 @@ impl Guard {
     ///
     /// Returns an error if the system had no process for it.
     pub fn confirm(&mut self) -> io::Result<()> {
+        self.confirm_within(START_TIMEOUT_MIN)
+    }
+
+    /// Does the same for a job whose lease has this length. A host that needs longer to start a
+    /// process could not renew it either.
+    pub(crate) fn confirm_within(&mut self, ttl: Duration) -> io::Result<()> {
+        let limit = ttl.clamp(START_TIMEOUT_MIN, START_TIMEOUT_MAX);
         let ready = self.channel.as_ref().and_then(|channel| {
-            clock::await_readable(&[channel.as_fd()], START_TIMEOUT).ok();
+            clock::await_readable(&[channel.as_fd()], limit).ok();
             channel.receive().ok()?
         });
         match ready {

@@ -23,6 +23,8 @@ const FIRST_RUN: Duration = Duration::from_secs(5);
 /// The initial and maximum delay after a transient error, and the maximum for a waiting caller.
 const RETRY: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(640));
 const RETRY_WAITING: Duration = Duration::from_millis(3200);
+/// Added to the number of failures, this makes the first delay about a second.
+pub(super) const FAILURES_TO_A_SECOND: u32 = 6;
 /// Longest sleep in the store's queue, and the longest if the key seemed free.
 const SLEEP: Duration = Duration::from_secs(60);
 const SLEEP_IF_FREE: Duration = Duration::from_secs(1);

@@ -32,13 +32,15 @@ impl Acquisition {
     /// nothing would restart it.
     pub(super) fn deadline(&self) -> Option<Tick> {
         let first_contact = self.wanted.contact;
-        let length = match self.wanted.wait_limit {
-            WaitLimit::For(length) if self.wanted.due.is_some() => length.max(first_contact),
-            WaitLimit::For(length) if self.contact.has_responded() => length,
+        let contact_ends = self.first_call_at + first_contact;
+        let end = match self.wanted.wait_limit {
+            WaitLimit::For(length) if self.wanted.due.is_some() => {
+                contact_ends.max(self.started + length)
+            }
+            WaitLimit::For(length) if self.contact.has_responded() => self.started + length,
             WaitLimit::Forever if self.contact.has_responded() => return None,
-            _ => first_contact,
+            _ => contact_ends,
         };
-        let end = self.started + length;
         Some(match self.key.settled_at() {
             Some(settled_at) => end.max(settled_at + first_contact),
             None => end,
@@ -83,7 +85,12 @@ impl Acquisition {
         }
         self.stray_rows.forget_oldest();
         self.retries.reset_count();
-        let failures = self.contact.failed(error);
+        let mut failures = self.contact.failed(error);
+        // The server may be full because of all the other starts of this second. One that may have
+        // left a row behind is in a hurry to remove it.
+        if self.wanted.due.is_some() && !self.stray_rows.has_own() {
+            failures = failures.saturating_add(backoff::FAILURES_TO_A_SECOND);
+        }
         self.pause(failures, now)
     }
 

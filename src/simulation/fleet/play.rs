@@ -18,7 +18,7 @@ use crate::schedule::{Due, Every};
 use crate::simulation::network::failure;
 use crate::simulation::world::key;
 use crate::store::memory::{Memory, MemoryStore};
-use crate::store::{Store, StoreError};
+use crate::store::{RunContext, Store, StoreError};
 use crate::system::clock::Tick;
 use crate::system::moment::HostTime;
 
@@ -128,7 +128,7 @@ impl Player<'_> {
                     ..Entry::new(grant, Kind::Run, claimant(start), Ending::Exited)
                 };
                 let end = End::Finished { succeeded: true };
-                Call::FinishScheduled(due, end, Box::new(entry))
+                Call::FinishScheduled(due, end, Box::new(entry), RunContext::default())
                     .make(&mut MemoryStore(&mut self.memory));
                 *self.record.runs.entry(start.intent).or_default() += 1;
             }

@@ -29,7 +29,7 @@ use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Page, Released, Renewed, Result,
-    Revive, StoreError, Swept, Waited,
+    Revive, RunContext, StoreError, Swept, Waited,
 };
 use crate::system::clock;
 
@@ -462,6 +462,16 @@ impl<C: KvBackend> Records for Quorum<C> {
             Amendment::EndOfRun => self.ask(call)?,
         };
         Ok(answers.into_iter().flatten().collect())
+    }
+
+    fn release_with_records(
+        &mut self,
+        _: &Entry,
+        _: End,
+        _: Option<&RunContext>,
+        _: &(dyn Fn(&mut Rows, Now) + Sync),
+    ) -> Result<bool> {
+        Ok(false)
     }
 
     fn pause_until_next_poll(&mut self) {}

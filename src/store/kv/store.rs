@@ -16,7 +16,7 @@ use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Page, Place, Released, Renewed,
-    Result, Revive, SWEEP, StoreError, Swept, Turn, WAITER_FORGOTTEN, Waited,
+    Result, Revive, RunContext, SWEEP, StoreError, Swept, Turn, WAITER_FORGOTTEN, Waited,
 };
 use crate::system::clock::{self, Tick};
 
@@ -480,6 +480,16 @@ impl<C: KvBackend> Records for KvStore<C> {
             Amendment::EndOfRun => self.begin().read(key).map(drop)?,
         }
         Ok(vec![self.apply(key, rule)?])
+    }
+
+    fn release_with_records(
+        &mut self,
+        _: &Entry,
+        _: End,
+        _: Option<&RunContext>,
+        _: &(dyn Fn(&mut Rows, Now) + Sync),
+    ) -> Result<bool> {
+        Ok(false)
     }
 
     fn pause_until_next_poll(&mut self) {}

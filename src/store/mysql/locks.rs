@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::client::ReconnectingClient;
 use super::schema::{LOCKS, Missing};
-use super::sql::{NOW, SQL, assertion};
-use crate::lock::{Claimant, Grant, Key, Request, Revive};
-use crate::store::sql::{Assignment, LockTable, is_for_a_job};
+use super::sql::{BEGIN, COMMIT, NOW, SQL, assertion};
+use crate::lock::{Claimant, Grant, Key, Request, Revive, Row};
+use crate::store::sql::{Assignment, LockTable, Packet, is_for_a_job};
 
 /// The error number of a counter that has run out: ER_AUTOINC_READ_FAILED. Two
 /// clients that use the counter at the same time may get it as well.
@@ -86,6 +86,14 @@ pub(super) fn block(key: &Key, length: Option<Duration>, by: &Claimant) -> Strin
 
 impl LockTable for ReconnectingClient {
     const ACQUIRED_NOW: &str = "UTC_TIMESTAMP(3)";
+
+    const BEGIN_AND_COMMIT: Option<[&str; 2]> = Some([BEGIN, COMMIT]);
+
+    /// A binary log of statements can replicate a variable, but not `ROW_COUNT()` itself.
+    fn was_written(_: &Row, packet: &mut Packet) -> String {
+        packet.push("SET @dblock_written=ROW_COUNT()");
+        "@dblock_written>0".to_owned()
+    }
 
     fn select_locks(which: &str) -> String {
         format!(

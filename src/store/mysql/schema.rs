@@ -13,7 +13,9 @@
 use std::sync::LazyLock;
 
 use super::client::ReconnectingClient;
-use crate::store::sql::{Assignment, Exchange, Handle, Packet, SqlClient, statements};
+use crate::store::sql::{
+    Assignment, Exchange, Handle, Packet, SqlClient, StatementResult, statements,
+};
 use crate::store::{Initialized, Result, StoreError};
 
 /// The statements that create the tables.
@@ -237,6 +239,14 @@ pub(super) fn describe(packet: &mut Packet) -> Described {
 fn show(client: &mut ReconnectingClient, table: &str) -> Result<Option<TableSchema>> {
     let shown = client.ask_if_possible(format!("SHOW CREATE TABLE {table}"))?;
     Ok(shown.and_then(|shown| TableSchema::parse(&shown.cell::<String>(1)?)))
+}
+
+/// Returns whether the result of `SHOW CREATE TABLE` has all of these columns.
+pub(super) fn has_columns(shown: &StatementResult, names: &[&str]) -> bool {
+    let table = shown
+        .cell::<String>(1)
+        .and_then(|text| TableSchema::parse(&text));
+    table.is_some_and(|table| names.iter().all(|name| table.column(name).is_some()))
 }
 
 /// Judges the results of [`describe`], and returns the columns that the lock table

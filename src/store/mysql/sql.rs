@@ -8,6 +8,9 @@ use crate::store::sql::{Columns, Dialect, Result, SqlClient, Tables};
 /// time zone, unaffected by DST, and constant within a statement.
 pub(super) const NOW: &str = "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)";
 
+pub(super) const BEGIN: &str = "START TRANSACTION";
+pub(super) const COMMIT: &str = "COMMIT";
+
 pub(super) const SQL: Dialect = Dialect {
     prefix: "dblock_",
     now: NOW,

@@ -9,7 +9,7 @@ use super::locks::WriterExclusion;
 use super::queue::{self, Queue};
 use super::row_lock::{self, RowLock};
 use super::schema::{self, Described, Missing};
-use super::sql::{ASSERTION_FAILED, NOW, SQL};
+use super::sql::{ASSERTION_FAILED, BEGIN, COMMIT, NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
 use crate::lock::{
     BLOCK_SLOT, Claimant, Ending, Entry, Grant, Holder, Key, Owner, Request, Revocation,
@@ -17,8 +17,8 @@ use crate::lock::{
 };
 use crate::store::parts::{Admin, Connection, Locks, Waiters};
 use crate::store::sql::{
-    self, Exchange, Handle, LockTable, Packet, Result, SqlClient, SqlState, SqlStore, Tables,
-    holders, read_row,
+    self, Exchange, Handle, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore,
+    StatementResult, Tables, holders, read_row,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Limits, Page, Released, Renewed,
@@ -29,9 +29,6 @@ use crate::store::{
 const DEADLOCK: &str = "1213";
 /// The error number of ER_BAD_FIELD_ERROR.
 const NO_COLUMN: &str = "1054";
-
-const BEGIN: &str = "START TRANSACTION";
-const COMMIT: &str = "COMMIT";
 
 #[derive(Debug)]
 pub(super) struct MysqlStore {
@@ -179,6 +176,7 @@ impl MysqlStore {
         request: &Request,
         exclusion: Option<WriterExclusion>,
     ) -> Result<Acquired> {
+        self.state.rows_at_grant = None;
         self.queue.ask_for(request);
         let (packet, handles) = self.attempt_packet(request, exclusion);
         // If this packet waited for a member to catch up, the member would execute it even after
@@ -288,6 +286,10 @@ impl MysqlStore {
         };
         self.client.dialer.is_holding = true;
         self.state.note_grant(&exchange, rows, expired);
+        if self.client.lacks.group == Group::Member {
+            // The member may have been behind when it read them.
+            self.state.rows_at_grant = None;
+        }
         // An earlier holder with another number of slots may have had another row than this one.
         let expired_rivals = found
             .iter()
@@ -386,82 +388,7 @@ impl Locks for MysqlStore {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        // Newcomers still find the lease, and its release wakes the waiters.
-        if let Some(row_lock) = &mut self.row_lock {
-            row_lock.release();
-        }
-        let mut entries = Vec::new();
-        if self.history == HistoryMode::On {
-            entries.extend(entry);
-            entries.extend(&self.state.predecessor);
-        }
-        let has_entries = !entries.is_empty();
-        // One commit for all. The key's row comes last, so that a locked history does
-        // not make others wait for this row as well.
-        let mut packet = Packet::default();
-        if has_entries {
-            packet.push(BEGIN);
-        }
-        let record = |entry| packet.push(self.insert_entry(entry));
-        let insertions: Vec<_> = entries.into_iter().map(record).collect();
-        let deletion = packet.push(SQL.delete_locks(&SQL.is_freed_by(grant, end)));
-        let commit = has_entries.then(|| packet.push(COMMIT));
-        if self.queue.keeps_queue_lock() {
-            packet.push(queue::pass_queue_lock(&grant.key, self.client.lacks));
-        }
-        // A client that returns a lease that it must not use continues to wait.
-        if end != End::Dropped {
-            packet.extend(self.queue.forget_shown());
-        }
-        let keep = if has_entries {
-            sql::turn_to_trim(self.state.retention)
-        } else {
-            None
-        };
-        let old = keep.map(|keep| packet.push(SQL.oldest(&grant.key, keep)));
-        let exchange = self
-            .client
-            .needing(GroupNeed::Online, |client| client.exchange(&packet));
-
-        if let Err(error) = exchange.answer(commit.unwrap_or(deletion)) {
-            if has_entries {
-                // Do not leave a transaction open.
-                self.client.disconnect();
-            }
-            let history_failed = exchange.stopped.is_some_and(|at| insertions.contains(&at));
-            if history_failed {
-                let retries_at_once = self.leave_history_out(&error);
-                if retries_at_once {
-                    return self.release(grant, end, entry);
-                }
-            }
-            return Err(error);
-        }
-        if self.history == HistoryMode::SkipOnce {
-            self.history = HistoryMode::On;
-        }
-        self.state.predecessor = None;
-        let mut released = exchange.answer(deletion)?.affected > 0;
-        self.client.set_queue_lock(false);
-        if !released && let End::Finished { succeeded } = end {
-            released = self.client.execute(&SQL.close(grant, succeeded))? > 0;
-        }
-        if released && let Some(entry) = entry {
-            self.note_release(&grant.key, entry);
-        }
-        if let Some(entry) = entry
-            && let Some(old) = old.and_then(|query| exchange.get(query))
-        {
-            let old = old.read(|row| row.entry()).unwrap_or_default();
-            // After a failure, a later release does it.
-            self.client.trim(old, entry, self.state.retention).ok();
-        }
-        self.client.dialer.is_holding = false;
-        Ok(if released {
-            Released::Released
-        } else {
-            Released::NotHeld
-        })
+        self.release_after(None, grant, end, entry)
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
@@ -628,7 +555,7 @@ impl SqlStore for MysqlStore {
     }
 
     fn insert_entry(&self, entry: &Entry) -> String {
-        history::record(entry, &self.missing)
+        history::record(entry, None, &self.missing)
     }
 
     fn select_keys(after: Option<&Key>, limit: u32) -> String {
@@ -642,6 +569,111 @@ impl SqlStore for MysqlStore {
     fn may_use_contexts(&mut self) -> Result<bool> {
         // Without the columns the statement fails, which costs less than a check.
         Ok(true)
+    }
+
+    const CONTEXT_PROBE: &str = "SHOW CREATE TABLE dblock_history";
+
+    fn has_context_columns(probed: &StatementResult) -> bool {
+        schema::has_columns(probed, &["due", "directory"])
+    }
+
+    fn release_after(
+        &mut self,
+        last: Option<&LastRecords<'_>>,
+        grant: &Grant,
+        end: End,
+        entry: Option<&Entry>,
+    ) -> Result<Released> {
+        // Newcomers still find the lease, and its release wakes the waiters.
+        if let Some(row_lock) = &mut self.row_lock {
+            row_lock.release();
+        }
+        self.state.rows_at_grant = None;
+        let mut entries = Vec::new();
+        if self.history == HistoryMode::On {
+            let context = last.and_then(|last| last.context);
+            entries.extend(entry.map(|entry| history::record(entry, context, &self.missing)));
+            entries.extend(
+                self.state
+                    .predecessor
+                    .iter()
+                    .map(|it| self.insert_entry(it)),
+            );
+        }
+        let has_entries = !entries.is_empty();
+        let is_transaction = has_entries || last.is_some();
+        // One commit for all. The key's row comes last, so that a locked history does
+        // not make others wait for this row as well.
+        let mut packet = Packet::default();
+        if is_transaction {
+            packet.push(BEGIN);
+        }
+        let insertions = Vec::from_iter(entries.into_iter().map(|entry| packet.push(entry)));
+        let deletion = SQL.delete_locks(&SQL.is_freed_by(grant, end));
+        let ending = match last {
+            Some(last) => last.push::<ReconnectingClient>(&mut packet, grant, end, deletion),
+            None => packet.push(deletion),
+        };
+        let commit = is_transaction.then(|| packet.push(COMMIT));
+        if self.queue.keeps_queue_lock() {
+            packet.push(queue::pass_queue_lock(&grant.key, self.client.lacks));
+        }
+        // A client that returns a lease that it must not use continues to wait.
+        if end != End::Dropped {
+            packet.extend(self.queue.forget_shown());
+        }
+        let keep = if has_entries {
+            sql::turn_to_trim(self.state.retention)
+        } else {
+            None
+        };
+        let old = keep.map(|keep| packet.push(SQL.oldest(&grant.key, keep)));
+        let exchange = self
+            .client
+            .needing(GroupNeed::Online, |client| client.exchange(&packet));
+
+        if let Err(error) = exchange.answer(commit.unwrap_or(ending)) {
+            if is_transaction {
+                // Do not leave a transaction open.
+                self.client.disconnect();
+            }
+            let history_failed = exchange.stopped.is_some_and(|at| insertions.contains(&at));
+            if history_failed {
+                let retries_at_once = self.leave_history_out(&error);
+                if retries_at_once {
+                    return self.release_after(last, grant, end, entry);
+                }
+            }
+            return Err(error);
+        }
+        if self.history == HistoryMode::SkipOnce {
+            self.history = HistoryMode::On;
+        }
+        self.state.predecessor = None;
+        let mut released = exchange.answer(ending)?.affected > 0;
+        self.client.set_queue_lock(false);
+        if !released && last.is_some() {
+            return Ok(Released::NotHeld);
+        }
+        if !released && let End::Finished { succeeded } = end {
+            released = self.client.execute(&SQL.close(grant, succeeded))? > 0;
+        }
+        if released && let Some(entry) = entry {
+            self.note_release(&grant.key, entry);
+        }
+        if let Some(entry) = entry
+            && let Some(old) = old.and_then(|query| exchange.get(query))
+        {
+            let old = old.read(|row| row.entry()).unwrap_or_default();
+            // After a failure, a later release does it.
+            self.client.trim(old, entry, self.state.retention).ok();
+        }
+        self.client.dialer.is_holding = false;
+        Ok(if released {
+            Released::Released
+        } else {
+            Released::NotHeld
+        })
     }
 
     fn write_output(&mut self, update: String) -> Result<()> {

@@ -2,6 +2,7 @@
 
 use super::sql::SQL;
 use crate::lock::{Entry, Key};
+use crate::store::RunContext;
 use crate::store::sql::{into, join};
 
 const HISTORY: &str = "dblock.history";
@@ -9,7 +10,12 @@ const HISTORY: &str = "dblock.history";
 /// Records the end of a lease. The holder's report replaces those of others, but not
 /// vice versa.
 pub(super) fn record(entry: &Entry) -> String {
-    let row = SQL.entry_columns(entry);
+    record_with(entry, None)
+}
+
+pub(super) fn record_with(entry: &Entry, context: Option<&RunContext>) -> String {
+    let mut row = SQL.entry_columns(entry);
+    row.extend(context.into_iter().flat_map(|it| SQL.context_columns(it)));
     let names = row.iter().map(|(name, _)| name);
     let replace = names.map(|name| format!("{name}=excluded.{name}"));
     if entry.reported_by_others {

@@ -8,9 +8,11 @@ use std::time::Duration;
 use super::client::ReconnectingClient;
 use super::schema::LOCKS;
 use super::sql::{NOW, SQL};
-use crate::lock::{Claimant, Grant, Key, Request, Revive, SCHEDULE_SLOT, SHARED_SLOTS, SLOTS_MAX};
+use crate::lock::{
+    Claimant, Grant, Key, Request, Revive, Row, SCHEDULE_SLOT, SHARED_SLOTS, SLOTS_MAX,
+};
 use crate::store::SWEEP;
-use crate::store::sql::{Assignment, Dialect, LockTable, into, join};
+use crate::store::sql::{Assignment, Dialect, LockTable, Packet, into, join};
 
 /// The minimum token of a new grant, so that tokens rise even after a failover that lost commits,
 /// TRUNCATE or an old dump.
@@ -123,6 +125,16 @@ pub(super) fn sweep() -> [String; 2] {
 
 impl LockTable for ReconnectingClient {
     const ACQUIRED_NOW: &str = NOW;
+
+    const BEGIN_AND_COMMIT: Option<[&str; 2]> = None;
+
+    /// Each write gives the row a new owner id or a new note.
+    fn was_written(row: &Row, _: &mut Packet) -> String {
+        let slot = SQL.of_slot(&row.grant.key, row.grant.slot);
+        let owner = SQL.text(row.grant.owner.as_str());
+        let note = SQL.has_note_of(row);
+        format!("EXISTS (SELECT FROM {LOCKS} WHERE {slot} AND owner_id={owner} AND {note})")
+    }
 
     fn select_locks(which: &str) -> String {
         format!(

@@ -284,11 +284,9 @@ fn missing(client: &mut ReconnectingClient) -> Result<Missing> {
 /// The optional columns, in the order in which they are added.
 const CONTEXT: [&str; 2] = ["dblock.history.due", "dblock.history.directory"];
 
-pub(super) fn keeps_contexts(client: &mut ReconnectingClient) -> Result<bool> {
-    let query = "SELECT attnum FROM pg_attribute WHERE attname='directory' AND attrelid=(SELECT oid FROM pg_class \
-                 WHERE relname='history' AND relnamespace=to_regnamespace('dblock'))";
-    Ok(!client.ask(query)?.rows.is_empty())
-}
+/// Selects a row if the history has the columns of a run's context.
+pub(super) const CONTEXT_PROBE: &str = "SELECT attnum FROM pg_attribute WHERE attname='directory' AND attrelid=\
+    (SELECT oid FROM pg_class WHERE relname='history' AND relnamespace=to_regnamespace('dblock'))";
 
 /// Judges the lock table, and returns advice if anything else is missing.
 pub(super) fn inspect(client: &mut ReconnectingClient) -> Result<Option<String>> {

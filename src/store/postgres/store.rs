@@ -14,8 +14,8 @@ use crate::lock::{
 };
 use crate::store::parts::{Admin, Connection, Locks, Waiters};
 use crate::store::sql::{
-    self, Exchange, Handle, LockTable, Packet, Result, SqlClient, SqlState, SqlStore, Tables,
-    holders, read_row,
+    self, Exchange, Handle, LastRecords, LockTable, Packet, Result, SqlClient, SqlState, SqlStore,
+    StatementResult, Tables, holders, read_row,
 };
 use crate::store::{
     Acquired, Canceller, Connected, End, Finding, Initialized, Limits, Page, Released, Renewed,
@@ -50,6 +50,7 @@ impl PostgresStore {
     }
 
     fn acquire_lease(&mut self, request: &Request) -> Result<Acquired> {
+        self.state.rows_at_grant = None;
         let key = &request.key;
         let mut packet = Packet::default();
         let described =
@@ -158,8 +159,14 @@ impl PostgresStore {
     }
 
     /// Ends a lease and records `entries`, with one commit if the history allows it. Returns
-    /// whether the lease was held.
-    fn end_lease(&mut self, grant: &Grant, end: End, entries: &[String]) -> Result<bool> {
+    /// whether it has ended.
+    fn end_lease(
+        &mut self,
+        last: Option<&LastRecords<'_>>,
+        grant: &Grant,
+        end: End,
+        entries: &[String],
+    ) -> Result<bool> {
         let mut packet = Packet::default();
         // Newcomers still find the lease, and its release wakes the waiters.
         if self.client.database.locks_session {
@@ -170,10 +177,14 @@ impl PostgresStore {
         }
         // The key's row comes last, so that nobody else waits for a locked history.
         let recorded: Vec<_> = entries.iter().map(|entry| packet.push(entry)).collect();
-        let vacated = packet.push(locks::vacate(&SQL.is_freed_by(grant, end)));
-        let closed = match end {
-            End::Finished { succeeded } => packet.push(SQL.close(grant, succeeded)),
-            End::Dropped => vacated,
+        let vacate = locks::vacate(&SQL.is_freed_by(grant, end));
+        let vacated = match last {
+            Some(last) => last.push::<ReconnectingClient>(&mut packet, grant, end, vacate),
+            None => packet.push(vacate),
+        };
+        let closed = match (end, last) {
+            (End::Finished { succeeded }, None) => packet.push(SQL.close(grant, succeeded)),
+            _ => vacated,
         };
         let woken = queue::wake(&grant.key, 1, &mut packet);
         // A client that returns a lease that it must not use continues to wait.
@@ -189,8 +200,8 @@ impl PostgresStore {
             exchange.get(vacated).is_none() && exchange.code.as_deref() == Some(LOCKED);
         let has_failed = |entry| was_impatient || exchange.failed_at(entry).is_some();
         if recorded.into_iter().any(has_failed) {
-            // A failing history must neither keep the lock held nor fail the release.
-            let was_held = self.end_lease(grant, end, &[])?;
+            // A failing history must not keep the lock held, fail the release or undo a success.
+            let was_held = self.end_lease(last, grant, end, &[])?;
             self.client.exchange_all(entries).ok();
             return Ok(was_held);
         }
@@ -289,26 +300,7 @@ impl Locks for PostgresStore {
     }
 
     fn release(&mut self, grant: &Grant, end: End, entry: Option<&Entry>) -> Result<Released> {
-        let mut entries = Vec::new();
-        if self.has_history {
-            entries.extend(entry.map(history::record));
-            entries.extend(self.state.predecessor.as_ref().map(history::record));
-        }
-        let was_held = self.end_lease(grant, end, &entries)?;
-        self.state.predecessor = None;
-        // The lease is released, even if the rest fails.
-        if let Some(entry) = entry {
-            if was_held {
-                self.note_release(&grant.key, entry);
-            }
-            self.trim(entry).ok();
-        }
-        self.client.dialer.is_holding = false;
-        Ok(if was_held {
-            Released::Released
-        } else {
-            Released::NotHeld
-        })
+        self.release_after(None, grant, end, entry)
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
@@ -466,7 +458,48 @@ impl SqlStore for PostgresStore {
 
     fn may_use_contexts(&mut self) -> Result<bool> {
         // Without the columns, the server would log an error for each run.
-        schema::keeps_contexts(&mut self.client)
+        let probed = self.client.ask(Self::CONTEXT_PROBE)?;
+        Ok(Self::has_context_columns(&probed))
+    }
+
+    const CONTEXT_PROBE: &str = schema::CONTEXT_PROBE;
+
+    fn has_context_columns(probed: &StatementResult) -> bool {
+        !probed.rows.is_empty()
+    }
+
+    fn release_after(
+        &mut self,
+        last: Option<&LastRecords<'_>>,
+        grant: &Grant,
+        end: End,
+        entry: Option<&Entry>,
+    ) -> Result<Released> {
+        self.state.rows_at_grant = None;
+        let mut entries = Vec::new();
+        if self.has_history {
+            let context = last.and_then(|last| last.context);
+            entries.extend(entry.map(|entry| history::record_with(entry, context)));
+            entries.extend(self.state.predecessor.as_ref().map(history::record));
+        }
+        let was_held = self.end_lease(last, grant, end, &entries)?;
+        if !was_held && last.is_some() {
+            return Ok(Released::NotHeld);
+        }
+        self.state.predecessor = None;
+        // The lease is released, even if the rest fails.
+        if let Some(entry) = entry {
+            if was_held {
+                self.note_release(&grant.key, entry);
+            }
+            self.trim(entry).ok();
+        }
+        self.client.dialer.is_holding = false;
+        Ok(if was_held {
+            Released::Released
+        } else {
+            Released::NotHeld
+        })
     }
 
     fn write_output(&mut self, update: String) -> Result<()> {

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::lock::{Grant, Key, Owner, SCHEDULE_SLOTS, to_millis};
+use crate::lock::{Grant, Key, Owner, Row, SCHEDULE_SLOTS, to_millis};
 
 /// A database's syntax for the parts of SQL that are not portable.
 #[derive(Debug)]
@@ -111,6 +111,14 @@ impl Dialect {
     pub(crate) fn of_schedules(&self, key: Option<&Key>) -> String {
         let slots = SCHEDULE_SLOTS.map(|slot| slot.to_string()).join(",");
         format!("slot IN ({slots}) AND {}", self.of_keys(key))
+    }
+
+    /// Matches a row that has the same note as this one.
+    pub(crate) fn has_note_of(&self, row: &Row) -> String {
+        match &row.claimant.note {
+            Some(note) => format!("note={}", self.text(note)),
+            None => "note IS NULL".to_owned(),
+        }
     }
 
     /// Matches the history entry of a grant by its primary key.

@@ -10,6 +10,7 @@
 //! | `statements.rs` | statements about locks, waiters, skips and old history |
 //! | `packet.rs` | statements that go to a server together, and their results |
 //! | `server.rs` | the lock table on a server, and the meaning of answers |
+//! | `state_change.rs` | the conditional writes of a key's records |
 //! | `store.rs` | [`SqlStore`]: the schedules and the history of the stores with a server |
 //! | `tables.rs` | operations that are the same in every store, such as a page of history |
 
@@ -17,6 +18,7 @@ mod columns;
 mod dialect;
 mod packet;
 mod server;
+mod state_change;
 mod statements;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 mod store;
@@ -31,5 +33,5 @@ pub(super) use server::{
     still_held, turn_to_trim, unless_rival_is_locked,
 };
 #[cfg(any(feature = "mysql", feature = "postgres"))]
-pub(super) use store::{SqlState, SqlStore};
+pub(super) use store::{LastRecords, SqlState, SqlStore};
 pub(super) use tables::{LATEST_FIRST, Tables, ended, page};

@@ -5,13 +5,14 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::columns::Columns;
-use super::dialect::{Assignment, assign};
-use super::packet::{SqlClient, StatementResult};
+use super::dialect::Assignment;
+use super::packet::{Packet, SqlClient, StatementResult};
+use super::state_change::StateChange;
 use super::tables::{Tables, page};
 use crate::lock::rules::Rows;
 use crate::lock::{
-    Acquired, COVERAGE_SLOT, Grant, Holder, Key, Now, Renewed, Request, Revive, Revocation, Row,
-    SHARED_SLOTS, SLOTS_MAX, State, is_state_slot,
+    Acquired, Grant, Holder, Key, Now, Renewed, Request, Revive, Revocation, Row, SHARED_SLOTS,
+    SLOTS_MAX, State,
 };
 use crate::store::{Finding, Page, Result, Retention, StoreError};
 
@@ -19,6 +20,12 @@ use crate::store::{Finding, Page, Result, Retention, StoreError};
 pub(crate) trait LockTable: Tables + SqlClient {
     /// The current time as a value of `acquired_at`.
     const ACQUIRED_NOW: &str;
+
+    /// The statements around a transaction, unless the client adds them to each packet.
+    const BEGIN_AND_COMMIT: Option<[&str; 2]>;
+
+    /// Returns a condition that holds if the packet's last statement has succeeded in writing `row`.
+    fn was_written(row: &Row, packet: &mut Packet) -> String;
 
     /// Selects rows for [`read_as`], without locking any.
     fn select_locks(which: &str) -> String;
@@ -28,43 +35,39 @@ pub(crate) trait LockTable: Tables + SqlClient {
 
     /// Applies a rule to the state rows of a key, without keeping one locked meanwhile. The rule
     /// sees all rows of the key. It is applied again if another host has changed one of them.
-    fn change_state<T>(&mut self, key: &Key, rule: impl Fn(&mut Rows, Now) -> T) -> Result<T> {
-        let select = Self::select_locks(&Self::SQL.of_keys([key]));
-        'attempts: for _ in 0..ATTEMPTS {
-            let found = self.ask(select.clone())?.read(read_row)?;
-            let now = match found.first() {
-                Some((_, now)) => *now,
-                None => {
-                    let time = self.ask(format!("SELECT {} AS now_ms", Self::SQL.clock))?;
-                    time.read(read_now)?.pop().unwrap_or_default()
-                }
+    /// `known` are the rows if they have just been read.
+    fn change_state<T>(
+        &mut self,
+        key: &Key,
+        mut known: Option<KeyRows>,
+        rule: impl Fn(&mut Rows, Now) -> T,
+    ) -> Result<T> {
+        for _ in 0..ATTEMPTS {
+            let KeyRows { rows: before, now } = match known.take() {
+                Some(known) => known,
+                None => self.read_key(key)?,
             };
-            let before = Rows::from_iter(found.into_iter().map(|(row, _)| (row.grant.slot, row)));
             let mut rows = before.clone();
             let answer = rule(&mut rows, now);
-            // The journal comes before the schedule, because it is the row that others compete for,
-            // and a run that the schedule already has is not recorded again. The coverage comes
-            // last, because it hands its gaps over to the journal.
-            let mut changed = Vec::from_iter(rows.values().filter(|row| {
-                is_state_slot(row.grant.slot) && before.get(&row.grant.slot) != Some(row)
-            }));
-            changed.sort_by_key(|row| row.grant.slot == COVERAGE_SLOT);
-            for row in changed {
-                if self.execute(&write_state::<Self>(row, before.get(&row.grant.slot)))? == 0 {
-                    continue 'attempts;
-                }
+            if StateChange::between::<Self>(&before, &rows).store(self)? {
+                return Ok(answer);
             }
-            for row in before
-                .values()
-                .filter(|row| !rows.contains_key(&row.grant.slot))
-            {
-                self.execute(&Self::SQL.delete_locks(&Self::SQL.of_grant(&row.grant)))?;
-            }
-            return Ok(answer);
         }
         Err(StoreError::Transient(format!(
             "other hosts keep changing the state of \"{key}\""
         )))
+    }
+
+    fn read_key(&mut self, key: &Key) -> Result<KeyRows> {
+        let found = self.ask(Self::select_locks(&Self::SQL.of_keys([key])))?;
+        if let Some(rows) = KeyRows::read(&found)? {
+            return Ok(rows);
+        }
+        let time = self.ask(format!("SELECT {} AS now_ms", Self::SQL.clock))?;
+        Ok(KeyRows {
+            rows: Rows::new(),
+            now: time.read(read_now)?.pop().unwrap_or_default(),
+        })
     }
 
     fn revoke(&mut self, grant: &Grant, revocation: &Revocation) -> Result<bool> {
@@ -85,39 +88,23 @@ pub(crate) trait LockTable: Tables + SqlClient {
 /// How often a change is retried because other hosts have changed the same row.
 const ATTEMPTS: u32 = 20;
 
-/// Writes a state row, unless somebody has changed it since it was `before`.
-fn write_state<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String {
-    let sql = T::SQL;
-    let mut values = sql.claimant_columns(&row.claimant);
-    values.extend([
-        ("ttl_ms", sql.millis(row.ttl)),
-        // No version shows or obeys a block that has ended, and no `gc` deletes a row
-        // before `keep_until`, even one that knows no schedules.
-        ("state", "'blocked'".to_owned()),
-        ("expire_at", "0".to_owned()),
-        ("keep_until", i64::MAX.to_string()),
-    ]);
-    if before.is_none_or(|before| before.grant != row.grant) {
-        values.push(("owner_id", sql.text(row.grant.owner.as_str())));
-        values.push(("acquired_at", T::ACQUIRED_NOW.to_owned()));
+/// All rows of a key at one moment.
+#[derive(Debug)]
+pub(crate) struct KeyRows {
+    pub(super) rows: Rows,
+    pub(super) now: Now,
+}
+
+impl KeyRows {
+    /// Returns `None` if there are no rows, because only they show the time.
+    pub(super) fn read(result: &StatementResult) -> Result<Option<Self>> {
+        let found = result.read(read_row)?;
+        let Some(&(_, now)) = found.first() else {
+            return Ok(None);
+        };
+        let rows = Rows::from_iter(found.into_iter().map(|(row, _)| (row.grant.slot, row)));
+        Ok(Some(Self { rows, now }))
     }
-    let Some(before) = before else {
-        values.extend([
-            ("lock_key", sql.text(row.grant.key.as_str())),
-            ("slot", row.grant.slot.to_string()),
-            ("token", row.grant.token.to_string()),
-            ("slots", "0".to_owned()),
-            ("kind", "'run'".to_owned()),
-        ]);
-        return T::insert_once(values);
-    };
-    let (table, changes) = (sql.table("lock"), assign(&values));
-    let which = sql.of_grant(&before.grant);
-    let same_note = match &before.claimant.note {
-        Some(note) => format!("note={}", sql.text(note)),
-        None => "note IS NULL".to_owned(),
-    };
-    format!("UPDATE {table} SET {changes} WHERE {which} AND {same_note}")
 }
 
 fn read_now(columns: &dyn Columns) -> Result<Now> {

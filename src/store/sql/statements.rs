@@ -187,9 +187,15 @@ impl Dialect {
     pub(crate) fn keep_context(&self, grant: &Grant, context: &RunContext) -> String {
         let table = self.table("history");
         let which = self.of_entry(grant);
-        let [due, directory] =
-            [&context.due, &context.directory].map(|text| self.optional(text.as_deref()));
-        format!("UPDATE {table} SET due={due}, directory={directory} WHERE {which}")
+        let changes = assign(&self.context_columns(context));
+        format!("UPDATE {table} SET {changes} WHERE {which}")
+    }
+
+    pub(crate) fn context_columns(&self, context: &RunContext) -> [Assignment; 2] {
+        [
+            ("due", self.optional(context.due.as_deref())),
+            ("directory", self.optional(context.directory.as_deref())),
+        ]
     }
 
     /// Selects some entries of a key that are older than `keep`, the oldest first.

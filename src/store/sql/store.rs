@@ -2,18 +2,22 @@
 
 use std::collections::HashMap;
 use std::fmt::Debug;
+use std::mem;
 use std::ops::Range;
 use std::time::Duration;
 
-use super::packet::{Exchange, Handle, SqlClient};
-use super::server::{LockTable, holders, read_as, read_row, turn_to_trim};
+use super::packet::{Exchange, Handle, Packet, SqlClient, StatementResult};
+use super::server::{KeyRows, LockTable, holders, read_as, read_row, turn_to_trim};
+use super::state_change::StateChange;
 use super::tables::Tables;
-use crate::lock::rules::Rows;
+use crate::lock::rules::{self, Rows};
 use crate::lock::{
-    Ending, Entry, Grant, Key, LEDGER_SLOTS, Now, Query, RETIRED_SLOTS, Row, Skip, Skips,
+    End, Ending, Entry, Grant, Key, LEDGER_SLOTS, Now, Query, RETIRED_SLOTS, Released, Row, Skip,
+    Skips,
 };
 use crate::records::{Ledger, Mark};
 use crate::schedule::{self, ScheduleState};
+use crate::store::StoreError::{Denied, Schema, Transient};
 use crate::store::parts::Amendment;
 use crate::store::parts::{Admin, Backend, Connection, History, Locks, Records, Waiters};
 use crate::store::{HistoryPage, Recent, Result, Retention, RunContext, Span};
@@ -29,6 +33,42 @@ pub(crate) struct SqlState {
     /// Whether the key's state has yet to be read after the last grant. That read decides whether
     /// the job runs.
     is_undecided: bool,
+    /// The key's rows as the grant has read them after its commit, which can serve as that read.
+    pub(crate) rows_at_grant: Option<KeyRows>,
+    /// Whether the release has yet to be tried together with the run's last records.
+    may_combine_release: bool,
+    /// The run whose context has been dealt with by its release.
+    context_kept_for: Option<Grant>,
+}
+
+/// What goes into the transaction of a release, so that the end of a run takes one commit.
+#[derive(Debug)]
+pub(crate) struct LastRecords<'a> {
+    /// The lease ends only if all of this has been written.
+    change: StateChange,
+    /// Whether the lease's terms keep its row. Only the statement for that case is sent.
+    keeps_row: bool,
+    /// It goes into the run's entry in the history.
+    pub(crate) context: Option<&'a RunContext>,
+}
+
+impl LastRecords<'_> {
+    /// Adds the records to a transaction, and then the statement that ends the lease. `freeing` is
+    /// the store's statement for a row that need not stay.
+    pub(crate) fn push<T: LockTable>(
+        &self,
+        packet: &mut Packet,
+        grant: &Grant,
+        end: End,
+        freeing: String,
+    ) -> Handle {
+        let (_, is_written) = self.change.chain::<T>(packet);
+        let ending = match end {
+            End::Finished { succeeded } if self.keeps_row => T::SQL.close(grant, succeeded),
+            End::Finished { .. } | End::Dropped => freeing,
+        };
+        packet.push(format!("{ending} AND {is_written}"))
+    }
 }
 
 impl SqlState {
@@ -41,6 +81,10 @@ impl SqlState {
         expired: Option<Handle>,
     ) {
         self.is_undecided = true;
+        self.may_combine_release = true;
+        self.rows_at_grant = exchange
+            .get(rows)
+            .and_then(|rows| KeyRows::read(rows).ok()?);
         let schedules = exchange
             .get(rows)
             .map(|result| read_as(result, Row::as_schedule));
@@ -81,6 +125,22 @@ pub(in crate::store) trait SqlStore:
     /// tables of an earlier version lack.
     fn may_use_contexts(&mut self) -> Result<bool>;
 
+    /// A query that shows whether the history has these columns. It waits for no lock.
+    const CONTEXT_PROBE: &str;
+
+    /// Reads the result of that query.
+    fn has_context_columns(probed: &StatementResult) -> bool;
+
+    /// Does what [`Locks::release`] does. With `last`, the answer is [`Released::NotHeld`] whenever
+    /// the lease has not ended, and the store still counts as its holder then.
+    fn release_after(
+        &mut self,
+        last: Option<&LastRecords<'_>>,
+        grant: &Grant,
+        end: End,
+        entry: Option<&Entry>,
+    ) -> Result<Released>;
+
     /// Executes the statement that adds a job's output to its entry.
     fn write_output(&mut self, update: String) -> Result<()>;
 
@@ -95,7 +155,7 @@ pub(in crate::store) trait SqlStore:
     fn note_release(&mut self, key: &Key, entry: &Entry) {
         if self.state().is_scheduled || entry.every.is_some() {
             let rule = |rows: &mut _, now| schedule::note_unscheduled(rows, entry, now);
-            self.client().change_state(key, rule).ok();
+            self.client().change_state(key, None, rule).ok();
         }
     }
 }
@@ -131,12 +191,65 @@ impl<S: SqlStore> Records for S {
         rule: impl Fn(&mut Rows, Now) -> T + Sync,
     ) -> Result<Vec<T>> {
         let is_deciding = amendment == Amendment::Decision && self.state().is_undecided;
-        let answer = self.for_state(is_deciding, |client| client.change_state(key, rule))?;
+        let known = self.state().rows_at_grant.take().filter(|_| is_deciding);
+        let answer = self.for_state(is_deciding, |client| client.change_state(key, known, rule))?;
         match amendment {
             Amendment::Decision => self.state().is_undecided = false,
             Amendment::EndOfRun => self.state().is_scheduled = false,
         }
         Ok(vec![answer])
+    }
+
+    fn release_with_records(
+        &mut self,
+        entry: &Entry,
+        end: End,
+        context: Option<&RunContext>,
+        rule: &(dyn Fn(&mut Rows, Now) + Sync),
+    ) -> Result<bool> {
+        // After a failure, separate steps get the success recorded even if the rest keeps failing.
+        if !mem::take(&mut self.state().may_combine_release) {
+            return Ok(false);
+        }
+        let grant = &entry.grant;
+        let mut packet = Packet::default();
+        let read = packet.push(S::Client::select_locks(
+            &S::Client::SQL.of_keys([&grant.key]),
+        ));
+        let needs_probe = context.is_some() && self.writes_history();
+        let probe = needs_probe.then(|| packet.push(S::CONTEXT_PROBE));
+        let exchange = self.for_state(false, |client| client.exchange(&packet));
+        let (before, now) = match exchange.answer(read).and_then(KeyRows::read) {
+            Ok(Some(KeyRows { rows, now })) => (rows, now),
+            Ok(None) | Err(Denied(_) | Schema(_)) => return Ok(false),
+            Err(error) => return Err(error),
+        };
+        let probed = probe.and_then(|probe| exchange.get(probe));
+
+        let mut rows = before.clone();
+        rule(&mut rows, now);
+        let change = StateChange::between::<S::Client>(&before, &rows);
+        let is_held = rules::release(&mut rows, grant, end, now) == Released::Released;
+        if !is_held || !change.can_be_chained() {
+            return Ok(false);
+        }
+        let last = LastRecords {
+            change,
+            keeps_row: rows.contains_key(&grant.slot),
+            context: context.filter(|_| probed.is_some_and(S::has_context_columns)),
+        };
+        // The rule has recorded the run in the schedule, so the release must not.
+        let was_scheduled = mem::take(&mut self.state().is_scheduled);
+        let answer = self.release_after(Some(&last), grant, end, Some(entry));
+        if let Ok(Released::Released) = answer {
+            self.state().context_kept_for = probed.map(|_| grant.clone());
+            return Ok(true);
+        }
+        self.state().is_scheduled = was_scheduled;
+        match answer {
+            Ok(_) | Err(Transient(_) | Denied(_) | Schema(_)) => Ok(false),
+            Err(error) => Err(error),
+        }
     }
 
     fn pause_until_next_poll(&mut self) {
@@ -189,7 +302,8 @@ impl<S: SqlStore> History for S {
     }
 
     fn keep_context(&mut self, grant: &Grant, context: &RunContext) -> Result<()> {
-        if self.writes_history() && self.may_use_contexts()? {
+        let is_kept = self.state().context_kept_for.as_ref() == Some(grant);
+        if !is_kept && self.writes_history() && self.may_use_contexts()? {
             let update = S::Client::SQL.keep_context(grant, context);
             self.client().ask(update)?;
         }

@@ -287,6 +287,16 @@ impl Records for SqliteStore {
         }
     }
 
+    fn release_with_records(
+        &mut self,
+        _: &Entry,
+        _: End,
+        _: Option<&RunContext>,
+        _: &(dyn Fn(&mut Rows, Now) + Sync),
+    ) -> Result<bool> {
+        Ok(false)
+    }
+
     fn pause_until_next_poll(&mut self) {}
 
     fn retire(&mut self, key: &Key) -> Result<bool> {

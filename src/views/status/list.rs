@@ -196,6 +196,9 @@ impl<'a> Sections<'a> {
                 rest.push("all on time".to_owned());
             }
         }
+        if self.overview.omits_old_keys {
+            rest.push("older keys".to_owned());
+        }
         match (rest.join(", "), self.overview.is_filtered) {
             (rest, _) if rest.is_empty() => text,
             (rest, true) => format!("{text}Also {rest}: add --all\n"),

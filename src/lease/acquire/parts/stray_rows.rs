@@ -42,6 +42,10 @@ impl StrayRows {
         }
     }
 
+    pub(crate) fn has_own(&self) -> bool {
+        !self.own.is_empty()
+    }
+
     pub(crate) fn is_own(&self, row: &Holder) -> bool {
         self.own.contains(&row.grant.owner)
     }

@@ -14,7 +14,7 @@ use crate::lock::{
 use crate::schedule::{self, CheckIn, Due, Every, Stage};
 use crate::simulation::world::key;
 use crate::store::memory::{Memory, MemoryStore};
-use crate::store::{Acquired, Revive, Store};
+use crate::store::{Acquired, Revive, RunContext, Store};
 use crate::system::moment::{HostTime, StoreTime};
 
 /// A midnight in UTC.
@@ -257,8 +257,13 @@ impl Player<'_> {
         };
         let succeeded = entry.succeeded();
         let end = End::Finished { succeeded };
-        Call::FinishScheduled(Box::new(run.due), end, Box::new(entry.clone()))
-            .make(&mut self.store());
+        Call::FinishScheduled(
+            Box::new(run.due),
+            end,
+            Box::new(entry.clone()),
+            RunContext::default(),
+        )
+        .make(&mut self.store());
         if succeeded {
             self.successes.push(entry.clone());
         }

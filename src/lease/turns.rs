@@ -1,0 +1,91 @@
+//! Makes the scheduled starts of one host take turns at the store.
+//!
+//! At midnight every job of every host starts in the same second, and each needs a connection. So a
+//! start takes a turn for its first calls, and again for those after each pause. A holder of a lease
+//! never waits for one.
+
+use std::io;
+use std::time::Duration;
+
+use super::call::Call;
+use super::events::{Events, Incoming};
+use crate::schedule::Due;
+use crate::store::Endpoint;
+use crate::system::clock::{self, Tick};
+use crate::system::signals::Sig;
+use crate::system::turnstile::Turnstile;
+
+/// The longest wait for a turn. It is well within the shortest default grace of a crontab line.
+const WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// How often a waiter looks at the places that it does not watch.
+const LOOK_AGAIN: Duration = Duration::from_millis(250);
+
+/// How long a turn covers a call that may log in, and then sleep in the key's queue.
+const LOGIN: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+pub(crate) struct Turns {
+    turnstile: Turnstile,
+    /// When the start began. Its wait for a turn counts like any other.
+    pub(super) started: Tick,
+    /// Whether the current turn has had a call, and so a connection.
+    has_called: bool,
+    ends_at: Option<Tick>,
+}
+
+impl Turns {
+    pub(crate) fn at(store: &dyn Endpoint) -> Self {
+        let checksum = crc32fast::hash(format!("{store:?}").as_bytes());
+        Self {
+            turnstile: Turnstile::new(&format!("{checksum:08x}")),
+            started: clock::now(),
+            has_called: false,
+            ends_at: None,
+        }
+    }
+
+    /// Takes a turn if that needs no waiting, and returns whether it has.
+    pub(crate) fn try_take(&mut self) -> bool {
+        self.turnstile.try_enter(clock::now())
+    }
+
+    /// Waits for a turn, but only for a small part of the time that the start has. No call may be in
+    /// flight. Returns a signal if `ends` finds one among the events.
+    pub(super) fn take(
+        &mut self,
+        due: &Due,
+        events: &mut Events,
+        mut ends: impl FnMut(&Incoming) -> Option<Sig>,
+    ) -> io::Result<Option<Sig>> {
+        let give_up = clock::now() + WAIT_MAX.min(due.wait_limit() / 2);
+        while !self.try_take() && clock::now() < give_up {
+            let until = give_up.min(clock::now() + LOOK_AGAIN);
+            let happened = events.wait(Some(until), self.turnstile.bell())?;
+            if let Some(sig) = happened.iter().find_map(&mut ends) {
+                return Ok(Some(sig));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Notes a call. A turn does not last through a sleep in the key's queue.
+    pub(super) fn note_call(&mut self, call: &Call) {
+        self.ends_at = match call {
+            Call::Wait(..) if self.has_called => Some(clock::now()),
+            Call::Wait(..) => Some(clock::now() + LOGIN),
+            _ => None,
+        };
+        self.has_called = true;
+    }
+
+    /// Ends the turn if the start `is_pausing` or asleep. Returns when to check that again.
+    pub(super) fn end_if_idle(&mut self, is_pausing: bool) -> Option<Tick> {
+        if is_pausing || self.ends_at.is_some_and(|end| end <= clock::now()) {
+            self.turnstile.leave();
+            self.ends_at = None;
+        }
+        self.has_called &= !is_pausing;
+        self.ends_at
+    }
+}

@@ -1,0 +1,143 @@
+//! Writes what a rule has changed in the state rows of a key.
+//!
+//! Each write is conditional, and the later ones depend on the earlier: after a conflict, the rule
+//! is applied again to what has been written so far. Where it can, a *chain* sends them all in one
+//! transaction, in which each takes effect only if the one before it has.
+
+use super::dialect::assign;
+use super::packet::{Handle, Packet};
+use super::server::LockTable;
+use crate::lock::rules::Rows;
+use crate::lock::{COVERAGE_SLOT, Grant, Row, is_state_slot};
+use crate::store::Result;
+
+#[derive(Debug)]
+pub(super) struct StateChange {
+    writes: Vec<Write>,
+    removed: Vec<Grant>,
+}
+
+#[derive(Debug)]
+struct Write {
+    row: Row,
+    statement: String,
+    is_insert: bool,
+}
+
+impl StateChange {
+    pub(super) fn between<T: LockTable + ?Sized>(before: &Rows, after: &Rows) -> Self {
+        let has_changed =
+            |row: &&Row| is_state_slot(row.grant.slot) && before.get(&row.grant.slot) != Some(row);
+        let mut changed = Vec::from_iter(after.values().filter(has_changed));
+        // The journal comes before the schedule, because it is the row that others compete for, and
+        // a run that the schedule already has is not recorded again. The coverage comes last,
+        // because it hands its gaps over to the journal. With one order, chains cannot deadlock.
+        changed.sort_by_key(|row| row.grant.slot == COVERAGE_SLOT);
+        let write = |row: &Row| {
+            let stored = before.get(&row.grant.slot);
+            Write {
+                row: row.clone(),
+                statement: write_state::<T>(row, stored),
+                is_insert: stored.is_none(),
+            }
+        };
+        let removed = before
+            .values()
+            .filter(|row| !after.contains_key(&row.grant.slot));
+        Self {
+            writes: changed.into_iter().map(write).collect(),
+            removed: removed.map(|row| row.grant.clone()).collect(),
+        }
+    }
+
+    /// Only the first write of a chain may be an insert. A later one would wait for MariaDB's
+    /// auto-increment lock while it holds the lock of a row.
+    pub(super) fn can_be_chained(&self) -> bool {
+        self.removed.is_empty() && !self.writes.iter().skip(1).any(|write| write.is_insert)
+    }
+
+    /// Adds the chain to a transaction. Returns its last write, and a condition that holds if all
+    /// have taken effect.
+    pub(super) fn chain<T: LockTable + ?Sized>(
+        &self,
+        packet: &mut Packet,
+    ) -> (Option<Handle>, String) {
+        let mut last = None;
+        let mut condition = "TRUE".to_owned();
+        for Write { row, statement, .. } in &self.writes {
+            last = Some(match last {
+                None => packet.push(statement),
+                Some(_) => packet.push(format!("{statement} AND {condition}")),
+            });
+            condition = T::was_written(row, packet);
+        }
+        (last, condition)
+    }
+
+    /// Returns whether all has been stored, or another host has changed one of the rows.
+    pub(super) fn store<T: LockTable + ?Sized>(&self, table: &mut T) -> Result<bool> {
+        if self.writes.len() > 1 && self.can_be_chained() {
+            return self.store_as_chain(table);
+        }
+        for write in &self.writes {
+            if table.execute(&write.statement)? == 0 {
+                return Ok(false);
+            }
+        }
+        for grant in &self.removed {
+            table.execute(&T::SQL.delete_locks(&T::SQL.of_grant(grant)))?;
+        }
+        Ok(true)
+    }
+
+    fn store_as_chain<T: LockTable + ?Sized>(&self, table: &mut T) -> Result<bool> {
+        let [begin, commit] = match T::BEGIN_AND_COMMIT {
+            Some(statements) => statements.map(|statement| Some(statement.to_owned())),
+            None => [None, None],
+        };
+        let mut packet = Packet::default();
+        packet.extend(begin);
+        let (last, _) = self.chain::<T>(&mut packet);
+        packet.extend(commit);
+        let results = table.exchange(&packet).into_results();
+        if results.is_err() && T::BEGIN_AND_COMMIT.is_some() {
+            // Do not leave a transaction open.
+            table.disconnect();
+        }
+        let results = results?;
+        let last = last.and_then(|Handle(position)| results.get(position));
+        Ok(last.is_some_and(|result| result.affected > 0))
+    }
+}
+
+/// Writes a state row, unless somebody has changed it since it was `before`.
+fn write_state<T: LockTable + ?Sized>(row: &Row, before: Option<&Row>) -> String {
+    let sql = T::SQL;
+    let mut values = sql.claimant_columns(&row.claimant);
+    values.extend([
+        ("ttl_ms", sql.millis(row.ttl)),
+        // No version shows or obeys a block that has ended, and no `gc` deletes a row
+        // before `keep_until`, even one that knows no schedules.
+        ("state", "'blocked'".to_owned()),
+        ("expire_at", "0".to_owned()),
+        ("keep_until", i64::MAX.to_string()),
+    ]);
+    if before.is_none_or(|before| before.grant != row.grant) {
+        values.push(("owner_id", sql.text(row.grant.owner.as_str())));
+        values.push(("acquired_at", T::ACQUIRED_NOW.to_owned()));
+    }
+    let Some(before) = before else {
+        values.extend([
+            ("lock_key", sql.text(row.grant.key.as_str())),
+            ("slot", row.grant.slot.to_string()),
+            ("token", row.grant.token.to_string()),
+            ("slots", "0".to_owned()),
+            ("kind", "'run'".to_owned()),
+        ]);
+        return T::insert_once(values);
+    };
+    let (table, changes) = (sql.table("lock"), assign(&values));
+    let which = sql.of_grant(&before.grant);
+    let same_note = sql.has_note_of(before);
+    format!("UPDATE {table} SET {changes} WHERE {which} AND {same_note}")
+}

@@ -1,0 +1,155 @@
+//! What scheduled jobs and their monitoring cost the database's owner.
+
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal::SIGTERM;
+
+use crate::support::dblock::Dblock;
+use crate::support::server::{Server, query_on};
+use crate::support::store::TestStore;
+use crate::support::wait;
+
+fn hourly(store: &TestStore<'_>, key: &str) -> Dblock {
+    store.run(key).args(["--every", "1h"])
+}
+
+/// Returns the round trips of a scheduled run whose key is known.
+fn round_trips(store: &TestStore<'_>) -> usize {
+    let (url, proxy) = store.proxy();
+    // On a busy machine, a longer lease may ask whether the server has room.
+    let run = |job| hourly(store, "k").args(["--ttl", "9s", "--", job]);
+    run("false").run().code(1);
+    run("true").env("DBLOCK_URL", url).run().code(0).quiet();
+    let runs =
+        store.query("SELECT status FROM dblock_history WHERE due IS NOT NULL ORDER BY token");
+    assert_eq!(runs, [["1"], ["0"]]);
+    proxy.turns()
+}
+
+#[test]
+fn a_scheduled_run_takes_eight_round_trips_on_mariadb() {
+    assert_eq!(round_trips(&TestStore::on_server()), 8);
+}
+
+#[test]
+fn a_scheduled_run_takes_nine_round_trips_on_postgres() {
+    assert_eq!(round_trips(&TestStore::postgres()), 9);
+}
+
+/// Checks that a run succeeds in silence, that it counts, and that its key is free.
+#[track_caller]
+fn assert_success_is_recorded(store: &TestStore<'_>) {
+    for (key, option) in [("scheduled", "--every=1h"), ("once", "--once")] {
+        let run = || {
+            store
+                .run(key)
+                .args([option, "--ttl=10s", "-q"])
+                .job("echo ran")
+                .run()
+        };
+        run().code(0).quiet().stdout("ran\n");
+        run().code(0).stdout("");
+    }
+    let schedule = store.query("SELECT note FROM dblock_lock WHERE slot = 65534");
+    assert!(schedule[0][0].contains(r#""done":true"#), "{schedule:?}");
+    let held = store.query("SELECT lock_key FROM dblock_lock WHERE state = 'held'");
+    assert!(held.is_empty(), "{held:?}");
+}
+
+#[test]
+fn a_history_that_refuses_its_row_does_not_undo_a_success() {
+    for store in [TestStore::on_server(), TestStore::postgres()] {
+        store.query("ALTER TABLE dblock_history ADD CONSTRAINT never CHECK (pid = 0)");
+        assert_success_is_recorded(&store);
+    }
+}
+
+#[test]
+fn a_locked_history_does_not_undo_a_success_on_mariadb() {
+    let server = Server::start();
+    let store = TestStore::on(&server);
+    let mut backup = server.connect().expect("a connection");
+    let lock = format!(
+        "LOCK TABLES {}.dblock_history READ",
+        store.database().name()
+    );
+    query_on(&mut backup, &lock).expect("a lock");
+    assert_success_is_recorded(&store);
+}
+
+#[test]
+fn the_starts_of_a_host_take_turns_and_stuck_ones_only_slow_them_down() {
+    let store = TestStore::on_server();
+    let (url, proxy) = store.proxy();
+    let start = |key: &str| {
+        let run = hourly(&store, key).args(["--connect-timeout", "1m"]);
+        run.env("DBLOCK_URL", &url).job("echo ran").start()
+    };
+    proxy.hold();
+    let began = Instant::now();
+    let hosts = Vec::from_iter((0..12).map(|number| start(&format!("job-{number}"))));
+    wait::until("five connections", || {
+        wait::check(proxy.connections() >= 5, proxy.connections().to_string())
+    });
+    // Two more go ahead each time that those before them have been stuck for three seconds.
+    assert!(began.elapsed() >= Duration::from_secs(3));
+
+    let last = start("last");
+    last.signal(SIGTERM);
+    last.wait().signal(SIGTERM);
+    proxy.pass();
+    for host in hosts {
+        host.wait().code(0).quiet().stdout("ran\n");
+    }
+}
+
+#[test]
+fn alert_finds_a_failing_job_among_more_old_keys_than_it_reads() {
+    let store = TestStore::embedded();
+    store.run("build").job("true").run().code(0);
+    store.query(
+        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1200) \
+         INSERT INTO dblock_history (token, owner_id, lock_key, slot, kind, host, pid, user_name, \
+         command, outcome, status, ended_at, held_ms, renewals, hearsay) \
+         SELECT i, 'o', 'build-' || i, 0, 'run', 'h', 1, 'u', 'c', 'exited', 0, i, 1, 0, 0 FROM n",
+    );
+    for _ in 0..2 {
+        store.run("sync").job("false").run().code(1);
+    }
+    let alert = store.dblock().arg("alert").run().code(0);
+    assert!(alert.text().starts_with("sync: FAILING"), "{alert:?}");
+    let all = store.dblock().args(["status", "--all"]).run().code(0);
+    assert_eq!(all.text().matches("build-").count(), 1200);
+}
+
+#[test]
+fn watching_reads_no_old_skip_counters_on_mariadb() {
+    let server = Server::start();
+    let store = TestStore::on(&server);
+    let gate = store.gate();
+    let mut holder = hourly(&store, "k")
+        .job(&format!("echo $$; {}", gate.wait()))
+        .start();
+    holder.job();
+    store.run("k").job("true").run().code(75);
+    store.query(
+        "INSERT INTO dblock_skip (lock_key, hour_at, cause, token, skips, in_a_row, last_at) \
+         SELECT lock_key, hour_at - seq * 3600000, cause, 1, 9, 9, last_at - seq * 3600000 \
+         FROM dblock_skip, seq_1_to_8760",
+    );
+    let rows_read = || server.status("Rows_read").expect("a counter");
+    for command in ["alert", "status", "metrics k"] {
+        let before = rows_read();
+        let output = store.dblock().args(command.split(' ')).run().code(0);
+        let read = rows_read() - before;
+        assert!(read < 200, "{command} has read {read} rows");
+        if command == "metrics k" {
+            assert!(
+                output.text().contains("skips_in_a_row{key=\"k\"} 1\n"),
+                "{output:?}"
+            );
+        }
+    }
+    gate.open();
+    holder.wait().code(0);
+}
