@@ -31,6 +31,8 @@ pub(super) struct ReconnectingClient {
     has_queue_lock: bool,
     /// The settings that the server has refused so far.
     pub(super) lacks: Lacks,
+    /// False on Galera: see [`session::IS_IN_TRANSACTION`]. The first attempt at a key finds it out.
+    pub(super) has_reliable_transactions: Option<bool>,
     /// What the packets need of a member of a group, for the time being.
     need: GroupNeed,
     activity: Arc<Activity>,
@@ -51,6 +53,7 @@ impl ReconnectingClient {
             early_error: None,
             has_queue_lock: false,
             lacks: Lacks::default(),
+            has_reliable_transactions: None,
             need: GroupNeed::Nothing,
             activity: Arc::default(),
         }

@@ -48,7 +48,8 @@ pub(super) fn writer_exclusion(request: &Request) -> Option<WriterExclusion> {
     let inserted = format!("{row} AND owner_id=''");
     // A cluster finds conflicts only between rows that have changed.
     let lock = lock_row(key, exclusive_slot, "renewals=renewals+1");
-    let undo = format!("UPDATE dblock_lock SET renewals=renewals-1 WHERE {row}");
+    // The first statement may have been rolled back: see `IS_IN_TRANSACTION`.
+    let undo = format!("UPDATE dblock_lock SET renewals=renewals-1 WHERE {row} AND renewals>0");
     Some(WriterExclusion {
         check: assertion(
             "free",
@@ -88,6 +89,10 @@ impl LockTable for ReconnectingClient {
     const ACQUIRED_NOW: &str = "UTC_TIMESTAMP(3)";
 
     const BEGIN_AND_COMMIT: Option<[&str; 2]> = Some([BEGIN, COMMIT]);
+
+    fn can_combine(&self) -> bool {
+        self.has_reliable_transactions == Some(true)
+    }
 
     /// A binary log of statements can replicate a variable, but not `ROW_COUNT()` itself.
     fn was_written(_: &Row, packet: &mut Packet) -> String {

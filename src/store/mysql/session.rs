@@ -125,6 +125,10 @@ pub(super) fn unless_galera(call: &str, lacks: Lacks) -> String {
     format!("IF({MYSQL_WITH_GALERA}{is_on},NULL,{call})")
 }
 
+/// Selects 0 if MariaDB has no open transaction. When a Galera node aborts one between two statements
+/// of a packet, it may report no error: the rest then runs without a transaction, and COMMIT succeeds.
+pub(super) const IS_IN_TRANSACTION: &str = "SELECT 1 /*M! AND @@in_transaction */";
+
 /// Shows the server's sessions and their statements. An account always sees its own.
 pub(super) const SHOW_SESSIONS: &str = "SHOW FULL PROCESSLIST";
 

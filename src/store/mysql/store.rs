@@ -9,6 +9,7 @@ use super::locks::WriterExclusion;
 use super::queue::{self, Queue};
 use super::row_lock::{self, RowLock};
 use super::schema::{self, Described, Missing};
+use super::session::{IS_IN_TRANSACTION, unless_galera};
 use super::sql::{ASSERTION_FAILED, BEGIN, COMMIT, NOW, SQL};
 use super::{blockers, doctor, examine, history, locks};
 use crate::lock::{
@@ -73,9 +74,13 @@ struct AttemptHandles {
     /// The expired lease that the attempt replaces, for the history.
     expired: Option<Handle>,
     insert: Handle,
+    /// Shows whether the transaction was still open after the insert.
+    is_intact: Handle,
     commit: Handle,
     /// The key's rows after the commit.
     rows: Handle,
+    /// Shows whether transactions can be relied on, until that is known.
+    is_reliable: Option<Handle>,
 }
 
 impl MysqlStore {
@@ -153,8 +158,14 @@ impl MysqlStore {
         let expired = (self.history != HistoryMode::Off).then(|| packet.push(expired));
         packet.push(clear);
         let insert = packet.push(insert);
+        let is_intact = packet.push(IS_IN_TRANSACTION);
         let commit = packet.push(COMMIT);
         let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
+        let is_reliable = self
+            .client
+            .has_reliable_transactions
+            .is_none()
+            .then(|| packet.push(format!("SELECT {}", unless_galera("1", self.client.lacks))));
         if self.queue.keeps_queue_lock() && !self.client.has_queue_lock() {
             packet.push(queue::take_queue_lock(key, self.client.lacks));
         }
@@ -165,8 +176,10 @@ impl MysqlStore {
             begin,
             expired,
             insert,
+            is_intact,
             commit,
             rows,
+            is_reliable,
         };
         (packet, handles)
     }
@@ -236,7 +249,18 @@ impl MysqlStore {
             schema::check_tokens(&mut self.client)?;
         }
         exchange.answer(handles.commit)?;
-        self.read_grant(request, exchange, handles.rows, handles.expired)
+        let is_true = |result: &StatementResult| result.cell(0) == Some(1);
+        if let Some(result) = handles.is_reliable.and_then(|query| exchange.get(query)) {
+            self.client.has_reliable_transactions = Some(is_true(result));
+        }
+        let is_intact = exchange.get(handles.is_intact).is_some_and(is_true);
+        Ok(
+            match self.read_grant(request, exchange, handles.rows, handles.expired)? {
+                // Its token was drawn without the row's lock, and may be older than another holder's.
+                Acquired::Granted(grant) if !is_intact => Acquired::Contested(grant, Vec::new()),
+                answer => answer,
+            },
+        )
     }
 
     /// Acquires the lease, unless it only seems expired: a holder of version 0.1 has another kind
@@ -270,7 +294,7 @@ impl MysqlStore {
         expired: Option<Handle>,
     ) -> Result<Acquired> {
         let found = match exchange.answer(rows).and_then(holders) {
-            // A Galera node may refuse the first query after a commit that others have delayed.
+            // A Galera node may refuse the first query after a commit, which may not have happened.
             Err(StoreError::Transient(_)) => self.latest_holders(&request.key),
             Ok(_) if self.client.lacks.group == Group::Member => {
                 let explain = |error| format!("{error}; this member of the group may be behind");
@@ -601,7 +625,7 @@ impl SqlStore for MysqlStore {
             );
         }
         let has_entries = !entries.is_empty();
-        let is_transaction = has_entries || last.is_some();
+        let is_transaction = (has_entries || last.is_some()) && self.client.can_combine();
         // One commit for all. The key's row comes last, so that a locked history does
         // not make others wait for this row as well.
         let mut packet = Packet::default();

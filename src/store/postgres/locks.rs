@@ -128,6 +128,10 @@ impl LockTable for ReconnectingClient {
 
     const BEGIN_AND_COMMIT: Option<[&str; 2]> = None;
 
+    fn can_combine(&self) -> bool {
+        true
+    }
+
     /// Each write gives the row a new owner id or a new note.
     fn was_written(row: &Row, _: &mut Packet) -> String {
         let slot = SQL.of_slot(&row.grant.key, row.grant.slot);

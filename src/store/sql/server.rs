@@ -24,6 +24,9 @@ pub(crate) trait LockTable: Tables + SqlClient {
     /// The statements around a transaction, unless the client adds them to each packet.
     const BEGIN_AND_COMMIT: Option<[&str; 2]>;
 
+    /// Returns whether writes that could each commit by themselves may share a transaction.
+    fn can_combine(&self) -> bool;
+
     /// Returns a condition that holds if the packet's last statement has succeeded in writing `row`.
     fn was_written(row: &Row, packet: &mut Packet) -> String;
 

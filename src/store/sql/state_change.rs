@@ -76,7 +76,7 @@ impl StateChange {
 
     /// Returns whether all has been stored, or another host has changed one of the rows.
     pub(super) fn store<T: LockTable + ?Sized>(&self, table: &mut T) -> Result<bool> {
-        if self.writes.len() > 1 && self.can_be_chained() {
+        if self.writes.len() > 1 && self.can_be_chained() && table.can_combine() {
             return self.store_as_chain(table);
         }
         for write in &self.writes {

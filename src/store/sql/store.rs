@@ -208,7 +208,7 @@ impl<S: SqlStore> Records for S {
         rule: &(dyn Fn(&mut Rows, Now) + Sync),
     ) -> Result<bool> {
         // After a failure, separate steps get the success recorded even if the rest keeps failing.
-        if !mem::take(&mut self.state().may_combine_release) {
+        if !mem::take(&mut self.state().may_combine_release) || !self.client().can_combine() {
             return Ok(false);
         }
         let grant = &entry.grant;
