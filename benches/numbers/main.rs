@@ -17,6 +17,7 @@
     reason = "the report is what a benchmark is for"
 )]
 
+mod daily;
 mod exchanges;
 mod memory;
 mod report;
@@ -45,6 +46,7 @@ const GROUPS: &[Group] = &[
     ("stores", stores::measure),
     ("memory", memory::measure),
     ("exchanges", exchanges::measure),
+    ("daily", daily::measure),
     ("due-time", statements::due_time),
     ("waiters", statements::many_waiters),
 ];

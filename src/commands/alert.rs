@@ -16,13 +16,13 @@ use self::ledger_lock::LedgerLock;
 use self::outage::OutageMark;
 use self::receiver::{Receiver, Undelivered};
 use super::ledgers::{self, StoredLedger};
-use super::listing::{RowFilter, survey_with_output};
+use super::listing::{RowFilter, read_runs, survey_with_output};
 use super::session::{Session, TOLERATED_OUTAGE};
 use crate::cli::AlertArgs;
 use crate::config::ConfigError;
 use crate::exit::{Exit, Status};
 use crate::health::{KeyUpdate, Overview, updates_for};
-use crate::lock::{Holder, State};
+use crate::lock::{Holder, Key, State};
 use crate::output::{self, Console};
 use crate::records::Ledger;
 use crate::schedule::{self, ScheduleState};
@@ -153,7 +153,8 @@ impl Alert {
     fn report(&mut self) -> Result<Round, Error> {
         let key = self.receiver.key.clone();
         let stored = ledgers::read(&mut self.session, &key)?;
-        let updates = updates_for(&key, &stored.ledger.entries(), &self.survey()?, stored.now);
+        let known = stored.ledger.entries();
+        let updates = updates_for(&key, &known, &self.survey(known.keys())?, stored.now);
         // If a host has died with the lock, it is taken over, or its lease would stay in `status`.
         if updates.is_empty() && stored.outdated.is_empty() && self.session.rows(&key)?.is_empty() {
             self.deliver(&[], || {})?;
@@ -175,11 +176,17 @@ impl Alert {
         }
     }
 
-    fn survey(&mut self) -> Result<Overview, Error> {
-        let overview = survey_with_output(&mut self.session, &self.filter)?;
+    /// Reads the keys that may be in trouble, and those that the receiver knows of.
+    fn survey<'a>(&mut self, known: impl Iterator<Item = &'a Key>) -> Result<Overview, Error> {
+        let mut overview = survey_with_output(&mut self.session, &self.filter)?;
         if let Some(gap) = &overview.gap {
             // Keys in trouble would seem to have recovered.
             return Err(StoreError::Unavailable(format!("cannot read {gap}")).into());
+        }
+        if overview.omits_old_keys {
+            let is_unread = |key: &&Key| !overview.has(key) && !overview.pasts.contains_key(key);
+            let unread = Vec::from_iter(known.filter(is_unread).cloned());
+            read_runs(&mut self.session, &unread, &mut overview)?;
         }
         Ok(overview)
     }

@@ -195,11 +195,8 @@ impl Session {
     /// Returns how many attempts found a key busy since it was last granted.
     pub(super) fn skipped_in_a_row(&mut self, key: &Key) -> Result<u64, Error> {
         let keys = [key.clone()];
-        if self.ask(|store| store.skips(&keys, None, 1))?.is_empty() {
-            return Ok(0);
-        }
         let last = Query::last(key, Ends::All);
-        let ended = self.ask(|store| store.history(&last))?;
+        let ended = self.optional(|store| store.history(&last))?;
         let held = self.rows(key)?;
         let reach = reach_of_skips(&held, &ended);
         let counters = self.ask(|store| store.skips(&keys, reach, COUNTERS))?;

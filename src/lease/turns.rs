@@ -15,7 +15,7 @@ use crate::system::clock::{self, Tick};
 use crate::system::signals::Sig;
 use crate::system::turnstile::Turnstile;
 
-/// The longest wait for a turn. It is well within the shortest default grace of a crontab line.
+/// The longest wait for a turn.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// How often a waiter looks at the places that it does not watch.
@@ -58,7 +58,7 @@ impl Turns {
         events: &mut Events,
         mut ends: impl FnMut(&Incoming) -> Option<Sig>,
     ) -> io::Result<Option<Sig>> {
-        let give_up = clock::now() + WAIT_MAX.min(due.wait_limit() / 2);
+        let give_up = clock::now() + WAIT_MAX.min(due.slack());
         while !self.try_take() && clock::now() < give_up {
             let until = give_up.min(clock::now() + LOOK_AGAIN);
             let happened = events.wait(Some(until), self.turnstile.bell())?;

@@ -293,6 +293,11 @@ impl Due {
         self.remaining() / 2
     }
 
+    /// Returns how long a start can be put off, and still be on time and able to wait for the key.
+    pub(crate) fn slack(&self) -> Duration {
+        self.wait_limit().min(self.grace()) / 2
+    }
+
     /// Returns the lifetime of a `done` row, counted from the grant. It shrinks after a long
     /// wait, so that the row does not suppress the next invocation.
     pub(crate) fn success_lasts(&self, waited: Duration) -> Duration {

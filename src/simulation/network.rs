@@ -84,8 +84,13 @@ impl World {
     pub(super) fn serve(&mut self, id: usize, call: Call, back: Option<(Tick, Duration)>) {
         let reply = call.clone().make(&mut MemoryStore(&mut self.memory));
         self.check_reply(id, &call, &reply);
-        if let Call::CheckIn(start) = &call {
-            self.runs[id].truth.announced |= matches!(start.stage, Stage::Granted(_));
+        let truth = &mut self.runs[id].truth;
+        if let Call::CheckIn(start) = &call
+            && let Stage::Granted(token) = start.stage
+            && token.0 > truth.announced_token
+        {
+            truth.announcements += 1;
+            truth.announced_token = token.0;
         }
         if let Some((sent, delay)) = back {
             self.after(delay, id, Happening::Wake(Event::Answer(sent, reply)));

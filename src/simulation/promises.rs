@@ -131,9 +131,12 @@ impl World {
             ),
             Refusal::Skipped(SkipReason::OutOfTries(count), _) => {
                 // The store cannot tell whether a host died before or after its job started.
-                let is_unproven = |other: &&Run| other.truth.announced && other.job.is_none();
-                let unproven = self.runs.iter().filter(is_unproven);
-                let failures = serving().chain(unproven).count();
+                // Nor can it tell that from a host that was paused until its lease had expired.
+                let unproven = self.runs.iter().map(|other| {
+                    let jobs = usize::from(other.job.is_some());
+                    other.truth.announcements.saturating_sub(jobs)
+                });
+                let failures = serving().count() + unproven.sum::<usize>();
                 ("each failure counts once", failures >= usize::from(*count))
             }
             Refusal::Skipped(SkipReason::Running, _) if self.options.is_ordinary => (

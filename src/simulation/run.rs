@@ -52,8 +52,9 @@ pub(super) struct Truth {
     /// Any fault has hit it.
     pub(super) troubled: bool,
     pub(super) signalled: bool,
-    /// The store has recorded that its job is about to start.
-    pub(super) announced: bool,
+    /// How often the store has recorded that its job is about to start, and for which token last.
+    pub(super) announcements: usize,
+    pub(super) announced_token: u64,
     /// What an operator has done to its lease.
     pub(super) revoked: bool,
     pub(super) removed: bool,

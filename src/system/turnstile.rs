@@ -13,9 +13,10 @@ use nix::sys::socket::{
     AddressFamily, Backlog, SockFlag, SockType, UnixAddr, bind, connect, getsockopt, listen,
     socket, sockopt,
 };
-use nix::unistd::geteuid;
+use nix::unistd::{Pid, geteuid};
 
 use super::clock::Tick;
+use super::processes::Entry;
 
 /// How many processes may be inside.
 const INSIDE_MAX: usize = 2;
@@ -72,6 +73,12 @@ impl Turnstile {
                 inside.push(place);
             }
             if inside.len() == INSIDE_MAX {
+                if self.watched.is_none() {
+                    // The time of all occupants runs from now on, and not for one pair after another.
+                    for spare in place + 1..PLACES {
+                        self.has_active_occupant(spare, now);
+                    }
+                }
                 // The waiters spread over the places, so that each one that leaves wakes some.
                 self.watched = fastrand::choice(inside);
                 return false;
@@ -106,24 +113,27 @@ impl Turnstile {
         Ok(listener)
     }
 
-    /// Anybody can take the name of a place, so only a process of this user counts.
     fn has_active_occupant(&mut self, place: usize, now: Tick) -> bool {
         self.occupants[place].take_if(|occupant| occupant.has_left());
         if self.occupants[place].is_none() {
-            self.occupants[place] = self.connect_to_own_user(place).map(|connection| Occupant {
-                connection,
-                seen_at: now,
-            });
+            self.occupants[place] = self.meet_occupant(place, now);
         }
         let occupant = self.occupants[place].as_ref();
         occupant.is_some_and(|occupant| now - occupant.seen_at < STUCK)
     }
 
-    fn connect_to_own_user(&self, place: usize) -> Option<OwnedFd> {
+    /// Anybody can take the name of a place, so only a process of this user counts. Nor does one
+    /// that is stopped, which every newcomer would otherwise wait for.
+    fn meet_occupant(&self, place: usize, now: Tick) -> Option<Occupant> {
         let connection = new_socket().ok()?;
         connect(connection.as_raw_fd(), &self.address(place).ok()?).ok()?;
         let peer = getsockopt(&connection, sockopt::PeerCredentials).ok()?;
-        (peer.uid() == geteuid().as_raw()).then_some(connection)
+        let is_stopped = || Entry::of(Pid::from_raw(peer.pid())).is_some_and(|it| it.is_stopped());
+        let counts = peer.uid() == geteuid().as_raw() && !is_stopped();
+        counts.then_some(Occupant {
+            connection,
+            seen_at: now,
+        })
     }
 
     fn address(&self, place: usize) -> nix::Result<UnixAddr> {
@@ -178,6 +188,13 @@ mod tests {
         assert_eq!(entered, [true, true, false, false, false]);
         let entered = all.each_mut().map(|one| one.try_enter(at(3)));
         assert_eq!(entered, [true, true, true, true, false]);
+
+        let mut newcomer = Turnstile {
+            name: all[0].name.clone(),
+            ..Turnstile::new("")
+        };
+        assert!(!newcomer.try_enter(at(60)));
+        assert!(newcomer.try_enter(at(63)));
     }
 
     #[test]

@@ -4,6 +4,7 @@ use wildmatch::WildMatch;
 
 use super::former_keys::FormerKeys;
 use crate::cli::StatusArgs;
+use crate::commands::destination::screen;
 use crate::health::{Overview, Past};
 use crate::lock::{Holder, Key, State};
 use crate::schedule::ScheduleState;
@@ -24,10 +25,12 @@ pub(in crate::commands) struct RowFilter {
 
 impl RowFilter {
     pub(in crate::commands) fn of(args: &StatusArgs) -> Self {
+        // Only a terminal lists healthy ones, and a person who looks for some has to find them.
+        let is_search = (args.r#match.is_some() || args.host.is_some()) && screen().is_some();
         let former_keys = if args.check || args.expired {
             // They raise no alarm, and may be so many that a monitoring system would give up.
             FormerKeys::None
-        } else if args.all {
+        } else if args.all || is_search {
             FormerKeys::All
         } else {
             FormerKeys::Relevant

@@ -31,6 +31,11 @@ const DEADLOCK: &str = "1213";
 /// The error number of ER_BAD_FIELD_ERROR.
 const NO_COLUMN: &str = "1054";
 
+/// A success is not recorded while its transaction waits for a fence or a locked history. MariaDB can
+/// refuse to wait, and MySQL waits for a second at least. The next packet restores the limits.
+const IMPATIENT: &str =
+    "SET SESSION innodb_lock_wait_timeout=1 /*M!100300 -1 */, lock_wait_timeout=1 /*M!100300 -1 */";
+
 #[derive(Debug)]
 pub(super) struct MysqlStore {
     client: ReconnectingClient,
@@ -629,6 +634,9 @@ impl SqlStore for MysqlStore {
         // One commit for all. The key's row comes last, so that a locked history does
         // not make others wait for this row as well.
         let mut packet = Packet::default();
+        if last.is_some() {
+            packet.push(IMPATIENT);
+        }
         if is_transaction {
             packet.push(BEGIN);
         }
@@ -662,7 +670,9 @@ impl SqlStore for MysqlStore {
                 self.client.disconnect();
             }
             let history_failed = exchange.stopped.is_some_and(|at| insertions.contains(&at));
-            if history_failed {
+            // A history that is only busy gets its usual time in the next attempt.
+            let was_impatient = last.is_some() && error.is_retryable();
+            if history_failed && !was_impatient {
                 let retries_at_once = self.leave_history_out(&error);
                 if retries_at_once {
                     return self.release_after(last, grant, end, entry);

@@ -172,7 +172,8 @@ impl PostgresStore {
         if self.client.database.locks_session {
             packet.push(session_lock::UNLOCK);
         }
-        if !entries.is_empty() {
+        // Nor may a fence keep a success from being recorded.
+        if !entries.is_empty() || last.is_some() {
             packet.push(IMPATIENT);
         }
         // The key's row comes last, so that nobody else waits for a locked history.
@@ -200,8 +201,11 @@ impl PostgresStore {
             exchange.get(vacated).is_none() && exchange.code.as_deref() == Some(LOCKED);
         let has_failed = |entry| was_impatient || exchange.failed_at(entry).is_some();
         if recorded.into_iter().any(has_failed) {
-            // A failing history must not keep the lock held, fail the release or undo a success.
-            let was_held = self.end_lease(last, grant, end, &[])?;
+            if last.is_some() {
+                return Ok(false);
+            }
+            // A failing history must neither keep the lock held nor fail the release.
+            let was_held = self.end_lease(None, grant, end, &[])?;
             self.client.exchange_all(entries).ok();
             return Ok(was_held);
         }

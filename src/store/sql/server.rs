@@ -7,7 +7,6 @@ use std::time::Duration;
 use super::columns::Columns;
 use super::dialect::Assignment;
 use super::packet::{Packet, SqlClient, StatementResult};
-use super::state_change::StateChange;
 use super::tables::{Tables, page};
 use crate::lock::rules::Rows;
 use crate::lock::{
@@ -36,31 +35,6 @@ pub(crate) trait LockTable: Tables + SqlClient {
     /// Returns the statement that inserts a row unless the slot has one.
     fn insert_once(row: Vec<Assignment>) -> String;
 
-    /// Applies a rule to the state rows of a key, without keeping one locked meanwhile. The rule
-    /// sees all rows of the key. It is applied again if another host has changed one of them.
-    /// `known` are the rows if they have just been read.
-    fn change_state<T>(
-        &mut self,
-        key: &Key,
-        mut known: Option<KeyRows>,
-        rule: impl Fn(&mut Rows, Now) -> T,
-    ) -> Result<T> {
-        for _ in 0..ATTEMPTS {
-            let KeyRows { rows: before, now } = match known.take() {
-                Some(known) => known,
-                None => self.read_key(key)?,
-            };
-            let mut rows = before.clone();
-            let answer = rule(&mut rows, now);
-            if StateChange::between::<Self>(&before, &rows).store(self)? {
-                return Ok(answer);
-            }
-        }
-        Err(StoreError::Transient(format!(
-            "other hosts keep changing the state of \"{key}\""
-        )))
-    }
-
     fn read_key(&mut self, key: &Key) -> Result<KeyRows> {
         let found = self.ask(Self::select_locks(&Self::SQL.of_keys([key])))?;
         if let Some(rows) = KeyRows::read(&found)? {
@@ -87,9 +61,6 @@ pub(crate) trait LockTable: Tables + SqlClient {
         Ok(self.ask(format!("SELECT {}", Self::SQL.clock))?.cell(0))
     }
 }
-
-/// How often a change is retried because other hosts have changed the same row.
-const ATTEMPTS: u32 = 20;
 
 /// All rows of a key at one moment.
 #[derive(Debug)]

@@ -6,10 +6,38 @@
 
 use super::dialect::assign;
 use super::packet::{Handle, Packet};
-use super::server::LockTable;
+use super::server::{KeyRows, LockTable};
 use crate::lock::rules::Rows;
-use crate::lock::{COVERAGE_SLOT, Grant, Row, is_state_slot};
-use crate::store::Result;
+use crate::lock::{COVERAGE_SLOT, Grant, Key, Now, Row, is_state_slot};
+use crate::store::{Result, StoreError};
+
+/// How often a change is retried because other hosts have changed the same row.
+const ATTEMPTS: u32 = 20;
+
+/// Applies a rule to the state rows of a key, without keeping one locked meanwhile. The rule
+/// sees all rows of the key. It is applied again if another host has changed one of them.
+/// `known` are the rows if they have just been read.
+pub(super) fn change_state<L: LockTable, T>(
+    table: &mut L,
+    key: &Key,
+    mut known: Option<KeyRows>,
+    rule: impl Fn(&mut Rows, Now) -> T,
+) -> Result<T> {
+    for _ in 0..ATTEMPTS {
+        let KeyRows { rows: before, now } = match known.take() {
+            Some(known) => known,
+            None => table.read_key(key)?,
+        };
+        let mut rows = before.clone();
+        let answer = rule(&mut rows, now);
+        if StateChange::between::<L>(&before, &rows).store(table)? {
+            return Ok(answer);
+        }
+    }
+    Err(StoreError::Transient(format!(
+        "other hosts keep changing the state of \"{key}\""
+    )))
+}
 
 #[derive(Debug)]
 pub(super) struct StateChange {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::packet::{Exchange, Handle, Packet, SqlClient, StatementResult};
 use super::server::{KeyRows, LockTable, holders, read_as, read_row, turn_to_trim};
-use super::state_change::StateChange;
+use super::state_change::{StateChange, change_state};
 use super::tables::Tables;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{
@@ -155,7 +155,7 @@ pub(in crate::store) trait SqlStore:
     fn note_release(&mut self, key: &Key, entry: &Entry) {
         if self.state().is_scheduled || entry.every.is_some() {
             let rule = |rows: &mut _, now| schedule::note_unscheduled(rows, entry, now);
-            self.client().change_state(key, None, rule).ok();
+            change_state(self.client(), key, None, rule).ok();
         }
     }
 }
@@ -192,7 +192,8 @@ impl<S: SqlStore> Records for S {
     ) -> Result<Vec<T>> {
         let is_deciding = amendment == Amendment::Decision && self.state().is_undecided;
         let known = self.state().rows_at_grant.take().filter(|_| is_deciding);
-        let answer = self.for_state(is_deciding, |client| client.change_state(key, known, rule))?;
+        let answer =
+            self.for_state(is_deciding, |client| change_state(client, key, known, rule))?;
         match amendment {
             Amendment::Decision => self.state().is_undecided = false,
             Amendment::EndOfRun => self.state().is_scheduled = false,

@@ -14,26 +14,31 @@ fn hourly(store: &TestStore<'_>, key: &str) -> Dblock {
 }
 
 /// Returns the round trips of a scheduled run whose key is known.
-fn round_trips(store: &TestStore<'_>) -> usize {
+fn round_trips(store: &TestStore<'_>, key: &str) -> usize {
     let (url, proxy) = store.proxy();
     // On a busy machine, a longer lease may ask whether the server has room.
-    let run = |job| hourly(store, "k").args(["--ttl", "9s", "--", job]);
+    let run = |job| hourly(store, key).args(["--ttl", "9s", "--", job]);
     run("false").run().code(1);
     run("true").env("DBLOCK_URL", url).run().code(0).quiet();
-    let runs =
-        store.query("SELECT status FROM dblock_history WHERE due IS NOT NULL ORDER BY token");
+    let runs = store.query(&format!(
+        "SELECT status FROM dblock_history WHERE lock_key = '{key}' AND due IS NOT NULL \
+         ORDER BY token"
+    ));
     assert_eq!(runs, [["1"], ["0"]]);
     proxy.turns()
 }
 
 #[test]
 fn a_scheduled_run_takes_eight_round_trips_on_mariadb() {
-    assert_eq!(round_trips(&TestStore::on_server()), 8);
+    assert_eq!(round_trips(&TestStore::on_server(), "k"), 8);
 }
 
 #[test]
-fn a_scheduled_run_takes_nine_round_trips_on_postgres() {
-    assert_eq!(round_trips(&TestStore::postgres()), 9);
+fn a_scheduled_run_takes_ten_round_trips_on_postgres() {
+    // One release in sixteen also looks for old history.
+    let store = TestStore::postgres();
+    let counts = (0..6).map(|number| round_trips(&store, &format!("job-{number}")));
+    assert_eq!(counts.min(), Some(10));
 }
 
 /// Checks that a run succeeds in silence, that it counts, and that its key is free.
@@ -75,6 +80,30 @@ fn a_locked_history_does_not_undo_a_success_on_mariadb() {
     );
     query_on(&mut backup, &lock).expect("a lock");
     assert_success_is_recorded(&store);
+}
+
+#[test]
+fn a_success_is_recorded_while_its_release_still_waits_for_the_history() {
+    let server = Server::start();
+    let store = TestStore::on(&server);
+    let mut backup = server.connect().expect("a connection");
+    let lock = format!(
+        "LOCK TABLES {}.dblock_history READ",
+        store.database().name()
+    );
+    query_on(&mut backup, &lock).expect("a lock");
+    // With this lease, a statement may wait for longer than the test does.
+    let run = hourly(&store, "k").args(["--ttl", "10m", "--connect-timeout", "3m"]);
+    let host = run.job("true").start();
+    wait::until("the success", || {
+        let notes = store
+            .query("SELECT note FROM dblock_lock WHERE slot = 65534")
+            .concat()
+            .concat();
+        wait::check(notes.contains(r#""done":true"#), notes)
+    });
+    drop(backup);
+    host.wait().code(0);
 }
 
 #[test]
