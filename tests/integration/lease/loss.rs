@@ -135,20 +135,18 @@ fn a_holder_that_slept_changes_nothing_of_its_successors(store: &TestStore) {
     store.assert_free("k");
 }
 
-/// Waits for the job of `k` to die, and checks by the store's clock that the lease had not expired
-/// by then. Nobody may extend the row meanwhile.
+/// Waits for the job of `k` to die, and checks that the lease had not expired by then. Nobody may
+/// extend the row meanwhile.
 #[track_caller]
 fn assert_dead_before_expiry(store: &TestStore, tree: &[Process]) {
-    let left = wait::until("the job to die", || {
-        // The order matters: a process that is dead now is also dead when the store is queried.
+    wait::until("the job to die", || {
         let alive = alive(tree);
-        let left = store.left_ms("k");
-        if alive.is_empty() {
-            Ok(left)
-        } else {
-            Err(format!("{alive:?}, {left} ms left"))
-        }
+        wait::check(alive.is_empty(), format!("{alive:?}"))
     });
+    // The server shares this machine's clock. Asking it for the time would add a login, which on
+    // a busy machine takes longer than the lease's safety margin.
+    let dead_at = jiff::Timestamp::now().as_millisecond();
+    let left = store.row("k").expire_at - dead_at;
     assert_promise!(
         left > 0,
         "the lease had expired {} ms before the job was dead",
