@@ -94,16 +94,20 @@ fn block_all(mut session: Session, pattern: &str, args: &BlockArgs) -> Result<Ex
     let until = args.length.map_or_else(unblock, output::after);
     let mut running = Vec::new();
     // A job may have started while the blocks were being placed.
-    each_row(&mut session, &RowFilter::matching(Some(pattern)), |row| {
+    let listed = each_row(&mut session, &RowFilter::matching(Some(pattern)), |row| {
         if row.state.is_live() && keys.contains(&row.grant.key) {
             running.push(row.grant.key);
         }
-    })
-    .ok();
+    });
     running.dedup();
     report(console, &format!("blocked until {until}"), &blocked);
     report(console, "already blocked for longer, and left alone", &kept);
     report(console, "still held, which a block does not end", &running);
+    if let Err(error) = listed {
+        console.warn(&format_args!(
+            "cannot tell which of these keys are still held: {error}"
+        ));
+    }
     Ok(Exit::SUCCESS)
 }
 

@@ -35,6 +35,8 @@ pub(crate) struct Turns {
 }
 
 impl Turns {
+    /// Jobs share their turns if they use the same server or file. That is all that the debug text
+    /// of a built-in endpoint names.
     pub(crate) fn at(store: &dyn Endpoint) -> Self {
         let checksum = crc32fast::hash(format!("{store:?}").as_bytes());
         Self {

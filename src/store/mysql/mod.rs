@@ -8,7 +8,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `store.rs` | the operations: their packets, and the meaning of the answers |
+//! | `store.rs`, `store/` | the operations: their packets, and the meaning of the answers |
 //! | `locks.rs`, `queue.rs`, `history.rs` | what each table needs beyond `store/sql` |
 //! | `schema.sql`, `schema.rs` | the tables, their validation, their upgrades |
 //! | `row_lock.rs` | a user-level lock beside the lease, for `lock=row` |

@@ -69,16 +69,19 @@ fn a_history_that_refuses_its_row_does_not_undo_a_success() {
     }
 }
 
+/// Locks the history as a backup does, until the returned connection is dropped.
+fn lock_history(server: &Server, store: &TestStore<'_>) -> mysql::Conn {
+    let mut backup = server.connect().expect("a connection");
+    let table = format!("{}.dblock_history", store.database().name());
+    query_on(&mut backup, &format!("LOCK TABLES {table} READ")).expect("a lock");
+    backup
+}
+
 #[test]
 fn a_locked_history_does_not_undo_a_success_on_mariadb() {
     let server = Server::start();
     let store = TestStore::on(&server);
-    let mut backup = server.connect().expect("a connection");
-    let lock = format!(
-        "LOCK TABLES {}.dblock_history READ",
-        store.database().name()
-    );
-    query_on(&mut backup, &lock).expect("a lock");
+    let _backup = lock_history(&server, &store);
     assert_success_is_recorded(&store);
 }
 
@@ -86,12 +89,7 @@ fn a_locked_history_does_not_undo_a_success_on_mariadb() {
 fn a_success_is_recorded_while_its_release_still_waits_for_the_history() {
     let server = Server::start();
     let store = TestStore::on(&server);
-    let mut backup = server.connect().expect("a connection");
-    let lock = format!(
-        "LOCK TABLES {}.dblock_history READ",
-        store.database().name()
-    );
-    query_on(&mut backup, &lock).expect("a lock");
+    let backup = lock_history(&server, &store);
     // With this lease, a statement may wait for longer than the test does.
     let run = hourly(&store, "k").args(["--ttl", "10m", "--connect-timeout", "3m"]);
     let host = run.job("true").start();

@@ -1,0 +1,259 @@
+//! An attempt to acquire a lease: its packet, and what the answers mean.
+
+use super::{Checked, HistoryMode, MysqlStore};
+use crate::lock::{Grant, Holder, Key, Request, State};
+use crate::store::mysql::client::ReconnectingClient;
+use crate::store::mysql::group::{Group, GroupNeed};
+use crate::store::mysql::locks::{self, WriterExclusion};
+use crate::store::mysql::queue;
+use crate::store::mysql::schema::{self, Described};
+use crate::store::mysql::session::{IS_IN_TRANSACTION, unless_galera};
+use crate::store::mysql::sql::{ASSERTION_FAILED, BEGIN, COMMIT, SQL};
+use crate::store::parts::Locks;
+use crate::store::sql::{
+    self, Exchange, Handle, LockTable, Packet, Result, SqlClient, StatementResult, holders,
+};
+use crate::store::{Acquired, StoreError};
+
+/// The error number of ER_LOCK_DEADLOCK, after which the server has already rolled back.
+const DEADLOCK: &str = "1213";
+
+/// Where the statements of an attempt to acquire are in its packet.
+struct AttemptHandles {
+    /// The definition of the lock table, in the first attempt.
+    described: Option<Described>,
+    /// Fails if the request has to yield to waiters.
+    nobody_waits: Option<Handle>,
+    /// Fails if a shared request meets a writer.
+    no_writer: Option<Handle>,
+    begin: Handle,
+    /// The expired lease that the attempt replaces, for the history.
+    expired: Option<Handle>,
+    insert: Handle,
+    /// Shows whether the transaction was still open after the insert.
+    is_intact: Handle,
+    commit: Handle,
+    /// The key's rows after the commit.
+    rows: Handle,
+    /// Shows whether transactions can be relied on, until that is known.
+    is_reliable: Option<Handle>,
+}
+
+impl MysqlStore {
+    pub(super) fn acquire_lease(&mut self, request: &Request) -> Result<Acquired> {
+        self.attempt(request, locks::writer_exclusion(request))
+    }
+
+    fn attempt_packet(
+        &self,
+        request: &Request,
+        exclusion: Option<WriterExclusion>,
+    ) -> (Packet, AttemptHandles) {
+        let key = &request.key;
+        let mut packet = Packet::default();
+        let described = (self.checked == Checked::Nothing).then(|| schema::describe(&mut packet));
+        if !request.former.is_empty() {
+            packet.push(SQL.delete_locks(&SQL.of_owners(key, &request.former)));
+        }
+        let nobody_waits = self.queue.yielding(request).map(|sql| packet.push(sql));
+        let no_writer = exclusion
+            .as_ref()
+            .map(|exclusion| packet.push(&exclusion.check));
+        let [lock, clear, insert] = locks::take(request, &self.missing);
+        let begin = packet.push(BEGIN);
+        if let Some(exclusion) = exclusion {
+            packet.extend(exclusion.statements);
+        }
+        packet.push(lock);
+        let expired = ReconnectingClient::select_locks(&SQL.is_expired(key, request.slot));
+        let expired = (self.history != HistoryMode::Off).then(|| packet.push(expired));
+        packet.push(clear);
+        let insert = packet.push(insert);
+        let is_intact = packet.push(IS_IN_TRANSACTION);
+        let commit = packet.push(COMMIT);
+        let rows = packet.push(ReconnectingClient::select_locks(&SQL.of_keys([key])));
+        let is_reliable = self
+            .client
+            .has_reliable_transactions
+            .is_none()
+            .then(|| packet.push(format!("SELECT {}", unless_galera("1", self.client.lacks))));
+        if self.queue.keeps_queue_lock() && !self.client.has_queue_lock() {
+            packet.push(queue::take_queue_lock(key, self.client.lacks));
+        }
+        let handles = AttemptHandles {
+            described,
+            nobody_waits,
+            no_writer,
+            begin,
+            expired,
+            insert,
+            is_intact,
+            commit,
+            rows,
+            is_reliable,
+        };
+        (packet, handles)
+    }
+
+    fn attempt(
+        &mut self,
+        request: &Request,
+        exclusion: Option<WriterExclusion>,
+    ) -> Result<Acquired> {
+        self.state.rows_at_grant = None;
+        self.queue.ask_for(request);
+        let (packet, handles) = self.attempt_packet(request, exclusion);
+        // If this packet waited for a member to catch up, the member would execute it even after
+        // the client has given up, and grant a lease to nobody.
+        let exchange = self
+            .client
+            .needing(GroupNeed::Online, |client| client.exchange(&packet));
+
+        // A failure must not be mistaken for a busy key. The table comes first, because a wrong one
+        // may also make the attempt fail, and this cause is more useful than the error.
+        let has_begun = exchange.get(handles.begin).is_some();
+        if let Some(described) = handles.described
+            && let Some(missing) = schema::judge(&exchange, described)
+        {
+            if missing.is_err() && has_begun {
+                // By owner alone, because the keys are unreliable. The refusal stands anyway.
+                let own = format!("owner_id={}", SQL.text(request.owner.as_str()));
+                self.client.ask(SQL.delete_locks(&own)).ok();
+            }
+            let is_complete = missing?.is_empty();
+            self.checked = Checked::Locks;
+            if !is_complete {
+                let lacks_columns = self.look_for_missing_columns();
+                if lacks_columns && exchange.failed_at(handles.insert).is_some() {
+                    return self.acquire_lease(request);
+                }
+            }
+        }
+        if let Some(check) = handles.nobody_waits
+            && let Some(code) = exchange.failed_at(check)
+        {
+            if code == ASSERTION_FAILED {
+                return self.holders(Some(&request.key)).map(Acquired::Queued);
+            }
+            self.queue.sees_waiters = false;
+            return match exchange.failure() {
+                StoreError::Denied(_) | StoreError::Schema(_) => self.acquire_lease(request),
+                error => Err(error),
+            };
+        }
+        if let Some(check) = handles.no_writer
+            && exchange.failed_at(check) == Some(ASSERTION_FAILED)
+        {
+            // Without the exclusion, the reader must not run even if the writer has left meanwhile.
+            return Ok(match self.attempt(request, None)? {
+                Acquired::Granted(grant) => Acquired::Contested(grant, Vec::new()),
+                answer => answer,
+            });
+        }
+        let has_committed = exchange.get(handles.commit).is_some();
+        let has_rolled_back = exchange.code.as_deref() == Some(DEADLOCK);
+        if has_begun && !has_committed && !has_rolled_back {
+            // Do not leave a transaction open.
+            self.client.disconnect();
+        }
+        if exchange.failed_at(handles.insert) == Some(locks::NO_TOKEN) {
+            schema::check_tokens(&mut self.client)?;
+        }
+        exchange.answer(handles.commit)?;
+        let is_true = |result: &StatementResult| result.cell(0) == Some(1);
+        if let Some(result) = handles.is_reliable.and_then(|query| exchange.get(query)) {
+            self.client.has_reliable_transactions = Some(is_true(result));
+        }
+        let is_intact = exchange.get(handles.is_intact).is_some_and(is_true);
+        Ok(
+            match self.read_grant(request, exchange, handles.rows, handles.expired)? {
+                // Its token was drawn without the row's lock, and may be older than another holder's.
+                Acquired::Granted(grant) if !is_intact => Acquired::Contested(grant, Vec::new()),
+                answer => answer,
+            },
+        )
+    }
+
+    /// Acquires the lease, unless it only seems expired: a holder of version 0.1 has another kind
+    /// of lock than the one just taken.
+    pub(super) fn acquire_beside_row_lock(&mut self, request: &Request) -> Result<Acquired> {
+        let key = &request.key;
+        let slot = request.slot;
+        let expired = self
+            .client
+            .ask(ReconnectingClient::select_locks(&SQL.is_expired(key, slot)))?;
+        if !expired.rows.is_empty()
+            && let Some(row_lock) = &mut self.row_lock
+            && row_lock.is_held_by_old_host(key, slot)
+        {
+            let rows = self.holders(Some(key))?;
+            return Ok(Acquired::Busy(sql::still_held(rows, slot)));
+        }
+        let answer = self.acquire_lease(request)?;
+        let Some(row_lock) = &mut self.row_lock else {
+            return Ok(answer);
+        };
+        sql::unless_rival_is_locked(answer, request, |slots| row_lock.is_any_locked(key, slots))
+    }
+
+    /// Finds out from the rows whether a committed attempt got the slot.
+    fn read_grant(
+        &mut self,
+        request: &Request,
+        exchange: Exchange,
+        rows: Handle,
+        expired: Option<Handle>,
+    ) -> Result<Acquired> {
+        let found = match exchange.answer(rows).and_then(holders) {
+            // A Galera node may refuse the first query after a commit, which may not have happened.
+            Err(StoreError::Transient(_)) => self.latest_holders(&request.key),
+            Ok(_) if self.client.lacks.group == Group::Member => {
+                let explain = |error| format!("{error}; this member of the group may be behind");
+                let found = self.latest_holders(&request.key);
+                found.map_err(|error| StoreError::Unavailable(explain(error)))
+            }
+            found => found,
+        };
+        let found = found.map_err(sql::after_grant)?;
+        let own = found.iter().find(|row| row.grant.owner == request.owner);
+        let Some(grant) = own.map(|row| row.grant.clone()) else {
+            return Ok(Acquired::Busy(found));
+        };
+        self.client.dialer.is_holding = true;
+        self.state.note_grant(&exchange, rows, expired);
+        if self.client.lacks.group == Group::Member {
+            // The member may have been behind when it read them.
+            self.state.rows_at_grant = None;
+        }
+        // An earlier holder with another number of slots may have had another row than this one.
+        let expired_rivals = found
+            .iter()
+            .filter(|row| row.slots != request.terms.slots && row.state == State::Expired);
+        let waits = Vec::from_iter(expired_rivals.map(|row| locks::await_fence(&row.grant)));
+        let answer = Acquired::granted(grant, request, found);
+        if let Acquired::Granted(grant) = &answer
+            && !waits.is_empty()
+        {
+            self.await_fences(grant, &waits)?;
+        }
+        Ok(answer)
+    }
+
+    /// Sends the statements that wait for fences, and gives the lease back if they fail.
+    fn await_fences(&mut self, grant: &Grant, waits: &[String]) -> Result<()> {
+        let Err(error) = self.client.exchange_all(waits) else {
+            return Ok(());
+        };
+        // By primary key, because a search by owner would wait for the fence too.
+        let deletion = SQL.delete_locks(&SQL.of_grant(grant));
+        self.client.ask(deletion).map_err(sql::after_grant)?;
+        Err(error)
+    }
+
+    /// Reads a key's rows once the server has applied all earlier commits of its cluster.
+    fn latest_holders(&mut self, key: &Key) -> Result<Vec<Holder>> {
+        let query = ReconnectingClient::select_locks(&SQL.of_keys([key]));
+        let ask = |client: &mut ReconnectingClient| client.ask(query);
+        holders(&self.client.needing(GroupNeed::Latest, ask)?)
+    }
+}
