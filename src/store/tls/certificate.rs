@@ -10,7 +10,7 @@ use x509_parser::extensions::{BasicConstraints, KeyUsage};
 use x509_parser::oid_registry as oid;
 use x509_parser::prelude::{FromDer as _, GeneralName, ParsedExtension, X509Certificate};
 use x509_parser::signature_algorithm::SignatureAlgorithm;
-use x509_parser::x509::{X509Name, X509Version};
+use x509_parser::x509::{AlgorithmIdentifier, SubjectPublicKeyInfo, X509Name, X509Version};
 
 use crate::store::quotation::quote;
 
@@ -38,7 +38,35 @@ impl<'a> Certificate<'a> {
     }
 
     pub(crate) fn is_self_issued(&self) -> bool {
-        self.fields.issuer().as_raw() == self.fields.subject().as_raw()
+        self.is_issued_by(self.fields.subject())
+    }
+
+    /// Compares names as OpenSSL does: string types, case and the length of spaces do not count.
+    pub(super) fn is_issued_by(&self, name: &X509Name<'_>) -> bool {
+        let folded = |name: &X509Name<'_>| {
+            let text = name.to_string().to_ascii_lowercase();
+            Vec::from_iter(text.split_ascii_whitespace()).join(" ")
+        };
+        let issuer = self.fields.issuer();
+        issuer.as_raw() == name.as_raw() || folded(issuer) == folded(name)
+    }
+
+    /// Returns whether an extension about policies is critical. The vendors' clients ignore these,
+    /// because they ask for no policy.
+    pub(super) fn has_critical_policy(&self) -> bool {
+        use ParsedExtension::{
+            CertificatePolicies, InhibitAnyPolicy, PolicyConstraints, PolicyMappings,
+        };
+        let mut critical = self.fields.iter_extensions().filter(|it| it.critical);
+        critical.any(|extension| {
+            matches!(
+                extension.parsed_extension(),
+                CertificatePolicies(_)
+                    | InhibitAnyPolicy(_)
+                    | PolicyConstraints(_)
+                    | PolicyMappings(_)
+            )
+        })
     }
 
     pub(super) fn is_version_1(&self) -> bool {
@@ -62,6 +90,16 @@ impl<'a> Certificate<'a> {
         }
         let key = issuer.fields.public_key();
         self.fields.verify_signature(Some(key))
+    }
+
+    /// Explains a signature that [`Self::check_signature`] does not support.
+    pub(super) fn unsupported_signature(&self, issuer: &Self) -> String {
+        let key = issuer.fields.public_key();
+        let algorithm = unsupported_algorithm(&self.fields.signature_algorithm, key);
+        format!(
+            "is signed with {algorithm}, which dblock cannot verify; have it signed with SHA-256 \
+             or SHA-384 by a key of RSA, P-256 or P-384"
+        )
     }
 
     /// Returns why it is not valid at this time.
@@ -175,6 +213,11 @@ impl<'a> Certificate<'a> {
         common_name(self.fields.subject())
     }
 
+    pub(super) fn common_names(&self) -> impl Iterator<Item = &str> {
+        let all = self.fields.subject().iter_common_name();
+        all.filter_map(|name| str::from_utf8(name.as_slice()).ok())
+    }
+
     /// Hashes it with the function of its signature, and at least SHA-256, for channel binding
     /// (RFC 5929, 4.1). Some signatures, such as Ed25519, name none.
     pub(crate) fn end_point_hash(&self) -> Option<Vec<u8>> {
@@ -184,6 +227,26 @@ impl<'a> Certificate<'a> {
             _ => binding_hash(&algorithm.algorithm),
         };
         Some(digest(function?, self.der).as_ref().to_vec())
+    }
+}
+
+/// Names the part of a signature that is not supported.
+pub(super) fn unsupported_algorithm(
+    signature: &AlgorithmIdentifier<'_>,
+    key: &SubjectPublicKeyInfo<'_>,
+) -> String {
+    let curve = key.algorithm.parameters.as_ref();
+    let curve = curve.and_then(|parameters| parameters.as_oid().ok());
+    let is_supported =
+        |curve: &Oid<'_>| *curve == oid::OID_EC_P256 || *curve == oid::OID_NIST_EC_P384;
+    let id = signature.algorithm.to_id_string();
+    match (curve, &*id) {
+        (Some(curve), _) if curve == oid::OID_NIST_EC_P521 => "a key on the curve P-521".to_owned(),
+        (Some(curve), _) if !is_supported(&curve) => format!("a key on the curve {curve}"),
+        (_, "1.2.840.10045.4.3.4") => "ECDSA and SHA-512".to_owned(),
+        (_, "1.2.840.10045.4.1" | "1.2.840.113549.1.1.5" | "1.3.14.3.2.29") => "SHA-1".to_owned(),
+        (_, "1.3.101.113") => "Ed448".to_owned(),
+        _ => format!("the algorithm {id}"),
     }
 }
 
@@ -231,14 +294,29 @@ pub(super) fn describe(name: &X509Name<'_>) -> String {
     format!("'{}'", quote(&text))
 }
 
-/// Returns whether a name in a certificate is for a host. A `*` stands for the first label.
+/// Returns whether a name in a certificate is for a host. A `*` stands for the first label, and a
+/// final dot does not count.
 pub(super) fn is_for(name: &str, host: &ServerName<'_>) -> bool {
+    let name = name.strip_suffix('.').unwrap_or(name);
     match (name.strip_prefix("*."), host) {
         (Some(domain), ServerName::DnsName(host)) if domain.contains('.') => {
             let parts = host.as_ref().split_once('.');
             parts.is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain))
         }
         _ => name.eq_ignore_ascii_case(&host.to_str()),
+    }
+}
+
+/// Returns whether a more lenient client than dblock could take a name for the host's.
+pub(super) fn resembles(name: &str, host: &ServerName<'_>) -> bool {
+    let (name, host) = (
+        name.to_ascii_lowercase(),
+        host.to_str().to_ascii_lowercase(),
+    );
+    let name = name.trim_end_matches('.');
+    match name.strip_prefix("*.") {
+        Some(domain) => host.split_once('.').is_some_and(|(_, rest)| rest == domain),
+        None => name == host,
     }
 }
 
@@ -251,6 +329,8 @@ mod tests {
         for (name, host, expected) in [
             ("DB.a.test", "db.a.test", true),
             ("*.a.test", "db.a.test", true),
+            ("db.a.test.", "db.a.test", true),
+            ("*.test.", "a.test", false),
             ("*.a.test", "x.db.a.test", false),
             ("*.a.test", "a.test", false),
             ("*.test", "a.test", false),

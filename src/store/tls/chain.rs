@@ -1,7 +1,7 @@
 //! The chain from a server's certificate to the authorities in `ssl-ca`. Pure.
 //!
-//! rustls does not check a trusted certificate, and reads neither certificates nor revocation
-//! lists of version 1. The vendors' clients check every link, so this module finds the chain and
+//! rustls does not check a trusted certificate, and cannot read some that are in use, such as
+//! those of version 1. The vendors' clients check every link, so this module finds the chain and
 //! checks that, too. rustls makes the final decision on every chain that it can read.
 
 use std::cell::Cell;
@@ -12,10 +12,10 @@ use rustls::pki_types::{CertificateDer, SignatureVerificationAlgorithm, UnixTime
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, Error};
 use x509_parser::error::X509Error;
-use x509_parser::prelude::{CertificateRevocationList, FromDer as _};
 
-use super::certificate::{Certificate, Role, describe};
+use super::certificate::{Certificate, Role};
 use super::error::rejection;
+use super::revocation;
 
 /// How many signatures one search may verify. A server chooses the certificates that it sends.
 const SIGNATURES_MAX: u32 = 100;
@@ -38,24 +38,13 @@ pub(super) type Chain<'a> = Vec<&'a Certificate<'a>>;
 
 impl<'a> ChainSearch<'a> {
     pub(super) fn verify(&self, server: &'a Certificate<'a>) -> Result<Chain<'a>, Error> {
-        if let Some(verdict) = self.extend(vec![server]) {
-            return verdict;
-        }
-        let is_unsupported = self.issuers(server).any(|issuer| {
-            server.check_signature(issuer) == Err(X509Error::SignatureUnsupportedAlgorithm)
-        });
-        if is_unsupported {
-            return Err(rejection(format!(
-                "{} has an unsupported kind of signature; use SHA-2 with RSA, P-256 or P-384",
-                server.name()
-            )));
-        }
-        Err(CertificateError::UnknownIssuer.into())
+        let verdict = self.extend(vec![server]);
+        verdict.unwrap_or_else(|| Err(CertificateError::UnknownIssuer.into()))
     }
 
     fn issuers(&self, of: &Certificate<'_>) -> impl Iterator<Item = &'a Certificate<'a>> {
         let all = self.trusted.iter().chain(self.sent);
-        all.filter(|issuer| issuer.fields.subject().as_raw() == of.fields.issuer().as_raw())
+        all.filter(|issuer| of.is_issued_by(issuer.fields.subject()))
     }
 
     fn is_trusted(&self, certificate: &Certificate<'_>) -> bool {
@@ -83,17 +72,21 @@ impl<'a> ChainSearch<'a> {
             if verified_so_far >= SIGNATURES_MAX {
                 return Some(Err(CertificateError::UnknownIssuer.into()));
             }
-            if last.check_signature(issuer).is_err() {
-                continue;
-            }
-            match self.extend([&chain[..], &[issuer]].concat()) {
+            let verdict = match last.check_signature(issuer) {
+                Ok(()) => self.extend([&chain[..], &[issuer]].concat()),
+                Err(X509Error::SignatureUnsupportedAlgorithm) if !is_trusted => {
+                    Some(Err(refusal(&chain, &last.unsupported_signature(issuer))))
+                }
+                Err(_) => None,
+            };
+            match verdict {
                 Some(Ok(valid)) => return Some(Ok(valid)),
-                Some(Err(refusal)) => first_refusal = first_refusal.or(Some(refusal)),
+                Some(Err(error)) => first_refusal = first_refusal.or(Some(error)),
                 None => {}
             }
         }
         match first_refusal {
-            Some(refusal) => Some(Err(refusal)),
+            Some(error) => Some(Err(error)),
             None if is_trusted => Some(self.check(&chain).map(|()| chain)),
             None => None,
         }
@@ -111,13 +104,9 @@ impl<'a> ChainSearch<'a> {
             let issuer = chain.get(place + 1).copied();
             let flaw = certificate.date_flaw(self.now).or(certificate.flaw(role));
             let flaw = flaw.map(str::to_owned);
-            if let Some(flaw) = flaw.or_else(|| self.revocation_flaw(certificate, issuer)) {
-                let server = chain[0].name();
-                let name = certificate.name();
-                return Err(rejection(match role {
-                    Role::Server => format!("{server} {flaw}"),
-                    Role::Authority { .. } => format!("{server} depends on {name}, which {flaw}"),
-                }));
+            let revoked = || revocation::flaw(self.lists?, certificate, issuer, self.now);
+            if let Some(flaw) = flaw.or_else(revoked) {
+                return Err(refusal(&chain[..=place], &flaw));
             }
         }
         self.ask_rustls(chain)
@@ -127,15 +116,16 @@ impl<'a> ChainSearch<'a> {
     /// constraints.
     fn ask_rustls(&self, chain: &[&Certificate<'_>]) -> Result<(), Error> {
         let server = chain[0];
-        let rustls_can_read = !server.is_version_1() && !server.fields.is_ca();
         let first_trusted = chain.iter().position(|link| self.is_trusted(link));
         for (place, top) in chain.iter().enumerate().skip(1) {
             let has_constraints = top.has_name_constraints();
-            if has_constraints && !rustls_can_read {
+            let obstacle = beyond_rustls(&chain[..=place]);
+            if has_constraints && let Some(obstacle) = obstacle {
                 // Only rustls checks name constraints.
-                return Err(outside_constraints(server, top));
+                let flaw = format!("has nameConstraints, which dblock cannot check for {obstacle}");
+                return Err(refusal(&chain[..=place], &flaw));
             }
-            if rustls_can_read && (has_constraints || first_trusted == Some(place)) {
+            if obstacle.is_none() && (has_constraints || first_trusted == Some(place)) {
                 self.verify_with_rustls(server, &chain[1..place], top)?;
             }
         }
@@ -161,54 +151,38 @@ impl<'a> ChainSearch<'a> {
         match verified {
             // The library does not export the type of this reason.
             Err(error) if format!("{error:?}").contains("NameConstraint") => {
-                Err(outside_constraints(server, top))
+                let flaw = "may issue only other names (nameConstraints)";
+                Err(refusal(&[server, top], flaw))
             }
             other => other,
         }
     }
+}
 
-    /// Returns why the revocation lists do not clear a certificate. As in OpenSSL, each issuer
-    /// needs a current list. For the last certificate of a chain there is no key to verify one.
-    fn revocation_flaw(
-        &self,
-        certificate: &Certificate<'_>,
-        issuer: Option<&Certificate<'_>>,
-    ) -> Option<String> {
-        let fields = &certificate.fields;
-        let now = i64::try_from(self.now.as_secs()).ok()?;
-        let parse = |der: &'a Vec<u8>| Some(CertificateRevocationList::from_der(der).ok()?.1);
-        let mut lists = Vec::from_iter(self.lists?.iter().filter_map(parse));
-        lists.retain(|list| list.issuer().as_raw() == fields.issuer().as_raw());
-        if let Some(issuer) = issuer {
-            lists.retain(|list| list.verify_signature(issuer.fields.public_key()).is_ok());
-        }
-        let mut revoked = lists
-            .iter()
-            .flat_map(|list| list.iter_revoked_certificates());
-        if revoked.any(|entry| *entry.serial() == fields.serial) {
-            return Some("has been revoked (ssl-crl)".to_owned());
-        }
-        let usage = issuer?.fields.key_usage().ok().flatten();
-        let may_sign_lists = usage.is_none_or(|usage| usage.value.crl_sign());
-        let has_current_list = lists.iter().any(|list| {
-            list.last_update().timestamp() <= now
-                && list.next_update().is_none_or(|end| now <= end.timestamp())
-        });
-        if may_sign_lists && has_current_list {
-            return None;
-        }
-        let issuer = describe(fields.issuer());
-        Some(format!(
-            "may have been revoked: ssl-crl has no current list from {issuer}"
-        ))
+/// Returns what keeps rustls from reading a chain, if anything does.
+fn beyond_rustls(chain: &[&Certificate<'_>]) -> Option<&'static str> {
+    let (server, below_top) = (chain[0], &chain[..chain.len() - 1]);
+    let is_spelled_alike = |pair: &[&Certificate<'_>]| {
+        pair[0].fields.issuer().as_raw() == pair[1].fields.subject().as_raw()
+    };
+    if server.is_version_1() {
+        Some("a certificate without a subjectAltName")
+    } else if server.fields.is_ca() {
+        Some("a server that is an authority itself")
+    } else if below_top.iter().any(|link| link.has_critical_policy()) {
+        Some("a chain with critical policies")
+    } else if !chain.windows(2).all(is_spelled_alike) {
+        Some("a chain that spells an authority's name in two ways")
+    } else {
+        None
     }
 }
 
-fn outside_constraints(server: &Certificate<'_>, authority: &Certificate<'_>) -> Error {
-    rejection(format!(
-        "{} depends on {}, which may issue only other names, or none without a \
-         subjectAltName (nameConstraints)",
-        server.name(),
-        authority.name()
-    ))
+/// Returns the error for a flaw of the last certificate of a chain.
+fn refusal(chain: &[&Certificate<'_>], flaw: &str) -> Error {
+    let server = chain[0].name();
+    rejection(match chain {
+        [_, .., last] => format!("{server} depends on {}, which {flaw}", last.name()),
+        _ => format!("{server} {flaw}"),
+    })
 }

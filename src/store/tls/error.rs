@@ -55,7 +55,8 @@ pub(crate) fn explain(error: &io::Error) -> Option<TlsFault> {
             }
             Alert::HandshakeFailure | Alert::InsufficientSecurity => temporary(
                 "it refuses the handshake; set ssl-cert and ssl-key if it requires a client \
-                 certificate, or let it offer ECDHE with AES-GCM",
+                 certificate, let it offer ECDHE with AES-GCM, or replace its key if that is on the \
+                 curve P-521",
             ),
             other => temporary(&format!(
                 "it aborted with TLS alert {}; see the server's log",

@@ -74,8 +74,12 @@ impl TlsFiles {
             identity: chain_file.zip(key_file),
         };
         if verified {
-            files.authorities = authorities(fields, authority)?;
             files.lists = revocation_lists(fields)?;
+            // As in OpenSSL, lists beside the authorities count once revocation is checked.
+            if let (Some(lists), Some(file)) = (&mut files.lists, &authority) {
+                lists.extend(lists_in(file).unwrap_or_default());
+            }
+            files.authorities = authorities(fields, authority)?;
         }
         if files.lists.is_some() && files.authorities.is_empty() {
             let why = "a revocation list needs its authority's certificate in ssl-ca";

@@ -8,6 +8,7 @@
 //! | `files.rs` | reading certificates, keys and revocation lists |
 //! | `trust.rs` | what each mode verifies |
 //! | `chain.rs` | finding and checking the chain to an authority in `ssl-ca` |
+//! | `revocation.rs` | which revocation lists count for a certificate |
 //! | `certificate.rs` | one certificate's names and uses |
 //! | `error.rs` | messages for TLS errors |
 
@@ -16,6 +17,7 @@ mod chain;
 mod error;
 mod files;
 mod mode;
+mod revocation;
 mod settings;
 mod trust;
 

@@ -13,11 +13,12 @@ use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use webpki::RawPublicKeyEntity;
 
-use super::certificate::{Certificate, Role, is_for};
+use super::certificate::{Certificate, Role, is_for, resembles};
 use super::chain::ChainSearch;
 use super::error::rejection;
 use super::files::TlsFiles;
 use super::mode::TlsMode;
+use crate::store::quotation::quote;
 
 /// Verifies as much of a certificate as the mode asks for.
 pub(super) struct Verifier {
@@ -132,6 +133,19 @@ impl Verifier {
         if candidates.iter().any(|name| is_for(name, host)) {
             return Ok(());
         }
+        let own_names = names.iter().map(String::as_str);
+        let similar = own_names
+            .chain(server.common_names().filter(|_| own_kind.is_empty()))
+            .find(|name| resembles(name, host));
+        if let Some(name) = similar {
+            // psql may accept it, so giving up the check would be bad advice.
+            let (kind, host) = (if is_address { "IP" } else { "DNS" }, host.to_str());
+            return Err(rejection(format!(
+                "has the name '{}' only in a form that dblock does not accept here; add \
+                 {kind}:{host} to its subjectAltName",
+                quote(name)
+            )));
+        }
         let presented = [names, addresses, Vec::from_iter(common)].concat();
         Err(Error::from(CertificateError::NotValidForNameContext {
             expected: host.to_owned(),
@@ -140,7 +154,7 @@ impl Verifier {
     }
 
     /// Verifies that the server has the key of its certificate. Returns `None` to leave that to
-    /// rustls, which can do it for all certificates but those of version 1.
+    /// rustls, which can do it for all certificates but those of version 1 or with critical policies.
     fn check_key(
         &self,
         message: &[u8],
@@ -153,7 +167,8 @@ impl Verifier {
         if !needs_proof {
             return Some(Ok(HandshakeSignatureValid::assertion()));
         }
-        let server = Certificate::new(der).filter(Certificate::is_version_1)?;
+        let server =
+            Certificate::new(der).filter(|it| it.is_version_1() || it.has_critical_policy())?;
         let key = SubjectPublicKeyInfoDer::from(server.fields.public_key().raw);
         let key = RawPublicKeyEntity::try_from(&key).ok()?;
         let mut schemes = self.algorithms.mapping.iter();

@@ -70,7 +70,11 @@ const CASES: &[(&str, &str, &str)] = &[
     ("v1-by-v1", "v1-db", "authority"),
     ("v1-by-v1", "ca", "authority"),
     ("v1-narrow", "narrow", "its certificate"),
-    ("cn-narrow", "narrow", "no subjectAltName"),
+    (
+        "cn-narrow",
+        "narrow",
+        "add DNS:localhost to its subjectAltName",
+    ),
     ("v1", "der", ""),
     ("v1", "glued", ""),
     ("v1", "windows", ""),

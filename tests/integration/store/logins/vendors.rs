@@ -23,15 +23,19 @@ cert() {
     printf '%b\n' "$3" >more
     by="-CA $2 -CAkey $2.key"; [ $1 != $2 ] || by="-signkey $1.key"
     ${4:+faketime $4} openssl x509 -req -in request $by -set_serial $((serial += 1)) \
-        -days 30 ${3:+-extfile more} -out $1
-    cn=
+        -days 30 ${3:+-extfile more} $digest -out $1
+    cn= digest=
 }
 list() {
     out=$1 by="-config ca.cnf -cert $2 -keyfile $2.key"; : >index
     [ -z "$3" ] || openssl ca $by -revoke $3
-    ${4:+faketime $4} openssl ca $by -gencrl -out $out
+    ${4:+faketime $4} openssl ca $by -gencrl ${5:+-crlexts $5} -out $out
 }
 printf '[ca]\ndefault_ca=c\n[c]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=30\n' >ca.cnf
+scope() { printf '[%s]\nissuingDistributionPoint=critical,%s\n' $1 $2 >>ca.cnf; }
+scope cas onlyCA:TRUE; scope users onlyuser:TRUE; scope some onlysomereasons:keyCompromise
+scope here fullname:URI:http://ca.test/1; scope there fullname:URI:http://ca.test/2
+printf '[delta]\n2.5.29.27=critical,ASN1:INTEGER:1\n[odd]\n1.2.3.4=critical,ASN1:NULL\n' >>ca.cnf
 CA='basicConstraints=critical,CA:TRUE\nkeyUsage=keyCertSign,cRLSign' IP=subjectAltName=IP:127.0.0.1
 later=$(($(date +%Y) + 2))-01-01
 under() { cert $1 $2 "$3" $4; cert by-$1 $1 $IP; }
@@ -56,7 +60,22 @@ cn=127.0.0.1; cert mail ca subjectAltName=email:a@b.test
 cn=127.0.0.1; cert named ca subjectAltName=DNS:db.test
 list none.crl ca; list leaf.crl ca by-ca; list mid.crl ca mid; list other.crl other
 list stale.crl ca '' 2020-01-01; list own.crl mid
+for kind in cas users some here there delta odd; do list $kind.crl ca '' '' $kind; done
+cert pointed ca "$IP\ncrlDistributionPoints=URI:http://ca.test/1"
+POLICY=certificatePolicies=critical,1.2.3.4
+cert policy ca "$IP\n$POLICY"; cert policy-wide wide "$IP\n$POLICY"
+under policy-mid ca "$CA\n$POLICY\ninhibitAnyPolicy=critical,0"
+digest=-sha512; cert sha512 ca $IP
+digest=-sha512; under sha512-mid ca "$CA"
+# The same authority, with its name as a PrintableString, and in capitals.
+printf '[req]\nstring_mask=pkix\n' >printable.cnf
+for how in 'printable printable.cnf ca' 'capitals /dev/null CA'; do
+    set -- $how; cp ca.key $1.key
+    openssl req -config $2 -x509 -key ca.key -subj /CN=$3 -out $1
+    cert by-$1 $1 "$IP\nauthorityKeyIdentifier=none"
+done
 key="ec -pkeyopt ec_paramgen_curve:P-521"; under p521 p521 "$CA"
+key="ec -pkeyopt ec_paramgen_curve:P-256"; cert under-p521 p521 $IP
 "#;
 
 /// A server that all three treat alike, or the vendors' clients that do not, and why.
@@ -112,7 +131,26 @@ const TABLE: &[(&str, &str, &str, &str, Vendors)] = &[
     ("by-mid mid", "ca", "none.crl", "no current list from 'mid'", Agree),
     ("by-ca", "ca", "other.crl", "no current list from 'ca'", Agree),
     ("by-ca", "ca", "stale.crl", "no current list from 'ca'", Agree),
-    ("by-p521", "p521", "", "cannot use TLS", Differ(BOTH, "stricter: the TLS library has no P-521")),
+    ("by-ca", "ca", "cas.crl", "one is for other certificates", Agree),
+    ("by-ca", "ca", "cas.crl users.crl", "", Agree),
+    ("by-mid mid", "ca", "users.crl own.crl", "'mid', which may have been revoked", Agree),
+    ("by-ca", "ca", "some.crl", "or incomplete", Agree),
+    ("by-ca", "ca", "delta.crl", "or incomplete", Agree),
+    ("by-ca", "ca", "odd.crl", "or incomplete", Agree),
+    ("pointed", "ca", "here.crl cas.crl", "", Agree),
+    ("pointed", "ca", "there.crl cas.crl", "one is for other certificates", Agree),
+    ("by-mid mid", "ca none.crl", "own.crl", "", Agree),
+    ("by-mid mid", "ca mid.crl", "own.crl", "'mid', which has been revoked", Agree),
+    ("by-ca", "ca leaf.crl", "", "", Agree),
+    ("by-printable", "ca", "", "", Agree),
+    ("by-capitals", "ca", "none.crl", "", Agree),
+    ("policy", "ca", "", "", Agree),
+    ("by-policy-mid policy-mid", "ca", "", "", Agree),
+    ("policy-wide", "wide", "", "critical policies", Differ(BOTH, "stricter: only the TLS library checks name constraints")),
+    ("sha512", "ca", "", "ECDSA and SHA-512", Differ(BOTH, "stricter: the TLS library has no ECDSA with SHA-512")),
+    ("by-sha512-mid sha512-mid", "ca", "", "'sha512-mid', which is signed with ECDSA and SHA-512", Differ(BOTH, "stricter: the same")),
+    ("under-p521", "p521", "", "P-521", Differ(BOTH, "stricter: the TLS library has no P-521")),
+    ("by-p521", "p521", "", "P-521", Differ(BOTH, "stricter: the TLS library has no P-521")),
 ];
 
 fn make() -> TempDir {
@@ -150,7 +188,7 @@ fn compare(
     let beside_a_name = if vendor == "psql" {
         ""
     } else {
-        "is for db.test"
+        "add IP:127.0.0.1 to its subjectAltName"
     };
     let named = ("named", "ca", "", beside_a_name, Agree);
     let mut wrong = Vec::new();
@@ -173,7 +211,8 @@ fn compare(
             (_, _, words) => (78, words),
         };
         let is_right = status(&own) == expected && own.told().contains(words);
-        if !is_right || (status(&theirs) == 0) != (refusal.is_empty() != differs) {
+        let advises_less = status(&theirs) == 0 && own.told().contains("ssl-mode");
+        if !is_right || advises_less || (status(&theirs) == 0) != (refusal.is_empty() != differs) {
             let (own, theirs) = (own.told(), theirs.told());
             wrong.push(format!(
                 "{sent} / {trusted} / {lists} ({why}):\n{own}{theirs}"

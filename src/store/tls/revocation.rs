@@ -1,0 +1,120 @@
+//! Whether the revocation lists clear a certificate, by the rules of RFC 5280, 6.3.3. Pure.
+
+use rustls::pki_types::UnixTime;
+use x509_parser::error::X509Error;
+use x509_parser::extensions::{DistributionPointName, IssuingDistributionPoint, ParsedExtension};
+use x509_parser::oid_registry as oid;
+use x509_parser::prelude::{CertificateRevocationList, FromDer as _};
+
+use super::certificate::{Certificate, describe, unsupported_algorithm};
+
+/// Returns why the lists, in DER format, do not clear a certificate. As in OpenSSL, each issuer
+/// needs a current list. For the last certificate of a chain there is no key to verify one.
+pub(super) fn flaw(
+    lists: &[Vec<u8>],
+    certificate: &Certificate<'_>,
+    issuer: Option<&Certificate<'_>>,
+    now: UnixTime,
+) -> Option<String> {
+    let parsed = lists
+        .iter()
+        .map(|der| CertificateRevocationList::from_der(der));
+    let mut lists = Vec::from_iter(parsed.flatten().map(|(_, list)| list));
+    lists.retain(|list| certificate.is_issued_by(list.issuer()));
+    // Why the lists that are there do not count.
+    let mut because = String::new();
+    if let Some(issuer) = issuer {
+        let key = issuer.fields.public_key();
+        lists.retain(|list| {
+            let verified = list.verify_signature(key);
+            if verified == Err(X509Error::SignatureUnsupportedAlgorithm) {
+                let algorithm = unsupported_algorithm(&list.signature_algorithm, key);
+                because = format!(" that dblock can verify: one is signed with {algorithm}");
+            }
+            verified.is_ok()
+        });
+    }
+    let in_scope = Vec::from_iter(lists.iter().filter(|list| covers(list, certificate)));
+    let mut revoked = in_scope
+        .iter()
+        .flat_map(|it| it.iter_revoked_certificates());
+    if revoked.any(|entry| *entry.serial() == certificate.fields.serial) {
+        return Some("has been revoked (ssl-crl)".to_owned());
+    }
+
+    let usage = issuer?.fields.key_usage().ok().flatten();
+    let may_sign_lists = usage.is_none_or(|usage| usage.value.crl_sign());
+    let complete = Vec::from_iter(in_scope.into_iter().filter(|list| is_complete(list)));
+    if may_sign_lists && complete.iter().any(|list| is_current(list, now)) {
+        return None;
+    }
+    if complete.len() < lists.len() {
+        " that covers it: one is for other certificates, or incomplete".clone_into(&mut because);
+    }
+    let issuer = describe(certificate.fields.issuer());
+    Some(format!(
+        "may have been revoked: ssl-crl has no current list from {issuer}{because}"
+    ))
+}
+
+fn is_current(list: &CertificateRevocationList<'_>, now: UnixTime) -> bool {
+    let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
+    list.last_update().timestamp() <= now
+        && list.next_update().is_none_or(|end| now <= end.timestamp())
+}
+
+fn scope<'a>(list: &'a CertificateRevocationList<'_>) -> Option<&'a IssuingDistributionPoint<'a>> {
+    let mut extensions = list.extensions().iter();
+    extensions.find_map(|extension| match extension.parsed_extension() {
+        ParsedExtension::IssuingDistributionPoint(scope) => Some(scope),
+        _ => None,
+    })
+}
+
+/// Returns whether a certificate is of the kind that a list is about.
+fn covers(list: &CertificateRevocationList<'_>, certificate: &Certificate<'_>) -> bool {
+    let Some(scope) = scope(list) else {
+        return true;
+    };
+    let is_for_other_kind = if certificate.fields.is_ca() {
+        scope.only_contains_user_certs
+    } else {
+        scope.only_contains_ca_certs
+    };
+    let point = scope.distribution_point.as_ref();
+    !is_for_other_kind
+        && !scope.only_contains_attribute_certs
+        && point.is_none_or(|point| refers_to(certificate, point))
+}
+
+/// Returns whether a certificate names this distribution point, for all reasons of revocation.
+fn refers_to(certificate: &Certificate<'_>, point: &DistributionPointName<'_>) -> bool {
+    use DistributionPointName::FullName;
+    let extensions = certificate.fields.iter_extensions();
+    let own_points = extensions.filter_map(|extension| match extension.parsed_extension() {
+        ParsedExtension::CRLDistributionPoints(points) => Some(points.iter()),
+        _ => None,
+    });
+    own_points
+        .flatten()
+        .filter(|own| own.reasons.is_none())
+        .filter_map(|own| own.distribution_point.as_ref())
+        .any(|own| match (own, point) {
+            (FullName(own), FullName(names)) => own.iter().any(|name| names.contains(name)),
+            _ => own == point,
+        })
+}
+
+/// Returns whether a list has every revoked certificate within its scope. One with only the latest
+/// changes does not, nor does one with only some reasons, or with rules that dblock does not know.
+fn is_complete(list: &CertificateRevocationList<'_>) -> bool {
+    let has_unknown_rule = list.extensions().iter().any(|extension| {
+        let parsed = extension.parsed_extension();
+        extension.oid == oid::OID_X509_EXT_DELTA_CRL_INDICATOR
+            || parsed.error().is_some()
+            || (extension.critical && parsed.unsupported())
+    });
+    let is_partial =
+        scope(list).is_some_and(|it| it.only_some_reasons.is_some() || it.indirect_crl);
+    !has_unknown_rule && !is_partial
+}
