@@ -9,6 +9,7 @@ use std::time::Duration;
 use nix::sys::eventfd::EventFd;
 
 use super::attempt::{Attempt, Error, refused};
+use crate::lease::REFUSAL_PATIENCE;
 use crate::lease::acquire::{Refusal, Wanted};
 use crate::lease::events::{Events, bell};
 use crate::lease::hold::{HeldLease, LeaseEnd, LeasePlan, Loss};
@@ -147,7 +148,8 @@ impl Lease {
     }
 
     /// Releases the lock. Waits for the store for up to two call timeouts (each 30 % of the
-    /// TTL, at most 10 s), or for 1 s if the lease is lost.
+    /// TTL, at most 10 s), or for 1 s if the lease is lost. If the store refuses the login, it keeps
+    /// trying for the rest of the lease, but at most for a minute.
     ///
     /// # Errors
     ///
@@ -156,7 +158,7 @@ impl Lease {
     pub fn release(self) -> Result<Ended, Error> {
         let shared = &self.0.0;
         shared.give_back(End::Finished { succeeded: true });
-        let limit = clock::now() + shared.call_limit * 2 + SLACK;
+        let limit = clock::now() + shared.call_limit * 2 + REFUSAL_PATIENCE + SLACK;
         let outcome = shared.wait_until(limit, |machine, _| machine.take_outcome());
         match outcome {
             Some(LeaseEnd::Released) => Ok(Ended::Released),

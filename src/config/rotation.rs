@@ -45,7 +45,7 @@ pub(super) fn by_command(
     let first = first.clone();
     let read = move |urgent: Option<Duration>| {
         let limit = urgent.unwrap_or(connect * 4 / 5);
-        let says = |what: &str| format!("password-command ({origin}) {what}");
+        let says = |what: &str| StoreError::about_password_command(&origin, what);
         let output = capture(&value, credential_variables(None), limit);
         let output = output.map_err(|error| match error {
             CaptureError::TimedOut => {

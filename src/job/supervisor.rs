@@ -264,7 +264,7 @@ impl Supervisor {
                 }
             }
             // Let the signal cut the retries short, because a lease may last for days.
-            RunPhase::Over(_) if sig.asks_to_stop() => self.lease.retry_until_expiry(false),
+            RunPhase::Over(_) if sig.asks_to_stop() => self.lease.hurry(),
             RunPhase::Waiting | RunPhase::Over(_) | RunPhase::Done => {}
         }
     }
@@ -394,8 +394,9 @@ impl Supervisor {
             End::Dropped => End::Dropped,
         };
         self.lease.give_back(end, lost, now);
-        self.lease
-            .retry_until_expiry(self.must_be_recorded(&outcome));
+        if self.must_be_recorded(&outcome) {
+            self.lease.retry_until_expiry();
+        }
         self.phase = RunPhase::Over(outcome);
     }
 

@@ -133,7 +133,13 @@ fn finish_scheduled(
     if store.release_with_records(entry, end, Some(context), &note)? {
         return Ok(Released::Released);
     }
-    match store.note_run(entry, due) {
+    let mut noted = store.note_run(entry, due);
+    if let Err(StoreError::Denied(_)) = noted {
+        // If the login was refused, the release might get in a moment later, and the note be lost.
+        store.holders(Some(&entry.grant.key))?;
+        noted = store.note_run(entry, due);
+    }
+    match noted {
         // The next holder must find the note, unless it can never be written.
         Ok(()) | Err(StoreError::Denied(_) | StoreError::Schema(_)) => {
             release(store, &entry.grant, end, Some(entry))

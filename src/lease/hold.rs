@@ -15,8 +15,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::lease::Timeline;
 use crate::lease::call::Reply;
+use crate::lease::{REFUSAL_PATIENCE, Timeline};
 use crate::lock::{Holder, Revocation, Who};
 use crate::store::{End, Released, Renewed, StoreError};
 use crate::system::clock::Tick;
@@ -113,12 +113,28 @@ enum LeasePhase {
 struct Releasing {
     end: End,
     give_up: Tick,
-    /// The default value of `give_up`; see [`HeldLease::retry_until_expiry`].
+    /// The default value of `give_up`; see [`HeldLease::hurry`].
     usual_limit: Tick,
+    /// Whether the release may take longer than `usual_limit`.
+    may_take_longer: bool,
+    /// When the store first refused the release.
+    refused_since: Option<Tick>,
     retry_at: Option<Tick>,
     /// Whether an earlier attempt may have worked.
     outcome_unknown: bool,
     last_error: Option<StoreError>,
+}
+
+impl Releasing {
+    /// Notes that the store has refused the release, and returns whether to try again.
+    fn outlasts_refusal(&mut self, expiry: Tick, now: Tick) -> bool {
+        let since = *self.refused_since.get_or_insert(now);
+        let end = expiry.min(since + REFUSAL_PATIENCE);
+        if self.may_take_longer {
+            self.give_up = self.give_up.max(end);
+        }
+        self.may_take_longer && now < end
+    }
 }
 
 /// A lease that was granted.
@@ -177,7 +193,7 @@ impl HeldLease {
         self.reject_if_expired(now);
         if matches!(self.phase, LeasePhase::Proving { by } if now >= by) {
             let why = "the database did not answer in time for this TTL";
-            self.reject(why.to_owned(), now);
+            self.reject(self.last_error().unwrap_or_else(|| why.to_owned()), now);
         }
         self.unproven.as_deref()
     }
@@ -336,21 +352,27 @@ impl HeldLease {
             end,
             give_up: now + timeout,
             usual_limit: now + timeout,
+            may_take_longer: !lost,
+            refused_since: None,
             retry_at: Some(now),
             outcome_unknown: false,
             last_error: None,
         });
     }
 
-    /// Sets whether the pending release is retried until the lease expires.
-    pub(crate) fn retry_until_expiry(&mut self, enabled: bool) {
+    /// Retries the pending release until the lease expires.
+    pub(crate) fn retry_until_expiry(&mut self) {
         let expiry = self.expires_at();
         if let LeasePhase::Releasing(releasing) = &mut self.phase {
-            releasing.give_up = if enabled {
-                releasing.usual_limit.max(expiry)
-            } else {
-                releasing.usual_limit
-            };
+            releasing.give_up = releasing.give_up.max(expiry);
+        }
+    }
+
+    /// Gives the pending release no more than its usual time.
+    pub(crate) fn hurry(&mut self) {
+        if let LeasePhase::Releasing(releasing) = &mut self.phase {
+            releasing.give_up = releasing.usual_limit;
+            releasing.may_take_longer = false;
         }
     }
 
@@ -415,13 +437,14 @@ impl HeldLease {
     }
 
     fn renewal_failed(&mut self, error: &StoreError, now: Tick) -> Option<Renewal> {
+        let is_refusal = matches!(error, StoreError::Denied(_));
         let error = error.to_string();
         match &self.phase {
-            LeasePhase::Proving { .. } => {
+            LeasePhase::Proving { .. } if !is_refusal => {
                 self.reject(error, now);
                 return None;
             }
-            LeasePhase::Held => {}
+            LeasePhase::Proving { .. } | LeasePhase::Held => {}
             LeasePhase::Releasing(_) | LeasePhase::Leaving | LeasePhase::Done => return None,
         }
         self.failures = self.failures.saturating_add(1);
@@ -497,6 +520,7 @@ impl HeldLease {
     }
 
     fn released(&mut self, answer: Result<Released, StoreError>, now: Tick) {
+        let expiry = self.expires_at();
         let LeasePhase::Releasing(releasing) = &mut self.phase else {
             return;
         };
@@ -508,9 +532,13 @@ impl HeldLease {
                 self.phase = LeasePhase::Done;
             }
             Err(error) => {
-                // After a failover another server will accept the write.
-                let failover = matches!(error, StoreError::ReadOnly(_));
-                if error.is_retryable() || failover {
+                let may_pass = match error {
+                    // After a failover another server will accept the write.
+                    StoreError::ReadOnly(_) => true,
+                    StoreError::Denied(_) => releasing.outlasts_refusal(expiry, now),
+                    _ => error.is_retryable(),
+                };
+                if may_pass {
                     releasing.outcome_unknown |= error.outcome_unknown();
                     releasing.retry_at = Some(now + self.plan.line.retry_pause());
                     releasing.last_error = Some(error);

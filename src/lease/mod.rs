@@ -11,5 +11,11 @@ mod store_thread;
 mod timeline;
 pub(crate) mod turns;
 
+use std::time::Duration;
+
 pub(crate) use hold::Loss;
 pub(crate) use timeline::{GraceError, Timeline};
+
+/// How long a waiter, or a holder that releases, keeps trying while the store refuses it. A new
+/// password does not reach the server and all hosts at the same moment.
+pub(crate) const REFUSAL_PATIENCE: Duration = Duration::from_secs(60);

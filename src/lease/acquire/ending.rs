@@ -6,8 +6,10 @@ use super::{
     AbortReason, Acquisition, Activity, Cleanup, FINAL_WAIT, NextCall, Refusal, Step, WaitLimit,
     backoff,
 };
+use crate::lease::REFUSAL_PATIENCE;
 use crate::lease::call::{Call, Reply};
 use crate::lock::Grant;
+use crate::schedule::Stage;
 use crate::store::{End, StoreError};
 use crate::system::clock::Tick;
 
@@ -74,8 +76,10 @@ impl Acquisition {
             self.contact.failed_after_cancel(error);
             return self.give_up(now);
         }
-        if let StoreError::Transient(_) = error {
-            self.contact.responded();
+        match error {
+            StoreError::Transient(_) => self.contact.responded(),
+            StoreError::Denied(_) => self.contact.refused(now),
+            _ => {}
         }
         let is_too_late = self
             .deadline_for(&error)
@@ -85,7 +89,13 @@ impl Acquisition {
         }
         self.stray_rows.forget_oldest();
         self.retries.reset_count();
+        let is_refused_login =
+            matches!(error, StoreError::Denied(_)) && !error.is_failed_password_command();
         let mut failures = self.contact.failed(error);
+        if is_refused_login {
+            // Each attempt reads the password again, but the store spares the server a refused one.
+            return self.pause(backoff::FAILURES_TO_A_SECOND, now);
+        }
         // The server may be full because of all the other starts of this second. One that may have
         // left a row behind is in a hurry to remove it.
         if self.wanted.due.is_some() && !self.stray_rows.has_own() {
@@ -103,8 +113,22 @@ impl Acquisition {
             StoreError::Unreachable(_) => does_not_wait && self.contact.is_first_call(),
             // A failover may be under way.
             StoreError::ReadOnly(_) => does_not_wait && !self.contact.has_returned_rows(),
+            // The password may be changing, or the service behind `password-command` may be away.
+            StoreError::Denied(_) => {
+                let has_no_second_chance =
+                    self.wanted.due.is_some() && error.is_failed_password_command();
+                !(self.is_waiting() || self.stray_rows.has_own() || has_no_second_chance)
+            }
             other => !other.is_retryable(),
         }
+    }
+
+    /// Returns whether it has begun to wait: for the key, or for the store to recover.
+    fn is_waiting(&self) -> bool {
+        let has_met_obstacle = self.contact.has_returned_rows()
+            || self.contact.last_error().is_some()
+            || self.check_ins.before_attempt() == Some(Stage::Polling);
+        has_met_obstacle && self.wanted.wait_limit != WaitLimit::None
     }
 
     /// Returns until when an error is retried.
@@ -114,6 +138,10 @@ impl Acquisition {
         // The URL may name a replica, and then waiting would never end.
         if was_never_writable && self.wanted.due.is_none() {
             return Some(self.started + self.wanted.contact);
+        }
+        if let (StoreError::Denied(_), Some(since)) = (error, self.contact.refused_since()) {
+            let end = since + REFUSAL_PATIENCE;
+            return Some(self.deadline().map_or(end, |deadline| deadline.min(end)));
         }
         self.deadline()
     }

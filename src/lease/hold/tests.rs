@@ -44,6 +44,48 @@ fn renews_after_a_third_and_counts_from_the_request() {
     assert_eq!(lease.time_left(at(12_000)), Duration::from_millis(26_500));
 }
 
+/// Refuses each release, and returns when the lease gives up.
+fn refuse_each_release(mut lease: HeldLease, mut now: Tick) -> Tick {
+    loop {
+        if lease.next_step(now).is_some() {
+            let refused = Reply::Released(Err(StoreError::Denied("1045".into())));
+            lease.answer(now, refused, now);
+        }
+        if let Some(end) = lease.take_outcome() {
+            assert!(matches!(end, LeaseEnd::NotReleased(StoreError::Denied(_))));
+            return now;
+        }
+        now = lease.wake_at().expect("a moment");
+    }
+}
+
+#[test]
+fn a_refused_release_is_retried_for_a_minute_within_the_lease() {
+    for (seconds, is_hurried, end) in [(30, false, 30_000), (600, false, 61_000), (600, true, 1000)]
+    {
+        let ttl = Ttl::new(Duration::from_secs(seconds)).expect("a TTL");
+        let line = Timeline::new(ttl, None).expect("fits");
+        let mut lease = HeldLease::begin(LeasePlan { line, ..plan() }, at(0), at(5));
+        lease.release(SUCCESS, at(1000));
+        if is_hurried {
+            lease.hurry();
+        }
+        assert_eq!(refuse_each_release(lease, at(1000)), at(end));
+    }
+}
+
+#[test]
+fn a_late_grant_is_confirmed_after_a_refused_login() {
+    let mut lease = HeldLease::begin(plan(), at(0), at(16_000));
+    assert_eq!(lease.next_step(at(16_000)), Some(StoreRequest::Renew));
+    let refused = Reply::Renewed(Err(StoreError::Denied("1045".into())));
+    lease.answer(at(16_000), refused, at(16_010));
+    assert_eq!(lease.next_step(at(16_010)), Some(StoreRequest::Renew));
+    lease.answer(at(16_010), extended(), at(16_020));
+    assert_eq!(lease.unproven(at(16_020)), None);
+    assert!(!lease.is_being_proven());
+}
+
 #[test]
 fn it_is_lost_in_time_without_any_answer_and_stays_lost() {
     let mut lease = held();

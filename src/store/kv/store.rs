@@ -307,6 +307,9 @@ impl<C: KvBackend> Locks for KvStore<C> {
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
+        if let Some(dialer) = self.cells.dialer_mut() {
+            dialer.has_renewed = true;
+        }
         self.begin();
         let own = self.own.clone().filter(|row| row.grant == *grant);
         // Only an expired lease depends on the exact time.

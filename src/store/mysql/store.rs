@@ -151,6 +151,7 @@ impl Locks for MysqlStore {
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
+        self.client.dialer.has_renewed = true;
         let answer = self.renew_lease(grant, ttl, revive);
         if let (Ok(Renewed::Extended), Some(row_lock)) = (&answer, &mut self.row_lock) {
             row_lock.keep(grant, ttl);

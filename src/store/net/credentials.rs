@@ -1,13 +1,22 @@
 //! The user and the password for each login. They may change while a job runs.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use super::server_address::Peer;
 use crate::store::{Field, Fields, LoginSource, Passwords, Secret, StoreError};
+use crate::system::clock::{self, Tick};
 
 /// The advice if the server refuses a login that it has accepted, and the source has no other.
 const UNCHANGED: &str = "this login worked earlier: if the password has changed, update its \
                          file, or set password-command";
+
+/// For this long after the settings were read, a first login does not read them again.
+const FRESH: Duration = Duration::from_secs(1);
+
+/// How long a waiter leaves a refused password alone. Servers lock an account after a few failures.
+const REST_AFTER_REFUSAL: Duration = Duration::from_secs(10);
 
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Credentials {
@@ -35,6 +44,7 @@ impl Credentials {
 #[derive(Clone)]
 pub(super) struct Keyring {
     initial: Vec<Credentials>,
+    read_at: Tick,
     source: Option<LoginSource>,
     accepted: Arc<Mutex<Option<Credentials>>>,
 }
@@ -50,6 +60,7 @@ impl Keyring {
     pub(super) fn new(fields: &Fields) -> Self {
         Self {
             initial: Credentials::of(fields),
+            read_at: clock::now(),
             source: fields.login_source.clone(),
             accepted: Arc::default(),
         }
@@ -69,21 +80,74 @@ impl Keyring {
     /// follow, because a rotation may reach the source before the server.
     pub(super) fn candidates(&self, limit: Option<Duration>) -> Result<Candidates, StoreError> {
         let accepted = self.accepted();
-        let source = self.source.as_ref();
-        // Files have just been read for the first login.
-        let source = source.filter(|source| source.is_command || accepted.is_some());
+        let is_fresh = accepted.is_none() && clock::now() - self.read_at < FRESH;
+        let is_command = self.source.as_ref().is_some_and(|source| source.is_command);
+        let source = self.source.as_ref().filter(|_| is_command || !is_fresh);
         let (mut all, mut remark) = match source.map(|source| (source.read)(limit)) {
             Some(Ok(fields)) => (Credentials::of(&fields), None),
-            Some(Err(error)) if accepted.is_none() => return Err(error),
+            Some(Err(error)) if is_command && accepted.is_none() => return Err(error),
             Some(Err(error)) => (Vec::new(), Some(error.to_string())),
             None => (self.initial.clone(), None),
         };
+        let earlier = match accepted {
+            Some(accepted) => {
+                if all.contains(&accepted) {
+                    remark = Some(UNCHANGED.to_owned());
+                }
+                vec![accepted]
+            }
+            None if is_command => Vec::new(),
+            // The process of `--while-pid` logs in for the first time long after the files were read.
+            None => self.initial.clone(),
+        };
         all.dedup();
-        match accepted {
-            Some(accepted) if all.contains(&accepted) => remark = Some(UNCHANGED.to_owned()),
-            Some(accepted) => all.push(accepted),
-            None => {}
+        for credentials in earlier {
+            if !all.contains(&credentials) {
+                all.push(credentials);
+            }
         }
         Ok(Candidates { all, remark })
+    }
+}
+
+/// The credentials that the hosts of a server have refused lately.
+#[derive(Default)]
+pub(super) struct Refusals(Mutex<Vec<Refusal>>);
+
+struct Refusal {
+    credentials: Credentials,
+    peer: String,
+    at: Tick,
+    text: String,
+}
+
+impl Refusals {
+    /// Returns what a peer has said to these credentials, if it is too early to try them again.
+    pub(super) fn recent(&self, credentials: &Credentials, peer: &Peer) -> Option<String> {
+        let peer = peer.to_string();
+        let all = self.current();
+        let mut same = all.iter().filter(|it| it.credentials == *credentials);
+        same.find(|it| it.peer == peer).map(|it| it.text.clone())
+    }
+
+    pub(super) fn note(&self, credentials: &Credentials, peer: &Peer, text: &str) {
+        self.current().push(Refusal {
+            credentials: credentials.clone(),
+            peer: peer.to_string(),
+            at: clock::now(),
+            text: text.to_owned(),
+        });
+    }
+
+    fn current(&self) -> MutexGuard<'_, Vec<Refusal>> {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|refusal| clock::now() - refusal.at < REST_AFTER_REFUSAL);
+        all
+    }
+}
+
+impl fmt::Debug for Refusals {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} refusals", self.current().len())
     }
 }

@@ -6,7 +6,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{io, thread};
 
-use super::credentials::Candidates;
+use super::credentials::{Candidates, Refusals};
 use super::error::{self, Failure, FailureKind};
 use super::server::Server;
 use super::server_address::{Peer, ServerAddress};
@@ -64,6 +64,9 @@ pub(crate) struct Dialer {
     pub(crate) limits: Limits,
     /// Whether a lease is held, so that a new connection has no more time than a call.
     pub(crate) is_holding: bool,
+    /// Whether a lease has been renewed. The process of `--while-pid` holds one that it has not
+    /// acquired.
+    pub(crate) has_renewed: bool,
     /// Whether the lease keeps its connection between renewals, once that is decided.
     pub(crate) stays_connected: Option<bool>,
     /// The latest connection, until it has been reported.
@@ -74,6 +77,7 @@ pub(crate) struct Dialer {
     read_only: HashSet<usize>,
     /// Why a writable host has failed since then.
     writer_error: Option<String>,
+    refusals: Refusals,
     sleeper: Sleeper,
 }
 
@@ -83,12 +87,14 @@ impl Dialer {
             server,
             limits,
             is_holding: false,
+            has_renewed: false,
             stays_connected: None,
             report: None,
             host: 0,
             deadline: clock::now(),
             read_only: HashSet::new(),
             writer_error: None,
+            refusals: Refusals::default(),
             sleeper: Sleeper::default(),
         }
     }
@@ -212,7 +218,7 @@ impl Dialer {
         };
         let log_in = |peer: Peer, host, deadline, call| {
             let begun = clock::now();
-            let connection = self.try_candidates(&candidates, |server| {
+            let connection = self.try_candidates(&candidates, &peer, |server| {
                 let peer = peer.clone();
                 log_in(&Dial {
                     server,
@@ -260,15 +266,25 @@ impl Dialer {
     fn try_candidates<T>(
         &self,
         candidates: &Candidates,
+        peer: &Peer,
         log_in: impl Fn(&Server) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
         let mut refusal = None;
         for credentials in &candidates.all {
+            // A holder has no time to wait, but hundreds of waiters could get the account locked.
+            let is_urgent = self.is_holding || self.has_renewed;
+            if !is_urgent && let Some(text) = self.refusals.recent(credentials, peer) {
+                refusal = refusal.or(Some(text));
+                continue;
+            }
             match log_in(&self.server.with(credentials)) {
                 Err(Failure {
                     error: StoreError::Denied(text),
                     cause: FailureKind::Other,
-                }) => refusal = refusal.or(Some(text)),
+                }) => {
+                    self.refusals.note(credentials, peer, &text);
+                    refusal = refusal.or(Some(text));
+                }
                 Err(failure) => return Err(failure),
                 Ok(connection) => {
                     self.server.keyring.set_accepted(credentials);
@@ -427,8 +443,24 @@ mod tests {
     }
 
     #[test]
+    fn only_a_holder_repeats_a_refused_login_at_once() {
+        let mut dialer = two_hosts();
+        let logins = std::cell::Cell::new(0);
+        let refuse = |_: &Dial<'_>| -> Result<(), Failure> {
+            logins.set(logins.get() + 1);
+            Err(StoreError::Denied("wrong".into()).into())
+        };
+        for (is_holding, expected) in [(false, 2), (false, 2), (true, 4)] {
+            dialer.begin(is_holding);
+            let error = dialer.connect(refuse).expect_err("a refusal");
+            assert_eq!((&*error.to_string(), logins.get()), ("wrong", expected));
+        }
+    }
+
+    #[test]
     fn refusal_by_one_host_does_not_rule_out_others() {
         let mut dialer = two_hosts();
+        dialer.begin(true);
         let mut is_retryable = |hosts: [&str; 2]| {
             let reached = dialer.connect(|dial| match hosts[dial.host] {
                 "refuses" => Err(StoreError::Denied(String::new()).into()),

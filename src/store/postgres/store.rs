@@ -268,6 +268,7 @@ impl Locks for PostgresStore {
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
+        self.client.dialer.has_renewed = true;
         let key = &grant.key;
         let mut packet = Packet::default();
         let renewal = packet.push(SQL.renew(grant, ttl, revive));

@@ -6,6 +6,7 @@
 
 mod certificates;
 mod clear_text;
+mod phases;
 mod proofs;
 mod rotation;
 mod sockets;

@@ -1,6 +1,7 @@
 //! How the store has responded so far, which decides how long errors are retried.
 
 use crate::store::StoreError;
+use crate::system::clock::Tick;
 
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Contact {
@@ -11,6 +12,8 @@ pub(crate) struct Contact {
     /// The number of errors in a row.
     failures: u32,
     last_error: Option<StoreError>,
+    /// When the store first refused a call, since the last success.
+    refused_since: Option<Tick>,
 }
 
 impl Contact {
@@ -23,6 +26,7 @@ impl Contact {
         self.has_responded = true;
         self.failures = 0;
         self.last_error = None;
+        self.refused_since = None;
     }
 
     pub(crate) fn returned_rows(&mut self) {
@@ -40,6 +44,15 @@ impl Contact {
         self.last_error = Some(error);
         self.failures = self.failures.saturating_add(1);
         self.failures
+    }
+
+    /// Notes that the store has refused a call.
+    pub(crate) fn refused(&mut self, now: Tick) {
+        self.refused_since.get_or_insert(now);
+    }
+
+    pub(crate) fn refused_since(&self) -> Option<Tick> {
+        self.refused_since
     }
 
     /// Notes the error of a cancelled call. An earlier error says more, so it stays.

@@ -249,3 +249,48 @@ fn a_batch_loses_no_call_and_cancels_none_that_is_over() {
     let steps = machine.handle_all(batch, at(5));
     assert!(matches!(steps[..], [Step::Ask(Call::Release(..))]));
 }
+
+/// Refuses each attempt from `now` on, and returns when the machine gives up.
+fn refuse_until_the_end(mut machine: Acquisition, mut now: Tick) -> Tick {
+    loop {
+        let refused = Reply::Acquired(Err(StoreError::Denied("1045".into())));
+        match machine.answer(now, refused, now) {
+            Step::Wait => {}
+            Step::Ask(Call::Forget(..)) | Step::End(Refusal::Failed(StoreError::Denied(_))) => {
+                return now;
+            }
+            other => panic!("{other:?}"),
+        }
+        let next = machine.wake_at().expect("a moment");
+        assert!(next - now <= SECOND, "a changed password is tried soon");
+        now = next;
+        request(machine.timer(now));
+    }
+}
+
+#[test]
+fn a_waiter_outlasts_a_refused_login_for_a_minute_within_its_wait() {
+    for (limit, end) in [
+        (WaitLimit::Forever, 61_000),
+        (WaitLimit::For(20 * SECOND), 20_000),
+    ] {
+        let (mut machine, _) = begin(limit);
+        let step = machine.answer(at(0), busy(30 * SECOND), at(0));
+        assert!(matches!(step, Step::Ask(Call::Wait(..))));
+        let given_up = refuse_until_the_end(machine, at(1000));
+        assert!(
+            given_up >= at(end) && given_up <= at(end + 1000),
+            "{given_up:?}"
+        );
+    }
+}
+
+#[test]
+fn a_run_that_may_have_been_granted_the_key_outlasts_a_refused_login() {
+    let (mut machine, _) = begin(WaitLimit::None);
+    let cut = Reply::Acquired(Err(StoreError::Unavailable("cut".into())));
+    assert!(matches!(machine.answer(at(0), cut, at(0)), Step::Wait));
+    let now = machine.wake_at().expect("a moment");
+    request(machine.timer(now));
+    assert!(refuse_until_the_end(machine, now) >= at(5000));
+}

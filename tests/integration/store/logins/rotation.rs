@@ -235,6 +235,21 @@ fn failing_password_command_is_named_and_its_output_is_not_shown() {
 }
 
 #[test]
+fn a_scheduled_start_outlasts_a_failing_password_command_but_not_a_wrong_password() {
+    let store = TestStore::postgres();
+    let run = |script: &str| {
+        let call = store.run("k").env_remove("DBLOCK_PASSWORD");
+        let call = call.env("DBLOCK_PASSWORD_COMMAND", script);
+        call.args(["--every", "1d"]).job("echo ran").run()
+    };
+    run("echo wrong").code(78).took_at_most(wait::LIMIT);
+    let asked = store.file("asked");
+    let asked = asked.display();
+    let fails_once = format!("[ -e {asked} ] || {{ touch {asked}; exit 255; }}; echo {PASSWORD}");
+    run(&fails_once).code(0).quiet().stdout("ran\n");
+}
+
+#[test]
 fn password_from_a_pipe_is_read_once() {
     let store = TestStore::postgres();
     let (url, proxy) = store.proxy();
