@@ -18,8 +18,10 @@ pub(super) fn config(session: Session, args: &ConfigArgs) -> Result<Exit, Error>
     let ConfigCommand::Show(args) = &args.command;
     let file = session.sources.file()?;
     let settings = session.sources.settings()?;
-    let advice = settings.iter().flat_map(|settings| settings.advice.clone());
-    for advice in advice.chain(config::file_lints(file)) {
+    let doubts = settings
+        .iter()
+        .flat_map(|it| it.warnings.iter().chain(&it.advice));
+    for advice in doubts.cloned().chain(config::file_lints(file)) {
         session.console.advise(&advice);
     }
     let rows = config::in_force(file, settings.as_ref(), args.key.as_ref())?;

@@ -21,7 +21,7 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
         host: host.to_string_lossy().into_owned(),
         pid: std::process::id(),
         user: user.map_or_else(|| uid.to_string(), |user| user.name),
-        command: quote(command),
+        command: quote(command, Masker::default()),
         note: note.or_else(|| build_url(|name| variable(name)?.into_string().ok())),
     }
     .fitted()
@@ -64,9 +64,10 @@ fn without_credentials(url: &str) -> Option<String> {
     Some(format!("{scheme}://{hosts}{path}"))
 }
 
-/// Returns a command as [`claimant`] has it, but not cut.
-pub(crate) fn whole_command(command: &[OsString]) -> String {
-    quote(command)
+/// Returns a command in the form from which all versions compute the checksums that identify a job.
+/// It may contain secrets that [`claimant`] masks.
+pub(crate) fn command_for_job_id(command: &[OsString]) -> String {
+    quote(command, Masker::for_job_ids())
 }
 
 /// Returns a text that tells this machine from its clones, until it is restarted. A clone often
@@ -90,12 +91,11 @@ pub(crate) fn directory() -> Option<String> {
 pub(crate) fn is_recorded_exactly(command: &[OsString]) -> bool {
     let words = command.iter().map(|word| word.to_str().map(shell::quote));
     let words = words.collect::<Option<Vec<_>>>();
-    words.is_some_and(|words| words.join(" ") == fit(&quote(command)))
+    words.is_some_and(|words| words.join(" ") == fit(&quote(command, Masker::default())))
 }
 
 /// Returns a command line that a shell splits into these words, without their passwords.
-fn quote(words: &[OsString]) -> String {
-    let mut masker = Masker::default();
+fn quote(words: &[OsString], mut masker: Masker) -> String {
     let quote = |word: &OsString| shell::quote(&masker.mask(&word.to_string_lossy()));
     words.iter().map(quote).collect::<Vec<_>>().join(" ")
 }
@@ -197,6 +197,6 @@ mod tests {
     #[test]
     fn commands_are_quoted_as_one_would_type_them() {
         let words = ["sh", "-c", "echo it's", ""].map(OsString::from);
-        assert_eq!(quote(&words), r"sh -c 'echo it'\''s' ''");
+        assert_eq!(quote(&words, Masker::default()), r"sh -c 'echo it'\''s' ''");
     }
 }

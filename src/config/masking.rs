@@ -1,35 +1,18 @@
-//! Hides the passwords in a job's command before it is stored. Pure.
+//! Hides the secrets in a job's command, before it is stored and again when it is shown. Pure.
 //!
 //! It knows the usual forms, not every program's: see SECURITY.md.
 
+mod embedded;
+mod names;
+
 use std::ops::Range;
 
+use self::names::{Convention, Rules};
 use crate::store::Address;
 use crate::store::url::{self, AFTER_SCHEME};
+use crate::system::shell;
 
-/// The endings of options, variables and headers whose values are secret, without separators.
-const SECRET_NAMES: [&str; 9] = [
-    "password",
-    "passwd",
-    "passphrase",
-    "secret",
-    "token",
-    "apikey",
-    "secretkey",
-    "secretaccesskey",
-    "authorization",
-];
-
-/// The beginnings of programs' names, and their short options that take a password.
-const SHORT_OPTIONS: [(&str, &str); 7] = [
-    ("mysql", "-p"),
-    ("maria", "-p"),
-    ("mydumper", "-p"),
-    ("mongo", "-p"),
-    ("sshpass", "-p"),
-    ("redis-cli", "-a"),
-    ("valkey-cli", "-a"),
-];
+pub(super) use embedded::{Syntax, secrets};
 
 /// How deeply scripts within scripts are searched.
 const DEPTH_MAX: u8 = 4;
@@ -37,15 +20,24 @@ const DEPTH_MAX: u8 = 4;
 /// Masks the words of a command, one after another.
 #[derive(Default)]
 pub(super) struct Masker {
+    rules: Rules,
     /// The name of the last program that has a short option for passwords.
     program: String,
+    /// The convention of the last program that has one.
+    convention: Option<Convention>,
     previous: String,
     depth: u8,
 }
 
 impl Masker {
-    fn at_depth(depth: u8) -> Self {
+    /// Returns the masker whose result identifies a job. That result must never be stored or shown.
+    pub(super) fn for_job_ids() -> Self {
+        Self::new(Rules::ForJobIds, 0)
+    }
+
+    fn new(rules: Rules, depth: u8) -> Self {
         Self {
+            rules,
             depth,
             ..Self::default()
         }
@@ -62,17 +54,23 @@ impl Masker {
         // As in `sh -c` and `bash -lc`.
         let is_script = self.previous.starts_with('-') && self.previous.ends_with('c');
         if is_script && may_descend {
-            return mask_script(&without_logins(word), self.depth + 1);
+            return mask_script(word, self.rules, self.depth + 1);
         }
-        if let Some(start) = self.secret_start(word)
-            && self.is_worth_hiding(&word[start..])
-        {
-            return format!("{}***", without_logins(&word[..start]));
+        if let Some(start) = self.secret_start(word) {
+            return format!("{}***", self.without_embedded(&word[..start]));
         }
         if word.contains(char::is_whitespace) && may_descend {
-            return mask_script(&without_logins(word), self.depth + 1);
+            return mask_script(word, self.rules, self.depth + 1);
         }
-        without_logins(word)
+        self.without_embedded(word)
+    }
+
+    fn without_embedded(&self, word: &str) -> String {
+        let syntax = match self.depth {
+            0 => Syntax::Word,
+            _ => Syntax::WordInScript,
+        };
+        without_embedded(word, self.rules, syntax)
     }
 
     fn is_worth_hiding(&self, value: &str) -> bool {
@@ -84,21 +82,33 @@ impl Masker {
     /// Notes what a word means for those that follow it.
     fn remember(&mut self, word: &str) {
         let name = word.rsplit('/').next().unwrap_or_default();
-        let mut programs = SHORT_OPTIONS
-            .iter()
-            .map(|(program, _)| *program)
-            .chain(["curl"]);
-        if programs.any(|program| name.starts_with(program)) && !word.contains(['=', ' ']) {
-            name.clone_into(&mut self.program);
+        if !word.contains(['=', ' ']) {
+            if names::short_option(name).is_some() || name.starts_with("curl") {
+                name.clone_into(&mut self.program);
+            }
+            self.convention = names::convention(name).or(self.convention);
         }
         word.clone_into(&mut self.previous);
     }
 
     /// Returns the offset from which a word is secret.
     fn secret_start(&self, word: &str) -> Option<usize> {
+        let by_convention = match self.rules {
+            Rules::Current => self.start_by_convention(word),
+            Rules::ForJobIds => None,
+        };
+        let starts = [self.start_by_name(word), by_convention].into_iter();
+        starts
+            .flatten()
+            .filter(|&start| self.is_worth_hiding(&word[start..]))
+            .min()
+    }
+
+    fn start_by_name(&self, word: &str) -> Option<usize> {
         let previous = &*self.previous;
-        let short = self.short_option();
-        let follows_long_option = previous.starts_with("--") && is_secret_name(previous);
+        let short = names::short_option(&self.program);
+        let follows_long_option =
+            previous.starts_with("--") && self.rules.is_secret(previous, word);
         let follows_option = follows_long_option || short == Some(previous);
         // To MySQL's clients, the word after a bare `-p` is the database.
         let is_mysql = self.program.starts_with("mysql") || self.program.starts_with("maria");
@@ -116,11 +126,36 @@ impl Masker {
         self.value_start(word)
     }
 
-    /// Returns the short option with which the current program takes a password.
-    fn short_option(&self) -> Option<&'static str> {
-        let mut options = SHORT_OPTIONS.into_iter();
-        let (_, option) = options.find(|(program, _)| self.program.starts_with(program))?;
-        Some(option)
+    fn start_by_convention(&self, word: &str) -> Option<usize> {
+        let previous = &*self.previous;
+        // OpenSSL's way to give a password itself, and not its source.
+        if previous.starts_with("-pass") {
+            return word.starts_with("pass:").then_some("pass:".len());
+        }
+        // Programs in Go and Java have long options with one dash.
+        let is_long_option = previous.starts_with('-') && !previous.starts_with("--");
+        if is_long_option && Rules::ForJobIds.is_secret(previous, word) && !word.starts_with('-') {
+            return Some(0);
+        }
+        match self.convention? {
+            Convention::Option(option) if previous == option => Some(0),
+            Convention::Option(option) => word.starts_with(option).then_some(option.len()),
+            Convention::Login(option, separator) => {
+                // Short options may be combined, as in `-sSu`.
+                let ends_in_option = is_long_option && previous.ends_with(&option[1..]);
+                let is_login = ends_in_option
+                    || (previous.starts_with("--") && previous.ends_with("-user"))
+                    || word.starts_with(option)
+                    || word.starts_with("--user=");
+                word.find(separator).filter(|_| is_login).map(|at| at + 1)
+            }
+            Convention::Oracle => {
+                let (user, rest) = word.split_once('/')?;
+                let user_name = user.rsplit('=').next().unwrap_or_default();
+                let is_login = user_name.starts_with(char::is_alphabetic) && !rest.contains('/');
+                is_login.then_some(user.len() + 1)
+            }
+        }
     }
 
     /// Returns the offset of the value in `NAME=VALUE` or `NAME: VALUE`, if the name is a secret's.
@@ -129,7 +164,7 @@ impl Masker {
         let mut separators = word.match_indices(['=', ':']).take(2);
         let (at, separator) = separators.find(|&(at, _)| {
             let name = word[..at].rsplit('=').next().unwrap_or_default();
-            is_secret_name(name)
+            self.rules.is_secret(name, word[at + 1..].trim_start())
         })?;
         let value = &word[at + 1..];
         // In `token:refresh` the colon joins two words. `Authorization` is always a header.
@@ -142,34 +177,41 @@ impl Masker {
     }
 }
 
-fn is_secret_name(name: &str) -> bool {
-    let is_name = name
-        .chars()
-        .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
-    let name = name.to_ascii_lowercase();
-    let joined = name.replace(['-', '_'], "");
-    let is_switch = name.starts_with("--no-") || name.starts_with("--ask-");
-    let is_secret = SECRET_NAMES.iter().any(|end| joined.ends_with(end))
-        || ["_pwd", "_pass", "-pass", "cli_auth"]
-            .iter()
-            .any(|end| name.ends_with(end));
-    is_name && is_secret && !is_switch
+/// Hides the secrets in a line of text.
+pub(crate) fn without_passwords(text: &str) -> String {
+    mask_script(text, Rules::Current, 1)
 }
 
-/// Hides the passwords in a line of text.
-pub(crate) fn without_passwords(text: &str) -> String {
-    mask_script(&without_logins(text), 1)
+/// Returns a stored command as it may be shown. The version that stored it may have known fewer
+/// kinds of secret.
+pub(crate) fn shown_command(stored: &str) -> String {
+    let words = shell::words(stored);
+    let mut masker = Masker::default();
+    let masked = Vec::from_iter(words.iter().map(|word| masker.mask(word)));
+    if masked == words {
+        return stored.to_owned();
+    }
+    Vec::from_iter(masked.iter().map(|word| shell::quote(word))).join(" ")
+}
+
+fn without_embedded(text: &str, rules: Rules, syntax: Syntax) -> String {
+    let text = without_logins(text);
+    match rules {
+        Rules::Current => embedded::mask(&text, syntax),
+        Rules::ForJobIds => text,
+    }
 }
 
 /// Masks each word of a shell script, and keeps all else as it is.
-fn mask_script(mut rest: &str, depth: u8) -> String {
+fn mask_script(script: &str, rules: Rules, depth: u8) -> String {
+    let mut rest = &*without_embedded(script, rules, Syntax::Script);
     let mut shown = String::new();
-    let mut masker = Masker::at_depth(depth);
+    let mut masker = Masker::new(rules, depth);
     while let Some(first) = rest.chars().next() {
         let (word, after) = rest.split_at(word_length(rest).max(first.len_utf8()));
         match word.as_bytes() {
             [b';' | b'|' | b'&' | b'\n'] => {
-                masker = Masker::at_depth(depth);
+                masker = Masker::new(rules, depth);
                 shown += word;
             }
             _ if is_separator(first) => shown += word,
@@ -310,10 +352,80 @@ mod tests {
         }
     }
 
+    /// Commands with a secret `X`, and what is stored of them.
+    const NEWER_FORMS: [(&str, &str); 20] = [
+        (
+            "curl|http://h/?a=1&token=X&b=2",
+            "curl|http://h/?a=1&token=***&b=2",
+        ),
+        ("wget|h/cron.php?cron_key=X", "wget|h/cron.php?cron_key=***"),
+        ("a|http://h/?key=X&Sig=X;X", "a|http://h/?key=***&Sig=***"),
+        (
+            "sh|-c|a 'h?key=X;X' h?pw=X\\&b; c",
+            "sh|-c|a 'h?key=***' h?pw=***\\&b; c",
+        ),
+        ("curl|-d|a=1&user[pass]=X", "curl|-d|a=1&user[pass]=***"),
+        (
+            r#"a|{"api_key": "X X","b":1}"#,
+            r#"a|{"api_key": "***","b":1}"#,
+        ),
+        (
+            r#"sh|-c|a "{\"token\":\"X\"}""#,
+            r#"sh|-c|a "{\"token\":\"***\"}""#,
+        ),
+        ("env|SSHPASS=X X|CF_Key=X", "env|SSHPASS=***|CF_Key=***"),
+        ("env|STORAGE_KEY=/X+X==", "env|STORAGE_KEY=***"),
+        ("a|--access-key|X|-token|X", "a|--access-key|***|-token|***"),
+        ("a|-H|Cookie: id=X", "a|-H|Cookie: ***"),
+        ("curl|-sSu|me:X|-ume:X", "curl|-sSu|me:***|-ume:***"),
+        ("git|pull|https://X@h/a@b", "git|pull|https://***@h/a@b"),
+        (
+            "a|https://hooks.slack.com/services/X/X",
+            "a|https://hooks.slack.com/services/***",
+        ),
+        ("lftp|-u|me,X|h", "lftp|-u|me,***|h"),
+        ("smbclient|-Ume%X", "smbclient|-Ume%***"),
+        ("zip|-P|X|a.zip", "zip|-P|***|a.zip"),
+        ("openssl|enc|-pass|pass:X", "openssl|enc|-pass|pass:***"),
+        ("sqlplus|-s|me/X@db|@a.sql", "sqlplus|-s|me/***|@a.sql"),
+        ("mount|-o|user=me,pass=X", "mount|-o|user=me,pass=***"),
+    ];
+
+    #[test]
+    fn secrets_in_urls_forms_and_more_programs_are_masked() {
+        for (command, stored) in NEWER_FORMS {
+            assert_eq!(masked(&Vec::from_iter(command.split('|'))), stored);
+        }
+    }
+
+    #[test]
+    fn what_an_earlier_version_stored_is_masked_when_shown() {
+        let quoted = |words: &str| Vec::from_iter(words.split('|').map(shell::quote)).join(" ");
+        for (command, masked) in NEWER_FORMS {
+            assert_eq!(shown_command(&quoted(command)), quoted(masked));
+            assert_eq!(shown_command(&quoted(masked)), quoted(masked));
+        }
+        assert_eq!(shown_command("a 'h?token=X…"), "a 'h?token=***'");
+        assert_eq!(shown_command("a 'b c…"), "a 'b c…");
+    }
+
+    #[test]
+    fn job_ids_do_not_depend_on_the_newer_forms() {
+        for (command, _) in NEWER_FORMS {
+            let mut masker = Masker::for_job_ids();
+            let words = Vec::from_iter(command.split('|').map(|word| masker.mask(word)));
+            assert_eq!(words.join("|"), command);
+        }
+    }
+
     #[test]
     fn other_words_stay() {
         for command in [
             "mkdir|-pv|a",
+            "dblock|run|--key|k|--key=k|DBLOCK_KEY=k|--url=mysql://h/d?ssl-key=k",
+            "a|--sort-key|b|--private-key|/k|--cookie|jar.txt|--skip-auth|c|BYPASS=1",
+            "ffmpeg|-pass|1|https://h/?mail=a@b&token=",
+            r#"sh|-c|curl "h?token=$T&key=$(cat f)" 'h?key=' 'x'"#,
             "mysql|-p|db",
             "pg_dump|--no-password|db",
             "a|--password-file=/p|token:refresh|PWD=/",

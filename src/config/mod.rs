@@ -38,8 +38,8 @@ mod sourced;
 mod sources;
 
 pub(crate) use caller::{
-    claimant, directory, is_recorded_exactly, machine, outer_leases, surrounding_lease,
-    whole_command,
+    claimant, command_for_job_id, directory, is_recorded_exactly, machine, outer_leases,
+    surrounding_lease,
 };
 pub(crate) use command_lints::{command_line_lints, invisible_character};
 pub(crate) use defaults::with_defaults;
@@ -49,7 +49,7 @@ pub(crate) use environment::{
 };
 pub(crate) use in_force::{InForce, in_force};
 pub(crate) use lints::file_lints;
-pub(crate) use masking::without_passwords;
+pub(crate) use masking::{shown_command, without_passwords};
 pub(crate) use secret::protect;
 pub(crate) use settings::{HistoryKeep, Settings, credential_variables};
 pub use sourced::ConfigError;

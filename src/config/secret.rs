@@ -11,7 +11,7 @@ use nix::sys::statfs::{TMPFS_MAGIC, statfs};
 use nix::sys::statvfs::FsFlags;
 
 use super::access::why_unreadable;
-use super::masking::{is_url, password_after};
+use super::masking::{Syntax, is_url, password_after, secrets};
 use super::sourced::{ConfigError, invalid};
 use crate::store::url::{self, AFTER_SCHEME};
 use crate::store::{Address, Secret};
@@ -49,8 +49,10 @@ fn password(argument: &[u8]) -> Option<Range<usize>> {
         return None;
     }
     let offset = front.len() + AFTER_SCHEME.len();
-    let span = password_after(front, &argument[offset..])?;
-    Some(offset + span.start..offset + span.end)
+    let span = password_after(front, &argument[offset..]);
+    let span = span.map(|span| offset + span.start..offset + span.end);
+    let spans = span.into_iter().chain(secrets(text, Syntax::Word));
+    spans.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end))
 }
 
 /// Reads a password from a file, without the newline that editors and `echo` add.
@@ -112,6 +114,7 @@ mod tests {
             found("jdbc:mysql://h/d?Password=p&w").as_deref(),
             Some("p&w")
         );
+        assert_eq!(found("redis://h?token=p&db=1").as_deref(), Some("p"));
         assert_eq!(password(b"mysql://u:\xff@h/d"), Some(10..11));
         assert_eq!(found("mysql://u@h/d"), None);
         assert_eq!(found("mysql://u:@h/d"), None);

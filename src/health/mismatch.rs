@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::config::shown_command;
 use crate::lock::{Holder, Key, millis};
 use crate::output::text::{moment_in_zone, rough};
 use crate::records::JobIdentity;
@@ -150,7 +151,8 @@ pub(crate) fn dropped(
 fn describe_jobs(jobs: &[JobIdentity; 2]) -> [String; 2] {
     let [one, mut other] = jobs.each_ref().map(describe_job);
     let [first, second] = jobs;
-    if first.command == second.command && first.schema == second.schema {
+    let look_alike = shown_command(&first.command) == shown_command(&second.command);
+    if look_alike && first.schema == second.schema {
         other = format!("one with another ending (on {})", second.host);
     }
     [one, other]
@@ -159,7 +161,7 @@ fn describe_jobs(jobs: &[JobIdentity; 2]) -> [String; 2] {
 fn describe_job(job: &JobIdentity) -> String {
     let schema = job.schema.as_ref().map(|name| format!(", schema {name}"));
     let schema = schema.unwrap_or_default();
-    format!("{} (on {}{schema})", job.command, job.host)
+    format!("{} (on {}{schema})", shown_command(&job.command), job.host)
 }
 
 fn utc(seconds: i32) -> String {

@@ -4,6 +4,7 @@ use super::diagnosis::Diagnosis;
 use super::facts::Facts;
 use super::recorded_command;
 use super::trouble::Trouble;
+use crate::config::shown_command;
 use crate::lock::{Claimant, Holder, Kind, State};
 use crate::output::sentences::{at_host, successor};
 use crate::output::text::rough;
@@ -39,7 +40,8 @@ pub(super) fn force_release(facts: Facts<'_>, row: &Holder) -> Remedy {
     if row.slots > 1 && !row.is_shared() {
         command += &format!(" --slot {}", row.grant.slot);
     }
-    let job = recorded_command::short_name(&row.claimant.command);
+    let job = shown_command(&row.claimant.command);
+    let job = recorded_command::short_name(&job);
     let effect = match row.kind {
         Kind::Run => format!("stops {job} on {}; {next}", row.claimant.host),
         Kind::Acquire | Kind::Block => format!("frees it at once; {next}"),
@@ -58,10 +60,11 @@ pub(super) fn rerun_command(facts: Facts<'_>, who: &Claimant) -> Option<String> 
         return None;
     }
     let directory = facts.past.directory.as_deref()?;
-    if !recorded_command::is_repeatable(&who.command, &last.grant.owner) {
+    let job = shown_command(&who.command);
+    if !recorded_command::is_repeatable(&job, &last.grant.owner) {
         return None;
     }
-    facts.suggester.run_line(facts.key, &who.command, directory)
+    facts.suggester.run_line(facts.key, &job, directory)
 }
 
 /// The advice to run a job again.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::text::{after, moment_in_zone, plain, rough};
+use crate::config::shown_command;
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
 use crate::lock::{Claimant, Holder, Key, Kind, State, Waiter, Who, foremost};
@@ -113,7 +114,10 @@ pub(crate) fn held_by(key: &Key, holders: &[Holder]) -> String {
     let by = format!("for {held} by {who}");
     let health = match (row.state, row.kind) {
         (State::Expired, _) => "but the lease has expired".to_owned(),
-        (_, Kind::Run) => format!("alive {silent} ago, running {}", row.claimant.command),
+        (_, Kind::Run) => format!(
+            "alive {silent} ago, running {}",
+            shown_command(&row.claimant.command)
+        ),
         // Nothing renews a lease that is held by hand, so only its end matters.
         (_, Kind::Acquire | Kind::Block) => format!("{left} left"),
     };
@@ -185,7 +189,7 @@ pub(crate) fn identify(row: &Holder) -> String {
     let note = note(&row.claimant);
     let mut text = format!("\"{}\" of {}, granted {held} ago", grant.key, Who(row));
     if !row.claimant.command.is_empty() {
-        text += &format!(", running {}", row.claimant.command);
+        text += &format!(", running {}", shown_command(&row.claimant.command));
     }
     text += &format!("{note}, owner {}, token {}", grant.owner, grant.token);
     plain(&text)

@@ -52,7 +52,7 @@ fn any_start(host: &str, fields: &str, command: &str, minute: u32) -> Due {
         ..Claimant::default()
     };
     let mut due = Due::starting_at(Every::Calendar(calendar), at(minute));
-    due.job = JobIdentity::new(&who, None);
+    due.job = JobIdentity::new(&who, command, None);
     due.origin = Some(Origin::new(host, "", command, None));
     due
 }

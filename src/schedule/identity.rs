@@ -1,6 +1,6 @@
 //! What identifies a scheduled job, so that two jobs under one key can be told apart.
 
-use crate::lock::Claimant;
+use crate::lock::{Claimant, fit};
 use crate::records::{JobIdentity, Origin};
 
 /// The longest stored command, and the longest other name, in characters.
@@ -14,9 +14,10 @@ const LONG_NUMBER_DIGITS: usize = 4;
 const TIMESTAMP_DIGITS: usize = 10;
 
 impl JobIdentity {
-    pub(crate) fn new(who: &Claimant, schema: Option<&str>) -> Self {
+    /// `command` is the same as for [`Origin::new`]. Only its checksum is kept.
+    pub(crate) fn new(who: &Claimant, command: &str, schema: Option<&str>) -> Self {
         let schema = without_default(schema);
-        let constant = constant_part(&who.command, &who.host) + schema.unwrap_or_default();
+        let constant = constant_part(&fit(command), &who.host) + schema.unwrap_or_default();
         Self {
             id: crc32fast::hash(constant.as_bytes()),
             command: shortened(&who.command, COMMAND_MAX),
@@ -37,7 +38,7 @@ impl JobIdentity {
 }
 
 impl Origin {
-    /// `command` is whole, but has its secrets masked: a digest would allow guessing them.
+    /// `command` is whole, but has its passwords masked: a digest would allow guessing them.
     /// `machine` tells apart the clones of a host.
     pub(crate) fn new(host: &str, machine: &str, command: &str, schema: Option<&str>) -> Self {
         let schema = without_default(schema).unwrap_or_default();
@@ -141,7 +142,7 @@ mod tests {
             command: command.into(),
             ..Claimant::default()
         };
-        JobIdentity::new(&who, None).id
+        JobIdentity::new(&who, command, None).id
     }
 
     #[test]

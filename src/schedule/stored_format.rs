@@ -256,7 +256,7 @@ fn journal_with_a_schema_and_a_wrong_clock() {
 #[test]
 fn ids_of_jobs() {
     let new = |host: &str, command: &str, schema| {
-        JobIdentity::new(&claimant([host, "", command, ""]), schema)
+        JobIdentity::new(&claimant([host, "", command, ""]), command, schema)
     };
     for (host, command, expected) in [
         (

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use serde::Serialize;
 
+use crate::config::shown_command;
 use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, Holder, Key, Kind, Owner, SLOTS_MAX, Skips, State,
     Token, Waiter, to_millis,
@@ -21,7 +22,7 @@ struct LeaseFields<'a> {
     host: &'a str,
     pid: u32,
     user: &'a str,
-    command: Option<&'a str>,
+    command: Option<String>,
     note: Option<&'a str>,
 }
 
@@ -34,7 +35,7 @@ impl<'a> LeaseFields<'a> {
             host: &who.host,
             pid: who.pid,
             user: &who.user,
-            command: Some(who.command.as_str()).filter(|command| !command.is_empty()),
+            command: Some(shown_command(&who.command)).filter(|command| !command.is_empty()),
             note: who.note.as_deref(),
         }
     }

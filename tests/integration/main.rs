@@ -89,6 +89,7 @@ mod config {
     mod forms;
     mod limits;
     mod option_files;
+    mod secrets;
     mod settings;
 }
 mod output {

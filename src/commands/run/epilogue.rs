@@ -11,6 +11,7 @@ use std::time::Duration;
 use nix::libc::O_NONBLOCK;
 
 use crate::commands::refusal::{RefusalKind, Refused};
+use crate::config::shown_command;
 use crate::exit::Exit;
 use crate::job::hook::{HookError, RunningHook};
 use crate::lease::events::{Events, Incoming};
@@ -85,7 +86,7 @@ impl Epilogue {
                 ("DBLOCK_HOLDER_HOST", who.host.clone()),
                 ("DBLOCK_HOLDER_PID", who.pid.to_string()),
                 ("DBLOCK_HOLDER_USER", who.user.clone()),
-                ("DBLOCK_HOLDER_COMMAND", who.command.clone()),
+                ("DBLOCK_HOLDER_COMMAND", shown_command(&who.command)),
                 ("DBLOCK_HOLDER_NOTE", who.note.clone().unwrap_or_default()),
                 ("DBLOCK_HOLDER_OWNER", row.grant.owner.to_string()),
                 ("DBLOCK_HOLDER_HELD_MS", to_millis(row.held).to_string()),

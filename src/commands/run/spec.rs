@@ -131,8 +131,8 @@ impl RunSpec {
         };
         due.catches_up = processes::is_reboot_job();
         let schema = settings.schema.as_deref();
-        due.job = JobIdentity::new(who, schema);
-        let command = config::whole_command(&self.command);
+        let command = config::command_for_job_id(&self.command);
+        due.job = JobIdentity::new(who, &command, schema);
         due.origin = Some(Origin::new(&who.host, &config::machine(), &command, schema));
         Some(due.in_one_of(&config::cron_zones()))
     }

@@ -244,7 +244,8 @@ fn wanted(start: &Start) -> Wanted {
     };
     let mut due = Due::new(every, start.at + line.clock);
     due.grace = line.grace;
-    due.job = JobIdentity::new(&claimant(start), None);
+    let who = claimant(start);
+    due.job = JobIdentity::new(&who, &who.command, None);
     let (host, command) = (&line.host, &start.command);
     due.origin = Some(Origin::new(&host.name, &host.machine, command, None));
     let wanted = Wanted {

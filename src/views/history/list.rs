@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use super::timeline::Glyph;
+use crate::config::shown_command;
 use crate::health::Overview;
 use crate::lock::{Cause, Claimant, Entry, Grant, Key, Kind, Skips, State};
 use crate::output::screen::{Screen, Tone, shortened, width};
@@ -59,7 +60,7 @@ impl HistoryTable {
             entry.waited.map_or_else(|| "?".to_owned(), rough),
             rough(entry.held),
             outcome(entry),
-            command(entry.kind, &entry.claimant).to_owned(),
+            command(entry.kind, &entry.claimant),
             remark(entry).unwrap_or_default(),
         ]
     }
@@ -138,10 +139,10 @@ impl HistoryTable {
     }
 }
 
-pub(super) fn command(kind: Kind, who: &Claimant) -> &str {
+pub(super) fn command(kind: Kind, who: &Claimant) -> String {
     match kind {
-        Kind::Run => &who.command,
-        Kind::Acquire | Kind::Block => "(dblock acquire)",
+        Kind::Run => shown_command(&who.command),
+        Kind::Acquire | Kind::Block => "(dblock acquire)".to_owned(),
     }
 }
 

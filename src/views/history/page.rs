@@ -420,7 +420,7 @@ fn lease(bar: &Bar<'_>) -> Markup {
             td class="holder" { (holder(bar.kind, bar.claimant)) }
             (time(waited(bar)))
             (time(held(bar).or((bar.glyph == Glyph::Held).then(|| bar.length()))))
-            td { (cut(command(bar.kind, bar.claimant))) }
+            td { (cut(&command(bar.kind, bar.claimant))) }
             td { (cut(&note.unwrap_or_default())) }
         }
     }

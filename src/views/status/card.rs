@@ -1,5 +1,6 @@
 //! The card, or detail view, of a key: its holders, waiters, runs and diagnosis.
 
+use crate::config::shown_command;
 use crate::health::suggestions::way_to_free;
 use crate::health::{Diagnosis, Facts, NextStep, Overview, mismatch};
 use crate::lock::{Entry, Holder, Key, Kind, SHARED, State};
@@ -162,7 +163,7 @@ impl Card {
             }
         }
         if !row.claimant.command.is_empty() {
-            self.verbatim("command", &row.claimant.command);
+            self.verbatim("command", &shown_command(&row.claimant.command));
         }
         if let Some(note) = &row.claimant.note {
             self.add("note", note);

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::idle_state;
+use crate::config::shown_command;
 use crate::health::Overview;
 use crate::lock::{Holder, Key, Kind, SHARED, State};
 use crate::output::screen::{Screen, Tone};
@@ -158,7 +159,7 @@ fn details(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
         count(facts.waiters.len() as u64),
         overview.skips.get(line.key).copied().and_then(count),
         facts.usual().map(rough),
-        (row.kind == Kind::Run).then(|| row.claimant.command.clone()),
+        (row.kind == Kind::Run).then(|| shown_command(&row.claimant.command)),
         // A revocation matters more than the holder's note.
         row.revocation.as_ref().map(ToString::to_string).or(note),
     ];

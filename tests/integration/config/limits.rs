@@ -1,8 +1,7 @@
-//! Inputs that are too large or never end, and secrets in a job's command.
+//! Inputs that are too large or never end.
 
 use std::fs;
 
-use crate::support::PASSWORD;
 use crate::support::database::Database;
 use crate::support::dblock::Dblock;
 use crate::support::server::{Server, query_on};
@@ -73,22 +72,13 @@ fn include_that_is_nested_too_deeply_is_reported() {
     };
     status(1).one_line(&["cannot reach"]);
     status(0).says(&["/10 is ignored", "ten deep"]);
-}
-
-#[test]
-fn password_in_a_command_is_neither_stored_nor_offered_for_pasting() {
-    let store = TestStore::embedded();
-    let run = store.run("k").args(["--every", "1d", "--", "env"]);
-    let run = run.arg(format!("PGPASSWORD={PASSWORD}"));
-    run.args(["false", "mysqldump", &format!("-p{PASSWORD}")])
-        .run()
-        .code(1);
-    let stored = store.query("SELECT command FROM dblock_history");
-    assert_eq!(stored, [["env 'PGPASSWORD=***' false mysqldump '-p***'"]]);
-    let everything = format!("{:?}", store.query("SELECT * FROM dblock_lock"));
-    assert!(!everything.contains(PASSWORD), "{everything}");
-    let status = store.dblock().args(["status", "k"]).run();
-    assert!(!status.text().contains("dblock run"), "{status:?}");
+    for command in ["config show", "doctor"] {
+        let call = Dblock::unconfigured().args(command.split(' '));
+        let call = call.args(["--url", "mysql://u@127.0.0.1:1/d", "--defaults-file"]);
+        call.arg(file(0))
+            .run()
+            .says(&["/10 is ignored", "ten deep"]);
+    }
 }
 
 #[test]

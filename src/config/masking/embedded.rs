@@ -1,0 +1,118 @@
+//! Finds the secrets inside a word: in a URL, a form, or JSON. Pure.
+
+use std::ops::Range;
+
+use super::names::{Rules, is_name_char, is_secret_in_query};
+use crate::store::url::UrlParts;
+
+/// What precedes the secret part of the path in well-known URLs.
+const WEBHOOKS: [&str; 6] = [
+    "hooks.slack.com/services/",
+    "discord.com/api/webhooks/",
+    "discordapp.com/api/webhooks/",
+    "webhook.office.com/",
+    "api.telegram.org/bot",
+    "hc-ping.com/",
+];
+
+/// How a text is read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::config) enum Syntax {
+    /// One argument, as its program gets it.
+    Word,
+    /// One word of a script, whose variables a shell has yet to expand.
+    WordInScript,
+    /// Words that a shell has yet to split and expand.
+    Script,
+}
+
+/// Returns a text with `***` in place of each secret.
+pub(super) fn mask(text: &str, syntax: Syntax) -> String {
+    let mut shown = String::new();
+    let mut copied_until = 0;
+    for secret in secrets(text, syntax) {
+        if secret.start >= copied_until {
+            shown.extend([&text[copied_until..secret.start], "***"]);
+        }
+        copied_until = copied_until.max(secret.end);
+    }
+    shown + &text[copied_until..]
+}
+
+/// Returns where the secrets are, in order. They may overlap.
+pub(in crate::config) fn secrets(text: &str, syntax: Syntax) -> Vec<Range<usize>> {
+    let named = text
+        .match_indices(['=', ':'])
+        .filter_map(|(at, _)| named_value(text, at, syntax));
+    let in_paths = WEBHOOKS
+        .iter()
+        .flat_map(|marker| ends_of(text, marker))
+        .map(|start| value_at(text, start, syntax));
+    let logins = ["http://", "https://"]
+        .iter()
+        .flat_map(|scheme| ends_of(text, scheme))
+        .filter_map(|start| token_as_login(text, start, syntax));
+    let mut all = Vec::from_iter(named.chain(in_paths).chain(logins));
+    all.retain(|secret| {
+        let is_expanded = syntax != Syntax::Word && text[secret.start..].starts_with(['$', '`']);
+        !secret.is_empty() && !is_expanded
+    });
+    all.sort_by_key(|secret| secret.start);
+    all
+}
+
+/// Returns the offset behind each occurrence of `marker`.
+fn ends_of(text: &str, marker: &str) -> impl Iterator<Item = usize> {
+    let found = text.match_indices(marker);
+    found.map(|(at, marker)| at + marker.len())
+}
+
+/// Returns the value of `NAME=VALUE` or `"NAME": "VALUE"` if it is a secret. The separator is `at`
+/// this offset.
+fn named_value(text: &str, at: usize, syntax: Syntax) -> Option<Range<usize>> {
+    let before = &text[..at];
+    let (before, start) = if text[at..].starts_with('=') {
+        // A form may say `user[password]=`.
+        (before.trim_end_matches(']'), at + 1)
+    } else {
+        let after = text[at + 1..].trim_start();
+        let unquoted = before.strip_suffix(['"', '\''])?.trim_end_matches('\\');
+        (unquoted, text.len() - after.len())
+    };
+    let lead = before.trim_end_matches(is_name_char);
+    let name = &before[lead.len()..];
+    let value = value_at(text, start, syntax);
+    let is_secret = if lead.ends_with(['?', '&']) {
+        is_secret_in_query(name, &text[value.clone()])
+    } else {
+        Rules::Current.is_secret(name, &text[value.clone()])
+    };
+    is_secret.then_some(value)
+}
+
+/// Returns the value that begins at `start`, without its quotes.
+fn value_at(text: &str, start: usize, syntax: Syntax) -> Range<usize> {
+    let rest = &text[start..];
+    let is_quote = |letter| letter == '"' || letter == '\'';
+    let unescaped = rest.strip_prefix('\\').unwrap_or(rest);
+    if let Some(quote) = unescaped.chars().next().filter(|&it| is_quote(it)) {
+        let inside = &unescaped[1..];
+        // Otherwise the value is empty, and the quote ends the word around it.
+        let is_opening = !inside.starts_with(char::is_whitespace);
+        let length = inside.find(quote).filter(|_| is_opening).unwrap_or(0);
+        let start = text.len() - inside.len();
+        return start..start + inside[..length].trim_end_matches('\\').len();
+    }
+    let ends_value = |letter: char| {
+        let ends_command = syntax == Syntax::Script && ";|)<>`".contains(letter);
+        letter == '&' || letter.is_whitespace() || is_quote(letter) || ends_command
+    };
+    let value = rest.split(ends_value).next().unwrap_or_default();
+    start..start + value.trim_end_matches('\\').len()
+}
+
+/// Returns the login of `https://TOKEN@HOST`, which is how Git takes a token.
+fn token_as_login(text: &str, start: usize, syntax: Syntax) -> Option<Range<usize>> {
+    let login = UrlParts::of(&text[value_at(text, start, syntax)]).login;
+    (text[start..].starts_with(login) && !login.contains(':')).then(|| start..start + login.len())
+}
