@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::environment::Environment;
 use super::layer::Layer;
-use super::option_file::{Found, OptionFileError, Setting};
+use super::option_file::{Found, NOT_AGAIN, OptionFileError, Setting};
 use super::sourced::{ConfigError, Sourced, invalid, unknown};
 use crate::cli::StoreArgs;
 use crate::durations;
@@ -93,7 +93,10 @@ impl MysqlOptions {
         }
         let sourced = |path| Sourced::new(path, "option file");
         options.layer.files = found.files.into_iter().map(sourced).collect();
-        options.layer.warnings = found.left_out;
+        let left_out = found.left_out.into_iter();
+        let (advice, warnings): (Vec<_>, _) = left_out.partition(|why| why.contains(NOT_AGAIN));
+        options.layer.advice.extend(advice);
+        options.layer.warnings = warnings;
         Ok(options)
     }
 

@@ -17,6 +17,10 @@ use crate::system::files::{expand_home, read_text};
 /// How deeply includes may be nested.
 const MAX_DEPTH: usize = 10;
 
+/// Marks a message about an include that has been read before, at least in part. Most likely it is
+/// circular, and nothing is lost.
+pub(super) const NOT_AGAIN: &str = "is not read again";
+
 /// How many options all files together may have.
 const MAX_SETTINGS: usize = 100_000;
 
@@ -151,11 +155,17 @@ impl Found {
         if self.files.len() > 1000 || self.settings.len() > 10_000 {
             return Err(wrong("too many includes; remove the circular one"));
         } else if depth >= MAX_DEPTH {
-            // Nothing is lost of a file that includes itself.
             let is_known = |file: &PathBuf| file.starts_with(expand_home(path));
-            if expand_home(path).exists() && !self.files.iter().any(is_known) {
-                let path = path.display();
-                let why = format!("{path} is ignored, because includes are nested ten deep");
+            let how = if self.files.iter().any(is_known) {
+                NOT_AGAIN
+            } else {
+                "is ignored"
+            };
+            let why = format!(
+                "{} {how}, because includes are nested ten deep",
+                path.display()
+            );
+            if expand_home(path).exists() && !self.left_out.contains(&why) {
                 self.left_out.push(why);
             }
             return Ok(());

@@ -85,6 +85,8 @@ pub(crate) struct Supervisor {
     /// When SIGTSTP last reached dblock itself.
     stop_forwarded_at: Option<Tick>,
     was_cut_short: bool,
+    /// Whether a signal has asked dblock to stop, so that somebody waits for its exit.
+    is_told_to_stop: bool,
 }
 
 impl Supervisor {
@@ -103,6 +105,7 @@ impl Supervisor {
             interrupted: None,
             stop_forwarded_at: None,
             was_cut_short: false,
+            is_told_to_stop: false,
         };
         let first = machine.handle_all(Vec::new(), now);
         (machine, first)
@@ -243,6 +246,7 @@ impl Supervisor {
     }
 
     fn signal(&mut self, sig: Sig, now: Tick, actions: &mut Vec<Action>) {
+        self.is_told_to_stop |= sig.asks_to_stop();
         match &mut self.phase {
             RunPhase::Waiting if sig.ends_by_default() => self.end(Outcome::Interrupted(sig), now),
             // Confirm the lease before the job continues.
@@ -396,6 +400,8 @@ impl Supervisor {
         self.lease.give_back(end, lost, now);
         if self.must_be_recorded(&outcome) {
             self.lease.retry_until_expiry();
+        } else if self.is_told_to_stop {
+            self.lease.hurry();
         }
         self.phase = RunPhase::Over(outcome);
     }

@@ -18,6 +18,10 @@ const FRESH: Duration = Duration::from_secs(1);
 /// How long a waiter leaves a refused password alone. Servers lock an account after a few failures.
 const REST_AFTER_REFUSAL: Duration = Duration::from_secs(10);
 
+/// How many different passwords a waiter tries in that time. A command may print a new token at
+/// each call.
+const REFUSALS_MAX: usize = 3;
+
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Credentials {
     pub(super) user: Option<String>,
@@ -126,8 +130,10 @@ impl Refusals {
     pub(super) fn recent(&self, credentials: &Credentials, peer: &Peer) -> Option<String> {
         let peer = peer.to_string();
         let all = self.current();
-        let mut same = all.iter().filter(|it| it.credentials == *credentials);
-        same.find(|it| it.peer == peer).map(|it| it.text.clone())
+        let own = Vec::from_iter(all.iter().filter(|it| it.peer == peer));
+        let same = own.iter().find(|it| it.credentials == *credentials);
+        let refusal = same.or(own.get(REFUSALS_MAX - 1))?;
+        Some(refusal.text.clone())
     }
 
     pub(super) fn note(&self, credentials: &Credentials, peer: &Peer, text: &str) {

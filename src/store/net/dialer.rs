@@ -6,7 +6,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{io, thread};
 
-use super::credentials::{Candidates, Refusals};
+use super::credentials::{Candidates, Credentials, Refusals};
 use super::error::{self, Failure, FailureKind};
 use super::server::Server;
 use super::server_address::{Peer, ServerAddress};
@@ -269,14 +269,24 @@ impl Dialer {
         peer: &Peer,
         log_in: impl Fn(&Server) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
+        // A holder has no time to wait, but hundreds of waiters could get the account locked.
+        let is_urgent = self.is_holding || self.has_renewed;
+        let accepted = self.server.keyring.accepted();
+        let rests = |credentials: &Credentials| {
+            self.refusals
+                .recent(credentials, peer)
+                .filter(|_| !is_urgent)
+        };
+        let (mut order, resting): (Vec<_>, Vec<_>) =
+            candidates.all.iter().partition(|it| rests(it).is_none());
         let mut refusal = None;
-        for credentials in &candidates.all {
-            // A holder has no time to wait, but hundreds of waiters could get the account locked.
-            let is_urgent = self.is_holding || self.has_renewed;
-            if !is_urgent && let Some(text) = self.refusals.recent(credentials, peer) {
-                refusal = refusal.or(Some(text));
-                continue;
-            }
+        if accepted.is_some_and(|accepted| order.contains(&&accepted)) {
+            // If even that one is refused now, the server may have caught up with the files.
+            order.extend(resting);
+        } else {
+            refusal = resting.first().and_then(|credentials| rests(credentials));
+        }
+        for credentials in order {
             match log_in(&self.server.with(credentials)) {
                 Err(Failure {
                     error: StoreError::Denied(text),
@@ -399,7 +409,7 @@ fn look_up(host: &Host, limit: Duration) -> io::Result<Vec<SocketAddr>> {
 mod tests {
     use super::*;
     use crate::store::net::UrlSyntax;
-    use crate::store::{Field, Fields};
+    use crate::store::{Field, Fields, Passwords, Secret};
 
     fn two_hosts() -> Dialer {
         let fields = Fields::of_url(vec![(Field::Host, "127.0.0.1:1,127.0.0.1:2".into())]);
@@ -454,6 +464,35 @@ mod tests {
             dialer.begin(is_holding);
             let error = dialer.connect(refuse).expect_err("a refusal");
             assert_eq!((&*error.to_string(), logins.get()), ("wrong", expected));
+        }
+    }
+
+    #[test]
+    fn a_waiter_tries_a_resting_password_once_the_accepted_one_is_refused() {
+        let dialer = two_hosts();
+        let with = |password: &str| Credentials {
+            user: None,
+            password: Some(Secret::new(password.into())),
+            per_host: Passwords::default(),
+        };
+        let candidates = Candidates {
+            all: vec![with("new"), with("old")],
+            remark: None,
+        };
+        for (valid, expected) in [("old", "new old"), ("old", "old"), ("new", "old new")] {
+            let tried = std::cell::RefCell::new(Vec::new());
+            let peer = Peer::Socket("s".into());
+            let login = dialer.try_candidates(&candidates, &peer, |server| {
+                tried
+                    .borrow_mut()
+                    .extend(server.password().map(str::to_owned));
+                let is_right = server.password() == Some(valid);
+                is_right
+                    .then_some(())
+                    .ok_or(StoreError::Denied(String::new()).into())
+            });
+            assert!(login.is_ok());
+            assert_eq!(tried.into_inner().join(" "), expected);
         }
     }
 

@@ -12,7 +12,7 @@ use x509_parser::prelude::{FromDer as _, GeneralName, ParsedExtension, X509Certi
 use x509_parser::signature_algorithm::SignatureAlgorithm;
 use x509_parser::x509::{AlgorithmIdentifier, SubjectPublicKeyInfo, X509Name, X509Version};
 
-use crate::store::quotation::quote;
+use super::name::{self, describe};
 
 /// A certificate. Reading one verifies nothing.
 pub(crate) struct Certificate<'a> {
@@ -41,32 +41,15 @@ impl<'a> Certificate<'a> {
         self.is_issued_by(self.fields.subject())
     }
 
-    /// Compares names as OpenSSL does: string types, case and the length of spaces do not count.
-    pub(super) fn is_issued_by(&self, name: &X509Name<'_>) -> bool {
-        let folded = |name: &X509Name<'_>| {
-            let text = name.to_string().to_ascii_lowercase();
-            Vec::from_iter(text.split_ascii_whitespace()).join(" ")
-        };
-        let issuer = self.fields.issuer();
-        issuer.as_raw() == name.as_raw() || folded(issuer) == folded(name)
+    pub(super) fn is_issued_by(&self, subject: &X509Name<'_>) -> bool {
+        name::are_equal(self.fields.issuer(), subject)
     }
 
     /// Returns whether an extension about policies is critical. The vendors' clients ignore these,
     /// because they ask for no policy.
     pub(super) fn has_critical_policy(&self) -> bool {
-        use ParsedExtension::{
-            CertificatePolicies, InhibitAnyPolicy, PolicyConstraints, PolicyMappings,
-        };
-        let mut critical = self.fields.iter_extensions().filter(|it| it.critical);
-        critical.any(|extension| {
-            matches!(
-                extension.parsed_extension(),
-                CertificatePolicies(_)
-                    | InhibitAnyPolicy(_)
-                    | PolicyConstraints(_)
-                    | PolicyMappings(_)
-            )
-        })
+        let mut extensions = self.fields.iter_extensions();
+        extensions.any(|it| it.critical && is_about_policies(it.parsed_extension()))
     }
 
     pub(super) fn is_version_1(&self) -> bool {
@@ -144,7 +127,10 @@ impl<'a> Certificate<'a> {
     fn has_unknown_critical_extension(&self) -> bool {
         self.fields.iter_extensions().any(|extension| {
             let parsed = extension.parsed_extension();
-            extension.critical && (parsed.unsupported() || parsed.error().is_some())
+            let is_unknown = parsed.unsupported() || parsed.error().is_some();
+            // rustls would refuse the others, but it is not asked about such a certificate.
+            extension.critical
+                && (is_unknown || (self.has_critical_policy() && !may_be_critical(parsed)))
         })
     }
 
@@ -230,6 +216,33 @@ impl<'a> Certificate<'a> {
     }
 }
 
+fn is_about_policies(extension: &ParsedExtension<'_>) -> bool {
+    use ParsedExtension as Is;
+    matches!(
+        extension,
+        Is::CertificatePolicies(_)
+            | Is::InhibitAnyPolicy(_)
+            | Is::PolicyConstraints(_)
+            | Is::PolicyMappings(_)
+    )
+}
+
+/// Returns whether OpenSSL lets an extension be critical.
+fn may_be_critical(extension: &ParsedExtension<'_>) -> bool {
+    use ParsedExtension as Is;
+    is_about_policies(extension)
+        || matches!(
+            extension,
+            Is::BasicConstraints(_)
+                | Is::CRLDistributionPoints(_)
+                | Is::ExtendedKeyUsage(_)
+                | Is::KeyUsage(_)
+                | Is::NSCertType(_)
+                | Is::NameConstraints(_)
+                | Is::SubjectAlternativeName(_)
+        )
+}
+
 /// Names the part of a signature that is not supported.
 pub(super) fn unsupported_algorithm(
     signature: &AlgorithmIdentifier<'_>,
@@ -286,12 +299,6 @@ fn binding_hash(algorithm: &Oid<'_>) -> Option<&'static Algorithm> {
 
 fn common_name<'a>(name: &'a X509Name<'_>) -> Option<&'a str> {
     str::from_utf8(name.iter_common_name().last()?.as_slice()).ok()
-}
-
-/// Returns a subject or issuer for a message.
-pub(super) fn describe(name: &X509Name<'_>) -> String {
-    let text = common_name(name).map_or_else(|| name.to_string(), str::to_owned);
-    format!("'{}'", quote(&text))
 }
 
 /// Returns whether a name in a certificate is for a host. A `*` stands for the first label, and a

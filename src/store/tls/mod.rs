@@ -10,6 +10,7 @@
 //! | `chain.rs` | finding and checking the chain to an authority in `ssl-ca` |
 //! | `revocation.rs` | which revocation lists count for a certificate |
 //! | `certificate.rs` | one certificate's names and uses |
+//! | `name.rs` | comparing and showing the names of subjects and issuers |
 //! | `error.rs` | messages for TLS errors |
 
 mod certificate;
@@ -17,6 +18,7 @@ mod chain;
 mod error;
 mod files;
 mod mode;
+mod name;
 mod revocation;
 mod settings;
 mod trust;

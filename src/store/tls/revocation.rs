@@ -2,11 +2,14 @@
 
 use rustls::pki_types::UnixTime;
 use x509_parser::error::X509Error;
-use x509_parser::extensions::{DistributionPointName, IssuingDistributionPoint, ParsedExtension};
+use x509_parser::extensions::{
+    CRLDistributionPoint, DistributionPointName, IssuingDistributionPoint, ParsedExtension,
+};
 use x509_parser::oid_registry as oid;
-use x509_parser::prelude::{CertificateRevocationList, FromDer as _};
+use x509_parser::prelude::{CertificateRevocationList, FromDer as _, ReasonCode};
 
-use super::certificate::{Certificate, describe, unsupported_algorithm};
+use super::certificate::{Certificate, unsupported_algorithm};
+use super::name::describe;
 
 /// Returns why the lists, in DER format, do not clear a certificate. As in OpenSSL, each issuer
 /// needs a current list. For the last certificate of a chain there is no key to verify one.
@@ -34,17 +37,28 @@ pub(super) fn flaw(
             verified.is_ok()
         });
     }
-    let in_scope = Vec::from_iter(lists.iter().filter(|list| covers(list, certificate)));
-    let mut revoked = in_scope
+    let in_scope = Vec::from_iter(
+        lists
+            .iter()
+            .filter(|list| covers(list, certificate, |_| true)),
+    );
+    let mut entries = in_scope
         .iter()
         .flat_map(|it| it.iter_revoked_certificates());
-    if revoked.any(|entry| *entry.serial() == certificate.fields.serial) {
+    if entries.any(|entry| {
+        let is_taken_back = matches!(entry.reason_code(), Some((_, ReasonCode::RemoveFromCRL)));
+        *entry.serial() == certificate.fields.serial && !is_taken_back
+    }) {
         return Some("has been revoked (ssl-crl)".to_owned());
     }
 
     let usage = issuer?.fields.key_usage().ok().flatten();
     let may_sign_lists = usage.is_none_or(|usage| usage.value.crl_sign());
-    let complete = Vec::from_iter(in_scope.into_iter().filter(|list| is_complete(list)));
+    // A list that answers only part of the question can revoke a certificate, but not clear it.
+    let is_whole =
+        |point: &CRLDistributionPoint<'_>| point.reasons.is_none() && point.crl_issuer.is_none();
+    let mut complete = in_scope;
+    complete.retain(|list| is_complete(list) && covers(list, certificate, is_whole));
     if may_sign_lists && complete.iter().any(|list| is_current(list, now)) {
         return None;
     }
@@ -71,8 +85,13 @@ fn scope<'a>(list: &'a CertificateRevocationList<'_>) -> Option<&'a IssuingDistr
     })
 }
 
-/// Returns whether a certificate is of the kind that a list is about.
-fn covers(list: &CertificateRevocationList<'_>, certificate: &Certificate<'_>) -> bool {
+/// Returns whether a certificate is of the kind that a list is about. Only those of its
+/// distribution points count that pass a test.
+fn covers(
+    list: &CertificateRevocationList<'_>,
+    certificate: &Certificate<'_>,
+    counts: fn(&CRLDistributionPoint<'_>) -> bool,
+) -> bool {
     let Some(scope) = scope(list) else {
         return true;
     };
@@ -84,11 +103,15 @@ fn covers(list: &CertificateRevocationList<'_>, certificate: &Certificate<'_>) -
     let point = scope.distribution_point.as_ref();
     !is_for_other_kind
         && !scope.only_contains_attribute_certs
-        && point.is_none_or(|point| refers_to(certificate, point))
+        && point.is_none_or(|point| refers_to(certificate, point, counts))
 }
 
-/// Returns whether a certificate names this distribution point, for all reasons of revocation.
-fn refers_to(certificate: &Certificate<'_>, point: &DistributionPointName<'_>) -> bool {
+/// Returns whether a certificate names this distribution point.
+fn refers_to(
+    certificate: &Certificate<'_>,
+    point: &DistributionPointName<'_>,
+    counts: fn(&CRLDistributionPoint<'_>) -> bool,
+) -> bool {
     use DistributionPointName::FullName;
     let extensions = certificate.fields.iter_extensions();
     let own_points = extensions.filter_map(|extension| match extension.parsed_extension() {
@@ -97,7 +120,7 @@ fn refers_to(certificate: &Certificate<'_>, point: &DistributionPointName<'_>) -
     });
     own_points
         .flatten()
-        .filter(|own| own.reasons.is_none())
+        .filter(|own| counts(own))
         .filter_map(|own| own.distribution_point.as_ref())
         .any(|own| match (own, point) {
             (FullName(own), FullName(names)) => own.iter().any(|name| names.contains(name)),
@@ -108,13 +131,19 @@ fn refers_to(certificate: &Certificate<'_>, point: &DistributionPointName<'_>) -
 /// Returns whether a list has every revoked certificate within its scope. One with only the latest
 /// changes does not, nor does one with only some reasons, or with rules that dblock does not know.
 fn is_complete(list: &CertificateRevocationList<'_>) -> bool {
+    let may_be_critical = [
+        oid::OID_X509_EXT_ISSUER_DISTRIBUTION_POINT,
+        oid::OID_X509_EXT_AUTHORITY_KEY_IDENTIFIER,
+    ];
     let has_unknown_rule = list.extensions().iter().any(|extension| {
         let parsed = extension.parsed_extension();
         extension.oid == oid::OID_X509_EXT_DELTA_CRL_INDICATOR
             || parsed.error().is_some()
-            || (extension.critical && parsed.unsupported())
+            || (extension.critical && !may_be_critical.contains(&extension.oid))
     });
+    let mut entries = list.iter_revoked_certificates();
+    let has_odd_entry = entries.any(|entry| entry.iter_extensions().any(|it| it.critical));
     let is_partial =
         scope(list).is_some_and(|it| it.only_some_reasons.is_some() || it.indirect_crl);
-    !has_unknown_rule && !is_partial
+    !has_unknown_rule && !has_odd_entry && !is_partial
 }

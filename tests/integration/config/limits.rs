@@ -82,6 +82,20 @@ fn include_that_is_nested_too_deeply_is_reported() {
 }
 
 #[test]
+fn a_circular_include_is_mentioned_only_to_somebody_who_looks() {
+    let store = TestStore::embedded();
+    let file = store.file("my.cnf");
+    fs::write(&file, format!("[client]\n!include {}\n", file.display())).expect("a file");
+    let call = |command: &str| {
+        let call = Dblock::unconfigured().args(command.split(' '));
+        let call = call.args(["--url", "mysql://u@127.0.0.1:1/d", "--defaults-file"]);
+        call.arg(&file).run()
+    };
+    call("status").one_line(&["cannot reach"]);
+    call("config show").one_line(&["is not read again", "ten deep"]);
+}
+
+#[test]
 fn printed_script_creates_a_mariadb_account_with_any_name() {
     let server = Server::start_with(&["--sql-mode=NO_BACKSLASH_ESCAPES"]);
     let database = Database::without_tables(&server);

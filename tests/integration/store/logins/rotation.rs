@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::Path;
 
+use nix::sys::signal::Signal::SIGTERM;
+
 use crate::support::database::Database;
 use crate::support::dblock::Dblock;
 use crate::support::etcd::{self, Etcd};
@@ -247,6 +249,27 @@ fn a_scheduled_start_outlasts_a_failing_password_command_but_not_a_wrong_passwor
     let asked = asked.display();
     let fails_once = format!("[ -e {asked} ] || {{ touch {asked}; exit 255; }}; echo {PASSWORD}");
     run(&fails_once).code(0).quiet().stdout("ran\n");
+}
+
+#[test]
+fn one_signal_ends_a_run_whose_release_is_refused() {
+    let server = Server::start();
+    let store = TestStore::on(&server);
+    let mut holder = store
+        .run("k")
+        .args(["--ttl", "5m"])
+        .job("echo $$; exec sleep 300")
+        .start();
+    holder.job();
+    let user = store.database().user();
+    server.execute(&format!("ALTER USER {user}@'%' IDENTIFIED BY 'other'"));
+    server.execute(&format!("KILL USER {user}"));
+    holder.signal(SIGTERM);
+    // The wait is far shorter than the minute for which a release is retried otherwise.
+    holder
+        .wait()
+        .signal(SIGTERM)
+        .says(&["could not be released"]);
 }
 
 #[test]

@@ -19,7 +19,7 @@ use crate::support::{PASSWORD, cleanup, turns};
 const MAKE: &str = r#"set -e
 key="ec -pkeyopt ec_paramgen_curve:P-256" serial=0
 cert() {
-    openssl req -config /dev/null -new -newkey $key -nodes -keyout $1.key -subj /CN=${cn:-$1} -out request
+    openssl req -config ${config:-/dev/null} -new -newkey $key -nodes -keyout $1.key -subj /CN=${cn:-$1} -out request
     printf '%b\n' "$3" >more
     by="-CA $2 -CAkey $2.key"; [ $1 != $2 ] || by="-signkey $1.key"
     ${4:+faketime $4} openssl x509 -req -in request $by -set_serial $((serial += 1)) \
@@ -74,6 +74,13 @@ for how in 'printable printable.cnf ca' 'capitals /dev/null CA'; do
     openssl req -config $2 -x509 -key ca.key -subj /CN=$3 -out $1
     cert by-$1 $1 "$IP\nauthorityKeyIdentifier=none"
 done
+cert policy-odd ca "$IP\n$POLICY\nissuerAltName=critical,DNS:ca.test"
+cert one-reason ca "$IP\ncrlDistributionPoints=p\n[p]\nfullname=URI:http://ca.test/1\nreasons=keyCompromise"
+list one-reason.crl ca one-reason '' here
+# Names with a letter of Latin-1 become T61Strings, which not every library can read.
+printf '[req]\nstring_mask=nombstr\n' >teletex.cnf; letter=$(printf '\374')
+config=teletex.cnf cn=M${letter}ller-root; cert teletex teletex basicConstraints=critical,CA:TRUE,pathlen:0
+cn=M${letter}ller-mid; under teletex-mid teletex "$CA"; config=
 key="ec -pkeyopt ec_paramgen_curve:P-521"; under p521 p521 "$CA"
 key="ec -pkeyopt ec_paramgen_curve:P-256"; cert under-p521 p521 $IP
 "#;
@@ -144,6 +151,10 @@ const TABLE: &[(&str, &str, &str, &str, Vendors)] = &[
     ("by-ca", "ca leaf.crl", "", "", Agree),
     ("by-printable", "ca", "", "", Agree),
     ("by-capitals", "ca", "none.crl", "", Agree),
+    ("one-reason", "ca", "none.crl one-reason.crl", "has been revoked", Agree),
+    ("by-teletex-mid teletex-mid", "teletex", "", "'Müller-root', which allows fewer", Agree),
+    ("policy-odd", "ca", "", "unknown critical extension", Agree),
+    ("by-ca", "ca", "users.crl", "", Differ(BOTH, "laxer: a root needs no list that clears itself")),
     ("policy", "ca", "", "", Agree),
     ("by-policy-mid policy-mid", "ca", "", "", Agree),
     ("policy-wide", "wide", "", "critical policies", Differ(BOTH, "stricter: only the TLS library checks name constraints")),
