@@ -116,6 +116,6 @@ fn run_under(
     let mask = SigSet::thread_get_mask().context("cannot read the signal mask")?;
     let job = spec.job(Inherited::now(mask));
     let fault = child::replace(&job, &job_variables(record, place));
-    console.warn(&fault.text);
+    console.warn(&config::without_passwords(&fault.text));
     Ok(Exit::after(&Outcome::NotStarted(fault)))
 }

@@ -86,7 +86,7 @@ impl Masker {
             if names::short_option(name).is_some() || name.starts_with("curl") {
                 name.clone_into(&mut self.program);
             }
-            self.convention = names::convention(name).or(self.convention);
+            self.convention = names::convention(word).or(self.convention);
         }
         word.clone_into(&mut self.previous);
     }
@@ -128,32 +128,48 @@ impl Masker {
 
     fn start_by_convention(&self, word: &str) -> Option<usize> {
         let previous = &*self.previous;
-        // OpenSSL's way to give a password itself, and not its source.
-        if previous.starts_with("-pass") {
+        let has_one_dash = |word: &str| word.starts_with('-') && !word.starts_with("--");
+        // OpenSSL names the source of a password here, and FFmpeg counts its passes.
+        if matches!(previous, "-pass" | "-passin" | "-passout") && word.contains(':') {
             return word.starts_with("pass:").then_some("pass:".len());
         }
         // Programs in Go and Java have long options with one dash.
-        let is_long_option = previous.starts_with('-') && !previous.starts_with("--");
-        if is_long_option && Rules::ForJobIds.is_secret(previous, word) && !word.starts_with('-') {
+        let is_value = !word.starts_with('-') && word.len() > 1;
+        if has_one_dash(previous) && is_value && self.rules.is_secret(previous, word) {
             return Some(0);
         }
+        // Short options may be combined, as in `-sSu`.
+        let follows = |option: &str| {
+            has_one_dash(previous) && previous.len() <= 5 && previous.ends_with(&option[1..])
+        };
         match self.convention? {
-            Convention::Option(option) if previous == option => Some(0),
+            Convention::Option(option) if follows(option) => Some(0),
             Convention::Option(option) => word.starts_with(option).then_some(option.len()),
+            Convention::Separate(option) => (previous == option).then_some(0),
             Convention::Login(option, separator) => {
-                // Short options may be combined, as in `-sSu`.
-                let ends_in_option = is_long_option && previous.ends_with(&option[1..]);
-                let is_login = ends_in_option
-                    || (previous.starts_with("--") && previous.ends_with("-user"))
-                    || word.starts_with(option)
-                    || word.starts_with("--user=");
-                word.find(separator).filter(|_| is_login).map(|at| at + 1)
+                let start = if follows(option) || previous.ends_with("-user") {
+                    0
+                } else if word.starts_with("--user=") {
+                    "--user=".len()
+                } else {
+                    let at = word
+                        .find(&option[1..])
+                        .filter(|&at| has_one_dash(word) && at < 5)?;
+                    at + 1
+                };
+                let (user, password) = word[start..].split_once(separator)?;
+                // Without a password, the user is a token.
+                Some(if password.is_empty() {
+                    start
+                } else {
+                    start + user.len() + 1
+                })
             }
             Convention::Oracle => {
-                let (user, rest) = word.split_once('/')?;
-                let user_name = user.rsplit('=').next().unwrap_or_default();
-                let is_login = user_name.starts_with(char::is_alphabetic) && !rest.contains('/');
-                is_login.then_some(user.len() + 1)
+                let login = word.strip_prefix("userid=").unwrap_or(word);
+                let (user, _) = login.split('@').next()?.split_once('/')?;
+                let is_user = user.starts_with(char::is_alphabetic) && !user.contains('=');
+                is_user.then_some(word.len() - login.len() + user.len() + 1)
             }
         }
     }
@@ -195,10 +211,12 @@ pub(crate) fn shown_command(stored: &str) -> String {
 }
 
 fn without_embedded(text: &str, rules: Rules, syntax: Syntax) -> String {
-    let text = without_logins(text);
     match rules {
-        Rules::Current => embedded::mask(&text, syntax),
-        Rules::ForJobIds => text,
+        Rules::Current => {
+            let text = embedded::mask_token_logins(text);
+            embedded::mask(&without_logins(&text), syntax)
+        }
+        Rules::ForJobIds => without_logins(text),
     }
 }
 
@@ -353,7 +371,7 @@ mod tests {
     }
 
     /// Commands with a secret `X`, and what is stored of them.
-    const NEWER_FORMS: [(&str, &str); 20] = [
+    const NEWER_FORMS: [(&str, &str); 26] = [
         (
             "curl|http://h/?a=1&token=X&b=2",
             "curl|http://h/?a=1&token=***&b=2",
@@ -375,14 +393,23 @@ mod tests {
         ),
         ("env|SSHPASS=X X|CF_Key=X", "env|SSHPASS=***|CF_Key=***"),
         ("env|STORAGE_KEY=/X+X==", "env|STORAGE_KEY=***"),
-        ("a|--access-key|X|-token|X", "a|--access-key|***|-token|***"),
+        (
+            "a|--access-key|X|-token|XX",
+            "a|--access-key|***|-token|***",
+        ),
         ("a|-H|Cookie: id=X", "a|-H|Cookie: ***"),
         ("curl|-sSu|me:X|-ume:X", "curl|-sSu|me:***|-ume:***"),
         ("git|pull|https://X@h/a@b", "git|pull|https://***@h/a@b"),
         (
             "a|https://hooks.slack.com/services/X/X",
-            "a|https://hooks.slack.com/services/***",
+            "a|https://hooks.slack.com/***",
         ),
+        ("a|-password|XX|-pw|XX", "a|-password|***|-pw|***"),
+        ("zip|-rP|X|a.zip", "zip|-rP|***|a.zip"),
+        ("curl|-sume:X|--user=X:", "curl|-sume:***|--user=***"),
+        ("sqlplus|me/X@//db:1/a", "sqlplus|me/***"),
+        (r"sh|-c|a h\?token\=X", r"sh|-c|a h\?token\=***"),
+        ("a|h?a=1&amp;key=X'X", "a|h?a=1&amp;key=***"),
         ("lftp|-u|me,X|h", "lftp|-u|me,***|h"),
         ("smbclient|-Ume%X", "smbclient|-Ume%***"),
         ("zip|-P|X|a.zip", "zip|-P|***|a.zip"),
@@ -422,6 +449,11 @@ mod tests {
     fn other_words_stay() {
         for command in [
             "mkdir|-pv|a",
+            "openssl|req|-key|a.key|-keyout|b|-passin|file:c",
+            "curl|--anyauth|https://h/|--cookie|a.jar|--auth|basic",
+            "rman|target|/|cmdfile=scripts/a.rcv|@scripts/b",
+            "a|--private-key|id_rsa|--default-key|me@h|--routing-key|b|--credentials|c/d.ini",
+            "rsync|/srv/zip|-P|h:a",
             "dblock|run|--key|k|--key=k|DBLOCK_KEY=k|--url=mysql://h/d?ssl-key=k",
             "a|--sort-key|b|--private-key|/k|--cookie|jar.txt|--skip-auth|c|BYPASS=1",
             "ffmpeg|-pass|1|https://h/?mail=a@b&token=",
@@ -451,6 +483,8 @@ mod tests {
                 "redis-cli -u redis://***@h ping",
             ),
             ("mysql://u@h/d?pwd=p@w", "mysql://u@h/d?pwd=***"),
+            ("https://X:x-oauth-basic@h/", "https://***:***@h/"),
+            ("https://X:@h/", "https://***:@h/"),
             ("https://u:p@h/", "https://u:***@h/"),
             (
                 "curl rediss://:p@h ftp://a:b@c",

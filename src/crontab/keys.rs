@@ -61,6 +61,7 @@ impl Keys {
         tokens: &[ShellToken],
         command: &str,
         prefix: &str,
+        has_password: fn(&str) -> bool,
     ) -> Result<JobKey, LineNote> {
         let fingerprint = fingerprint(job, command);
         if let Some(key) = self.by_job.get(&fingerprint) {
@@ -70,7 +71,8 @@ impl Keys {
         // The checksum of this text is part of the key, so no version may change it.
         let words = Vec::from_iter(tokens.iter().map(|token| job.written(token)));
         let identity = [job.user.unwrap_or_default(), &words.join(" "), job.input()].join("\n");
-        let name = prefix.to_owned() + &naming::name_of(tokens);
+        let (name, former) = naming::names_of(tokens, has_password);
+        let name = prefix.to_owned() + &name;
         let checksum = self.free_checksum(&name, identity).ok_or_else(|| {
             job.note(format!(
                 "too many jobs are called {name}; name a key in a comment"
@@ -81,8 +83,7 @@ impl Keys {
             Some(key) => JobKey { key, former: None },
             None => JobKey {
                 key: naming::key(&name, checksum),
-                former: naming::name_with_password(tokens)
-                    .map(|name| naming::key(&format!("{prefix}{name}"), checksum)),
+                former: former.map(|name| naming::key(&format!("{prefix}{name}"), checksum)),
             },
         };
         self.by_job.insert(fingerprint, job_key.key.clone());

@@ -32,6 +32,24 @@ pub(super) fn name_with_password(tokens: &[ShellToken]) -> Option<String> {
     has_argument.then_some(name)
 }
 
+/// Returns a job's name and, if that had to change because of a secret, the one of version 0.2.1.
+pub(super) fn names_of(
+    tokens: &[ShellToken],
+    has_password: fn(&str) -> bool,
+) -> (String, Option<String>) {
+    // As in `php cron.php?key=SECRET`, where the query is part of the program's name.
+    let without_query = |token: &ShellToken| match token.text.split_once('?') {
+        Some((path, _)) if has_password(&token.text) => ShellToken {
+            text: path.to_owned(),
+            ..token.clone()
+        },
+        _ => token.clone(),
+    };
+    let name = name_of(&Vec::from_iter(tokens.iter().map(without_query)));
+    let with_query = Some(name_of(tokens)).filter(|former| *former != name);
+    (name, name_with_password(tokens).or(with_query))
+}
+
 /// Returns a generated key. The checksum is that of all that tells the job from others.
 pub(super) fn key(name: &str, checksum: u32) -> String {
     format!("{name}-{:0CHECKSUM_DIGITS$x}", checksum & 0xffff)

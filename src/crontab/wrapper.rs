@@ -67,6 +67,7 @@ impl<'a> Wrapper<'a> {
             self.tokens,
             &self.locked_part(),
             self.options.prefix,
+            self.options.has_password,
         )
     }
 

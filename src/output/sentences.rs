@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::text::{after, moment_in_zone, plain, rough};
-use crate::config::shown_command;
+use crate::config::{shown_command, without_passwords};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
 use crate::lock::{Claimant, Holder, Key, Kind, State, Waiter, Who, foremost};
@@ -33,7 +33,8 @@ pub(crate) fn why_ended(key: &Key, timeout: Duration, outcome: &Outcome) -> Opti
             "the job under \"{key}\" took longer than {} and was stopped: {ended}",
             humantime::format_duration(timeout)
         ),
-        Outcome::NotStarted(fault) => fault.text.clone(),
+        // It names the program, which is a whole command line if somebody has quoted that.
+        Outcome::NotStarted(fault) => without_passwords(&fault.text),
         Outcome::Unseen => format!("the job under \"{key}\" ended, but its exit status is unknown"),
         Outcome::Unproven(why) => {
             format!("the lease on \"{key}\" could not be confirmed, no job was started: {why}")

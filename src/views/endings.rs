@@ -1,5 +1,6 @@
 //! The words for how and why a lease ended, which the tables, cards and charts share.
 
+use crate::config::without_passwords;
 use crate::lock::{Ending, Entry};
 use crate::system::signals;
 
@@ -16,11 +17,21 @@ pub(super) fn outcome(entry: &Entry) -> String {
     }
 }
 
+/// Returns why a lease ended. Earlier versions have stored the name of a program that did not start
+/// with its secrets.
+pub(super) fn whole_reason(entry: &Entry) -> Option<String> {
+    let text = entry.reason.as_ref()?;
+    Some(match entry.ending {
+        Ending::NotStarted => without_passwords(text),
+        _ => text.clone(),
+    })
+}
+
 /// Returns why a lease ended, without the key, which is shown next to it. The reasons are stored
 /// sentences of all versions, so these phrases are part of their format.
 pub(super) fn reason(entry: &Entry) -> Option<String> {
     let key = format!("\"{}\"", entry.grant.key);
-    let text = entry.reason.as_ref()?;
+    let text = whole_reason(entry)?;
     let text = text.replace(&format!(" under {key}"), "");
     let text = text.replace(&format!(" on {key}"), "");
     let bare = text.strip_prefix(&format!("{key} was "));

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use serde::Serialize;
 
+use super::endings::whole_reason;
 use crate::config::shown_command;
 use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, Holder, Key, Kind, Owner, SLOTS_MAX, Skips, State,
@@ -114,7 +115,7 @@ pub(crate) struct HistoryRow<'a> {
     outcome: Ending,
     status: Option<u8>,
     signal: Option<i32>,
-    reason: Option<&'a str>,
+    reason: Option<String>,
     acquired_at: Option<String>,
     ended_at: Option<String>,
     waited_ms: Option<u64>,
@@ -134,7 +135,7 @@ impl<'a> HistoryRow<'a> {
             outcome: entry.ending,
             status: entry.status,
             signal: entry.signal,
-            reason: entry.reason.as_deref(),
+            reason: whole_reason(entry),
             acquired_at: entry.acquired_at.and_then(rfc3339),
             ended_at: entry.ended_at.and_then(rfc3339),
             waited_ms: entry.waited.map(to_millis),

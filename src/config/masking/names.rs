@@ -26,23 +26,22 @@ const JOINED_ENDINGS: [&str; 9] = [
 ];
 const LITERAL_ENDINGS: [&str; 4] = ["_pwd", "_pass", "-pass", "cli_auth"];
 
-/// The other endings of secret names, without separators. Each may also name a file.
-const ENDINGS: [&str; 8] = [
-    "pass",
-    "pwd",
-    "pw",
-    "key",
-    "auth",
-    "cookie",
-    "credential",
-    "credentials",
-];
+/// The other endings of secret names, without separators.
+const ENDINGS: [&str; 4] = ["pass", "pwd", "pw", "bearer"];
+
+/// The endings of names that as often stand for a file, an id or a method. Those of variables,
+/// parameters and headers count as secret. For an option it takes more: see [`is_secret_option`].
+const DOUBTFUL_ENDINGS: [&str; 5] = ["key", "auth", "cookie", "credential", "credentials"];
+
+/// The kinds of key that are secret as options, too.
+const SECRET_KEYS: &str = "access account admin app application auth client cron encryption \
+    integration licence license master storage subscription";
 
 /// The endings of names that only look like those above.
 const HARMLESS_ENDINGS: &str = "bypass compass overpass monkey turkey hotkey \
-    sslkey tlskey sshkey gpgkey hostkey publickey pubkey encryptkey signkey \
-    lockkey sortkey primarykey foreignkey uniquekey partitionkey shardkey cachekey objectkey \
-    groupkey projectkey configkey idempotencykey";
+    sslkey tlskey sshkey gpgkey hostkey publickey pubkey lockkey sortkey primarykey foreignkey \
+    uniquekey partitionkey shardkey cachekey objectkey groupkey projectkey configkey queuekey \
+    idempotencykey";
 
 /// The names that are secret only in the query of a URL.
 const IN_QUERY: [&str; 4] = ["key", "sig", "signature", "x-amz-signature"];
@@ -70,6 +69,8 @@ const SHORT_OPTIONS: [(&str, &str); 7] = [
 pub(super) enum Convention {
     /// As the value of this option.
     Option(&'static str),
+    /// As the word after this option, which is also the beginning of others.
+    Separate(&'static str),
     /// In the value of this option or of `--user`, after the user and this character.
     Login(&'static str, char),
     /// In an argument of the form `USER/PASSWORD@SERVICE`.
@@ -90,7 +91,7 @@ const CONVENTIONS: [(&str, Convention); 8] = [
         "ldapadd ldapdelete ldapmodify ldapsearch",
         Convention::Option("-w"),
     ),
-    ("openssl", Convention::Option("-k")),
+    ("openssl", Convention::Separate("-k")),
     ("curl", Convention::Login("-u", ':')),
     ("lftp", Convention::Login("-u", ',')),
     ("smbclient", Convention::Login("-U", '%')),
@@ -111,14 +112,31 @@ impl Rules {
         {
             return true;
         }
+        let ends_in = |endings: &[&str]| endings.iter().any(|end| joined.ends_with(end));
+        let is_suspect = ends_in(&ENDINGS)
+            || (ends_in(&DOUBTFUL_ENDINGS) && !name.starts_with('-'))
+            || is_secret_option(&joined, value);
         let is_harmless = || {
             joined == "key"
                 || is_switch(&SWITCHES)
                 || is_file(value)
                 || HARMLESS_ENDINGS.split(' ').any(|end| joined.ends_with(end))
         };
-        self == Self::Current && ENDINGS.iter().any(|end| joined.ends_with(end)) && !is_harmless()
+        self == Self::Current && is_suspect && !is_harmless()
     }
+}
+
+/// Returns whether the kind of key, or the form of the value, shows that an option with a doubtful
+/// ending takes a secret.
+fn is_secret_option(joined_name: &str, value: &str) -> bool {
+    if let Some(kind) = joined_name.strip_suffix("key") {
+        return SECRET_KEYS.split(' ').any(|secret| kind.ends_with(secret));
+    }
+    let is_login_or_cookie = value.contains([':', '=']) && !value.contains("://");
+    is_login_or_cookie
+        && DOUBTFUL_ENDINGS
+            .iter()
+            .any(|end| joined_name.ends_with(end))
 }
 
 /// Returns whether a parameter in the query of a URL is a secret.
@@ -146,7 +164,10 @@ pub(super) fn short_option(program: &str) -> Option<&'static str> {
     Some(option)
 }
 
-pub(super) fn convention(program: &str) -> Option<Convention> {
+/// Returns the convention of the program that a word names. A path counts only if it is in a
+/// directory for programs.
+pub(super) fn convention(word: &str) -> Option<Convention> {
+    let program = word.rsplit("bin/").next()?;
     let mut all = CONVENTIONS.into_iter();
     let (_, found) = all.find(|(programs, _)| programs.split(' ').any(|it| it == program))?;
     Some(found)

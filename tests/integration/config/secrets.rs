@@ -8,7 +8,7 @@ use crate::support::store::TestStore;
 const SECRET: &str = "sesame";
 
 /// Commands as crontabs have them. `SECRET` stands for the secret.
-const COMMANDS: [&str; 24] = [
+const COMMANDS: [&str; 25] = [
     "curl -fsS https://shop.test/cron.php?token=SECRET",
     "wget -qO- 'https://shop.test/cron.php?task=mail&cron_key=SECRET&lang=en'",
     "wget -q 'https://shop.test/?key=SECRET'",
@@ -28,6 +28,7 @@ const COMMANDS: [&str; 24] = [
     "sh -c 'export DBPASS=SECRET; dump'",
     r#"sh -c 'cd /srv && curl "https://shop.test/?secret=SECRET" >log'"#,
     r#"ssh web "wget -q 'https://shop.test/?a=1&api_key=SECRET'""#,
+    "php /srv/cron.php?key=SECRET",
     "mc mirror --access-key SECRET a b",
     "lftp -u me,SECRET ftp.test",
     "7z a -pSECRET dump.7z dump",
@@ -122,6 +123,22 @@ fn what_an_earlier_version_has_stored_is_masked_when_it_is_shown() {
 }
 
 #[test]
+fn a_command_line_that_is_mistaken_for_a_program_is_masked_too() {
+    let store = TestStore::embedded();
+    for program in ["curl h/?token=", "mysqldump db -p", "SSHPASS="] {
+        let run = store.run("k").arg("--").arg(format!("{program}{SECRET}"));
+        let output = run.run().code(127).says(&["command not found", "***"]);
+        assert!(!output.told().contains(SECRET), "{output:?}");
+    }
+    let rows = format!("{:?}", store.query("SELECT * FROM dblock_history"));
+    assert!(!rows.contains(SECRET), "{rows}");
+    store.query(&format!(
+        "UPDATE dblock_history SET reason = replace(reason, '***', '{SECRET}')"
+    ));
+    assert_nothing_shows_the_secret(&store, &["k".to_owned()]);
+}
+
+#[test]
 fn the_conversion_of_a_crontab_repeats_no_secret_in_a_key_or_a_message() {
     let store = TestStore::embedded();
     let lines =
@@ -129,7 +146,16 @@ fn the_conversion_of_a_crontab_repeats_no_secret_in_a_key_or_a_message() {
     fs::write(store.file("crontab"), lines.concat()).expect("a file");
     let filter = format!("dblock crontab <{}", store.file("crontab").display());
     let converted = store.shell(&filter).run().code(0);
-    assert!(!converted.told().contains(SECRET), "{converted:?}");
+    // Version 0.2.1 made one of the secrets part of a key, and the warning has to name that key.
+    let leaks = converted
+        .told()
+        .lines()
+        .filter(|line| line.contains(SECRET));
+    let leaks = Vec::from_iter(leaks);
+    assert!(
+        matches!(leaks[..], [line] if line.contains("0.2.1")),
+        "{leaks:#?}"
+    );
     let words = Vec::from_iter(converted.text().split_whitespace());
     let keys = Vec::from_iter(
         words
