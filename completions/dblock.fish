@@ -44,7 +44,7 @@ complete -c dblock -n "__fish_dblock_needs_command" -f -a "doctor" -d 'Check the
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "config" -d 'Show the configuration'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "completions" -d 'Print a completion script for a shell'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "crontab" -d 'Put each job of a crontab under a lock, or check a crontab'
-complete -c dblock -n "__fish_dblock_needs_command" -f -a "alert" -d 'Tell what has gone wrong or recovered since the last time'
+complete -c dblock -n "__fish_dblock_needs_command" -f -a "alert" -d 'Report what has gone wrong or recovered since the last message'
 complete -c dblock -n "__fish_dblock_needs_command" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r
@@ -52,9 +52,9 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -s w -l wait -d 'Wait
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s E -l busy-exit -d 'Exit status if the key is busy' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l slots -d 'Allow N holders at once; all users of the key must pass the same N' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l slot-by -d 'With --slots, use only the slot that VALUE hashes to' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l at-least -d 'Keep the key closed for at least D after acquiring it, even if the job ends sooner' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l once-per -d 'Skip the run if a successful run with this option acquired the lock less than D ago' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l lock-delay -d 'If the lease is lost, keep the key closed for a further D' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l at-least -d 'Keep the key unavailable for at least D after acquiring it, even if the job ends sooner' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l once-per -d 'Skip the job if a run with this option began less than D ago and succeeded' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l lock-delay -d 'If the lease is lost, keep the key unavailable for a further D' -r
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l wake -d 'How to wait for a busy key' -r -f -a "auto\t'Sleep in a queue on the server, if it has one'
 poll\t'Check periodically whether the key is free'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l note -d 'Text to show in \'dblock status\', such as the URL of a CI job' -r
@@ -89,9 +89,9 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l connect-timeout -d
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l order -d 'Do not run if a higher N has already started under this key, and exit with status 79' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l grace -d 'With --every, how late a start may be; default: a quarter of the period, for crontab fields from 1m to 1h' -r
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l trigger -d 'With --every, what has started this run; default: manual in a terminal, else scheduled' -r -f -a "manual\t'A person, who is told at once why the job does not run'
-scheduled\t'A scheduler, which hears only of problems'"
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l grace -d 'With --every, how late the job may be before dblock reports it; default: a quarter of the period, for crontab fields from 1m to 1h' -r
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l trigger -d 'With --every, whether a person or a scheduler has started this run; default: manual in a terminal, else scheduled' -r -f -a "manual\t'A person: say at once why the job does not run'
+scheduled\t'A scheduler: print only problems'"
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s n -l no-wait -d 'Give up at once if the key is busy (the default)'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l reentrant -d 'If the enclosing job holds the key, run the command under that lease'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l keep-output -d 'If the job fails, keep the last 4 KiB of its output in the history, where other users can read it'
@@ -101,8 +101,8 @@ complete -c dblock -n "__fish_dblock_using_subcommand run" -l local -d 'Use a pe
 complete -c dblock -n "__fish_dblock_using_subcommand run" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s v -l verbose -d 'Print progress messages'
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l once -d 'Run the job until it has succeeded once under this key; others wait, and then exit with 0'
-complete -c dblock -n "__fish_dblock_using_subcommand run" -l shared -d 'Hold the key together with other shared holders, but with nobody else'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l once -d 'Run the job only if it has never succeeded under this key; other callers wait, and exit with 0 once it has'
+complete -c dblock -n "__fish_dblock_using_subcommand run" -l shared -d 'Take a shared lock: other holders with --shared may run at the same time, but no others'
 complete -c dblock -n "__fish_dblock_using_subcommand run" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s k -l key -d 'Lock key: 1 to 255 bytes of UTF-8' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s t -l ttl -d 'Length of the lease, 1s to 30d; a bare number is seconds' -r
@@ -110,9 +110,9 @@ complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s w -l wait -d '
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s E -l busy-exit -d 'Exit status if the key is busy' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l slots -d 'Allow N holders at once; all users of the key must pass the same N' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l slot-by -d 'With --slots, use only the slot that VALUE hashes to' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l at-least -d 'Keep the key closed for at least D after acquiring it, even if the job ends sooner' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l once-per -d 'Skip the run if a successful run with this option acquired the lock less than D ago' -r
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l lock-delay -d 'If the lease is lost, keep the key closed for a further D' -r
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l at-least -d 'Keep the key unavailable for at least D after acquiring it, even if the job ends sooner' -r
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l once-per -d 'Skip the job if a run with this option began less than D ago and succeeded' -r
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l lock-delay -d 'If the lease is lost, keep the key unavailable for a further D' -r
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l wake -d 'How to wait for a busy key' -r -f -a "auto\t'Sleep in a queue on the server, if it has one'
 poll\t'Check periodically whether the key is free'"
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l note -d 'Text to show in \'dblock status\', such as the URL of a CI job' -r
@@ -142,7 +142,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l local -d 'Use 
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l no-defaults -d 'Do not read MySQL option files'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s q -l quiet -d 'Do not report a busy key or a successful check'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s v -l verbose -d 'Print progress messages'
-complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l shared -d 'Hold the key together with other shared holders, but with nobody else'
+complete -c dblock -n "__fish_dblock_using_subcommand acquire" -l shared -d 'Take a shared lock: other holders with --shared may run at the same time, but no others'
 complete -c dblock -n "__fish_dblock_using_subcommand acquire" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s k -l key -d 'Same as the KEY argument' -r
 complete -c dblock -n "__fish_dblock_using_subcommand renew" -s o -l owner -d 'Owner id, as printed by \'dblock acquire\'' -r
@@ -528,10 +528,10 @@ complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_su
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from help" -f -a "show" -d 'Show the effective settings and their sources'
 complete -c dblock -n "__fish_dblock_using_subcommand config; and __fish_seen_subcommand_from help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand completions" -s h -l help -d 'Print help'
-complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l prefix -d 'Begin each new key with this, to keep two fleets on one store apart' -r
-complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l format -d 'Kind of crontab; default: by its place and its lines' -r -f -a "user\t'A user\'s, for Debian\'s cron or cronie'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l prefix -d 'Begin each new key with this, so that two groups of hosts can share a store' -r
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l format -d 'Kind of crontab; default: by its place and its lines' -r -f -a "user\t'A user\'s crontab, for Debian\'s cron or cronie'
 system\t'With a user before each command, as in /etc/cron.d'
-busybox\t'A user\'s, for the crond of busybox, as on Alpine'"
+busybox\t'A user\'s crontab, for the crond of busybox, as on Alpine'"
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l defaults-file -d 'Read MySQL options from this file only' -r -F
@@ -550,11 +550,11 @@ complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l server-public-
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l connect-timeout -d 'Time limit for connecting and logging in while no lease is held; default: 5s' -r
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l log-format -d 'Format of the messages on standard error' -r -f -a "text\t'Plain text'
 json\t'One JSON object per line'"
-complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l install -d 'Try the store, ask about each job, save a backup, replace the crontab and declare its jobs'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l install -d 'Convert the crontab in place: ask about each job, save a backup, and make the store expect the jobs'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s y -l yes -d 'With --install, take the proposals without asking'
-complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l check -d 'Print the mistakes, and exit with 1 if there are any; mention what is doubtful'
-complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l strict -d 'With --check, count what it mentions as mistakes'
-complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l undo -d 'Take the jobs out again'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l check -d 'Print the mistakes, and exit with 1 if there are any; also warn about doubtful lines'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l strict -d 'With --check, treat warnings as mistakes'
+complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l undo -d 'Remove dblock from the converted lines'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l declare -d 'Also tell the store to expect the jobs, so that one which never starts is reported'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l local -d 'Use a per-user SQLite file, which locks only among your own processes on this host'
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -l no-defaults -d 'Do not read MySQL option files'
@@ -563,7 +563,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s v -l verbose -
 complete -c dblock -n "__fish_dblock_using_subcommand crontab" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l command -d 'Give the message to this shell command instead: as text on standard input, and as JSON in $DBLOCK_JSON_FILE' -r
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l match -d 'Watch only keys that match; * matches any text, and ? any character' -r
-complete -c dblock -n "__fish_dblock_using_subcommand alert" -l name -d 'Name of the receiver, which is told each change once; default: the command, or MAILTO, or the user' -r
+complete -c dblock -n "__fish_dblock_using_subcommand alert" -l name -d 'Name of the recipient, which gets each message once; default: the command, or MAILTO, or the user' -r
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l url -d 'Lock store: mysql://USER@HOST[:PORT]/DATABASE, postgres://USER@HOST[:PORT]/DATABASE, redis://HOST[:PORT], etcd://HOST[:PORT], zookeeper://HOST[:PORT] or sqlite:PATH' -r
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l config -d 'Read this configuration file instead of the default ones' -r -F
 complete -c dblock -n "__fish_dblock_using_subcommand alert" -l defaults-file -d 'Read MySQL options from this file only' -r -F
@@ -605,7 +605,7 @@ complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "config" -d 'Show the configuration'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "completions" -d 'Print a completion script for a shell'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "crontab" -d 'Put each job of a crontab under a lock, or check a crontab'
-complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "alert" -d 'Tell what has gone wrong or recovered since the last time'
+complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "alert" -d 'Report what has gone wrong or recovered since the last message'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and not __fish_seen_subcommand_from run acquire renew release check status history metrics force-release block unblock retire gc init doctor config completions crontab alert help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c dblock -n "__fish_dblock_using_subcommand help; and __fish_seen_subcommand_from config" -f -a "show" -d 'Show the effective settings and their sources'
 

@@ -66,7 +66,7 @@ pub const TABLE: &[Row] = &[
     row(
         Status::Success,
         0,
-        "success; for run, the job exited with 0",
+        "success; for run, the job exited with 0, or --every or --once had nothing to run on this host",
     ),
     row(Status::Warning, 1, "status --check: WARNING"),
     row(Status::Critical, 2, "status --check: CRITICAL"),

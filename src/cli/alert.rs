@@ -14,7 +14,7 @@ pub(crate) struct AlertArgs {
     /// Watch only keys that match; * matches any text, and ? any character
     #[arg(long, value_name = "PATTERN")]
     pub r#match: Option<String>,
-    /// Name of the receiver, which is told each change once; default: the command, or MAILTO, or the user
+    /// Name of the recipient, which gets each message once; default: the command, or MAILTO, or the user
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
     #[command(flatten)]

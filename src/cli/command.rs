@@ -87,14 +87,14 @@ pub(crate) enum Invocation {
     ///
     /// After a run with --every, 'dblock status' and 'dblock metrics' report the key as overdue
     /// whenever its job misses a due time. Retire the key when you remove the job. The next run with
-    /// --every starts over. It also ends the trouble of a job that has failed, and forgets the
+    /// --every starts over. It also clears the alarm of a job that has failed, and forgets the
     /// success of --once and the number of --order.
     Retire(RetireArgs),
     /// Delete expired leases and old history
     ///
     /// Deletes and lists the leases of holders that never came back. Also deletes
     /// obsolete records of --at-least and --once-per, history older than --keep, and
-    /// what a receiver of alerts that is no longer used has been told. It is safe to run at any time, on any number of hosts at once.
+    /// the records of alert recipients that are no longer used. It is safe to run at any time, on any number of hosts at once.
     Gc(GcArgs),
     /// Create the tables, or check existing ones
     ///
@@ -117,7 +117,7 @@ pub(crate) enum Invocation {
     /// replaces the crontab. Without it, it prints the converted crontab. Cron remains the scheduler.
     #[command(display_order = 0)] // It is listed beside `run`.
     Crontab(CrontabArgs),
-    /// Tell what has gone wrong or recovered since the last time
+    /// Report what has gone wrong or recovered since the last message
     ///
     /// Put the same line into the crontab of every host: one of them prints each change, and cron
     /// mails it. It prints nothing while nothing changes, and a reminder after a day.

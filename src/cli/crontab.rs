@@ -10,25 +10,25 @@ use super::StoreArgs;
 pub(crate) struct CrontabArgs {
     /// The crontab; default: your own with --install, otherwise standard input
     pub file: Option<PathBuf>,
-    /// Try the store, ask about each job, save a backup, replace the crontab and declare its jobs
+    /// Convert the crontab in place: ask about each job, save a backup, and make the store expect the jobs
     #[arg(long, conflicts_with = "check")]
     pub install: bool,
     /// With --install, take the proposals without asking
     #[arg(short, long, requires = "install", conflicts_with = "check")]
     pub yes: bool,
-    /// Print the mistakes, and exit with 1 if there are any; mention what is doubtful
+    /// Print the mistakes, and exit with 1 if there are any; also warn about doubtful lines
     #[arg(long, conflicts_with_all = ["undo", "declare", "prefix"])]
     pub check: bool,
-    /// With --check, count what it mentions as mistakes
+    /// With --check, treat warnings as mistakes
     #[arg(long, requires = "check", conflicts_with_all = ["install", "undo", "declare", "prefix"])]
     pub strict: bool,
-    /// Take the jobs out again
+    /// Remove dblock from the converted lines
     #[arg(long, conflicts_with = "declare")]
     pub undo: bool,
     /// Also tell the store to expect the jobs, so that one which never starts is reported
     #[arg(long)]
     pub declare: bool,
-    /// Begin each new key with this, to keep two fleets on one store apart
+    /// Begin each new key with this, so that two groups of hosts can share a store
     #[arg(long, value_name = "TEXT", value_parser = prefix)]
     pub prefix: Option<String>,
     /// Kind of crontab; default: by its place and its lines
@@ -40,11 +40,11 @@ pub(crate) struct CrontabArgs {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum CrontabFormat {
-    /// A user's, for Debian's cron or cronie
+    /// A user's crontab, for Debian's cron or cronie
     User,
     /// With a user before each command, as in /etc/cron.d
     System,
-    /// A user's, for the crond of busybox, as on Alpine
+    /// A user's crontab, for the crond of busybox, as on Alpine
     Busybox,
 }
 

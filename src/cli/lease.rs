@@ -35,13 +35,13 @@ pub struct LockArgs {
     /// With --slots, use only the slot that VALUE hashes to
     #[arg(long, value_name = "VALUE", requires = "slots")]
     pub slot_by: Option<String>,
-    /// Keep the key closed for at least D after acquiring it, even if the job ends sooner
+    /// Keep the key unavailable for at least D after acquiring it, even if the job ends sooner
     #[arg(long, value_name = "D", default_value = "0s", value_parser = up_to_a_month)]
     pub at_least: Duration,
-    /// Skip the run if a successful run with this option acquired the lock less than D ago
+    /// Skip the job if a run with this option began less than D ago and succeeded
     #[arg(long, value_name = "D", value_parser = up_to_a_year)]
     pub once_per: Option<Duration>,
-    /// If the lease is lost, keep the key closed for a further D
+    /// If the lease is lost, keep the key unavailable for a further D
     #[arg(long, value_name = "D", default_value = "0s", value_parser = up_to_a_month)]
     pub lock_delay: Duration,
     /// How to wait for a busy key
@@ -69,7 +69,7 @@ pub(crate) struct AcquireOptions {
     pub json: bool,
     #[command(flatten)]
     pub store: StoreArgs,
-    /// Hold the key together with other shared holders, but with nobody else
+    /// Take a shared lock: other holders with --shared may run at the same time, but no others
     #[arg(long, help_heading = "Lock", conflicts_with_all = ["once_per", "slots", "slot_by"])]
     pub shared: bool,
     /// Renew the lease in the background until this process ends, and send it SIGTERM if the lease is lost; in a script, $$

@@ -73,7 +73,7 @@ pub(crate) struct RunOptions {
         help_heading = "Job"
     )]
     pub command: Vec<OsString>,
-    /// Run the job until it has succeeded once under this key; others wait, and then exit with 0
+    /// Run the job only if it has never succeeded under this key; other callers wait, and exit with 0 once it has
     #[arg(long, help_heading = "Lock", conflicts_with_all = [
         "every", "once_per", "order", "shared", "slots", "slot_by", "busy_exit", "reentrant"])]
     pub once: bool,
@@ -81,13 +81,13 @@ pub(crate) struct RunOptions {
     #[arg(long, value_name = "N", value_parser = order, help_heading = "Lock",
         conflicts_with_all = ["every", "shared", "slots", "slot_by", "reentrant"])]
     pub order: Option<u64>,
-    /// Hold the key together with other shared holders, but with nobody else
+    /// Take a shared lock: other holders with --shared may run at the same time, but no others
     #[arg(long, help_heading = "Lock", conflicts_with_all = ["every", "once_per", "slots", "slot_by"])]
     pub shared: bool,
-    /// With --every, how late a start may be; default: a quarter of the period, for crontab fields from 1m to 1h
+    /// With --every, how late the job may be before dblock reports it; default: a quarter of the period, for crontab fields from 1m to 1h
     #[arg(long, value_name = "D", value_parser = up_to_a_year, help_heading = "Lock")]
     pub grace: Option<Duration>,
-    /// With --every, what has started this run; default: manual in a terminal, else scheduled
+    /// With --every, whether a person or a scheduler has started this run; default: manual in a terminal, else scheduled
     #[arg(long, value_name = "HOW", value_enum, help_heading = "Lock")]
     pub trigger: Option<Trigger>,
 }
@@ -104,9 +104,9 @@ pub enum LeftoversArg {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Trigger {
-    /// A person, who is told at once why the job does not run
+    /// A person: say at once why the job does not run
     Manual,
-    /// A scheduler, which hears only of problems
+    /// A scheduler: print only problems
     Scheduled,
 }
 

@@ -224,16 +224,15 @@ impl Alert {
         let why = output::held_by(&self.receiver.key, holders);
         let has_news = updates.iter().any(|update| !update.notices.is_empty());
         if !has_news || self.has_seen_progress {
-            console.info(&format_args!("another host is telling the news: {why}"));
+            console.info(&format_args!("another host is sending the alerts: {why}"));
             return Exit::SUCCESS;
         }
         if holders.iter().any(|row| row.state == State::Blocked) {
-            console.warn(&format_args!("there is news that cannot be told: {why}"));
+            console.warn(&format_args!("cannot send the alerts: {why}"));
             return Status::Busy.into();
         }
         console.warn(&format_args!(
-            "there is news that no host has managed to tell within {}s, so the next start will try \
-             again: {why}",
+            "no host has sent the pending alerts within {}s, so the next run will try again: {why}",
             TIMEOUT.as_secs()
         ));
         Status::Unavailable.into()

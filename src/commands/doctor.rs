@@ -15,6 +15,7 @@ use crate::cli::DoctorArgs;
 use crate::config::{HistoryKeep, Settings};
 use crate::durations::FOREVER;
 use crate::exit::{Exit, Status};
+use crate::health::Overview;
 use crate::lease::Timeline;
 use crate::lock::Ttl;
 use crate::output;
@@ -31,10 +32,13 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
         .iter()
         .all(|finding| finding.severity != Severity::Failure);
 
-    let mut others = Vec::new();
-    if works {
-        others.extend(job_findings(session)?);
-    }
+    let jobs = if works {
+        read_jobs(session)?
+    } else {
+        Overview::default()
+    };
+    let mut others = checks::jobs(&jobs.troubles());
+    others.extend(checks::suspicions(&jobs.schedules));
     others.extend(crontab_findings(args));
     // These belong to no host. With a single one they take its name, so that the table needs no
     // column for hosts.
@@ -50,7 +54,7 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
     let text = if args.json {
         output::json(&findings)?
     } else {
-        views::findings(&findings, screen())
+        views::findings(&findings, &jobs, screen())
     };
     output::print(&text)?;
     Ok(if works {
@@ -133,14 +137,10 @@ impl Hosts {
     }
 }
 
-/// Reports the keys in trouble, and those that may have two jobs.
-fn job_findings(session: Session) -> Result<Vec<Finding>, Error> {
+fn read_jobs(session: Session) -> Result<Overview, Error> {
     let mut session = session.without_retries()?;
     // If this fails, another finding has the reason.
-    let overview = survey(&mut session, &RowFilter::default()).unwrap_or_default();
-    let mut findings = checks::jobs(&overview.troubles());
-    findings.extend(checks::suspicions(&overview.schedules));
-    Ok(findings)
+    Ok(survey(&mut session, &RowFilter::default()).unwrap_or_default())
 }
 
 /// Reports the mistakes in the user's own crontab.

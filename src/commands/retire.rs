@@ -14,6 +14,7 @@ use crate::store;
 pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Error> {
     let key = required_key(&args.key)?;
     let console = session.console;
+    let has_marks = !session.optional(|store| store.marks(key))?.is_empty();
     // An earlier attempt whose outcome is unknown may have removed the schedule.
     let was_known = session.ask_again(|store, doubtful| Ok(store.retire(key)? || doubtful))?;
     let connected = session.store()?.take_connected();
@@ -24,13 +25,17 @@ pub(super) fn retire(mut session: Session, args: &RetireArgs) -> Result<Exit, Er
     if !was_known && !was_in_trouble {
         let hint = did_you_mean(&mut session, key);
         console.warn(&format_args!(
-            "\"{key}\" has no schedule, no trouble, and no run with --once or --order{hint}"
+            "\"{key}\" has no schedule, and nothing else to retire{hint}"
         ));
         return Ok(Status::NotHeld.into());
     }
+    let effect = if has_marks {
+        ", and --once and --order start afresh"
+    } else {
+        ""
+    };
     let text = format_args!(
-        "\"{key}\" is retired and will no longer be reported, and --once and --order \
-         start afresh; this does not stop or repair its job"
+        "\"{key}\" is retired and will no longer be reported{effect}; this does not stop or repair its job"
     );
     if output::is_attended() {
         console.notice(&text);

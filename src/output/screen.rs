@@ -6,6 +6,8 @@ use std::os::fd::AsFd;
 use anstyle::{AnsiColor, Style};
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
+use super::text::plain;
+
 /// The terminal on standard output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Screen {
@@ -127,6 +129,15 @@ pub(crate) fn wrapped(line: &str, columns: usize, indent: usize) -> Vec<String> 
     lines
 }
 
+/// Quotes a line of a job's output behind a margin and a bar, wrapped to the screen.
+pub(crate) fn quoted(line: &str, margin: usize, screen: Option<Screen>) -> String {
+    let room = max_width(screen).saturating_sub(margin + 2).max(10);
+    let parts = wrapped(&plain(line), room, 2).into_iter();
+    parts
+        .map(|part| format!("{:margin$}| {part}\n", ""))
+        .collect()
+}
+
 /// Removes the sequences of [`Tone::paint`].
 pub(crate) fn without_colors(text: &str) -> String {
     let mut parts = text.split("\u{1b}[");
@@ -161,6 +172,21 @@ mod tests {
     fn wrapping_loses_no_letter() {
         assert_eq!(wrapped("one two three", 7, 2), ["one two", "  three"]);
         assert_eq!(wrapped("a 日本語日本", 7, 1), ["a 日本", " 語日本"]);
+    }
+
+    #[test]
+    fn each_part_of_a_quoted_line_has_the_bar() {
+        let narrow = Screen {
+            width: 18,
+            height: 24,
+            color: false,
+        };
+        let line = "no connection to the warehouse";
+        assert_eq!(
+            quoted(line, 2, Some(narrow)),
+            "  | no connection\n  |   to the\n  |   warehouse\n"
+        );
+        assert_eq!(quoted(line, 2, None), format!("  | {line}\n"));
     }
 
     #[test]

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use self::item::{AlertEvent, AlertItem};
 use crate::health::{KeyUpdate, Severity};
+use crate::output::Screen;
 use crate::output::text::{moment_in_zone, plain};
 use crate::system::clock;
 use crate::system::moment::HostTime;
@@ -70,10 +71,15 @@ impl Message {
         Some(Self::new(host, items))
     }
 
+    /// Returns the text, wrapped if it goes to a terminal.
+    pub(crate) fn text_for(&self, screen: Option<Screen>) -> String {
+        body(&self.changes, screen)
+    }
+
     fn new(host: &str, items: Vec<AlertItem>) -> Self {
         Self {
             subject: subject(&items),
-            text: body(&items),
+            text: body(&items, None),
             host: host.to_owned(),
             changes: items,
         }
@@ -87,7 +93,7 @@ pub(crate) fn batches(updates: &[KeyUpdate], reserved: usize) -> Vec<&[KeyUpdate
     let (mut first, mut count, mut bytes) = (0, reserved, 0);
     for (index, update) in updates.iter().enumerate() {
         let items = Vec::from_iter(items_of(update));
-        let own_bytes: usize = items.iter().map(|item| item.text.len() + 1).sum();
+        let own_bytes: usize = items.iter().map(|item| item.text(None).len() + 1).sum();
         let fits = count + items.len() <= DESCRIBED && bytes + own_bytes <= BATCH_BYTES;
         if count > 0 && !fits {
             batches.push(&updates[first..index]);
@@ -115,9 +121,9 @@ fn subject(items: &[AlertItem]) -> String {
 }
 
 /// Returns a paragraph for each of the first items, and a line for each of the others.
-fn body(items: &[AlertItem]) -> String {
+fn body(items: &[AlertItem], screen: Option<Screen>) -> String {
     let (described, others) = items.split_at(items.len().min(DESCRIBED));
-    let mut paragraphs = Vec::from_iter(described.iter().map(|item| item.text.clone()));
+    let mut paragraphs = Vec::from_iter(described.iter().map(|item| item.text(screen)));
     if !others.is_empty() {
         paragraphs.push(others.iter().map(|item| item.title() + "\n").collect());
     }

@@ -1,13 +1,21 @@
 //! The tables of `doctor` and `config show`. Pure.
 
+use std::mem;
+
+use super::status::paragraph;
 use crate::config::InForce;
+use crate::health::Overview;
 use crate::output::plain;
 use crate::output::screen::{Screen, Tone, max_width, wrapped};
 use crate::output::table::{column, table};
 use crate::store::{Finding, JOBS, Severity};
 
-/// Returns the table of `doctor`, worst findings last, and the advice for each problem.
-pub(crate) fn findings(findings: &[Finding], screen: Option<Screen>) -> String {
+/// How many keys in trouble `doctor` describes.
+pub(crate) const JOBS_LISTED: usize = 5;
+
+/// Returns the table of `doctor`, worst findings last, and the advice for each problem. `jobs` has
+/// the diagnoses that the findings about jobs repeat.
+pub(crate) fn findings(findings: &[Finding], jobs: &Overview, screen: Option<Screen>) -> String {
     let columns = [
         column("RESULT", 7, 0),
         column("CHECK", 12, 0),
@@ -20,6 +28,7 @@ pub(crate) fn findings(findings: &[Finding], screen: Option<Screen>) -> String {
     let has_several_hosts = findings.windows(2).any(|two| two[0].host != two[1].host);
     let mut rows = Vec::new();
     let mut advice = String::new();
+    let mut has_listed_jobs = false;
     for finding in sorted {
         let host = if has_several_hosts { &finding.host } else { "" };
         if finding.check != JOBS {
@@ -37,7 +46,11 @@ pub(crate) fn findings(findings: &[Finding], screen: Option<Screen>) -> String {
             .map(String::from);
             rows.push((cells, tone));
         }
-        if finding.severity != Severity::Ok {
+        if finding.severity != Severity::Ok && finding.check == JOBS {
+            if !mem::replace(&mut has_listed_jobs, true) {
+                advice += &troubled_jobs(jobs, screen);
+            }
+        } else if finding.severity != Severity::Ok {
             advice += &advice_for(finding, host, screen);
         } else if finding.check == JOBS {
             let note = wrapped(&format!("note: {}", finding.seen), max_width(screen), 6);
@@ -45,6 +58,20 @@ pub(crate) fn findings(findings: &[Finding], screen: Option<Screen>) -> String {
         }
     }
     table(&columns, rows, screen) + &advice
+}
+
+/// Returns the diagnoses of the most urgent jobs, under one heading.
+fn troubled_jobs(jobs: &Overview, screen: Option<Screen>) -> String {
+    let mut text = format!("\nwarning: {JOBS}\nThe locks work, but some jobs need attention.\n");
+    let troubles = jobs.troubles();
+    for (key, diagnosis) in troubles.iter().take(JOBS_LISTED) {
+        text += &format!("\n{}", paragraph(key, diagnosis, None, screen));
+    }
+    if troubles.len() > JOBS_LISTED {
+        let more = troubles.len() - JOBS_LISTED;
+        text += &format!("\n{more} more in trouble: dblock status\n");
+    }
+    text
 }
 
 /// Returns the paragraph about a problem, after a blank line. `host` may be empty.

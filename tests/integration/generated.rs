@@ -12,12 +12,12 @@ use roff::{Inline, Roff, bold, italic, roman};
 
 use dblock::exit::TABLE;
 
-fn root() -> &'static Path {
+pub(crate) fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
 /// Compares a file with its expected contents, or writes it.
-fn check(path: &Path, content: &str) {
+pub(crate) fn check(path: &Path, content: &str) {
     if env::var_os("BLESS").is_some() {
         fs::write(path, content).expect("the file can be written");
         return;
@@ -25,7 +25,7 @@ fn check(path: &Path, content: &str) {
     let committed = fs::read_to_string(path).unwrap_or_default();
     assert!(
         committed == content,
-        "{} is not what the code says; write it anew with BLESS=1 tests/run generated",
+        "{} is not what the code says; write it anew with BLESS=1 and this test",
         path.display()
     );
 }

@@ -25,12 +25,15 @@ fn the_packages_hold_all_pages_and_completions() {
 
 #[test]
 fn the_packages_hold_the_manual() {
-    assert!(read("packaging/build").contains("for page in README.md SECURITY.md docs/*.md;"));
+    assert!(read("packaging/build").contains("for page in README.md SECURITY.md docs/*;"));
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
     for entry in fs::read_dir(docs).expect("the folder is there") {
         let path = entry.expect("an entry").path();
-        let is_page = path.extension().is_some_and(|extension| extension == "md");
-        assert!(is_page, "packaging/build leaves out {}", path.display());
+        assert!(
+            path.is_file(),
+            "packaging/build leaves out {}",
+            path.display()
+        );
     }
 }
 

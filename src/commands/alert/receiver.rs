@@ -25,7 +25,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 
 /// The message has not arrived, so it is not marked as told.
 #[derive(Debug, thiserror::Error)]
-#[error("the --command {why}, so the next start will try again to tell this: {subject}")]
+#[error("the --command {why}, so the next run will try again to send this: {subject}")]
 pub(super) struct Undelivered {
     why: HookError,
     subject: String,
@@ -87,7 +87,7 @@ impl Receiver {
     /// Delivers a message, and calls `meanwhile` now and then while a command does that.
     pub(super) fn deliver(&self, message: &Message, meanwhile: impl FnMut()) -> Result<(), Error> {
         let Some(command) = &self.command else {
-            return Ok(output::deliver(&message.text)?);
+            return Ok(output::deliver(message.text_for(screen()))?);
         };
         self.run(command, message, meanwhile).map_err(|why| {
             let subject = message.subject.trim_start_matches("dblock: ").to_owned();

@@ -13,6 +13,7 @@ use crate::output::text::plain;
 use crate::schedule::ScheduleState;
 use crate::store::{Finding, JOBS, ORIGIN};
 use crate::system::moment::{HostTime, StoreTime};
+use crate::views::JOBS_LISTED;
 
 /// How far a server's clock is ahead of this host's, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -175,14 +176,11 @@ pub(super) fn encryption(to: &str, encrypted: bool) -> Finding {
     }
 }
 
-/// Number of keys in trouble that get a finding of their own.
-const LISTED: usize = 5;
-
 /// Reports keys in trouble. They are warnings, because the locks work.
 pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
     let why = "the locks work, but a job is not completing";
     let mut findings = Vec::new();
-    for (key, diagnosis) in troubles.iter().take(LISTED) {
+    for (key, diagnosis) in troubles.iter().take(JOBS_LISTED) {
         let mut steps = vec![diagnosis.step.to_string()];
         steps.extend(diagnosis.effect.clone());
         let commands = diagnosis.further_commands();
@@ -190,8 +188,8 @@ pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
         let observed = format!("{key}: {diagnosis}");
         findings.push(Finding::warning(JOBS, observed, why, steps.join("\n")));
     }
-    if troubles.len() > LISTED {
-        let observed = format!("{} more in trouble", troubles.len() - LISTED);
+    if troubles.len() > JOBS_LISTED {
+        let observed = format!("{} more in trouble", troubles.len() - JOBS_LISTED);
         findings.push(Finding::warning(JOBS, observed, why, "dblock status"));
     }
     findings

@@ -14,6 +14,7 @@ use crate::lock::{Holder, Key, Query, State};
 use crate::output::{self, on_key};
 use crate::system::clock;
 use crate::views::history as view;
+use crate::views::status::short_cards;
 
 /// The most rows of the lock table that are shown with the history.
 pub(super) const CURRENT_ROWS_MAX: usize = 10_000;
@@ -125,9 +126,6 @@ fn troubled_keys(session: &mut Session, query: &Query) -> Result<String, Error> 
         let own: HashSet<&Key> = rows.map(|row| &row.grant.key).collect();
         overview.diagnoses.retain(|key, _| own.contains(key));
     }
-    let lines = overview.diagnoses.iter().map(|(key, diagnosis)| {
-        let key = output::plain(key.as_str());
-        format!("{key}: {diagnosis}\n  do now    {}\n", diagnosis.step)
-    });
-    Ok(lines.collect())
+    let cards = short_cards(&overview, screen());
+    Ok(cards.trim_start().to_owned())
 }

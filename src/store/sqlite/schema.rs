@@ -215,6 +215,7 @@ pub(super) fn complete(connection: &mut Connection) -> rusqlite::Result<Initiali
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
     // Only a query makes SQLite notice that its copy of the schema is out of date.
     transaction.query_row("SELECT count(*) FROM sqlite_schema", [], |_| Ok(()))?;
+    let is_new = !transaction.table_exists(None, "dblock_lock")?;
     let mut steps = missing(&transaction, &TABLES)?;
     if !transaction.table_exists(None, HISTORY.name)? {
         steps.push(ENABLE_TRIMMING.to_owned());
@@ -226,8 +227,10 @@ pub(super) fn complete(connection: &mut Connection) -> rusqlite::Result<Initiali
     transaction.commit()?;
     Ok(if steps.is_empty() {
         Initialized::Unchanged
-    } else {
+    } else if is_new {
         Initialized::Created
+    } else {
+        Initialized::Upgraded
     })
 }
 

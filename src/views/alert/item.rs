@@ -2,11 +2,12 @@
 
 use serde::Serialize;
 
-use crate::health::{Notice, Problem, Severity, Success};
+use crate::health::{Diagnosis, Notice, Problem, Severity, Success};
 use crate::lock::Key;
+use crate::output::Screen;
 use crate::output::text::{moment_in_zone, plain};
 use crate::system::moment::HostTime;
-use crate::views::status::paragraph;
+use crate::views::status::{paragraph, remark};
 
 /// The kinds of item, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -33,9 +34,9 @@ pub(super) struct AlertItem {
     next_step: Option<String>,
     /// The last lines of a failed job.
     output: Option<String>,
-    /// Its paragraph in the message.
+    /// The diagnosis in full, if the item has one.
     #[serde(skip)]
-    pub(super) text: String,
+    details: Option<Diagnosis>,
 }
 
 impl AlertItem {
@@ -46,21 +47,15 @@ impl AlertItem {
         summary: &str,
         step: Option<&str>,
     ) -> Self {
-        let summary = plain(summary);
-        let step = step.map(plain);
-        let mut text = format!("{summary}\n");
-        if let Some(step) = &step {
-            text += &format!("  do now    {step}\n");
-        }
         Self {
             event,
             severity,
             key: None,
             diagnosis: None,
-            summary,
-            next_step: step,
+            summary: plain(summary),
+            next_step: step.map(plain),
             output: None,
-            text,
+            details: None,
         }
     }
 
@@ -68,11 +63,7 @@ impl AlertItem {
     pub(super) fn of_notice(key: &Key, notice: &Notice, now: HostTime) -> Self {
         match notice {
             Notice::Trouble(problem) => Self::of_problem(AlertEvent::Trouble, key, problem),
-            Notice::Reminder(problem) => {
-                let item = Self::of_problem(AlertEvent::Reminder, key, problem);
-                let text = format!("Reminder: {}", item.text);
-                Self { text, ..item }
-            }
+            Notice::Reminder(problem) => Self::of_problem(AlertEvent::Reminder, key, problem),
             Notice::Recovered { from, success } => {
                 Self::of_recovery(key, from, success.as_ref(), now)
             }
@@ -91,7 +82,6 @@ impl AlertItem {
 
     fn of_problem(event: AlertEvent, key: &Key, problem: &Problem) -> Self {
         let diagnosis = &problem.diagnosis;
-        let output = problem.output.as_ref();
         Self {
             event,
             severity: problem.severity,
@@ -99,8 +89,8 @@ impl AlertItem {
             diagnosis: Some(diagnosis.kind.to_string()),
             summary: plain(&format!("{key}: {diagnosis}")),
             next_step: Some(diagnosis.advice()),
-            output: output.cloned(),
-            text: paragraph(key, diagnosis, output, None),
+            output: problem.output.clone(),
+            details: Some(diagnosis.clone()),
         }
     }
 
@@ -118,6 +108,18 @@ impl AlertItem {
             diagnosis: Some(trouble.to_owned()),
             ..Self::new(AlertEvent::Recovered, Severity::Info, &summary, None)
         }
+    }
+
+    /// Returns its paragraph in the message.
+    pub(super) fn text(&self, screen: Option<Screen>) -> String {
+        let (Some(key), Some(diagnosis)) = (&self.key, &self.details) else {
+            return remark(&self.summary, self.next_step.as_deref(), screen);
+        };
+        let name = match self.event {
+            AlertEvent::Reminder => format!("Reminder: {key}"),
+            _ => key.to_string(),
+        };
+        paragraph(&name, diagnosis, self.output.as_ref(), screen)
     }
 
     /// Returns a few words for a subject or a list.

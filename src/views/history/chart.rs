@@ -6,11 +6,14 @@ use jiff::{ToSpan, ZonedDateTime};
 
 use super::failures::Failures;
 use super::timeline::{Glyph, HistoryChart, Lane};
-use crate::health::{NextStep, Overview};
+use crate::health::Overview;
 use crate::lock::{Grant, millis};
-use crate::output::screen::{Screen, Tone, max_width, shortened, width, without_colors, wrapped};
+use crate::output::screen::{
+    Screen, Tone, max_width, quoted, shortened, width, without_colors, wrapped,
+};
 use crate::output::text::{dated, zone, zoned};
 use crate::output::{plain, rough};
+use crate::views::status::paragraph;
 
 /// Width without a terminal.
 const WIDTH: usize = 100;
@@ -18,10 +21,12 @@ const WIDTH: usize = 100;
 const LANE_MIN: usize = 20;
 /// The totals are left out if they would make a lane narrower than this.
 const LANE_MIN_WITH_TOTALS: usize = 30;
+const TODAY: &str = "today";
 const TOTALS: &str = "  RUNS   BAD  SKIP";
 /// Maximum number of diagnoses, and of keys with failures.
 const LISTED: usize = 5;
 const QUOTED_LINES: usize = 2;
+const QUOTED_WIDTH: usize = 200;
 
 /// Possible distances between two labels on the axis, in minutes.
 const STEPS: [i64; 17] = [
@@ -65,23 +70,12 @@ fn diagnoses(
     outputs: &HashMap<Grant, String>,
     screen: Option<Screen>,
 ) -> String {
-    let step = |label: &str, step: &NextStep| {
-        let room = match step {
-            NextStep::Sentence(_) => max_width(screen),
-            NextStep::Command(_) => usize::MAX,
-        };
-        wrapped(&format!("  {label:8}{step}"), room, 10).join("\n") + "\n"
-    };
     let mut text = String::new();
     for (key, diagnosis) in overview.troubles().into_iter().take(LISTED) {
         let quotes_output = diagnosis.kind.policy().quotes_output;
         let is_quoted = |grant: &&Grant| quotes_output && grant.key == *key;
         let output = outputs.keys().find(is_quoted).map(|grant| &outputs[grant]);
-        let glyph = Glyph::of_trouble(diagnosis.kind);
-        text += &item(glyph, &format!("{key}: {diagnosis}"), output, screen);
-        text += &step("do now:", &diagnosis.step);
-        let effect = diagnosis.effect.clone().map(NextStep::Sentence);
-        text.extend(effect.map(|effect| step("", &effect)));
+        text += &paragraph(key, diagnosis, output, screen);
     }
     text + &more(overview.diagnoses.len(), "dblock status")
 }
@@ -91,9 +85,8 @@ fn item(glyph: Glyph, line: &str, output: Option<&String>, screen: Option<Screen
     let room = max_width(screen).saturating_sub(2);
     let lines = wrapped(&plain(line), room, 2).join("\n  ");
     let mut text = format!("{} {lines}\n", symbols(glyph, 1, screen));
-    let room = screen.map_or(WIDTH, |screen| screen.width);
     for line in last_lines(output, QUOTED_LINES) {
-        text += &(shortened(&format!("  | {line}"), room) + "\n");
+        text += &quoted(&shortened(&line, QUOTED_WIDTH), 2, screen);
     }
     text
 }
@@ -200,7 +193,23 @@ fn axis(timeline: &HistoryChart<'_>, columns: usize) -> [String; 2] {
         let offset = i128::from(at - timeline.from);
         let place = (offset * columns as i128 / i128::from(timeline.length())) as usize;
         let is_free = |line: &str| line.is_empty() || line.len() < place;
-        if !is_free(&labels) || place + label.len() >= columns {
+        if !is_free(&labels) || place >= columns {
+            continue;
+        }
+        if place + label.len() >= columns {
+            // The last day has only just begun. Its name goes to the left of its tick, above it.
+            if date.is_some() && start_of_day(at) == start_of_day(timeline.to) {
+                labels = format!("{labels:place$}|");
+                let start = (place + 1).saturating_sub(TODAY.len());
+                while dates.len() >= start.max(1) {
+                    dates.truncate(
+                        dates
+                            .rfind(' ')
+                            .map_or(0, |space| dates[..space].trim_end().len()),
+                    );
+                }
+                dates = format!("{dates:start$}{TODAY}");
+            }
             continue;
         }
         labels = format!("{labels:place$}|{label}");
@@ -256,7 +265,7 @@ fn start_of_day(at: i64) -> Option<ZonedDateTime> {
 mod tests {
     use super::*;
     use crate::cli::LanesArg;
-    use crate::health::{Diagnosis, Trouble};
+    use crate::health::{Diagnosis, NextStep, Trouble};
     use crate::lock::{Cause, Ending, Entry, HOUR, Key, Skips, Token};
     use crate::views::history::timeline::tests;
 
@@ -266,6 +275,17 @@ mod tests {
             to,
             lanes: Default::default(),
         }
+    }
+
+    #[test]
+    fn a_day_that_has_just_begun_is_labelled() {
+        let midnight = start_of_day(1_800_000_000_000).expect("a day");
+        let to = midnight.timestamp().as_millisecond() + 2 * HOUR;
+        let [labels, dates] = axis(&timeline(to - 7 * 24 * HOUR, to), 42);
+        assert!(
+            labels.ends_with('|') && dates.ends_with(" today"),
+            "{dates}\n{labels}"
+        );
     }
 
     #[test]
@@ -345,7 +365,12 @@ mod tests {
             .insert(runs[0].grant.key.clone(), diagnosis);
         let outputs = HashMap::from([(runs[0].grant.clone(), "why".to_owned())]);
         let text = chart(&timeline, &overview, &outputs, None);
-        let start = "! k: FAILING: again\n  | why\n  do now: dblock run\n          on web-1\n\n";
+        let start = "k: FAILING. Again
+            | why
+  do now    dblock run
+            on web-1
+
+";
         assert!(text.starts_with(start), "{text}");
         let page = crate::views::history::page(&timeline, &[], &overview, &HashMap::new());
         let first = page.split("<h2").nth(1).expect("a section");

@@ -6,7 +6,7 @@ use super::timeline::Glyph;
 use crate::config::shown_command;
 use crate::health::Overview;
 use crate::lock::{Cause, Claimant, Entry, Grant, Key, Kind, Skips, State};
-use crate::output::screen::{Screen, Tone, shortened, width};
+use crate::output::screen::{Screen, Tone, quoted, width};
 use crate::output::sentences::{at_host, note};
 use crate::output::table::{column, table};
 use crate::output::text::{local, moment, plain, rough};
@@ -108,24 +108,20 @@ impl HistoryTable {
         for (entry, row) in entries.iter().zip(rows) {
             text += row;
             if let Some(output) = outputs.get(&entry.grant) {
-                let cut_to = if Some(entry) == latest {
-                    None
-                } else {
-                    self.screen
-                };
-                text += &Self::quote(output, cut_to);
+                text += &self.quote(output, Some(entry) == latest);
             }
         }
         text
     }
 
-    /// Returns the output of a job: whole, or its end cut to a screen.
-    fn quote(output: &str, screen: Option<Screen>) -> String {
+    /// Returns the output of a job. A terminal gets only the end of all but the latest.
+    fn quote(&self, output: &str, is_latest: bool) -> String {
+        let is_whole = is_latest || self.screen.is_none();
         let surplus = output.lines().count().saturating_sub(Self::EARLIER_LINES);
-        let (omitted, room) = screen.map_or((0, usize::MAX), |screen| (surplus, screen.width));
+        let omitted = if is_whole { 0 } else { surplus };
         let ellipsis = (omitted > 0).then_some("…");
         let lines = ellipsis.into_iter().chain(output.lines().skip(omitted));
-        let quote = |line| shortened(&format!("  | {}", plain(line)), room) + "\n";
+        let quote = |line| quoted(line, 2, self.screen);
         lines.map(quote).collect()
     }
 

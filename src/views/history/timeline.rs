@@ -248,6 +248,11 @@ impl<'a> HistoryChart<'a> {
                 let at = StoreTime::from_unix_millis(at);
                 schedule.next_due(at).unix_millis()
             };
+            let rows = overview.facts(schedule.key()).rows.iter();
+            let running = rows.filter(|row| row.is_running());
+            let running_since = running.filter_map(|row| row.acquired_at).min();
+            // A run in progress may yet succeed for its own due time, and for all later ones.
+            let is_open = |at: i64| running_since.is_some_and(|since| next_due(at) > since);
             for (first, last) in schedule.gaps() {
                 let [first, last] = [first, last].map(StoreTime::unix_millis);
                 let first = if first >= self.from {
@@ -256,7 +261,8 @@ impl<'a> HistoryChart<'a> {
                     next_due(self.from)
                 };
                 let times = successors(Some(first), |at| Some(next_due(at + step)));
-                let times = Vec::from_iter(times.take_while(|at| *at <= last.min(self.to)));
+                let times = times.take_while(|at| *at <= last.min(self.to) && !is_open(*at));
+                let times = Vec::from_iter(times);
                 if !times.is_empty() {
                     let lane = self.lanes.entry(schedule.key().as_str()).or_default();
                     lane.missed.extend(times);

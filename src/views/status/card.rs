@@ -1,10 +1,12 @@
 //! The card, or detail view, of a key: its holders, waiters, runs and diagnosis.
 
+use std::fmt::Display;
+
 use crate::config::shown_command;
 use crate::health::suggestions::way_to_free;
 use crate::health::{Diagnosis, Facts, NextStep, Overview, mismatch};
 use crate::lock::{Entry, Holder, Key, Kind, SHARED, State};
-use crate::output::screen::{Screen, Tone, max_width, shortened, wrapped};
+use crate::output::screen::{Screen, Tone, max_width, quoted, shortened, wrapped};
 use crate::output::sentences::{at_host, end_of, frequency, missed_times};
 use crate::output::text::{moment_in_zone, plain, rough};
 use crate::records::{Mark, MarkKind};
@@ -17,6 +19,9 @@ pub(crate) const INDENT: usize = 12;
 
 /// How many lines of a failed job's output leave room for the rest on one screen.
 const LAST_LINES: usize = 10;
+
+/// How many lines of a screen the last line of a job's output may fill below a diagnosis.
+const QUOTE_HEIGHT: usize = 3;
 
 /// Returns the full card. `similar` is the suggestion for a key that was never seen.
 pub(crate) fn card(
@@ -62,7 +67,7 @@ pub(crate) fn card(
 }
 
 /// Returns each diagnosis with its steps, after a blank line.
-pub(super) fn short_cards(overview: &Overview, screen: Option<Screen>) -> String {
+pub(crate) fn short_cards(overview: &Overview, screen: Option<Screen>) -> String {
     let cards = overview.troubles().into_iter().map(|(key, diagnosis)| {
         let output = overview.output_for(key, diagnosis);
         format!("\n{}", paragraph(key, diagnosis, output, screen))
@@ -70,9 +75,28 @@ pub(super) fn short_cards(overview: &Overview, screen: Option<Screen>) -> String
     cards.collect()
 }
 
-/// Returns a diagnosis with its steps, and with the last line of the job's `output`.
+/// Returns each diagnosis without its steps.
+pub(super) fn titles(overview: &Overview, screen: Option<Screen>) -> String {
+    let troubles = overview.troubles().into_iter();
+    troubles
+        .map(|(key, diagnosis)| Card::new(key, Some(diagnosis), screen).text)
+        .collect()
+}
+
+/// Returns a sentence that is no diagnosis, with its next step, in the same layout.
+pub(crate) fn remark(sentence: &str, step: Option<&str>, screen: Option<Screen>) -> String {
+    let mut card = Card::new(&"", None, screen);
+    card.line(sentence);
+    if let Some(step) = step {
+        card.add("do now", step);
+    }
+    card.text
+}
+
+/// Returns a diagnosis with its steps, and with the last line of the job's `output`. Every command
+/// that shows a diagnosis as text uses this layout.
 pub(crate) fn paragraph(
-    key: &Key,
+    key: &dyn Display,
     diagnosis: &Diagnosis,
     output: Option<&String>,
     screen: Option<Screen>,
@@ -81,8 +105,10 @@ pub(crate) fn paragraph(
     if let Some(output) = output
         && let Some(line) = output.trim_end().lines().last()
     {
-        let room = max_width(screen).saturating_sub(INDENT);
-        card.verbatim("", &shortened(&plain(&format!("| {line}")), room));
+        let room = max_width(screen)
+            .saturating_sub(INDENT)
+            .saturating_mul(QUOTE_HEIGHT);
+        card.text += &quoted(&shortened(&plain(line), room), INDENT, screen);
     }
     card.steps(diagnosis);
     card.text
@@ -96,7 +122,7 @@ struct Card {
 
 impl Card {
     /// Starts a card. A diagnosis becomes its title.
-    fn new(key: &Key, diagnosis: Option<&Diagnosis>, screen: Option<Screen>) -> Self {
+    fn new(key: &dyn Display, diagnosis: Option<&Diagnosis>, screen: Option<Screen>) -> Self {
         let text = String::new();
         let mut card = Self { text, screen };
         if let Some(Diagnosis { kind, headline, .. }) = diagnosis {
@@ -249,7 +275,7 @@ impl Card {
             self.add("", &format!("{earlier} more not shown: {history}"));
         }
         for line in &lines[earlier..] {
-            self.verbatim("", &format!("| {line}"));
+            self.text += &quoted(line, INDENT, self.screen);
         }
     }
 

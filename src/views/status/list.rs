@@ -1,11 +1,11 @@
 //! The list of `dblock status`. A terminal gets one screen: keys in trouble, then busy keys,
 //! then idle ones. A pipe gets every lock in one table.
 
-use super::card::short_cards;
+use super::card::{short_cards, titles};
 use super::locks::{self, LockLine};
 use crate::health::{Diagnosis, Overview, Trouble};
 use crate::lock::Key;
-use crate::output::screen::{Screen, Tone, max_width, shortened, width, without_colors};
+use crate::output::screen::{Screen, Tone, max_width, width, without_colors, wrapped};
 use crate::output::table::{WHOLE, column, table};
 use crate::output::text::{moment, plain, rough};
 use crate::views::endings::outcome;
@@ -19,6 +19,8 @@ const FRAME: usize = 5;
 /// The blank line above a table, and its header.
 const HEAD: usize = 2;
 
+const WHAT_TO_DO: &str = "What to do: dblock status KEY\n";
+
 /// Returns the text of `status`. With `all` it may be longer than the screen.
 pub(crate) fn list_text(overview: &Overview, screen: Option<Screen>, all: bool) -> String {
     let Some(terminal) = screen else {
@@ -26,15 +28,20 @@ pub(crate) fn list_text(overview: &Overview, screen: Option<Screen>, all: bool) 
     };
     let mut sections = Sections::of(overview, all);
     let mut text = sections.summary(screen);
-    let reserved = FRAME + 2 * usize::from(overview.gap.is_some());
+    // Each further line of the summary, and the footer's second line if there is a gap.
+    let reserved = FRAME + text.lines().count() - 1 + usize::from(overview.gap.is_some());
     let mut room = terminal.height.saturating_sub(reserved);
-    // Diagnoses come with their steps if all of them fit, and as a table otherwise.
-    let cards = short_cards(overview, screen);
-    let wrapped_height = |line| width(line).div_ceil(terminal.width).max(1);
-    let height: usize = without_colors(&cards).lines().map(wrapped_height).sum();
-    if all || height <= room {
-        text += &cards;
-        room = room.saturating_sub(height);
+    let height = |text: &str| -> usize {
+        let wrapped_height = |line| width(line).div_ceil(terminal.width).max(1);
+        without_colors(text).lines().map(wrapped_height).sum()
+    };
+    // Diagnoses come with their steps if all of them fit, or else without, or else as a table.
+    let with_steps = short_cards(overview, screen);
+    let without_steps = format!("\n{}\n{WHAT_TO_DO}", titles(overview, screen));
+    let mut forms = [with_steps, without_steps].into_iter();
+    if let Some(diagnoses) = forms.find(|form| all || height(form) <= room) {
+        text += &diagnoses;
+        room = room.saturating_sub(height(&diagnoses));
         sections.troubles.clear();
     }
     let footer = if all {
@@ -145,20 +152,43 @@ impl<'a> Sections<'a> {
             (Some(total), _) => Some(format!("{total}: {}.", Vec::from_iter(kinds).join(", "))),
             (None, 0) if self.busy.is_empty() => Some(nothing(overview).to_owned()),
             (None, 0) => None,
-            (None, 1) => Some("1 job is on time.".to_owned()),
-            (None, count) => Some(format!("All {count} jobs are on time.")),
+            (None, _) => Some(self.good_news()),
         };
         let counts = locks::counts(&self.busy);
         let mut sentences = Vec::from_iter(verdict);
         if self.troubles.is_empty() && !counts.is_empty() {
             sentences.push(counts + ".");
         }
-        let mut text = shortened(&sentences.join(" "), most);
+        let mut lines = wrapped(&sentences.join(" "), most, 0);
         if self.troubles.is_empty() && !overview.schedules.is_empty() {
-            text = Tone::Good.paint(&text, screen);
+            lines = Vec::from_iter(lines.iter().map(|line| Tone::Good.paint(line, screen)));
         }
-        text.extend(gap(overview).map(|line| format!("\n{}", shortened(&line, most))));
-        text + "\n"
+        lines.extend(gap(overview).iter().flat_map(|line| wrapped(line, most, 2)));
+        lines.join("\n") + "\n"
+    }
+
+    /// Returns the verdict on scheduled jobs of which none is in trouble.
+    fn good_news(&self) -> String {
+        let schedules = &self.overview.schedules;
+        let new = schedules.iter().filter(|it| self.is_new(it.key())).count();
+        let on_time = match schedules.len() - new {
+            0 => None,
+            1 => Some("1 job is on time.".to_owned()),
+            count if new == 0 => Some(format!("All {count} jobs are on time.")),
+            count => Some(format!("{count} jobs are on time.")),
+        };
+        let waiting = match new {
+            0 => None,
+            1 => Some("1 job has not run yet.".to_owned()),
+            count => Some(format!("{count} jobs have not run yet.")),
+        };
+        Vec::from_iter(on_time.into_iter().chain(waiting)).join(" ")
+    }
+
+    /// Returns whether a job is only declared, and has never run.
+    fn is_new(&self, key: &Key) -> bool {
+        let facts = self.overview.facts(key);
+        facts.success().is_none() && facts.past.last.is_none() && facts.rows.is_empty()
     }
 
     /// Keeps what fits into `room` lines, and returns a footer that counts the rest.
@@ -176,7 +206,7 @@ impl<'a> Sections<'a> {
             if more > 0 {
                 text += &format!("{more} more in trouble. ");
             }
-            text += "What to do: dblock status KEY\n";
+            text += WHAT_TO_DO;
         }
         let busy = keep(&mut self.busy, &mut room);
         if !self.overview.diagnoses.is_empty() {
@@ -191,7 +221,7 @@ impl<'a> Sections<'a> {
             rest.push(format!("{} idle", idle.len()));
             if idle
                 .iter()
-                .all(|key| self.overview.schedule_of(key).is_some())
+                .all(|key| self.overview.schedule_of(key).is_some() && !self.is_new(key))
             {
                 rest.push("all on time".to_owned());
             }
@@ -254,9 +284,14 @@ fn idle_table(keys: &[&Key], overview: &Overview, screen: Option<Screen>) -> Str
         let facts = overview.facts(key);
         let run = facts.success();
         let last = facts.past.last.as_deref();
+        let last_ok = match &run {
+            Some(run) => Some(moment(run.at, overview.now)),
+            // In a pipe, the columns are for programs.
+            None => screen.and(facts.schedule).map(|_| "never".to_owned()),
+        };
         let cells = [
             Some(key.to_string()),
-            run.as_ref().map(|run| moment(run.at, overview.now)),
+            last_ok,
             run.as_ref().map(|run| run.host.clone()),
             run.and_then(|run| run.took).map(rough),
             facts

@@ -418,7 +418,9 @@ fn a_host_that_waits_in_vain_with_news_fails() {
         .code(0);
     let line = "faketime -f '+0 x20' dblock alert --name ops --connect-timeout 10m";
     let alert = fleet.store.shell(line).env("DBLOCK_URL", &fleet.url).run();
-    alert.code(69).one_line(&["no host has managed to tell"]);
+    alert
+        .code(69)
+        .one_line(&["no host has sent the pending alerts"]);
 }
 
 #[test]

@@ -1,89 +1,99 @@
-//! The first screen of the README: each command works, and prints what is shown below it.
+//! The README: each line works on a server that has only the stated account, and the picture shows
+//! what dblock prints.
 
-use std::fs;
+mod picture;
 
-use super::{Host, blocks, configuration_in, cron_command, taking_proposals};
+use super::{Host, blocks, cron_command};
 use crate::support::PASSWORD;
-use crate::support::database::Database;
-use crate::support::dblock::search_path;
 use crate::support::server::Server;
 
 const README: &str = include_str!("../../../README.md");
 
-/// Returns the commands of the console blocks, each with its output.
-fn session() -> Vec<(&'static str, String)> {
-    let mut session: Vec<(_, String)> = Vec::new();
-    let consoles = blocks(README).into_iter();
-    let consoles = consoles.filter(|(language, _)| *language == "console");
-    for line in consoles.flat_map(|(_, code)| code.lines()) {
-        if let Some(command) = line.strip_prefix("$ ") {
-            session.push((command, String::new()));
-        } else {
-            let (_, output) = session.last_mut().expect("a command");
-            output.extend([line, "\n"]);
-        }
-    }
-    session
+fn blocks_in(language: &str) -> Vec<&'static str> {
+    let all = blocks(README).into_iter();
+    all.filter_map(|(its, code)| (its == language).then_some(code))
+        .collect()
 }
 
-/// Returns what does not depend on the time or the host: the summary, the headings and the key.
-fn outline(status: &str) -> Vec<&str> {
-    let lines = Vec::from_iter(status.lines());
-    let [summary, "", headings, job] = lines[..] else {
-        panic!("not the status of one job:\n{status}");
-    };
-    let headings = headings.split_whitespace();
-    let headings = headings.filter(|word| !word.starts_with('('));
-    let key = job.split(' ').take(1);
-    [summary].into_iter().chain(headings).chain(key).collect()
+/// Returns the commands of a console block, and all of its output.
+fn session(block: &str) -> (Vec<&str>, String) {
+    let (commands, output): (Vec<_>, Vec<_>) =
+        block.lines().partition(|line| line.starts_with("$ "));
+    let commands = commands.into_iter().map(|line| &line[2..]).collect();
+    (
+        commands,
+        output.into_iter().flat_map(|line| [line, "\n"]).collect(),
+    )
+}
+
+/// Returns a refusal without what depends on the host and the time.
+fn outline(refusal: &str) -> Option<(&str, &str)> {
+    Some((
+        refusal.split_once(" for ")?.0,
+        refusal.split_once(" ago, ")?.1,
+    ))
 }
 
 #[test]
-fn commands_print_what_is_shown() {
-    // The installed dblock is in cron's default PATH. The one under test is not.
-    let path = format!("PATH={}\n", search_path().display());
-    let host = Host::with_crontab(&format!("{path}0 2 * * *  /opt/report.sh\n"));
-    let database = Database::without_tables(Server::alone());
-    let (name, user) = (database.name(), database.user());
-    database.query(&format!("GRANT CREATE ON {name}.* TO {user}@'%'"));
-
-    let (password, config) = (
-        host.store.file("password"),
-        configuration_in(&host.store.file("")),
-    );
-    fs::write(&password, PASSWORD).expect("a file");
-    let settings = blocks(README).into_iter();
-    let settings = settings.filter_map(|(language, code)| (language == "toml").then_some(code));
-    let login = format!("{user}@{}/{name}", Server::alone().host());
-    let settings = String::from_iter(settings)
-        .replace("jobs@db1/ops", &login)
-        .replace("/etc/dblock/password", &password.display().to_string());
-    fs::write(config, settings).expect("a file");
-    let run = |command: &str| {
-        let call = host
-            .call(&taking_proposals(command))
-            .env("HOME", host.store.file(""));
-        let output = call.env_remove("DBLOCK_URL").run().code(0);
-        output.text().replace(&path, "")
+fn each_line_works_as_written() {
+    let server = Server::start();
+    let real = |text: &str| {
+        text.replace("db1", &server.host())
+            .replace("PASSWORD", PASSWORD)
     };
-
-    let is_build_step = |command: &str| {
-        ["tests/run", "sudo "]
-            .iter()
-            .any(|it| command.starts_with(it))
-    };
-    let mut session = session();
-    session.retain(|(command, _)| !is_build_step(command));
-    let (status, shown_status) = session.pop().expect("a command");
-    for (command, shown) in session {
-        let printed = run(&command.replace("cargo run --release --", "dblock"));
-        assert!(shown.is_empty() || printed == shown, "{command}: {printed}");
+    for statement in blocks_in("sql").concat().lines() {
+        server.execute(&real(statement));
     }
+    let host = Host::new(&["report.sh", "logrotate"]);
+    let gate = host.store.gate();
+    host.program("job.sh", &format!("echo $$; {}", gate.wait()));
+    let call = |script: &str| {
+        let call = host.call(&real(script)).env("HOME", host.store.file(""));
+        call.env_remove("DBLOCK_URL").env_remove("DBLOCK_PASSWORD")
+    };
+    let [first_steps, first_host, second_host] = blocks_in("console")[..] else {
+        panic!("the README has other examples than this test knows");
+    };
 
-    // The job is ten hours late here, so cron's start would be reported as a mismatch.
-    let job = cron_command(&run("crontab -l")).replace("/opt/", "");
-    run(&format!("script -qec \"{job}\" /dev/null"));
-    assert_eq!(host.calls(), "report.sh \n");
-    let printed = run(&format!("NO_COLOR=1 script -qec '{status}' /dev/null"));
-    assert_eq!(outline(&printed), outline(&shown_status));
+    let (commands, shown) = session(first_steps);
+    let hello = commands[0].replace("cargo run --release --", "dblock");
+    call(&hello).run().code(0).stdout(shown);
+
+    let (mut commands, shown) = session(first_host);
+    commands.retain(|command| !command.starts_with("sudo "));
+    let mut holder = call(&format!("set -e\n{}", commands.join("\n"))).start();
+    holder.job();
+    let (second_commands, refusal) = session(second_host);
+    let second = call(&format!(
+        "exec 2>&1\n{}\n{}",
+        commands[0],
+        second_commands.join("\n")
+    ))
+    .run();
+    assert_eq!(outline(second.text()), outline(&refusal));
+    assert!(outline(&refusal).is_some_and(|(_, end)| end.ends_with("\n75\n")));
+    gate.open();
+    assert_eq!(holder.wait().code(0).told(), shown);
+
+    let crontab = blocks_in("crontab").concat();
+    let lines = crontab
+        .lines()
+        .filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let (variables, jobs): (Vec<_>, Vec<_>) =
+        lines.partition(|line| line.starts_with(char::is_uppercase));
+    for job in jobs {
+        // The job is hours late here, which dblock would report if cron had started it.
+        let job = cron_command(job)
+            .replace("/opt/", "")
+            .replace("/usr/sbin/", "");
+        let job = job.replace("dblock run", "dblock run --trigger manual");
+        call(&format!("export {}\n{job}", variables.join(" ")))
+            .run()
+            .code(0)
+            .quiet();
+    }
+    assert_eq!(
+        host.calls(),
+        "job.sh \nreport.sh \nlogrotate /etc/logrotate.conf\n"
+    );
 }
