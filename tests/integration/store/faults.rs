@@ -159,8 +159,7 @@ enum When {
     WaitLimit,
     /// After retrying the release for two call timeouts.
     TwoCalls,
-    /// When the job had to be stopped, so that it is dead before the lease
-    /// ends.
+    /// Shortly before the lease ends: the job had to be stopped, or its release was refused.
     Lease,
 }
 

@@ -63,6 +63,7 @@ fn show(end: &End) -> String {
 fn duration(end: &End) -> Option<&'static str> {
     match end.when {
         When::AtOnce if end.starts == 0 => Some("at once"),
+        When::Lease if end.status != 76 => Some("when the lease ends"),
         When::AtOnce | When::LastWord | When::Lease => None,
         When::OneCall => Some("one call later"),
         When::Back => Some("when the server is back"),

@@ -15,13 +15,14 @@ const RAN: End = ran(Left::Nothing, When::AtOnce);
 const RAN_LATE: End = ran(Left::Nothing, When::OneCall);
 /// The same, after a wait for the server to be back.
 const RAN_BACK: End = ran(Left::Nothing, When::Back);
-/// The job has run, but the row has to expire.
-const RAN_KEPT: End = ran(Left::Expiring, When::AtOnce);
+/// The job has run and one call has timed out, so the row has to expire.
 const RAN_LATE_KEPT: End = ran(Left::Expiring, When::OneCall);
 /// The job has run; the release is retried for a while, without success.
 const UNRELEASED: End = ran(Left::Expiring, When::TwoCalls);
 /// The same, but one attempt succeeded and its response was lost.
 const UNHEARD: End = ran(Left::Nothing, When::TwoCalls);
+/// The job has run; a refused release is retried for as long as the lease lasts.
+const RELEASE_REFUSED: End = ran(Left::Expiring, When::Lease);
 /// The job is stopped before its lease ends, and the row is removed.
 const STOPPED: End = stopped(Left::Nothing);
 /// The same, but the row has to expire.
@@ -215,7 +216,7 @@ const BETWEEN: &[Fault] = &[
     at(Greeting, "connection closed; no greeting on the next one", Act::Hold, Always, &[STOPPED_KEPT, UNRELEASED]),
     at(Greeting, "connection closed; error 1040 on the next one: too many connections", Act::Error(TOO_MANY), Once, &[RAN, RAN]),
     at(Greeting, "connection closed; error 1040 on the next one: too many connections", Act::Error(TOO_MANY), Always, &[STOPPED_KEPT, UNRELEASED]),
-    at(Login, "connection closed; error 1045 on the next one: password changed", Act::Error(DENIED), Always, &[STOPPED_KEPT, RAN_KEPT]),
+    at(Login, "connection closed; error 1045 on the next one: password changed", Act::Error(DENIED), Always, &[STOPPED_KEPT, RELEASE_REFUSED]),
     on("server down for 1 s", Act::Down(Some(SECOND)), Once, &[RAN, RAN_BACK]),
     on("server down", Act::Down(None), Always, &[STOPPED_KEPT, UNRELEASED]),
     on("no response on any connection (black hole)", Act::BlackHole, Always, &[STOPPED_KEPT, UNRELEASED]),
@@ -268,8 +269,8 @@ const CALLS: &[Fault] = &[
     on("error 9001: a proxy has no server", Act::Error(NO_BACKEND), Always, &[NO_ANSWER, STOPPED, UNRELEASED]),
     on("error 12345: unknown error", Act::Error(UNHEARD_OF), Once, &[RAN, RAN, RAN]),
     on("error 12345: unknown error", Act::Error(UNHEARD_OF), Always, &[NO_ANSWER, STOPPED, UNRELEASED]),
-    on("error 1045: access denied", Act::Error(DENIED), Once, &[REFUSED, RAN, RAN_KEPT]),
-    on("error 1045: access denied", Act::Error(DENIED), Always, &[REFUSED, STOPPED, RAN_KEPT]),
+    on("error 1045: access denied", Act::Error(DENIED), Once, &[REFUSED, RAN, RAN]),
+    on("error 1045: access denied", Act::Error(DENIED), Always, &[REFUSED, STOPPED, RELEASE_REFUSED]),
 ];
 
 #[rustfmt::skip]
