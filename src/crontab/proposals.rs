@@ -112,6 +112,14 @@ fn settled(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
 /// lock it would run on every host.
 fn for_converted_job(job: &JobLine<'_>, locked: &Locked<'_>, review: Review) -> Proposal {
     let mut proposal = settled(job, Placement::OneHost, "it is already converted");
+    if let Some(named) = named_key(job)
+        && locked.value("key").is_some_and(|key| key != named)
+    {
+        proposal.reasons.push(format!(
+            "its key becomes \"{named}\", as the comment above it says; to rename the job, change \
+             the comment too"
+        ));
+    }
     if let Some(doubt @ (Doubt::Upkeep(_) | Doubt::NamesHost | Doubt::OwnTest)) = review.doubt
         && let Some(key) = locked.value("key")
         && looks_generated(key)

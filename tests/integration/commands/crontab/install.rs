@@ -120,6 +120,17 @@ pub(super) fn answer(mut terminal: Terminal, answers: &[(&str, &str)]) -> i32 {
 }
 
 #[test]
+fn a_comment_that_overrides_an_edited_key_is_pointed_out() {
+    let line = format!("0 2 * * * {PROGRAM} run --every '0 2 * * *' --key new -- /opt/report.sh");
+    let host = Host::new(&format!("# dblock: --key old\n{line}\n"));
+    let install = || host.install("--yes").code(0).told().to_owned();
+    let first = install();
+    assert!(first.contains("its key becomes \"old\""), "{first}");
+    let second = install();
+    assert!(!second.contains("its key becomes"), "{second}");
+}
+
+#[test]
 fn crontab_is_saved_replaced_and_declared_and_can_be_unwrapped() {
     let before = format!("{REPORT}{LOGS}");
     let host = Host::new(&before);
