@@ -302,6 +302,7 @@ pub(super) fn spread(times: impl Iterator<Item = Duration>) -> [Option<Duration>
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
+    use crate::health::tests::overview_of;
     use crate::lock::{Key, Owner, Token};
 
     pub(crate) fn entry(key: &str, host: &str, from: i64, to: i64, ending: Ending) -> Entry {
@@ -369,6 +370,24 @@ pub(super) mod tests {
         let mut lost = entry("a", "web-3", 0, 5, Ending::Lost);
         lost.grant = rows[0].grant.clone();
         assert_eq!(bars(&[lost], LanesArg::Key, None), [(Glyph::Broken, 5)]);
+    }
+
+    #[test]
+    fn a_due_time_is_not_missed_while_its_run_goes_on() {
+        let missed = |story| {
+            let mut overview = overview_of(&[("k", story)]);
+            let now = overview.now.unix_millis();
+            for row in &mut overview.rows {
+                row.acquired_at = Some(now - 6 * HOUR);
+            }
+            let week = Some(Duration::from_secs(7 * 86_400));
+            let mut timeline = HistoryChart::new(&[], &[], &[], LanesArg::Key, now, week);
+            timeline.add_troubles(&overview);
+            timeline.lanes.get("k").map_or(0, |lane| lane.missed.len())
+        };
+        // It is 08:00, and the job is due at 02:00.
+        assert_eq!(missed("cron, ok 54h"), 2);
+        assert_eq!(missed("cron, ok 54h, held 6h"), 1);
     }
 
     #[test]

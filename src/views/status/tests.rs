@@ -93,6 +93,15 @@ fn any_number_of_keys_fits_on_one_screen() {
 }
 
 #[test]
+fn reasons_are_wrapped_and_not_cut_while_the_screen_has_room() {
+    let overview = fleet(&[(6, "daily, ok 2d, failed 1h")]);
+    let text = list_text(&overview, screen(60), false);
+    assert!(!text.contains('…'), "{text}");
+    assert_eq!(text.matches("(exit 3)").count(), 6, "{text}");
+    assert!(text.ends_with("What to do: dblock status KEY\n"), "{text}");
+}
+
+#[test]
 fn names_stay_whole_while_other_columns_can_go() {
     let key = "a-key-of-thirty-six-characters-long!";
     let overview = overview_of(&[(key, "ok 3d, ok 2d, ok 1d, held 10m, waiter")]);

@@ -3,6 +3,7 @@
 use crate::support::dblock::Output;
 use crate::support::faketime::FalseClock;
 use crate::support::on_every_store;
+use crate::support::pty::{DASH, Terminal};
 use crate::support::store::TestStore;
 
 on_every_store!(
@@ -122,6 +123,30 @@ fn a_command_that_was_not_recorded_exactly_is_not_offered() {
         );
         assert!(!card.contains("dblock run"), "{card}");
     }
+}
+
+#[test]
+fn doctor_explains_once_and_counts_the_jobs_that_it_leaves_out() {
+    let store = TestStore::embedded();
+    for key in ["a", "b", "c", "d", "e", "f"] {
+        store.run(key).arg("--every=1h").job("false").run().code(1);
+    }
+    let text = shows(&store, "doctor", 0, "\n1 more in trouble: dblock status\n");
+    assert_eq!(text.matches("The locks work").count(), 1, "{text}");
+    assert_eq!(text.matches(": FAILING. ").count(), 5, "{text}");
+}
+
+#[test]
+fn a_declared_job_is_not_called_on_time_before_it_has_run() {
+    let store = TestStore::embedded();
+    let declare = "echo '0 2 * * * /opt/report.sh' | dblock crontab --declare";
+    store.shell(declare).run().code(0);
+    let text = Terminal::with(&store, DASH).command("dblock status");
+    assert!(text.contains("1 job has not run yet."), "{text}");
+    assert!(
+        text.contains(" never ") && !text.contains("on time"),
+        "{text}"
+    );
 }
 
 #[test]

@@ -11,7 +11,9 @@ fn retires_without_a_question_and_says_what_that_means() {
     }
     let mut terminal = Terminal::with(&store, DASH);
     for line in ["dblock retire k", "dblock retire other --yes"] {
-        assert!(terminal.command(line).contains("no longer be reported"));
+        let said = terminal.command(line);
+        assert!(said.contains("no longer be reported"), "{said}");
+        assert!(!said.contains("--once"), "{said}");
         assert_eq!(terminal.status(), 0);
     }
     let again = terminal.command("dblock retire k");

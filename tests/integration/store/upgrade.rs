@@ -52,6 +52,16 @@ fn tables_are_upgraded_while_a_holder_renews() {
 }
 
 #[test]
+fn init_says_that_it_has_upgraded_an_older_lock_file() {
+    let store = TestStore::embedded();
+    store.run("k").job("true").run().code(0);
+    store.query("DROP TABLE dblock_history");
+    let init = || store.dblock().arg("init").run().code(0);
+    init().one_line(&["upgraded"]);
+    init().one_line(&["up to date"]);
+}
+
+#[test]
 fn a_column_that_locks_need_has_to_be_added_first() {
     let store = TestStore::on_one_server();
     let run = || store.run("k").job("true").run();
