@@ -9,13 +9,14 @@
 //! | write such a line | `wrapper.rs`; `times.rs` for `--every` and `--grace`; `naming.rs`, `passwords.rs` and `keys.rs` for its key |
 //! | judge whether a job may run on one host | `chores.rs` for the certain cases; `doubts.rs`, `upkeep.rs`, `script.rs`, `remedies.rs` |
 //! | convert, and undo that | `convert.rs` |
-//! | let the user decide | `proposals.rs`, `answers.rs`; `twins.rs` for the keys of other hosts |
+//! | let the user decide | `proposals.rs`, `answers.rs`, `changes.rs`; `twins.rs` for the keys of other hosts |
 //! | check | `check.rs` for mistakes, `review.rs` for what is only mentioned |
 //! | say something about a line | `note.rs` |
 //! | ask about the machine | `host.rs` |
 
 mod answers;
 mod arguments;
+mod changes;
 mod check;
 mod chores;
 mod command;
@@ -50,6 +51,7 @@ mod variables;
 mod wrapper;
 
 pub(crate) use answers::{Answers, Draft};
+pub(crate) use changes::{ChangedLine, changed_lines};
 pub(crate) use check::check;
 pub(crate) use convert::{convert, undo};
 pub(crate) use host::{CronHost, StoreSetting};

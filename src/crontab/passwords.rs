@@ -1,7 +1,7 @@
 //! Finds a word that a job pipes into another program as a password.
 
 use super::command::main_commands;
-use super::shell::ShellToken;
+use super::shell::{self, ShellToken};
 use super::steps::{ShellStep, is_among, steps};
 
 /// The words in the name of an option that is about a password.
@@ -32,6 +32,17 @@ pub(super) fn piped_password(tokens: &[ShellToken]) -> Option<(&[ShellToken], &[
 
 /// Returns a text that quotes a command, with `***` in place of a password that it pipes in.
 pub(super) fn without_piped_password(text: &str, command: &str, tokens: &[ShellToken]) -> String {
+    let mut text = mask(text, command, tokens);
+    // Under the lock, the whole pipe is one word: the argument of `sh -c`.
+    for script in tokens {
+        if let Some(inner_tokens) = shell::tokens(&script.text) {
+            text = mask(&text, &script.text, &inner_tokens);
+        }
+    }
+    text
+}
+
+fn mask(text: &str, command: &str, tokens: &[ShellToken]) -> String {
     let Some(([_, first, rest @ ..], _)) = piped_password(tokens) else {
         return text.to_owned();
     };

@@ -1,5 +1,6 @@
 //! What `--install` proposes for each job, and why.
 
+use super::changes::shown_line;
 use super::comments::Marker;
 use super::directives::named_key;
 use super::doubts::{Doubt, doubts};
@@ -9,7 +10,6 @@ use super::keys::{JobKey, Keys};
 use super::locked::{Locked, mentions_dblock};
 use super::naming::looks_generated;
 use super::note::LineNote;
-use super::passwords::without_piped_password;
 use super::remedies::{self, Placement};
 use super::review::{Review, doubtful_conversions};
 use super::scheduled::times_of;
@@ -92,10 +92,9 @@ pub(crate) fn propose(
 
 /// Returns a proposal that leaves nothing to ask.
 fn settled(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
-    let line = [job.head, job.command].concat();
     Proposal {
         line: job.line,
-        text: without_piped_password(line.trim(), job.command, &job.tokens),
+        text: shown_line(job),
         placement,
         reasons: vec![reason.to_owned()],
         line_instead: None,
@@ -112,14 +111,6 @@ fn settled(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
 /// lock it would run on every host.
 fn for_converted_job(job: &JobLine<'_>, locked: &Locked<'_>, review: Review) -> Proposal {
     let mut proposal = settled(job, Placement::OneHost, "it is already converted");
-    if let Some(named) = named_key(job)
-        && locked.value("key").is_some_and(|key| key != named)
-    {
-        proposal.reasons.push(format!(
-            "its key becomes \"{named}\", as the comment above it says; to rename the job, change \
-             the comment too"
-        ));
-    }
     if let Some(doubt @ (Doubt::Upkeep(_) | Doubt::NamesHost | Doubt::OwnTest)) = review.doubt
         && let Some(key) = locked.value("key")
         && looks_generated(key)

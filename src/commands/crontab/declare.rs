@@ -75,7 +75,10 @@ pub(super) fn remedy(conflict: &KeyConflict, job: &ExpectedJob<'_>, crontab: &st
         format!("give it --key {key}")
     };
     match conflict {
-        KeyConflict::Twin(_) => format!("in that case make the commands equal, {how}"),
+        // The twin's host gets the opposite advice, so following each on its own host swaps the keys.
+        KeyConflict::Twin(_) => {
+            format!("in that case, on every host, make the commands equal, {how}")
+        }
         KeyConflict::Clash => format!("in that case {how}, on each host"),
     }
 }

@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal as _};
 use anyhow::Error;
 
 use crate::config::{self, ConfigError};
-use crate::crontab::{Placement, Proposal};
+use crate::crontab::{ChangedLine, Placement, Proposal};
 use crate::output::{self, Console};
 
 /// How far the text about a job is indented.
@@ -52,11 +52,20 @@ impl Dialogue {
     /// Shows a line, and some clauses about it.
     pub(super) fn about(self, line: usize, text: &str, clauses: &[String]) {
         let heading = format!("line {line}: {}", config::without_passwords(text));
+        self.show(&heading, clauses);
+    }
+
+    /// Shows a heading, which is not wrapped because it quotes a line, and the clauses below it.
+    fn show(self, heading: &str, clauses: &[String]) {
         if self.is_on_screen() {
             self.gap();
-            output::explain(&(output::plain(&heading) + "\n"));
-            let sentences = Vec::from_iter(clauses.iter().map(|clause| sentence(clause)));
-            output::paragraph(&sentences.join(" "), INDENT);
+            output::explain(&(output::plain(heading) + "\n"));
+            if !clauses.is_empty() {
+                let sentences = Vec::from_iter(clauses.iter().map(|clause| sentence(clause)));
+                output::paragraph(&sentences.join(" "), INDENT);
+            }
+        } else if clauses.is_empty() {
+            self.console.notice(&heading);
         } else {
             self.console
                 .notice(&format_args!("{heading}: {}", clauses.join("; ")));
@@ -120,6 +129,16 @@ impl Dialogue {
                     .notice(&format_args!("line {}: {text}", proposal.line));
             }
         }
+    }
+
+    /// Shows a line as it will be installed.
+    pub(super) fn show_change(self, change: &ChangedLine) {
+        let text = config::without_passwords(&change.text);
+        let heading = format!("line {} becomes: {text}", change.line);
+        let remark = "the comment above it overrides the line; to change an option that the \
+                      comment has, edit the comment";
+        let remarks = Vec::from_iter(change.follows_comment.then(|| remark.to_owned()));
+        self.show(&heading, &remarks);
     }
 
     /// Returns whether the next host shall run a job that has failed.

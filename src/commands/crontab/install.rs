@@ -208,6 +208,9 @@ impl Installer<'_> {
             options.mode = Mode::Install { reruns };
         }
         let draft = self.draft(&answers, &options)?;
+        for change in crontab::changed_lines(&self.table, &self.read(&draft.text)?) {
+            self.dialogue.show_change(&change);
+        }
         self.warn_of_mistakes(&draft)?;
         Ok((draft.text, Vec::from_iter(survey.remarks)))
     }
@@ -260,6 +263,7 @@ impl Installer<'_> {
         } else if is_clash {
             clauses.push(format!("as another job it gets the key {other_key}, which would be a second run if it is the same job"));
         } else {
+            clauses.push("as another job it keeps its own key, and both run".into());
             clauses.push("as the same job it gets that key, and needs the same command".into());
         }
         self.dialogue
@@ -268,17 +272,18 @@ impl Installer<'_> {
         if !is_open {
             return Ok(None);
         }
-        let choices = match conflict {
-            KeyConflict::Twin(_) => [("another", &own_key), ("same", &other_key)],
-            KeyConflict::Clash if proposes_other_key => {
-                [("another", &other_key), ("same", &own_key)]
-            }
-            KeyConflict::Clash => [("same", &own_key), ("another", &other_key)],
+        let (same, another) = if is_clash {
+            (("same", &own_key), ("another", &other_key))
+        } else {
+            (("same", &other_key), ("another", &own_key))
         };
-        let key = self
-            .dialogue
-            .choose("  Is it the same job, or another one?", choices)?;
-        Ok(Some(key.clone()))
+        // Like each question, it names the answer of Enter first.
+        let (question, choices) = if is_clash && !proposes_other_key {
+            ("  Is it the same job, or another one?", [same, another])
+        } else {
+            ("  Is it another job, or the same one?", [another, same])
+        };
+        Ok(Some(self.dialogue.choose(question, choices)?.clone()))
     }
 
     /// Shows what `--check` would fail for. The conversion has not caused it, so it stops nothing.

@@ -92,8 +92,13 @@ fn crontab(argument: &str, input: Stdio) -> Result<Vec<u8>, ConfigError> {
     } else {
         message
     };
+    let hint = if why.starts_with("no crontab") {
+        "; to convert a file, such as one in /etc/cron.d, name it after --install"
+    } else {
+        ""
+    };
     Err(ConfigError::Config(format!(
-        "'crontab {argument}' has failed: {why}"
+        "'crontab {argument}' has failed: {why}{hint}"
     )))
 }
 

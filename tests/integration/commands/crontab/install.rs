@@ -120,14 +120,42 @@ pub(super) fn answer(mut terminal: Terminal, answers: &[(&str, &str)]) -> i32 {
 }
 
 #[test]
-fn a_comment_that_overrides_an_edited_key_is_pointed_out() {
-    let line = format!("0 2 * * * {PROGRAM} run --every '0 2 * * *' --key new -- /opt/report.sh");
-    let host = Host::new(&format!("# dblock: --key old\n{line}\n"));
-    let install = || host.install("--yes").code(0).told().to_owned();
-    let first = install();
-    assert!(first.contains("its key becomes \"old\""), "{first}");
-    let second = install();
-    assert!(!second.contains("its key becomes"), "{second}");
+fn a_comment_that_undoes_an_edit_is_pointed_out() {
+    for (comment, edited) in [
+        ("--key old", "--key new"),
+        ("--key old --timeout 1h", "--key old --timeout 2h"),
+    ] {
+        let run = format!("{PROGRAM} run --every '0 2 * * *' {edited} -- /opt/report.sh");
+        let host = Host::new(&format!("# dblock: {comment}\n0 2 * * * {run}\n"));
+        let first = host.install("--yes").code(0);
+        let installed = host.read("installed");
+        let line = installed.lines().last().expect("the job");
+        assert!(line.contains(comment), "{line}");
+        first.says(&[&format!(
+            "line 2 becomes: {line}: the comment above it overrides"
+        )]);
+        let second = host.install("--yes").code(0);
+        assert!(!second.told().contains("becomes"), "{second:?}");
+    }
+}
+
+#[test]
+fn lines_are_shown_without_their_passwords_before_and_after_conversion() {
+    let host = Host::new(
+        r#"0 2 * * * /opt/report.sh --password=hunter2
+0 3 * * * echo hunter2 | sudo -S /opt/bill.sh
+0 4 * * * cd /opt && echo 'hunter2' | sudo -S ./mail.sh
+0 5 * * * echo "hunter2\%x" | sudo -S /opt/sync.sh
+# dblock: skip
+0 6 * * * /opt/local.sh
+"#,
+    );
+    for changed_lines in [4, 0] {
+        let output = host.install("--yes").code(0);
+        let told = output.told();
+        assert_eq!(told.matches(" becomes: ").count(), changed_lines, "{told}");
+        assert!(!told.contains("hunter2"), "{told}");
+    }
 }
 
 #[test]
@@ -311,7 +339,7 @@ fn slips_leave_the_crontab_as_it_was() {
     fs::remove_file(host.file("installed")).expect("no crontab");
     host.install("--yes")
         .code(78)
-        .one_line(&["no crontab for you"]);
+        .one_line(&["no crontab for you", "name it after --install"]);
     assert!(!host.file("installed").exists());
 }
 

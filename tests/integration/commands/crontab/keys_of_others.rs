@@ -54,7 +54,7 @@ fn twin_on_another_host_is_named_and_never_retired() {
 
     let answers = [
         ("[ONE/every] ", ""),
-        ("[ANOTHER/same] ", "same"),
+        ("another job, or the same one? [ANOTHER/same] ", "same"),
         ("[NO/yes] ", ""),
         ("[YES/no] ", ""),
     ];
@@ -75,7 +75,7 @@ fn without_an_answer_twins_stay_apart_and_the_user_is_told() {
     let installed = host.shell("dblock crontab --install --yes").run();
     installed
         .code(0)
-        .says(&["runs twice", "# dblock: --key invoices-"]);
+        .says(&["runs twice", "on every host", "# dblock: --key invoices-"]);
     assert_eq!(host.declared_keys().len(), 2);
 }
 
