@@ -12,7 +12,7 @@ use crate::system::moment::HostTime;
 pub(crate) const WHOLE: usize = usize::MAX;
 
 /// Space between two columns.
-const GAP: usize = 2;
+pub(crate) const GAP: usize = 2;
 
 pub(crate) struct TableColumn {
     header: String,

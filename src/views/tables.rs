@@ -6,12 +6,15 @@ use super::status::paragraph;
 use crate::config::InForce;
 use crate::health::Overview;
 use crate::output::plain;
-use crate::output::screen::{Screen, Tone, max_width, wrapped};
-use crate::output::table::{column, table};
+use crate::output::screen::{Screen, Tone, max_width, width, wrapped};
+use crate::output::table::{GAP, column, table};
 use crate::store::{Finding, JOBS, Severity};
 
 /// How many keys in trouble `doctor` describes.
 pub(crate) const JOBS_LISTED: usize = 5;
+
+/// The narrowest that the column SEEN gets before the other columns give way.
+const SEEN_MIN: usize = 24;
 
 /// Returns the table of `doctor`, worst findings last, and the advice for each problem. `jobs` has
 /// the diagnoses that the findings about jobs repeat.
@@ -20,12 +23,13 @@ pub(crate) fn findings(findings: &[Finding], jobs: &Overview, screen: Option<Scr
         column("RESULT", 7, 0),
         column("CHECK", 12, 0),
         column("HOST", 12, 1),
-        column("SEEN", 24, 0),
+        column("SEEN", SEEN_MIN, 0),
     ];
     let mut sorted: Vec<_> = findings.iter().collect();
     sorted.sort_by_key(|finding| finding.severity);
     // A single host does not have to be named.
     let has_several_hosts = findings.windows(2).any(|two| two[0].host != two[1].host);
+    let seen_width = room_for_seen(findings, has_several_hosts, screen);
     let mut rows = Vec::new();
     let mut advice = String::new();
     let mut has_listed_jobs = false;
@@ -37,14 +41,12 @@ pub(crate) fn findings(findings: &[Finding], jobs: &Overview, screen: Option<Scr
                 Severity::Warning => Tone::Odd,
                 Severity::Failure => Tone::Bad,
             };
-            let cells = [
-                finding.severity.as_str(),
-                finding.check,
-                host,
-                &plain(&finding.seen),
-            ]
-            .map(String::from);
-            rows.push((cells, tone));
+            // Only the first line of a finding has these.
+            let mut labels = [finding.severity.as_str(), finding.check, host].map(String::from);
+            for seen in wrapped(&plain(&finding.seen), seen_width, 0) {
+                let [result, check, host] = mem::take(&mut labels);
+                rows.push(([result, check, host, seen], tone));
+            }
         }
         if finding.severity != Severity::Ok && finding.check == JOBS {
             if !mem::replace(&mut has_listed_jobs, true) {
@@ -58,6 +60,20 @@ pub(crate) fn findings(findings: &[Finding], jobs: &Overview, screen: Option<Scr
         }
     }
     table(&columns, rows, screen) + &advice
+}
+
+/// Returns the width that the other columns leave to SEEN.
+fn room_for_seen(findings: &[Finding], shows_hosts: bool, screen: Option<Screen>) -> usize {
+    let taken_by = |header: &str, cell: fn(&Finding) -> &str| {
+        let cells = findings.iter().map(|finding| width(cell(finding)));
+        cells.fold(header.len(), usize::max) + GAP
+    };
+    let mut taken = taken_by("RESULT", |finding| finding.severity.as_str())
+        + taken_by("CHECK", |finding| finding.check);
+    if shows_hosts {
+        taken += taken_by("HOST", |finding| &finding.host);
+    }
+    max_width(screen).saturating_sub(taken).max(SEEN_MIN)
 }
 
 /// Returns the diagnoses of the most urgent jobs, under one heading.
