@@ -79,13 +79,13 @@ pub const TABLE: &[Row] = &[
     row(
         Status::Unavailable,
         69,
-        "the database is unreachable or unavailable; no job was started, and a retry may help",
+        "the database is unreachable or unavailable; no job was started, and a retry may help; alert: its --command has failed",
     ),
     row(Status::Internal, 70, "internal error"),
     row(
         Status::Busy,
         75,
-        "busy: the key is held, blocked or kept closed, or --once-per skipped the run (--busy-exit changes this status); --once: not done yet",
+        "busy: the job was not started, because the key is held or blocked, --at-least, --lock-delay or --once-per keeps it closed after an earlier run, or the --tries are used up (--busy-exit changes this status); --once: not done yet",
     ),
     row(
         Status::Lost,
@@ -95,7 +95,7 @@ pub const TABLE: &[Row] = &[
     row(
         Status::NotHeld,
         77,
-        "renew, release, check, force-release: that owner does not hold the lease, or less than --min-left is left; status: a named key is free; unblock: the key was not blocked",
+        "renew, release, check, force-release: that owner does not hold the lease, or less than --min-left is left; status: a named key is free; unblock: the key was not blocked; retire: there was nothing to retire",
     ),
     row(
         Status::Config,

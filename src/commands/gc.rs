@@ -52,7 +52,7 @@ pub(super) fn gc(mut session: Session, args: &GcArgs) -> Result<Exit, Error> {
     }
     let receivers = ledgers::remove_unused(&mut session, keep)?;
     if receivers > 0 {
-        let line = format!("deleted the records of unused receivers of alerts: {receivers}");
+        let line = format!("deleted the records of unused recipients of alerts: {receivers}");
         session.console.info(&line);
     }
     session.console.info(&format_args!(

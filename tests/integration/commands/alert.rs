@@ -257,7 +257,7 @@ fn gc_removes_only_receivers_that_have_long_been_unused(fleet: &Fleet) {
     };
     let removed = || {
         let gc = fleet.dblock("gc --keep 1d -v").code(0);
-        gc.told().contains("unused receivers of alerts: 1")
+        gc.told().contains("unused recipients of alerts: 1")
     };
     assert!(fleet.at("01-01 02:00").runs(monthly));
     assert!(fleet.at("03-01 02:00").runs(monthly));

@@ -475,7 +475,7 @@ fn terminal_shows_progress() {
     terminal.expect("dblock: free within ");
     let line = terminal.expect("\r\x1b[2Kdblock: free within ");
     assert!(line.ends_with('…') && line.chars().count() < 12, "{line:?}");
-    let shown = terminal.expect_within(Duration::from_secs(12), "stopped; ");
+    let shown = terminal.expect_within(Duration::from_secs(12), "stopped; the lock is free");
     assert!(shown.ends_with("\r\x1b[2K"), "{shown:?}");
     terminal.prompt();
     assert_eq!(terminal.status(), 0);
