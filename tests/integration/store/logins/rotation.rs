@@ -255,15 +255,17 @@ fn a_scheduled_start_outlasts_a_failing_password_command_but_not_a_wrong_passwor
 fn one_signal_ends_a_run_whose_release_is_refused() {
     let server = Server::start();
     let store = TestStore::on(&server);
+    let (url, proxy) = store.proxy();
     let mut holder = store
         .run("k")
+        .env("DBLOCK_URL", url)
         .args(["--ttl", "5m"])
         .job("echo $$; exec sleep 300")
         .start();
     holder.job();
     let user = store.database().user();
     server.execute(&format!("ALTER USER {user}@'%' IDENTIFIED BY 'other'"));
-    server.execute(&format!("KILL USER {user}"));
+    proxy.cut();
     holder.signal(SIGTERM);
     // The wait is far shorter than the minute for which a release is retried otherwise.
     holder
