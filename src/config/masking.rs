@@ -49,6 +49,27 @@ impl Masker {
         shown
     }
 
+    /// Masks a word as it is written in a script, with its quotes.
+    fn mask_quoted(&mut self, word: &str) -> String {
+        if matches!(self.rules, Rules::Current)
+            && let Some(value) = value_of_nested_quotes(word)
+        {
+            let masked = self.mask(&value);
+            return match masked.strip_suffix("***") {
+                _ if masked == value => word.to_owned(),
+                Some(name) if name.is_empty() || shell::quote(name) == name => masked,
+                _ => shell::quote(&masked),
+            };
+        }
+        match word.as_bytes() {
+            [quote @ (b'\'' | b'"'), .., last] if quote == last => {
+                let masked = self.mask(&word[1..word.len() - 1]);
+                [&word[..1], &masked, &word[..1]].concat()
+            }
+            _ => self.mask(word),
+        }
+    }
+
     fn masked(&self, word: &str) -> String {
         let may_descend = self.depth < DEPTH_MAX;
         // As in `sh -c` and `bash -lc`.
@@ -222,29 +243,61 @@ fn without_embedded(text: &str, rules: Rules, syntax: Syntax) -> String {
 
 /// Masks each word of a shell script, and keeps all else as it is.
 fn mask_script(script: &str, rules: Rules, depth: u8) -> String {
-    let mut rest = &*without_embedded(script, rules, Syntax::Script);
+    // Words with nested quotes come first, because a search of the whole script could not tell
+    // where a secret in them ends.
+    let script = match rules {
+        Rules::Current => mask_words(script, rules, depth, |word| {
+            value_of_nested_quotes(word).is_some()
+        }),
+        Rules::ForJobIds => script.to_owned(),
+    };
+    let script = without_embedded(&script, rules, Syntax::Script);
+    mask_words(&script, rules, depth, |_| true)
+}
+
+/// Masks the selected words of a script. The others only tell what the words after them mean.
+fn mask_words(script: &str, rules: Rules, depth: u8, is_selected: fn(&str) -> bool) -> String {
+    let mut rest = script;
     let mut shown = String::new();
     let mut masker = Masker::new(rules, depth);
     while let Some(first) = rest.chars().next() {
-        let (word, after) = rest.split_at(word_length(rest).max(first.len_utf8()));
+        let (word, after) = rest.split_at(word_length(rest, rules).max(first.len_utf8()));
         match word.as_bytes() {
             [b';' | b'|' | b'&' | b'\n'] => {
                 masker = Masker::new(rules, depth);
                 shown += word;
             }
             _ if is_separator(first) => shown += word,
-            [quote @ (b'\'' | b'"'), .., last] if quote == last => {
-                shown.extend([
-                    &word[..1],
-                    &masker.mask(&word[1..word.len() - 1]),
-                    &word[..1],
-                ]);
+            _ if is_selected(word) => shown += &masker.mask_quoted(word),
+            _ => {
+                masker.remember(word.trim_matches(['\'', '"']));
+                shown += word;
             }
-            _ => shown += &masker.mask(word),
         }
         rest = after;
     }
     shown
+}
+
+/// Returns what a shell makes of a word with spaces, unless one pair of quotes encloses all of it.
+/// Examples are `--header='A: b'`, and a script that has quotes and is quoted for `sh -c`.
+fn value_of_nested_quotes(word: &str) -> Option<String> {
+    let mut value = String::new();
+    let mut quote = None;
+    let mut letters = word.chars().peekable();
+    while let Some(letter) = letters.next() {
+        match (quote, letter) {
+            (None, '\'' | '"') => quote = Some(letter),
+            (Some(open), _) if letter == open => quote = None,
+            (None, '\\') => value.extend(letters.next()),
+            (Some('"'), '\\') => {
+                value.push(letters.next_if(|&c| "\"\\".contains(c)).unwrap_or(letter))
+            }
+            _ => value.push(letter),
+        }
+    }
+    let is_enclosed = word.get(1..word.len().saturating_sub(1)) == Some(&value);
+    (quote.is_none() && !is_enclosed && value.contains(char::is_whitespace)).then_some(value)
 }
 
 fn is_separator(c: char) -> bool {
@@ -252,17 +305,31 @@ fn is_separator(c: char) -> bool {
 }
 
 /// Returns the length of the first word of a script. A quote that is never closed is a letter.
-fn word_length(script: &str) -> usize {
+fn word_length(script: &str, rules: Rules) -> usize {
     let mut end = 0;
     while let Some(next) = script[end..].chars().next().filter(|&c| !is_separator(c)) {
         end += next.len_utf8();
         end += match next {
+            '"' if matches!(rules, Rules::Current) => through_double_quote(&script[end..]),
             '\'' | '"' => script[end..].find(next).map_or(0, |at| at + 1),
             '\\' => script[end..].chars().next().map_or(0, char::len_utf8),
             _ => 0,
         };
     }
     end
+}
+
+/// Returns the length of a text up to and including its first `"` that is not escaped, or 0.
+fn through_double_quote(text: &str) -> usize {
+    let mut letters = text.char_indices();
+    while let Some((at, letter)) = letters.next() {
+        match letter {
+            '"' => return at + 1,
+            '\\' => _ = letters.next(),
+            _ => {}
+        }
+    }
+    0
 }
 
 /// Hides the passwords in URLs.
@@ -442,6 +509,34 @@ mod tests {
             let mut masker = Masker::for_job_ids();
             let words = Vec::from_iter(command.split('|').map(|word| masker.mask(word)));
             assert_eq!(words.join("|"), command);
+        }
+    }
+
+    #[test]
+    fn a_secret_is_masked_however_often_its_script_is_quoted() {
+        let styles: [fn(&str) -> String; 3] = [
+            shell::quote,
+            |script| format!("'{}'", script.replace('\'', r#"'"'"'"#)),
+            |script| format!("\"{}\"", script.replace('\\', r"\\").replace('"', "\\\"")),
+        ];
+        for script in [
+            "curl -H 'Authorization: Bearer hunter2' last",
+            "curl -H \"X-Api-Key: hunter2\" last",
+            "wget --header='Authorization: Bearer hunter2' last",
+            "cd /opt && PGPASSWORD='ab;hunter2' last",
+            "a --password='ab(hunter2' | last",
+            "a --password \"it's hunter2\" | last",
+            "curl -d '{\"token\": \"hunter2\"}' 'h?a=1&key=hunter2' last",
+        ] {
+            let in_shell = |script: &str| styles.map(|quoted| format!("sh -c {}", quoted(script)));
+            let once = in_shell(script);
+            let twice = once.iter().flat_map(|line| in_shell(line));
+            for line in twice.chain(once.clone()).chain([script.to_owned()]) {
+                for shown in [without_passwords(&line), masked(&["sh", "-c", &line])] {
+                    assert!(!shown.contains("hunter2"), "{line} is shown as {shown}");
+                    assert!(shown.contains("last"), "{line} is shown as {shown}");
+                }
+            }
         }
     }
 

@@ -35,8 +35,10 @@ pub(super) fn without_piped_password(text: &str, command: &str, tokens: &[ShellT
     let mut text = mask(text, command, tokens);
     // Under the lock, the whole pipe is one word: the argument of `sh -c`.
     for script in tokens {
-        if let Some(inner_tokens) = shell::tokens(&script.text) {
-            text = mask(&text, &script.text, &inner_tokens);
+        if script.text.len() < command.len()
+            && let Some(inner_tokens) = shell::tokens(&script.text)
+        {
+            text = without_piped_password(&text, &script.text, &inner_tokens);
         }
     }
     text

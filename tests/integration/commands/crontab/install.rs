@@ -146,11 +146,14 @@ fn lines_are_shown_without_their_passwords_before_and_after_conversion() {
 0 3 * * * echo hunter2 | sudo -S /opt/bill.sh
 0 4 * * * cd /opt && echo 'hunter2' | sudo -S ./mail.sh
 0 5 * * * echo "hunter2\%x" | sudo -S /opt/sync.sh
+0 6 * * * sh -c 'echo hunter2 | /opt/load.sh --password-stdin' | logger
+0 7 * * * /opt/call.sh -H 'Authorization: Bearer hunter2' >/dev/null
+0 8 * * * cd /opt && PGPASSWORD='a;hunter2' ./dump.sh
 # dblock: skip
-0 6 * * * /opt/local.sh
+0 9 * * * /opt/local.sh
 "#,
     );
-    for changed_lines in [4, 0] {
+    for changed_lines in [7, 0] {
         let output = host.install("--yes").code(0);
         let told = output.told();
         assert_eq!(told.matches(" becomes: ").count(), changed_lines, "{told}");
