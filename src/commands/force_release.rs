@@ -238,14 +238,11 @@ impl Eviction<'_> {
         {
             let follows =
                 |new: &&Holder| new.state == State::Held && new.grant.slot == row.grant.slot;
-            let is_block = |row: &Holder| row.state == State::Blocked;
             line += &match rows.iter().find(follows) {
                 Some(new) if has_job(new) => format!("; {} is running it now", new.claimant.host),
                 Some(new) => format!("; {} holds it now", new.claimant.host),
                 // A waiter that the question has named may have run its job and left by now.
-                None if waiters.is_empty() && !rows.iter().any(is_block) => {
-                    "; the lock is free".to_owned()
-                }
+                None if waiters.is_empty() && rows.is_empty() => "; the lock is free".to_owned(),
                 None => format!("; {}", successor(key, &rows, waiters.first())),
             };
         }

@@ -22,7 +22,7 @@ pub(crate) fn review(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
     mentions.extend(missing_settings(table, host));
     for job in &table.jobs {
         match options_in_comment(job) {
-            Ok(_) => mentions.extend(without_lock(job)),
+            Ok(_) => mentions.extend(without_user(job, host).or_else(|| without_lock(job))),
             Err(mistake) => mentions.push(mistake),
         }
     }
@@ -60,6 +60,15 @@ pub(crate) fn missing_settings(table: &Table<'_>, host: &dyn CronHost) -> Option
         }
     }
     None
+}
+
+/// Returns a note on a line of dblock that was copied from a user's crontab into /etc/cron.d.
+fn without_user(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
+    let user = job.user?;
+    let is_dblock = user.rsplit('/').next() == Some("dblock");
+    (is_dblock && !mentions_dblock(job) && !host.has_user(user)).then(|| {
+        job.note("cron cannot run this line; in this file, the name of a user comes before dblock")
+    })
 }
 
 fn without_lock(job: &JobLine<'_>) -> Option<LineNote> {

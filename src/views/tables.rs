@@ -7,14 +7,11 @@ use crate::config::InForce;
 use crate::health::Overview;
 use crate::output::plain;
 use crate::output::screen::{Screen, Tone, max_width, width, wrapped};
-use crate::output::table::{GAP, column, table};
+use crate::output::table::{GAP, WHOLE, column, table};
 use crate::store::{Finding, JOBS, Severity};
 
 /// How many keys in trouble `doctor` describes.
 pub(crate) const JOBS_LISTED: usize = 5;
-
-/// The narrowest that the column SEEN gets before the other columns give way.
-const SEEN_MIN: usize = 24;
 
 /// Returns the table of `doctor`, worst findings last, and the advice for each problem. `jobs` has
 /// the diagnoses that the findings about jobs repeat.
@@ -23,7 +20,7 @@ pub(crate) fn findings(findings: &[Finding], jobs: &Overview, screen: Option<Scr
         column("RESULT", 7, 0),
         column("CHECK", 12, 0),
         column("HOST", 12, 1),
-        column("SEEN", SEEN_MIN, 0),
+        column("SEEN", WHOLE, 0),
     ];
     let mut sorted: Vec<_> = findings.iter().collect();
     sorted.sort_by_key(|finding| finding.severity);
@@ -73,7 +70,7 @@ fn room_for_seen(findings: &[Finding], shows_hosts: bool, screen: Option<Screen>
     if shows_hosts {
         taken += taken_by("HOST", |finding| &finding.host);
     }
-    max_width(screen).saturating_sub(taken).max(SEEN_MIN)
+    max_width(screen).saturating_sub(taken).max("SEEN".len())
 }
 
 /// Returns the diagnoses of the most urgent jobs, under one heading.

@@ -55,11 +55,11 @@ impl Dialogue {
         self.show(&heading, clauses);
     }
 
-    /// Shows a heading, which is not wrapped because it quotes a line, and the clauses below it.
+    /// Shows a heading, and the clauses below it.
     fn show(self, heading: &str, clauses: &[String]) {
         if self.is_on_screen() {
             self.gap();
-            output::explain(&(output::plain(heading) + "\n"));
+            output::paragraph(heading, 0);
             if !clauses.is_empty() {
                 let sentences = Vec::from_iter(clauses.iter().map(|clause| sentence(clause)));
                 output::paragraph(&sentences.join(" "), INDENT);
@@ -182,18 +182,42 @@ impl Dialogue {
         if !self.asks {
             return Ok(proposed_value);
         }
-        let mut prompt = format!("{question} [{}/{other}] ", proposed.to_uppercase());
+        let prompt = format!("{question} [{}/{other}] ", proposed.to_uppercase());
+        let help = format!("  Type {proposed} or {other}, or press Enter for {proposed}: ");
+        Self::read_choice(&prompt, &help, choices, Some(proposed_value))
+    }
+
+    /// Asks a question for which dblock has no proposal, so that Enter is no answer.
+    pub(super) fn insist<T: Copy>(question: &str, choices: [Choice<T>; 2]) -> Result<T, Error> {
+        let [(first, _), (second, _)] = choices;
+        let prompt = format!("{question} [{first}/{second}] ");
+        let help = format!("  dblock cannot know that. Type {first} or {second}: ");
+        Self::read_choice(&prompt, &help, choices, None)
+    }
+
+    fn read_choice<T: Copy>(
+        question: &str,
+        help: &str,
+        choices: [Choice<T>; 2],
+        default: Option<T>,
+    ) -> Result<T, Error> {
+        let mut prompt = question;
         loop {
-            let Some(answer) = output::ask(&prompt)? else {
+            let Some(answer) = output::ask(prompt)? else {
                 output::explain("\n");
                 return Err(not_confirmed());
             };
             let answer = answer.to_lowercase();
-            // An empty answer is the beginning of the first choice.
-            if let Some((_, chosen)) = choices.iter().find(|(word, _)| word.starts_with(&answer)) {
-                return Ok(*chosen);
+            let chosen = if answer.is_empty() {
+                default
+            } else {
+                let choice = choices.iter().find(|(word, _)| word.starts_with(&answer));
+                choice.map(|(_, value)| *value)
+            };
+            if let Some(chosen) = chosen {
+                return Ok(chosen);
             }
-            prompt = format!("  Type {proposed} or {other}, or press Enter for {proposed}: ");
+            prompt = help;
         }
     }
 }

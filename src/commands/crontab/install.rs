@@ -17,10 +17,12 @@ use super::options::{options, program};
 use super::survey::{Stores, Survey};
 use super::target::{Target, back_up};
 use crate::cli::CrontabArgs;
+use crate::commands::destination::screen;
 use crate::config::ConfigError;
 use crate::crontab::{self, Answers, ConvertOptions, Draft, ExpectedJob, KeyConflict, Mode};
 use crate::crontab::{Placement, Proposal, Table};
 use crate::exit::Exit;
+use crate::output::screen::{max_width, wrapped};
 use crate::output::{self, Console};
 use crate::system::clock;
 
@@ -68,7 +70,8 @@ fn print_outcome(
             console.notice(&outcome);
         }
     } else if has_succeeded || is_piped {
-        output::print(&(output::plain(outcome) + "\n"))?;
+        let lines = wrapped(&output::plain(outcome), max_width(screen()), 0);
+        output::print(&(lines.join("\n") + "\n"))?;
     }
     Ok(())
 }
@@ -263,8 +266,8 @@ impl Installer<'_> {
         } else if is_clash {
             clauses.push(format!("as another job it gets the key {other_key}, which would be a second run if it is the same job"));
         } else {
-            clauses.push("as another job it keeps its own key, and both run".into());
             clauses.push("as the same job it gets that key, and needs the same command".into());
+            clauses.push("as another job it keeps its own key, and both run".into());
         }
         self.dialogue
             .despite_quiet()
@@ -272,18 +275,21 @@ impl Installer<'_> {
         if !is_open {
             return Ok(None);
         }
-        let (same, another) = if is_clash {
-            (("same", &own_key), ("another", &other_key))
-        } else {
-            (("same", &other_key), ("another", &own_key))
+        let same_first = "  Is it the same job, or another one?";
+        let key = match conflict {
+            // Whoever presses Enter out of habit would get a job that runs twice.
+            KeyConflict::Twin(_) => {
+                Dialogue::insist(same_first, [("same", &other_key), ("another", &own_key)])
+            }
+            KeyConflict::Clash if proposes_other_key => self.dialogue.choose(
+                "  Is it another job, or the same one?",
+                [("another", &other_key), ("same", &own_key)],
+            ),
+            KeyConflict::Clash => self
+                .dialogue
+                .choose(same_first, [("same", &own_key), ("another", &other_key)]),
         };
-        // Like each question, it names the answer of Enter first.
-        let (question, choices) = if is_clash && !proposes_other_key {
-            ("  Is it the same job, or another one?", [same, another])
-        } else {
-            ("  Is it another job, or the same one?", [another, same])
-        };
-        Ok(Some(self.dialogue.choose(question, choices)?.clone()))
+        Ok(Some(key?.clone()))
     }
 
     /// Shows what `--check` would fail for. The conversion has not caused it, so it stops nothing.

@@ -42,3 +42,16 @@ fn review_mentions_a_variable_that_busybox_keeps_to_itself() {
         assert_one_note(&review(&table, &FakeHost), words, &text);
     }
 }
+
+#[test]
+fn review_mentions_a_line_of_dblock_that_lacks_its_user() {
+    for (line, words) in [
+        ("dblock alert", "the name of a user comes before dblock"),
+        ("/usr/bin/dblock alert", "the name of a user comes before"),
+        ("root dblock alert", ""),
+    ] {
+        let text = format!("*/5 * * * * {line}\n");
+        let table = Table::read(&text, Some(Format::System), &FakeHost).expect(&text);
+        assert_one_note(&review(&table, &FakeHost), words, &text);
+    }
+}

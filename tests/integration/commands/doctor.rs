@@ -9,6 +9,7 @@ use crate::support::dblock::Dblock;
 use crate::support::faketime::FalseClock;
 use crate::support::mysql_proxy::{Backend, MysqlProxy, Upstream};
 use crate::support::ports::free_port;
+use crate::support::pty::{DASH, Terminal};
 use crate::support::server::Server;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
@@ -467,4 +468,22 @@ fn exhausted_tokens_are_found_and_repaired() {
     database.init();
     run().run().code(0).quiet();
     complains(doctor(&database.url()), 0, &[]);
+}
+
+#[test]
+fn a_finding_is_wrapped_on_a_terminal_and_stays_one_line_in_a_pipe() {
+    let store = TestStore::embedded();
+    for columns in [30, 60] {
+        let line = format!("stty rows 24 cols {columns}; dblock doctor");
+        let text = Terminal::with(&store, DASH).command(&line);
+        let words = Vec::from_iter(text.split_whitespace()).join(" ");
+        let end = "with a TTL of 30s the limit per call is 9s";
+        assert!(words.contains(end), "{text}");
+        let fits = |line: &str| line.trim_end().len() <= columns;
+        assert!(text.lines().all(fits), "{text}");
+    }
+
+    let piped = store.dblock().arg("doctor").run().code(0);
+    let is_whole = |line: &str| line.contains("latency") && line.ends_with("per call is 9s");
+    assert!(piped.text().lines().any(is_whole), "{piped:?}");
 }

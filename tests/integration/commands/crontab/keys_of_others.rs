@@ -54,7 +54,8 @@ fn twin_on_another_host_is_named_and_never_retired() {
 
     let answers = [
         ("[ONE/every] ", ""),
-        ("another job, or the same one? [ANOTHER/same] ", "same"),
+        ("[same/another] ", ""),
+        ("Type same or another: ", "same"),
         ("[NO/yes] ", ""),
         ("[YES/no] ", ""),
     ];
