@@ -3,16 +3,17 @@
 //! It knows the usual forms, not every program's: see SECURITY.md.
 
 mod embedded;
+mod logins;
 mod names;
+mod script;
 
-use std::ops::Range;
-
+use self::logins::without_logins;
 use self::names::{Convention, Rules};
-use crate::store::Address;
-use crate::store::url::{self, AFTER_SCHEME};
+use self::script::{Expansion, Word};
 use crate::system::shell;
 
 pub(super) use embedded::{Syntax, secrets};
+pub(super) use logins::{is_url, password_after};
 
 /// How deeply scripts within scripts are searched.
 const DEPTH_MAX: u8 = 4;
@@ -20,84 +21,121 @@ const DEPTH_MAX: u8 = 4;
 /// Masks the words of a command, one after another.
 #[derive(Default)]
 pub(super) struct Masker {
-    rules: Rules,
     /// The name of the last program that has a short option for passwords.
     program: String,
     /// The convention of the last program that has one.
     convention: Option<Convention>,
     previous: String,
+    context: Context,
+}
+
+/// Where a text stands.
+#[derive(Clone, Copy, Default)]
+struct Context {
+    rules: Rules,
+    /// How many scripts enclose it.
     depth: u8,
+    expansion: Expansion,
+}
+
+impl Context {
+    /// Returns the context of a script that stands in this one.
+    fn of_script(self, expansion: Expansion) -> Self {
+        Self {
+            depth: self.depth + 1,
+            expansion,
+            ..self
+        }
+    }
+
+    /// Returns whether a value is a variable that a shell has yet to expand, and so no secret.
+    fn is_variable(self, value: &str) -> bool {
+        match self.rules {
+            Rules::Current => self.expansion.replaces(value),
+            Rules::ForJobIds => self.depth > 0 && value.trim_matches('"').starts_with('$'),
+        }
+    }
+
+    fn without_embedded(self, text: &str, syntax: Syntax) -> String {
+        match self.rules {
+            Rules::Current => {
+                let text = embedded::mask_token_logins(text);
+                embedded::mask(&without_logins(&text), syntax, self.expansion)
+            }
+            Rules::ForJobIds => without_logins(text),
+        }
+    }
 }
 
 impl Masker {
     /// Returns the masker whose result identifies a job. That result must never be stored or shown.
     pub(super) fn for_job_ids() -> Self {
-        Self::new(Rules::ForJobIds, 0)
+        Self::new(Context {
+            rules: Rules::ForJobIds,
+            ..Context::default()
+        })
     }
 
-    fn new(rules: Rules, depth: u8) -> Self {
+    fn new(context: Context) -> Self {
         Self {
-            rules,
-            depth,
+            context,
             ..Self::default()
         }
     }
 
     pub(super) fn mask(&mut self, word: &str) -> String {
-        let shown = self.masked(word);
-        self.remember(word);
-        shown
+        self.mask_in(word, self.context)
     }
 
     /// Masks a word as it is written in a script, with its quotes.
-    fn mask_quoted(&mut self, word: &str) -> String {
-        if matches!(self.rules, Rules::Current)
-            && let Some(value) = value_of_nested_quotes(word)
-        {
-            let masked = self.mask(&value);
+    fn mask_quoted(&mut self, written: &str) -> String {
+        let word = Word::read(written);
+        let mut context = self.context;
+        if word.prevents_expansion {
+            context.expansion = Expansion::Never;
+        }
+        if word.has_nested_quotes && context.rules == Rules::Current {
+            let masked = self.mask_in(&word.value, context);
             return match masked.strip_suffix("***") {
-                _ if masked == value => word.to_owned(),
+                _ if masked == word.value => written.to_owned(),
                 Some(name) if name.is_empty() || shell::quote(name) == name => masked,
                 _ => shell::quote(&masked),
             };
         }
-        match word.as_bytes() {
+        match written.as_bytes() {
             [quote @ (b'\'' | b'"'), .., last] if quote == last => {
-                let masked = self.mask(&word[1..word.len() - 1]);
-                [&word[..1], &masked, &word[..1]].concat()
+                let masked = self.mask_in(&written[1..written.len() - 1], context);
+                [&written[..1], &masked, &written[..1]].concat()
             }
-            _ => self.mask(word),
+            _ => self.mask_in(written, context),
         }
     }
 
-    fn masked(&self, word: &str) -> String {
-        let may_descend = self.depth < DEPTH_MAX;
-        // As in `sh -c` and `bash -lc`.
-        let is_script = self.previous.starts_with('-') && self.previous.ends_with('c');
-        if is_script && may_descend {
-            return mask_script(word, self.rules, self.depth + 1);
-        }
-        if let Some(start) = self.secret_start(word) {
-            return format!("{}***", self.without_embedded(&word[..start]));
-        }
-        if word.contains(char::is_whitespace) && may_descend {
-            return mask_script(word, self.rules, self.depth + 1);
-        }
-        self.without_embedded(word)
+    fn mask_in(&mut self, word: &str, context: Context) -> String {
+        let shown = self.masked(word, context);
+        self.remember(word);
+        shown
     }
 
-    fn without_embedded(&self, word: &str) -> String {
-        let syntax = match self.depth {
+    fn masked(&self, word: &str, context: Context) -> String {
+        let may_descend = context.depth < DEPTH_MAX;
+        let syntax = match context.depth {
             0 => Syntax::Word,
             _ => Syntax::WordInScript,
         };
-        without_embedded(word, self.rules, syntax)
-    }
-
-    fn is_worth_hiding(&self, value: &str) -> bool {
-        // A variable of the shell that has yet to be expanded is no secret.
-        let is_variable = self.depth > 0 && value.trim_matches('"').starts_with('$');
-        !value.is_empty() && !is_variable
+        // As in `sh -c` and `bash -lc`.
+        let is_script = self.previous.starts_with('-') && self.previous.ends_with('c');
+        if is_script && may_descend {
+            return mask_script(word, context.of_script(Expansion::Certain));
+        }
+        if let Some(start) = self.secret_start(word, context) {
+            return format!("{}***", context.without_embedded(&word[..start], syntax));
+        }
+        if word.contains(char::is_whitespace) && may_descend {
+            let expansion = context.expansion.max(Expansion::Possible);
+            return mask_script(word, context.of_script(expansion));
+        }
+        context.without_embedded(word, syntax)
     }
 
     /// Notes what a word means for those that follow it.
@@ -113,15 +151,15 @@ impl Masker {
     }
 
     /// Returns the offset from which a word is secret.
-    fn secret_start(&self, word: &str) -> Option<usize> {
-        let by_convention = match self.rules {
+    fn secret_start(&self, word: &str, context: Context) -> Option<usize> {
+        let by_convention = match context.rules {
             Rules::Current => self.start_by_convention(word),
             Rules::ForJobIds => None,
         };
         let starts = [self.start_by_name(word), by_convention].into_iter();
         starts
             .flatten()
-            .filter(|&start| self.is_worth_hiding(&word[start..]))
+            .filter(|&start| start < word.len() && !context.is_variable(&word[start..]))
             .min()
     }
 
@@ -129,7 +167,7 @@ impl Masker {
         let previous = &*self.previous;
         let short = names::short_option(&self.program);
         let follows_long_option =
-            previous.starts_with("--") && self.rules.is_secret(previous, word);
+            previous.starts_with("--") && self.context.rules.is_secret(previous, word);
         let follows_option = follows_long_option || short == Some(previous);
         // To MySQL's clients, the word after a bare `-p` is the database.
         let is_mysql = self.program.starts_with("mysql") || self.program.starts_with("maria");
@@ -156,7 +194,7 @@ impl Masker {
         }
         // Programs in Go and Java have long options with one dash.
         let is_value = !word.starts_with('-') && word.len() > 1;
-        if has_one_dash(previous) && is_value && self.rules.is_secret(previous, word) {
+        if has_one_dash(previous) && is_value && self.context.rules.is_secret(previous, word) {
             return Some(0);
         }
         // Short options may be combined, as in `-sSu`.
@@ -201,7 +239,9 @@ impl Masker {
         let mut separators = word.match_indices(['=', ':']).take(2);
         let (at, separator) = separators.find(|&(at, _)| {
             let name = word[..at].rsplit('=').next().unwrap_or_default();
-            self.rules.is_secret(name, word[at + 1..].trim_start())
+            self.context
+                .rules
+                .is_secret(name, word[at + 1..].trim_start())
         })?;
         let value = &word[at + 1..];
         // In `token:refresh` the colon joins two words. `Authorization` is always a header.
@@ -216,7 +256,7 @@ impl Masker {
 
 /// Hides the secrets in a line of text.
 pub(crate) fn without_passwords(text: &str) -> String {
-    mask_script(text, Rules::Current, 1)
+    mask_script(text, Context::default().of_script(Expansion::Certain))
 }
 
 /// Returns a stored command as it may be shown. The version that stored it may have known fewer
@@ -231,43 +271,32 @@ pub(crate) fn shown_command(stored: &str) -> String {
     Vec::from_iter(masked.iter().map(|word| shell::quote(word))).join(" ")
 }
 
-fn without_embedded(text: &str, rules: Rules, syntax: Syntax) -> String {
-    match rules {
-        Rules::Current => {
-            let text = embedded::mask_token_logins(text);
-            embedded::mask(&without_logins(&text), syntax)
-        }
-        Rules::ForJobIds => without_logins(text),
-    }
-}
-
 /// Masks each word of a shell script, and keeps all else as it is.
-fn mask_script(script: &str, rules: Rules, depth: u8) -> String {
+fn mask_script(script: &str, context: Context) -> String {
     // Words with nested quotes come first, because a search of the whole script could not tell
     // where a secret in them ends.
-    let script = match rules {
-        Rules::Current => mask_words(script, rules, depth, |word| {
-            value_of_nested_quotes(word).is_some()
-        }),
+    let script = match context.rules {
+        Rules::Current => mask_words(script, context, |word| Word::read(word).has_nested_quotes),
         Rules::ForJobIds => script.to_owned(),
     };
-    let script = without_embedded(&script, rules, Syntax::Script);
-    mask_words(&script, rules, depth, |_| true)
+    let script = context.without_embedded(&script, Syntax::Script);
+    mask_words(&script, context, |_| true)
 }
 
 /// Masks the selected words of a script. The others only tell what the words after them mean.
-fn mask_words(script: &str, rules: Rules, depth: u8, is_selected: fn(&str) -> bool) -> String {
+fn mask_words(script: &str, context: Context, is_selected: fn(&str) -> bool) -> String {
     let mut rest = script;
     let mut shown = String::new();
-    let mut masker = Masker::new(rules, depth);
+    let mut masker = Masker::new(context);
     while let Some(first) = rest.chars().next() {
-        let (word, after) = rest.split_at(word_length(rest, rules).max(first.len_utf8()));
+        let length = script::word_length(rest, context.rules).max(first.len_utf8());
+        let (word, after) = rest.split_at(length);
         match word.as_bytes() {
             [b';' | b'|' | b'&' | b'\n'] => {
-                masker = Masker::new(rules, depth);
+                masker = Masker::new(context);
                 shown += word;
             }
-            _ if is_separator(first) => shown += word,
+            _ if script::is_separator(first) => shown += word,
             _ if is_selected(word) => shown += &masker.mask_quoted(word),
             _ => {
                 masker.remember(word.trim_matches(['\'', '"']));
@@ -277,116 +306,6 @@ fn mask_words(script: &str, rules: Rules, depth: u8, is_selected: fn(&str) -> bo
         rest = after;
     }
     shown
-}
-
-/// Returns what a shell makes of a word with spaces, unless one pair of quotes encloses all of it.
-/// Examples are `--header='A: b'`, and a script that has quotes and is quoted for `sh -c`.
-fn value_of_nested_quotes(word: &str) -> Option<String> {
-    let mut value = String::new();
-    let mut quote = None;
-    let mut letters = word.chars().peekable();
-    while let Some(letter) = letters.next() {
-        match (quote, letter) {
-            (None, '\'' | '"') => quote = Some(letter),
-            (Some(open), _) if letter == open => quote = None,
-            (None, '\\') => value.extend(letters.next()),
-            (Some('"'), '\\') => {
-                value.push(letters.next_if(|&c| "\"\\".contains(c)).unwrap_or(letter))
-            }
-            _ => value.push(letter),
-        }
-    }
-    let is_enclosed = word.get(1..word.len().saturating_sub(1)) == Some(&value);
-    (quote.is_none() && !is_enclosed && value.contains(char::is_whitespace)).then_some(value)
-}
-
-fn is_separator(c: char) -> bool {
-    c.is_whitespace() || ";|&()<>`".contains(c)
-}
-
-/// Returns the length of the first word of a script. A quote that is never closed is a letter.
-fn word_length(script: &str, rules: Rules) -> usize {
-    let mut end = 0;
-    while let Some(next) = script[end..].chars().next().filter(|&c| !is_separator(c)) {
-        end += next.len_utf8();
-        end += match next {
-            '"' if matches!(rules, Rules::Current) => through_double_quote(&script[end..]),
-            '\'' | '"' => script[end..].find(next).map_or(0, |at| at + 1),
-            '\\' => script[end..].chars().next().map_or(0, char::len_utf8),
-            _ => 0,
-        };
-    }
-    end
-}
-
-/// Returns the length of a text up to and including its first `"` that is not escaped, or 0.
-fn through_double_quote(text: &str) -> usize {
-    let mut letters = text.char_indices();
-    while let Some((at, letter)) = letters.next() {
-        match letter {
-            '"' => return at + 1,
-            '\\' => _ = letters.next(),
-            _ => {}
-        }
-    }
-    0
-}
-
-/// Hides the passwords in URLs.
-fn without_logins(argument: &str) -> String {
-    let mut shown = String::new();
-    let mut rest = argument;
-    while let Some((front, after)) = url::split_scheme(rest) {
-        // A password may contain spaces if the URL is the whole argument, and quotes anywhere.
-        let is_whole_argument = shown.is_empty() && is_url(front);
-        let (url, behind) = if is_whole_argument {
-            (after, "")
-        } else {
-            split_first_word(after)
-        };
-        let searched = if is_whole_argument {
-            url
-        } else {
-            before_closing_quote(url)
-        };
-        shown.extend([front, AFTER_SCHEME]);
-        match password_after(front, searched.as_bytes()) {
-            Some(span) => shown.extend([&url[..span.start], "***", &url[span.end..]]),
-            None => shown.push_str(url),
-        }
-        rest = behind;
-    }
-    shown + rest
-}
-
-fn split_first_word(text: &str) -> (&str, &str) {
-    text.split_at(text.find(char::is_whitespace).unwrap_or(text.len()))
-}
-
-/// Cuts the `rest` of a URL at the first quote that cannot be part of its login.
-fn before_closing_quote(rest: &str) -> &str {
-    let login_end = url::longest_login(rest.as_bytes()).map_or(0, <[u8]>::len);
-    match rest[login_end..].find(['\'', '"']) {
-        Some(quote) => &rest[..login_end + quote],
-        None => rest,
-    }
-}
-
-/// Returns whether an argument is a URL and nothing else, judging by what precedes its `://`.
-pub(super) fn is_url(front: &str) -> bool {
-    let before_scheme = front.trim_end_matches(|c| is_scheme_char(c) || c == ':');
-    ["", "--url=", "DBLOCK_URL="].contains(&before_scheme.trim_end_matches(Address::is_padding))
-}
-
-/// Returns where a password may be in the `rest` of a URL. `front` is what precedes its `://`.
-pub(super) fn password_after(front: &str, rest: &[u8]) -> Option<Range<usize>> {
-    let scheme = front.rsplit(|c| !is_scheme_char(c)).next()?;
-    url::password_span(rest, Address::takes_password_alone(scheme))
-}
-
-/// Returns whether a URL's scheme may contain the character (RFC 3986, 3.1).
-fn is_scheme_char(letter: char) -> bool {
-    letter.is_ascii_alphanumeric() || "+-.".contains(letter)
 }
 
 #[cfg(test)]
@@ -513,11 +432,22 @@ mod tests {
     }
 
     #[test]
+    fn job_ids_take_any_leading_dollar_in_a_script_for_a_variable() {
+        let script = "a --password '$ab c' && psql 'host=h password=$ab'";
+        let mut masker = Masker::for_job_ids();
+        let words = ["sh", "-c", script].map(|word| masker.mask(word));
+        assert_eq!(words[2], script);
+    }
+
+    #[test]
     fn a_secret_is_masked_however_often_its_script_is_quoted() {
         let styles: [fn(&str) -> String; 3] = [
             shell::quote,
             |script| format!("'{}'", script.replace('\'', r#"'"'"'"#)),
-            |script| format!("\"{}\"", script.replace('\\', r"\\").replace('"', "\\\"")),
+            |script| {
+                let escaped = script.replace('\\', r"\\").replace('"', "\\\"");
+                format!("\"{}\"", escaped.replace('$', r"\$").replace('`', r"\`"))
+            },
         ];
         for script in [
             "curl -H 'Authorization: Bearer hunter2' last",
@@ -527,6 +457,16 @@ mod tests {
             "a --password='ab(hunter2' | last",
             "a --password \"it's hunter2\" | last",
             "curl -d '{\"token\": \"hunter2\"}' 'h?a=1&key=hunter2' last",
+            "a --password='$ab hunter2' last",
+            "a --password '$hunter2' last",
+            "a --password=$'hunter2' last",
+            "a --password=$'ab hunter2' last",
+            "a --password \"\\$ab hunter2\" last",
+            "PGPASSWORD=\\$ab\\ hunter2 last",
+            "mysql -p'$2y$10$ hunter2' last",
+            "curl 'h?token=$hunter2' h?key='`hunter2' last",
+            "curl -d '{\"token\": \"$hunter2\"}' last",
+            "psql 'host=h password=$hunter2' last",
         ] {
             let in_shell = |script: &str| styles.map(|quoted| format!("sh -c {}", quoted(script)));
             let once = in_shell(script);
@@ -553,6 +493,8 @@ mod tests {
             "a|--sort-key|b|--private-key|/k|--cookie|jar.txt|--skip-auth|c|BYPASS=1",
             "ffmpeg|-pass|1|https://h/?mail=a@b&token=",
             r#"sh|-c|curl "h?token=$T&key=$(cat f)" 'h?key=' 'x'"#,
+            r#"sh|-c|a --token "$token" --password="${p:-a b}"; sh -c 'mysql -p$pw'"#,
+            r#"ssh|h|mysql -p$MYSQL_PW; a --token="$(cat f)" "h?key=${key}""#,
             "mysql|-p|db",
             "pg_dump|--no-password|db",
             "a|--password-file=/p|token:refresh|PWD=/",

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use super::names::{Rules, is_name_char, is_secret_in_query};
+use super::script::Expansion;
 use crate::store::url::UrlParts;
 
 /// What precedes the secret part of the path in well-known URLs.
@@ -23,15 +24,17 @@ const WEBHOOKS: [&str; 9] = [
 pub(in crate::config) enum Syntax {
     /// One argument, as its program gets it.
     Word,
-    /// One word of a script, whose variables a shell has yet to expand.
+    /// One word of a script, which may still have quotes.
     WordInScript,
-    /// Words that a shell has yet to split and expand.
+    /// Words that a shell has yet to split.
     Script,
 }
 
-/// Returns a text with `***` in place of each secret.
-pub(super) fn mask(text: &str, syntax: Syntax) -> String {
-    replace(text, secrets(text, syntax))
+/// Returns a text with `***` in place of each secret. A variable is no secret.
+pub(super) fn mask(text: &str, syntax: Syntax, expansion: Expansion) -> String {
+    let mut secrets = secrets(text, syntax);
+    secrets.retain(|secret| !expansion.replaces(&text[secret.clone()]));
+    replace(text, secrets)
 }
 
 /// Masks the user in each `https://TOKEN@HOST`, which is how Git takes a token.
@@ -65,10 +68,7 @@ pub(in crate::config) fn secrets(text: &str, syntax: Syntax) -> Vec<Range<usize>
         .flat_map(|marker| ends_of(text, marker))
         .map(|start| value_at(text, start, syntax));
     let mut all = Vec::from_iter(named.chain(in_paths));
-    all.retain(|secret| {
-        let is_expanded = syntax != Syntax::Word && text[secret.start..].starts_with(['$', '`']);
-        !secret.is_empty() && !is_expanded
-    });
+    all.retain(|secret| !secret.is_empty());
     all.sort_by_key(|secret| secret.start);
     all
 }
