@@ -11,7 +11,7 @@ use nix::sys::statfs::{TMPFS_MAGIC, statfs};
 use nix::sys::statvfs::FsFlags;
 
 use super::access::why_unreadable;
-use super::masking::{Syntax, is_url, password_after, secrets};
+use super::masking::{is_url, password_after, secrets_in_word};
 use super::sourced::{ConfigError, invalid};
 use crate::store::url::{self, AFTER_SCHEME};
 use crate::store::{Address, Secret};
@@ -51,7 +51,7 @@ fn password(argument: &[u8]) -> Option<Range<usize>> {
     let offset = front.len() + AFTER_SCHEME.len();
     let span = password_after(front, &argument[offset..]);
     let span = span.map(|span| offset + span.start..offset + span.end);
-    let spans = span.into_iter().chain(secrets(text, Syntax::Word));
+    let spans = span.into_iter().chain(secrets_in_word(text));
     spans.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end))
 }
 

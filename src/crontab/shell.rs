@@ -1,17 +1,14 @@
 //! Splits a command into words and operators, as a POSIX shell does. It expands nothing.
 
-use std::iter::Peekable;
 use std::ops::Range;
-use std::str::CharIndices;
+
+use crate::system::shell::skip_substitution;
 
 /// Redirections and control operators, each before those that it begins with.
 const OPERATORS: [&str; 20] = [
     "&>>", "<<<", "&&", "||", "|&", "&>", ">>", ">&", ">|", "<<", "<&", "<>", ";;", ";", "|", "&",
     ">", "<", "(", ")",
 ];
-
-/// How deeply quotes and substitutions may be nested.
-const DEPTH_MAX: usize = 50;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ShellToken {
@@ -101,8 +98,6 @@ fn operator(text: &str) -> Option<(usize, String, TokenKind)> {
     Some((length, operator.to_owned(), kind))
 }
 
-type Letters<'a> = Peekable<CharIndices<'a>>;
-
 /// Reads the word at the beginning of a text. Returns its length, its value and its kind.
 fn word(text: &str) -> Option<(usize, String, TokenKind)> {
     let mut letters = text.char_indices().peekable();
@@ -134,42 +129,6 @@ fn word(text: &str) -> Option<(usize, String, TokenKind)> {
         }
     }
     quote.is_none().then_some((text.len(), value, kind))
-}
-
-/// Skips what follows a `$` or a backtick, if that begins a substitution.
-fn skip_substitution(first: char, letters: &mut Letters<'_>, depth: usize) -> Option<()> {
-    if first == '`' {
-        return skip_until('`', letters, depth);
-    }
-    let bracket = letters.next_if(|(_, next)| matches!(next, '(' | '{'));
-    match bracket {
-        Some((_, '(')) => skip_until(')', letters, depth),
-        Some(_) => skip_until('}', letters, depth),
-        None => Some(()),
-    }
-}
-
-/// Skips past `end`, and past all that is nested before it. Returns `None` if `end` does not come.
-fn skip_until(end: char, letters: &mut Letters<'_>, depth: usize) -> Option<()> {
-    let depth = depth + 1;
-    if depth > DEPTH_MAX {
-        return None;
-    }
-    loop {
-        // The order of the arms matters: within single quotes nothing is special, within backticks
-        // only a backslash, and within double quotes also a substitution.
-        match (end, letters.next()?.1) {
-            (_, letter) if letter == end => return Some(()),
-            ('\'', _) => {}
-            (_, '\\') => drop(letters.next()),
-            ('`', _) => {}
-            (_, first @ ('$' | '`')) => skip_substitution(first, letters, depth)?,
-            ('"', _) => {}
-            (_, quote @ ('\'' | '"')) => skip_until(quote, letters, depth)?,
-            (')', '(') => skip_until(')', letters, depth)?,
-            _ => {}
-        }
-    }
 }
 
 /// Quotes a text as one word. It adds no backslash, because crons differ in what they make of one.

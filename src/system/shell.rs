@@ -1,4 +1,12 @@
-//! Quoting for a shell.
+//! Quoting for a shell, and finding the end of what is quoted.
+
+use std::iter::Peekable;
+use std::str::CharIndices;
+
+/// How deeply quotes and substitutions may be nested.
+const DEPTH_MAX: usize = 50;
+
+type Letters<'a> = Peekable<CharIndices<'a>>;
 
 /// Quotes a word for a shell, if necessary.
 #[must_use]
@@ -29,4 +37,53 @@ pub(crate) fn words(line: &str) -> Vec<String> {
     }
     words.push(word);
     words
+}
+
+/// Returns the offset of the `end` of a quotation or a substitution, given the text after its
+/// beginning.
+pub(crate) fn find_end(end: char, text: &str) -> Option<usize> {
+    let mut letters = text.char_indices().peekable();
+    skip_until(end, &mut letters, 0)?;
+    let after = letters.peek().map_or(text.len(), |(at, _)| *at);
+    Some(after - end.len_utf8())
+}
+
+/// Skips what follows a `$` or a backtick, if that begins a substitution.
+pub(crate) fn skip_substitution(
+    first: char,
+    letters: &mut Letters<'_>,
+    depth: usize,
+) -> Option<()> {
+    if first == '`' {
+        return skip_until('`', letters, depth);
+    }
+    let bracket = letters.next_if(|(_, next)| matches!(next, '(' | '{'));
+    match bracket {
+        Some((_, '(')) => skip_until(')', letters, depth),
+        Some(_) => skip_until('}', letters, depth),
+        None => Some(()),
+    }
+}
+
+/// Skips past `end`, and past all that is nested before it. Returns `None` if `end` does not come.
+fn skip_until(end: char, letters: &mut Letters<'_>, depth: usize) -> Option<()> {
+    let depth = depth + 1;
+    if depth > DEPTH_MAX {
+        return None;
+    }
+    loop {
+        // The order of the arms matters: within single quotes nothing is special, within backticks
+        // only a backslash, and within double quotes also a substitution.
+        match (end, letters.next()?.1) {
+            (_, letter) if letter == end => return Some(()),
+            ('\'', _) => {}
+            (_, '\\') => drop(letters.next()),
+            ('`', _) => {}
+            (_, first @ ('$' | '`')) => skip_substitution(first, letters, depth)?,
+            ('"', _) => {}
+            (_, quote @ ('\'' | '"')) => skip_until(quote, letters, depth)?,
+            (')', '(') => skip_until(')', letters, depth)?,
+            _ => {}
+        }
+    }
 }

@@ -2,9 +2,8 @@
 
 use std::ops::Range;
 
+use super::Secrets;
 use super::names::{Rules, is_name_char, is_secret_in_query};
-use super::script::Expansion;
-use crate::store::url::UrlParts;
 
 /// What precedes the secret part of the path in well-known URLs.
 const WEBHOOKS: [&str; 9] = [
@@ -21,62 +20,36 @@ const WEBHOOKS: [&str; 9] = [
 
 /// How a text is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::config) enum Syntax {
+enum Syntax {
     /// One argument, as its program gets it.
     Word,
-    /// One word of a script, which may still have quotes.
-    WordInScript,
     /// Words that a shell has yet to split.
     Script,
 }
 
-/// Returns a text with `***` in place of each secret. A variable is no secret.
-pub(super) fn mask(text: &str, syntax: Syntax, expansion: Expansion) -> String {
-    let mut secrets = secrets(text, syntax);
-    secrets.retain(|secret| !expansion.replaces(&text[secret.clone()]));
-    replace(text, secrets)
+/// Returns the secrets in one argument, as its program gets it.
+pub(in crate::config) fn secrets_in_word(word: &str) -> Secrets {
+    secrets(word, Syntax::Word, |_| true)
 }
 
-/// Masks the user in each `https://TOKEN@HOST`, which is how Git takes a token.
-pub(super) fn mask_token_logins(text: &str) -> String {
-    let starts = ["http://", "https://"].into_iter();
-    let starts = starts.flat_map(|scheme| ends_of(text, scheme));
-    let mut tokens = Vec::from_iter(starts.filter_map(|start| token_as_login(text, start)));
-    tokens.sort_by_key(|token| token.start);
-    replace(text, tokens)
+/// Returns the secrets in a script. `is_searched` selects them by the offset of what announces
+/// them, such as the `=`.
+pub(super) fn secrets_in_script(script: &str, is_searched: impl Fn(usize) -> bool) -> Secrets {
+    secrets(script, Syntax::Script, is_searched)
 }
 
-fn replace(text: &str, secrets: Vec<Range<usize>>) -> String {
-    let mut shown = String::new();
-    let mut copied_until = 0;
-    for secret in secrets {
-        if secret.start >= copied_until {
-            shown.extend([&text[copied_until..secret.start], "***"]);
-        }
-        copied_until = copied_until.max(secret.end);
-    }
-    shown + &text[copied_until..]
-}
-
-/// Returns where the secrets are, in order. They may overlap.
-pub(in crate::config) fn secrets(text: &str, syntax: Syntax) -> Vec<Range<usize>> {
+fn secrets(text: &str, syntax: Syntax, is_searched: impl Fn(usize) -> bool) -> Secrets {
     let named = text
         .match_indices(['=', ':'])
+        .filter(|&(at, _)| is_searched(at))
         .filter_map(|(at, _)| named_value(text, at, syntax));
     let in_paths = WEBHOOKS
         .iter()
-        .flat_map(|marker| ends_of(text, marker))
-        .map(|start| value_at(text, start, syntax));
-    let mut all = Vec::from_iter(named.chain(in_paths));
-    all.retain(|secret| !secret.is_empty());
-    all.sort_by_key(|secret| secret.start);
-    all
-}
-
-/// Returns the offset behind each occurrence of `marker`.
-fn ends_of(text: &str, marker: &str) -> impl Iterator<Item = usize> {
-    let found = text.match_indices(marker);
-    found.map(|(at, marker)| at + marker.len())
+        .flat_map(|marker| text.match_indices(marker))
+        .filter(|&(at, _)| is_searched(at))
+        .map(|(at, marker)| value_at(text, at + marker.len(), syntax));
+    let all = named.chain(in_paths);
+    all.filter(|secret| !secret.is_empty()).collect()
 }
 
 /// Returns the value of `NAME=VALUE` or `"NAME": "VALUE"` if it is a secret. The separator is `at`
@@ -122,19 +95,9 @@ fn value_at(text: &str, start: usize, syntax: Syntax) -> Range<usize> {
         };
     }
     let ends_value = |letter: char| {
-        let ends_word = syntax != Syntax::Word && is_quote(letter);
-        let ends_command = syntax == Syntax::Script && ";|)<>`".contains(letter);
-        letter == '&' || letter.is_whitespace() || ends_word || ends_command
+        let ends_word = syntax == Syntax::Script && (is_quote(letter) || ";|)<>`".contains(letter));
+        letter == '&' || letter.is_whitespace() || ends_word
     };
     let value = rest.split(ends_value).next().unwrap_or_default();
     start..start + value.trim_end_matches('\\').len()
-}
-
-/// Returns the user of the URL whose login would begin at `start`, if it has no real password.
-fn token_as_login(text: &str, start: usize) -> Option<Range<usize>> {
-    let url = UrlParts::of(text[start..].split_whitespace().next()?);
-    let user = url.user();
-    let has_no_password = matches!(url.password(), None | Some("" | "x-oauth-basic"));
-    let is_token = has_no_password && !user.is_empty() && user.chars().all(is_name_char);
-    (is_token && text[start..].starts_with(user)).then(|| start..start + user.len())
 }

@@ -1,17 +1,19 @@
-//! Finds the passwords in the logins of URLs. Pure.
+//! Finds the passwords and tokens in the logins of URLs. Pure.
 
 use std::ops::Range;
 
+use super::Secrets;
+use super::names::is_name_char;
 use crate::store::Address;
-use crate::store::url::{self, AFTER_SCHEME};
+use crate::store::url::{self, UrlParts};
 
-/// Hides the passwords in URLs.
-pub(super) fn without_logins(argument: &str) -> String {
-    let mut shown = String::new();
+/// Returns the passwords in URLs.
+pub(super) fn passwords(argument: &str) -> Secrets {
+    let mut passwords = Vec::new();
     let mut rest = argument;
     while let Some((front, after)) = url::split_scheme(rest) {
         // A password may contain spaces if the URL is the whole argument, and quotes anywhere.
-        let is_whole_argument = shown.is_empty() && is_url(front);
+        let is_whole_argument = rest.len() == argument.len() && is_url(front);
         let (url, behind) = if is_whole_argument {
             (after, "")
         } else {
@@ -22,14 +24,29 @@ pub(super) fn without_logins(argument: &str) -> String {
         } else {
             before_closing_quote(url)
         };
-        shown.extend([front, AFTER_SCHEME]);
-        match password_after(front, searched.as_bytes()) {
-            Some(span) => shown.extend([&url[..span.start], "***", &url[span.end..]]),
-            None => shown.push_str(url),
-        }
+        let offset = argument.len() - after.len();
+        let span = password_after(front, searched.as_bytes());
+        passwords.extend(span.map(|span| offset + span.start..offset + span.end));
         rest = behind;
     }
-    shown + rest
+    passwords
+}
+
+/// Returns the user of each `https://TOKEN@HOST`, which is how Git takes a token.
+pub(super) fn tokens(text: &str) -> Secrets {
+    let schemes = ["http://", "https://"].into_iter();
+    let found = schemes.flat_map(|scheme| text.match_indices(scheme));
+    let tokens = found.filter_map(|(at, scheme)| token_as_login(text, at + scheme.len()));
+    tokens.collect()
+}
+
+/// Returns the user of the URL whose login would begin at `start`, if it has no real password.
+fn token_as_login(text: &str, start: usize) -> Option<Range<usize>> {
+    let url = UrlParts::of(text[start..].split_whitespace().next()?);
+    let user = url.user();
+    let has_no_password = matches!(url.password(), None | Some("" | "x-oauth-basic"));
+    let is_token = has_no_password && !user.is_empty() && user.chars().all(is_name_char);
+    (is_token && text[start..].starts_with(user)).then(|| start..start + user.len())
 }
 
 fn split_first_word(text: &str) -> (&str, &str) {

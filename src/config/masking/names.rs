@@ -1,10 +1,9 @@
 //! Which names and options stand for a secret. Pure.
 
 /// What a masker knows.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Rules {
     /// For all that is stored or shown.
-    #[default]
     Current,
     /// For the checksums that identify a job. Hosts of all versions compare these, so the rules
     /// stay those of version 0.2.1.
@@ -99,6 +98,12 @@ const CONVENTIONS: [(&str, Convention); 8] = [
 ];
 
 impl Rules {
+    /// Returns whether a word is an option, and not a password that begins with a dash.
+    pub(super) fn is_option(self, word: &str) -> bool {
+        let name = word.split('=').next().unwrap_or_default();
+        word.starts_with('-') && (self == Self::ForJobIds || name.chars().all(is_name_char))
+    }
+
     /// Returns whether an option, variable or header of this name makes its value a secret.
     pub(super) fn is_secret(self, name: &str, value: &str) -> bool {
         let name = name.to_ascii_lowercase();

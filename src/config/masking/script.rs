@@ -1,111 +1,218 @@
-//! Reads a shell script as far as masking needs to: its words, its quotes and its variables. Pure.
+//! Reads a shell script as far as masking needs to: its words, quotes and variables. Pure.
 //!
-//! It accepts any text, because a command may have been cut, and a message has apostrophes.
+//! It accepts any text, because a command may have been cut, and a message has apostrophes. A quote
+//! or a substitution that is never closed is a letter like any other.
 
-use super::names::Rules;
+use std::mem;
+use std::ops::Range;
 
-/// Whether a shell will replace the variables and substitutions in a text.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Expansion {
-    /// The text reaches its program as it is, so a `$` is a letter like any other.
-    #[default]
-    Never,
-    /// The text is an argument with spaces: a script for `ssh`, perhaps, but perhaps JSON.
-    Possible,
-    Certain,
+use crate::system::shell;
+
+/// A script and its parts. All offsets count bytes in its text, and all lists are in order.
+#[derive(Default)]
+pub(super) struct Script {
+    pub commands: Vec<Vec<Word>>,
+    /// The scripts within `$(…)` and backticks.
+    pub substitutions: Vec<Range<usize>>,
+    /// Where the shell expands a variable or a substitution.
+    expansions: Vec<usize>,
+    quotations: Vec<Range<usize>>,
 }
 
-impl Expansion {
-    /// Returns whether a value only names the place of a secret, as `$TOKEN` and `$(cat file)` do.
-    pub(super) fn replaces(self, value: &str) -> bool {
-        let value = value.trim_matches('"');
-        let is_usual_name = |name: &str| {
-            name.chars()
-                .all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_')
+/// A word of a script.
+#[derive(Default)]
+pub(super) struct Word {
+    /// The word without its quotes. A single `$` stands for a whole substitution.
+    pub value: String,
+    /// Where each byte of the value comes from.
+    origins: Vec<Origin>,
+    end: usize,
+}
+
+#[derive(Clone)]
+struct Origin {
+    /// The letter, with the backslash that escapes it.
+    span: Range<usize>,
+    /// Where the quotation begins that encloses it.
+    quotation: Option<usize>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Quoting {
+    Bare,
+    Single,
+    Double,
+    /// Bash's `$'…'`.
+    DollarSingle,
+}
+
+impl Script {
+    pub(super) fn read(text: &str) -> Self {
+        let mut script = Self::default();
+        let mut command = Vec::new();
+        let mut at = 0;
+        while let Some(letter) = text[at..].chars().next() {
+            if is_separator(letter) {
+                if ends_command(text, at) {
+                    script.commands.push(mem::take(&mut command));
+                }
+                at += letter.len_utf8();
+            } else {
+                let word = script.read_word(text, at);
+                at = word.end;
+                command.push(word);
+            }
+        }
+        script.commands.push(command);
+        script
+    }
+
+    /// Returns whether a variable or a substitution begins at this offset.
+    pub(super) fn expands_at(&self, at: usize) -> bool {
+        self.expansions.binary_search(&at).is_ok()
+    }
+
+    /// Returns whether this offset is outside of all quotations and substitutions.
+    pub(super) fn is_bare_at(&self, at: usize) -> bool {
+        let encloses = |spans: &[Range<usize>]| {
+            let next = spans.get(spans.partition_point(|span| span.end <= at));
+            next.is_some_and(|span| span.contains(&at))
         };
-        match (self, value.strip_prefix('$')) {
-            (Self::Never, _) => false,
-            (_, None) => value.starts_with('`'),
-            (Self::Possible, Some(rest)) => rest.starts_with(['(', '{']) || is_usual_name(rest),
-            (Self::Certain, Some(_)) => true,
+        !encloses(&self.quotations) && !encloses(&self.substitutions)
+    }
+
+    fn read_word(&mut self, text: &str, mut at: usize) -> Word {
+        let mut word = Word::default();
+        while text[at..].starts_with(|letter| !is_separator(letter)) {
+            let Some((quoting, inside)) = quotation(text, at) else {
+                let (letter, span) = self.read_letter(text, at, Quoting::Bare);
+                at = word.push(letter, span, None);
+                continue;
+            };
+            let start = mem::replace(&mut at, inside.start);
+            while at < inside.end {
+                let (letter, span) = self.read_letter(&text[..inside.end], at, quoting);
+                at = word.push(letter, span, Some(start));
+            }
+            at = inside.end + 1;
+            self.quotations.push(start..at);
+        }
+        word.end = at;
+        word
+    }
+
+    /// Returns the letter that the text at this offset stands for, and all that it is written with.
+    fn read_letter(&mut self, text: &str, at: usize, quoting: Quoting) -> (char, Range<usize>) {
+        let mut letters = text[at..].chars();
+        let letter = letters.next().unwrap_or_default();
+        let end = at + letter.len_utf8();
+        let expands = matches!(quoting, Quoting::Bare | Quoting::Double);
+        if expands && let Some(inside) = substitution(text, at) {
+            let span = at..inside.end + 1;
+            self.expansions.push(at);
+            self.substitutions.push(inside);
+            return ('$', span);
+        }
+        match (letter, letters.next()) {
+            ('\\', Some(next)) if quoting.escapes(next) => (next, at..end + next.len_utf8()),
+            ('$', Some(next))
+                if expands && (next.is_ascii_alphanumeric() || "_{".contains(next)) =>
+            {
+                self.expansions.push(at);
+                (letter, at..end)
+            }
+            _ => (letter, at..end),
         }
     }
-}
-
-/// A word of a script, as a shell reads it.
-pub(super) struct Word {
-    /// The word without its quotes.
-    pub value: String,
-    /// Whether quotes or a backslash keep the shell from expanding a `$` or a backtick.
-    pub prevents_expansion: bool,
-    /// Whether it has spaces, and is not simply enclosed in one pair of quotes. Examples are
-    /// `--header='A: b'`, and a script that has quotes and is quoted for `sh -c`.
-    pub has_nested_quotes: bool,
 }
 
 impl Word {
-    pub(super) fn read(written: &str) -> Self {
-        let expands = |letter: char| matches!(letter, '$' | '`');
-        let mut value = String::new();
-        let mut prevents_expansion = false;
-        let mut quote = None;
-        let mut letters = written.chars().peekable();
-        while let Some(letter) = letters.next() {
-            match (quote, letter) {
-                (None, '\'' | '"') => quote = Some(letter),
-                (Some(open), _) if letter == open => quote = None,
-                (None | Some('"'), '\\') => {
-                    let escaped =
-                        letters.next_if(|&c| quote.is_none() || expands(c) || "\"\\".contains(c));
-                    prevents_expansion |= escaped.is_some_and(expands);
-                    value.push(escaped.unwrap_or(letter));
-                }
-                // To Bash, `$'…'` is another kind of quote.
-                (None, '$') if letters.peek() == Some(&'\'') => prevents_expansion = true,
-                _ => {
-                    prevents_expansion |= quote == Some('\'') && expands(letter);
-                    value.push(letter);
-                }
-            }
-        }
-        let is_enclosed = written.get(1..written.len().saturating_sub(1)) == Some(&value);
-        let has_spaces = value.contains(char::is_whitespace);
-        Self {
-            value,
-            prevents_expansion,
-            has_nested_quotes: has_spaces && quote.is_none() && !is_enclosed,
+    /// Appends a letter, and returns the offset behind it.
+    fn push(&mut self, letter: char, span: Range<usize>, quotation: Option<usize>) -> usize {
+        let end = span.end;
+        self.value.push(letter);
+        self.origins
+            .resize(self.value.len(), Origin { span, quotation });
+        end
+    }
+
+    /// Returns the offset in the script from which a byte of the value comes.
+    pub(super) fn origin(&self, at: usize) -> usize {
+        self.origins[at].span.start
+    }
+
+    /// Returns the span of the script that stands for a part of the value, which must not be empty.
+    /// If the part is the rest of the word, as in `--password='a b'`, its own quotes belong to it.
+    pub(super) fn span_of(&self, part: &Range<usize>) -> Range<usize> {
+        let (first, last) = (&self.origins[part.start], &self.origins[part.end - 1]);
+        let is_rest = part.end == self.value.len();
+        let opens_quotation = self.origins[..part.start]
+            .last()
+            .is_some_and(|before| before.quotation != first.quotation);
+        match first.quotation {
+            Some(start) if is_rest && opens_quotation => start..self.end,
+            None if is_rest => first.span.start..self.end,
+            _ => first.span.start..last.span.end,
         }
     }
 }
 
-pub(super) fn is_separator(c: char) -> bool {
-    c.is_whitespace() || ";|&()<>`".contains(c)
-}
-
-/// Returns the length of the first word of a script. A quote that is never closed is a letter.
-pub(super) fn word_length(script: &str, rules: Rules) -> usize {
-    let mut end = 0;
-    while let Some(next) = script[end..].chars().next().filter(|&c| !is_separator(c)) {
-        end += next.len_utf8();
-        end += match next {
-            '"' if matches!(rules, Rules::Current) => through_double_quote(&script[end..]),
-            '\'' | '"' => script[end..].find(next).map_or(0, |at| at + 1),
-            '\\' => script[end..].chars().next().map_or(0, char::len_utf8),
-            _ => 0,
-        };
+impl Quoting {
+    /// Returns whether a backslash escapes this letter.
+    fn escapes(self, letter: char) -> bool {
+        match self {
+            Self::Bare | Self::DollarSingle => true,
+            Self::Single => false,
+            Self::Double => "\"\\$`".contains(letter),
+        }
     }
-    end
 }
 
-/// Returns the length of a text up to and including its first `"` that is not escaped, or 0.
-fn through_double_quote(text: &str) -> usize {
+fn is_separator(letter: char) -> bool {
+    letter.is_whitespace() || ";|&()<>".contains(letter)
+}
+
+/// Returns whether the separator at this offset ends a command. The `&` of `2>&1` does not.
+fn ends_command(text: &str, at: usize) -> bool {
+    let (before, rest) = text.split_at(at);
+    let is_redirection = before.ends_with(['<', '>']) || rest.starts_with("&>");
+    rest.starts_with([';', '|', '&', '\n']) && !is_redirection
+}
+
+/// Returns the kind and the inside of the quotation that begins at this offset.
+fn quotation(text: &str, at: usize) -> Option<(Quoting, Range<usize>)> {
+    let (quoting, start) = match text.as_bytes()[at..] {
+        [b'\'', ..] => (Quoting::Single, at + 1),
+        [b'"', ..] => (Quoting::Double, at + 1),
+        [b'$', b'\'', ..] => (Quoting::DollarSingle, at + 2),
+        _ => return None,
+    };
+    let rest = &text[start..];
+    let length = match quoting {
+        Quoting::Double => shell::find_end('"', rest).or_else(|| find_unescaped('"', rest)),
+        Quoting::DollarSingle => find_unescaped('\'', rest),
+        Quoting::Single | Quoting::Bare => rest.find('\''),
+    };
+    Some((quoting, start..start + length?))
+}
+
+fn find_unescaped(quote: char, text: &str) -> Option<usize> {
     let mut letters = text.char_indices();
-    while let Some((at, letter)) = letters.next() {
-        match letter {
-            '"' => return at + 1,
-            '\\' => _ = letters.next(),
+    loop {
+        match letters.next()? {
+            (at, letter) if letter == quote => return Some(at),
+            (_, '\\') => drop(letters.next()),
             _ => {}
         }
     }
-    0
+}
+
+/// Returns the inside of the substitution that begins at this offset.
+fn substitution(text: &str, at: usize) -> Option<Range<usize>> {
+    let (end, start) = match text.as_bytes()[at..] {
+        [b'`', ..] => ('`', at + 1),
+        [b'$', b'(', ..] => (')', at + 2),
+        _ => return None,
+    };
+    Some(start..start + shell::find_end(end, &text[start..])?)
 }

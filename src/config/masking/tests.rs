@@ -1,0 +1,255 @@
+use super::*;
+
+fn masked_by(mask: fn(&[String]) -> Vec<String>, words: &[&str]) -> String {
+    mask(&Vec::from_iter(words.iter().map(|&word| word.to_owned()))).join("|")
+}
+
+fn masked(words: &[&str]) -> String {
+    masked_by(mask, words)
+}
+
+#[test]
+fn usual_forms_of_passwords_are_masked() {
+    for (command, stored) in [
+        (
+            "/bin/mysqldump|-uroot|-pX|db",
+            "/bin/mysqldump|-uroot|-p***|db",
+        ),
+        ("docker|exec|c|mariadb|-pX", "docker|exec|c|mariadb|-p***"),
+        (
+            "a|--password=X Y|--api-key|X",
+            "a|--password=***|--api-key|***",
+        ),
+        (
+            "env|PGPASSWORD=X|MYSQL_PWD=X",
+            "env|PGPASSWORD=***|MYSQL_PWD=***",
+        ),
+        ("a|--env=DB_PASS=X", "a|--env=DB_PASS=***"),
+        ("a|-H|Authorization: Bearer X", "a|-H|Authorization: ***"),
+        ("a|--header=X-Api-Key: X", "a|--header=X-Api-Key: ***"),
+        ("curl|-u|me:X", "curl|-u|me:***"),
+        ("redis-cli|-a|X|save", "redis-cli|-a|***|save"),
+        ("a|--uri=pg://u:it's@h/d", "a|--uri=pg://u:***@h/d"),
+        (
+            "psql|host=h password=X port=1",
+            "psql|host=h password=*** port=1",
+        ),
+        (
+            "sh|-c|PGPASSWORD='X Y' a; mysql -pX",
+            "sh|-c|PGPASSWORD=*** a; mysql -p***",
+        ),
+        (
+            r#"sh|-c|ssh h "curl -H 'Authorization: X' u""#,
+            r#"sh|-c|ssh h "curl -H 'Authorization: ***' u""#,
+        ),
+    ] {
+        assert_eq!(masked(&Vec::from_iter(command.split('|'))), stored);
+    }
+}
+
+/// Commands with a secret `X`, and what is stored of them.
+const NEWER_FORMS: [(&str, &str); 26] = [
+    (
+        "curl|http://h/?a=1&token=X&b=2",
+        "curl|http://h/?a=1&token=***&b=2",
+    ),
+    ("wget|h/cron.php?cron_key=X", "wget|h/cron.php?cron_key=***"),
+    ("a|http://h/?key=X&Sig=X;X", "a|http://h/?key=***&Sig=***"),
+    (
+        "sh|-c|a 'h?key=X;X' h?pw=X\\&b; c",
+        "sh|-c|a 'h?key=***' h?pw=***\\&b; c",
+    ),
+    ("curl|-d|a=1&user[pass]=X", "curl|-d|a=1&user[pass]=***"),
+    (
+        r#"a|{"api_key": "X X","b":1}"#,
+        r#"a|{"api_key": "***","b":1}"#,
+    ),
+    (
+        r#"sh|-c|a "{\"token\":\"X\"}""#,
+        r#"sh|-c|a "{\"token\":\"***\"}""#,
+    ),
+    ("env|SSHPASS=X X|CF_Key=X", "env|SSHPASS=***|CF_Key=***"),
+    ("env|STORAGE_KEY=/X+X==", "env|STORAGE_KEY=***"),
+    (
+        "a|--access-key|X|-token|XX",
+        "a|--access-key|***|-token|***",
+    ),
+    ("a|-H|Cookie: id=X", "a|-H|Cookie: ***"),
+    ("curl|-sSu|me:X|-ume:X", "curl|-sSu|me:***|-ume:***"),
+    ("git|pull|https://X@h/a@b", "git|pull|https://***@h/a@b"),
+    (
+        "a|https://hooks.slack.com/services/X/X",
+        "a|https://hooks.slack.com/***",
+    ),
+    ("a|-password|XX|-pw|XX", "a|-password|***|-pw|***"),
+    ("zip|-rP|X|a.zip", "zip|-rP|***|a.zip"),
+    ("curl|-sume:X|--user=X:", "curl|-sume:***|--user=***"),
+    ("sqlplus|me/X@//db:1/a", "sqlplus|me/***"),
+    (r"sh|-c|a h\?token\=X", r"sh|-c|a h\?token\=***"),
+    ("a|h?a=1&amp;key=X'X", "a|h?a=1&amp;key=***"),
+    ("lftp|-u|me,X|h", "lftp|-u|me,***|h"),
+    ("smbclient|-Ume%X", "smbclient|-Ume%***"),
+    ("zip|-P|X|a.zip", "zip|-P|***|a.zip"),
+    ("openssl|enc|-pass|pass:X", "openssl|enc|-pass|pass:***"),
+    ("sqlplus|-s|me/X@db|@a.sql", "sqlplus|-s|me/***|@a.sql"),
+    ("mount|-o|user=me,pass=X", "mount|-o|user=me,pass=***"),
+];
+
+#[test]
+fn secrets_in_urls_forms_and_more_programs_are_masked() {
+    for (command, stored) in NEWER_FORMS {
+        assert_eq!(masked(&Vec::from_iter(command.split('|'))), stored);
+    }
+}
+
+#[test]
+fn what_an_earlier_version_stored_is_masked_when_shown() {
+    let quoted = |words: &str| Vec::from_iter(words.split('|').map(shell::quote)).join(" ");
+    for (command, masked) in NEWER_FORMS {
+        assert_eq!(shown_command(&quoted(command)), quoted(masked));
+        assert_eq!(shown_command(&quoted(masked)), quoted(masked));
+    }
+    assert_eq!(shown_command("a 'h?token=X…"), "a 'h?token=***'");
+    assert_eq!(shown_command("a 'b c…"), "a 'b c…");
+}
+
+#[test]
+fn job_ids_do_not_depend_on_the_newer_forms() {
+    for (command, _) in NEWER_FORMS {
+        let words = Vec::from_iter(command.split('|'));
+        assert_eq!(masked_by(mask_for_job_id, &words), command);
+    }
+}
+
+#[test]
+fn job_ids_take_any_leading_dollar_in_a_script_for_a_variable() {
+    let script = "a --password '$ab c' && psql 'host=h password=$ab'";
+    let words = ["sh", "-c", script];
+    assert_eq!(masked_by(mask_for_job_id, &words), words.join("|"));
+}
+
+#[test]
+fn a_secret_is_masked_however_often_its_script_is_quoted() {
+    let styles: [fn(&str) -> String; 3] = [
+        shell::quote,
+        |script| format!("'{}'", script.replace('\'', r#"'"'"'"#)),
+        |script| {
+            let escaped = script.replace('\\', r"\\").replace('"', "\\\"");
+            format!("\"{}\"", escaped.replace('$', r"\$").replace('`', r"\`"))
+        },
+    ];
+    for script in [
+        "curl -H 'Authorization: Bearer hunter2' last",
+        "curl -H \"X-Api-Key: hunter2\" last",
+        "wget --header='Authorization: Bearer hunter2' last",
+        "cd /opt && PGPASSWORD='ab;hunter2' last",
+        "a --password='ab(hunter2' | last",
+        "a --password \"it's hunter2\" | last",
+        "curl -d '{\"token\": \"hunter2\"}' 'h?a=1&key=hunter2' last",
+        "a --password='$ab hunter2' last",
+        "a --password '$hunter2' last",
+        "a --password=$'hunter2' last",
+        "a --password=$'ab hunter2' last",
+        "a --password \"\\$ab hunter2\" last",
+        "PGPASSWORD=\\$ab\\ hunter2 last",
+        "mysql -p'$2y$10$ hunter2' last",
+        "curl 'h?token=$hunter2' h?key='`hunter2' last",
+        "curl -d '{\"token\": \"$hunter2\"}' last",
+        "psql 'host=h password=$hunter2' last",
+        "psql 'host=h password=`hunter2' last",
+        r"PGPASSWORD=$'ab\'c hunter2' last",
+        "a --password '-ab hunter2' last",
+        "wget -c --password='ab hunter2' last",
+        "wget -c '--header=Authorization: Bearer hunter2' last",
+        "mysqldump -c -phunter2 last",
+        "mysqldump 2>&1 -phunter2 last",
+        "curl -d t=$(date | cut -c1) -u me:hunter2 last",
+        r#"R="$(curl -H "Authorization: Bearer hunter2" last)""#,
+        r#"R="$(mysql -e "select 1" -phunter2 last)""#,
+        r#"V="$(cut -d'"' -f2 f)"; mysql -p'hunter2' last"#,
+        r#"echo "`mysql -p'a" hunter2' last`""#,
+        "rsync --rsh='sshpass -p hunter2 ssh' last",
+        "GIT_SSH_COMMAND='sshpass -p hunter2 ssh' last",
+    ] {
+        let in_shell = |script: &str| styles.map(|quoted| format!("sh -c {}", quoted(script)));
+        let once = in_shell(script);
+        let twice = once.iter().flat_map(|line| in_shell(line));
+        for line in twice.chain(once.clone()).chain([script.to_owned()]) {
+            for shown in [without_passwords(&line), masked(&["sh", "-c", &line])] {
+                assert!(!shown.contains("hunter2"), "{line} is shown as {shown}");
+                assert!(shown.contains("last"), "{line} is shown as {shown}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_script_keeps_its_quotes_around_a_masked_secret() {
+    for script in [
+        r#"R="$(mysql -pX -e "select 1")"; a "$R""#,
+        r#"a --header='Authorization: X' --password "X" b"#,
+        r#"sh -c 'curl -H '\''Authorization: X'\'' b'"#,
+        r#"ssh h "curl -d \"{\\\"token\\\": \\\"X\\\"}\" b""#,
+    ] {
+        assert_eq!(without_passwords(script), script.replace('X', "***"));
+    }
+}
+
+#[test]
+fn other_words_stay() {
+    for command in [
+        "mkdir|-pv|a",
+        "openssl|req|-key|a.key|-keyout|b|-passin|file:c",
+        "curl|--anyauth|https://h/|--cookie|a.jar|--auth|basic",
+        "rman|target|/|cmdfile=scripts/a.rcv|@scripts/b",
+        "a|--private-key|id_rsa|--default-key|me@h|--routing-key|b|--credentials|c/d.ini",
+        "rsync|/srv/zip|-P|h:a",
+        "dblock|run|--key|k|--key=k|DBLOCK_KEY=k|--url=mysql://h/d?ssl-key=k",
+        "a|--sort-key|b|--private-key|/k|--cookie|jar.txt|--skip-auth|c|BYPASS=1",
+        "ffmpeg|-pass|1|https://h/?mail=a@b&token=",
+        r#"sh|-c|curl "h?token=$T&key=$(cat f)" 'h?key=' 'x'"#,
+        r#"sh|-c|a --token "$token" --password="${p:-a b}"; sh -c 'mysql -p$pw'"#,
+        r#"ssh|h|mysql -p$MYSQL_PW; a --token="$(cat f)" "h?key=${key}""#,
+        r#"sh|-c|a '{"token":"'$TOKEN'"}' '{"token": "'"$token"'"}' 'h?key='"$key""#,
+        r#"ssh|h|curl "https://hc-ping.com/$UUID/fail""#,
+        "mysql|-p|db",
+        "pg_dump|--no-password|db",
+        "a|--password-file=/p|token:refresh|PWD=/",
+        "sh|-c|mysql db; mkdir -pv a",
+        r#"sh|-c|a --token="$DBLOCK_TOKEN" it's é"#,
+    ] {
+        assert_eq!(masked(&Vec::from_iter(command.split('|'))), command);
+    }
+}
+
+#[test]
+fn stored_commands_have_no_passwords() {
+    for (argument, stored) in [
+        ("mysql://u:p w@x@h/d", "mysql://u:***@h/d"),
+        ("--url=mysql://u:p@h/d", "--url=mysql://u:***@h/d"),
+        (
+            "dblock run --url 'mysql://u:p@h/d' -k k -- mail a@b",
+            "dblock run --url 'mysql://u:***@h/d' -k k -- mail a@b",
+        ),
+        ("mysql://u@h:3306/d", "mysql://u@h:3306/d"),
+        (
+            "redis-cli -u redis://p@h ping",
+            "redis-cli -u redis://***@h ping",
+        ),
+        ("mysql://u@h/d?pwd=p@w", "mysql://u@h/d?pwd=***"),
+        ("https://X:x-oauth-basic@h/", "https://***:***@h/"),
+        ("https://X:@h/", "https://***:@h/"),
+        ("https://u:p@h/", "https://u:***@h/"),
+        (
+            "curl rediss://:p@h ftp://a:b@c",
+            "curl rediss://:***@h ftp://a:***@c",
+        ),
+        ("DBLOCK_PASSWORD=a b", "DBLOCK_PASSWORD=***"),
+        (
+            "cd x; DBLOCK_PASSWORD='a b' dblock",
+            "cd x; DBLOCK_PASSWORD=*** dblock",
+        ),
+    ] {
+        assert_eq!(masked(&[argument]), stored);
+    }
+}
