@@ -483,6 +483,20 @@ fn terminal_shows_progress() {
     first.wait().code(76).says(&["revoked by "]);
 }
 
+#[test]
+fn a_lock_with_another_holder_is_not_called_free() {
+    let store = TestStore::embedded();
+    let options = ["--ttl", "3s", "--slots", "2"];
+    let _holders = [0, 1].map(|_| hold(&store, "k", &options, "echo $$; exec sleep 60"));
+    let mut terminal = Terminal::with(&store, DASH);
+    terminal.line("dblock force-release k --slot 1 --yes");
+    terminal.expect("stopped; nobody is waiting");
+    terminal.prompt();
+    assert_eq!(terminal.status(), 0);
+    terminal.exit();
+    assert_eq!(store.rows("k").len(), 1);
+}
+
 /// Holders come and go, and are revoked continually.
 #[test]
 fn under_load_no_two_run_at_once() {
