@@ -29,7 +29,7 @@ pub(super) fn explain(error: clap::Error, args: &[OsString]) -> Exit {
     if command == Some("crontab") {
         pass_through(args);
     }
-    let line = in_one_line(&error, command);
+    let line = in_one_line(&error, args, command);
     Console::default().warn(&redacted(&config::without_passwords(&line)));
     Status::Usage.into()
 }
@@ -49,8 +49,11 @@ fn subcommand(args: &[OsString]) -> Option<&str> {
 }
 
 /// Returns the first paragraph of clap's message, with a tip and a pointer to the help.
-fn in_one_line(error: &clap::Error, command: Option<&str>) -> String {
-    let text = error.to_string();
+fn in_one_line(error: &clap::Error, args: &[OsString], command: Option<&str>) -> String {
+    // clap puts quotes around an argument, which would be confused with the argument's own.
+    let mask = |text: String, word: &str| text.replace(word, &config::without_passwords(word));
+    let words = args.iter().filter_map(|word| word.to_str());
+    let text = words.fold(error.to_string(), mask);
     let paragraph = text.split("\n\n").next().unwrap_or_default();
     let words = paragraph.trim_start_matches("error: ").split_whitespace();
     let mistake = Vec::from_iter(words).join(" ");

@@ -16,7 +16,7 @@ mod tests;
 use std::ops::Range;
 
 use self::arguments::Arguments;
-use self::names::{Rules, is_name_char};
+use self::names::is_name_char;
 use self::script::Script;
 use crate::system::shell;
 
@@ -40,7 +40,7 @@ enum Certainty {
 
 /// Returns the words of a command with `***` in place of each secret.
 pub(super) fn mask(words: &[String]) -> Vec<String> {
-    let secrets = in_command(words.iter().map(String::as_str), 0);
+    let secrets = in_command(words.iter().map(|word| (&**word, &**word)), 0);
     let masked = words.iter().zip(secrets);
     masked
         .map(|(word, secrets)| replace(word, secrets))
@@ -77,12 +77,13 @@ fn replace(text: &str, mut secrets: Secrets) -> String {
     shown + &text[copied_until..]
 }
 
-/// Returns the secrets in each word of a command. `depth` is the number of scripts around it.
-fn in_command<'a>(words: impl Iterator<Item = &'a str>, depth: u8) -> Vec<Secrets> {
-    let mut arguments = Arguments::new(Rules::Current);
-    let in_next = |word| {
+/// Returns the secrets in each word of a command, given its value and how it is written. `depth` is
+/// the number of scripts around the command.
+fn in_command<'a>(words: impl Iterator<Item = (&'a str, &'a str)>, depth: u8) -> Vec<Secrets> {
+    let mut arguments = Arguments::default();
+    let in_next = |(word, written)| {
         let secrets = in_argument(word, &arguments, depth);
-        arguments.remember(word);
+        arguments.remember(word, written);
         secrets
     };
     words.map(in_next).collect()
@@ -101,11 +102,7 @@ fn in_argument(word: &str, arguments: &Arguments, depth: u8) -> Secrets {
     } else {
         [embedded::secrets_in_word(word), in_logins(word)].concat()
     };
-    let starts = [
-        arguments.start_by_name(word),
-        arguments.start_by_convention(word),
-    ];
-    let rests = starts.into_iter().flatten().map(|start| start..word.len());
+    let rests = arguments.secret_starts(word).map(|start| start..word.len());
     secrets.extend(rests.filter(|rest| !rest.is_empty()));
     secrets
 }
@@ -133,7 +130,10 @@ fn in_script(text: &str, certainty: Certainty, depth: u8) -> Secrets {
     secrets.extend(in_logins(text));
 
     for command in &script.commands {
-        let found = in_command(command.iter().map(|word| &*word.value), depth + 1);
+        let words = command
+            .iter()
+            .map(|word| (&*word.value, &text[word.span.clone()]));
+        let found = in_command(words, depth + 1);
         for (word, parts) in command.iter().zip(found) {
             let parts = parts.iter();
             let literal = parts.filter(|part| !is_variable(word.origin(part.start)));

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::Secrets;
-use super::names::{Rules, is_name_char, is_secret_in_query};
+use super::names::{is_name_char, is_secret, is_secret_in_query};
 
 /// What precedes the secret part of the path in well-known URLs.
 const WEBHOOKS: [&str; 9] = [
@@ -55,25 +55,39 @@ fn secrets(text: &str, syntax: Syntax, is_searched: impl Fn(usize) -> bool) -> S
 /// Returns the value of `NAME=VALUE` or `"NAME": "VALUE"` if it is a secret. The separator is `at`
 /// this offset.
 fn named_value(text: &str, at: usize, syntax: Syntax) -> Option<Range<usize>> {
-    let before = &text[..at];
-    let (before, start) = if text[at..].starts_with('=') {
+    let (before, value) = if text[at..].starts_with('=') {
         // A form may say `user[password]=`, and a script `token\=`.
-        (before.trim_end_matches([']', '\\']), at + 1)
+        let before = text[..at].trim_end_matches([']', '\\']);
+        (
+            before.trim_end_matches("%5D"),
+            value_at(text, at + 1, syntax),
+        )
     } else {
-        let after = text[at + 1..].trim_start();
-        after.strip_prefix(['"', '\'', '\\'])?;
-        let unquoted = before.strip_suffix(['"', '\''])?.trim_end_matches('\\');
-        (unquoted, text.len() - after.len())
+        let before = text[..at].trim_end().strip_suffix(['"', '\''])?;
+        (
+            before.trim_end_matches('\\'),
+            json_value(text, at + 1, syntax)?,
+        )
     };
     let lead = before.trim_end_matches(is_name_char);
     let name = &before[lead.len()..];
-    let value = value_at(text, start, syntax);
-    let is_secret = if lead.ends_with(['?', '&']) || lead.ends_with("&amp;") {
+    let has_secret = if lead.ends_with(['?', '&']) || lead.ends_with("&amp;") {
         is_secret_in_query(name, &text[value.clone()])
     } else {
-        Rules::Current.is_secret(name, &text[value.clone()])
+        is_secret(name, &text[value.clone()])
     };
-    is_secret.then_some(value)
+    has_secret.then_some(value)
+}
+
+/// Returns the string or the number that follows this offset.
+fn json_value(text: &str, at: usize, syntax: Syntax) -> Option<Range<usize>> {
+    let rest = text[at..].trim_start();
+    let start = text.len() - rest.len();
+    if rest.starts_with(['"', '\'', '\\']) {
+        return Some(value_at(text, start, syntax));
+    }
+    let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
+    (digits > 0).then_some(start..start + digits)
 }
 
 /// Returns the value that begins at `start`, without its quotes.

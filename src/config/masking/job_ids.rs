@@ -3,9 +3,32 @@
 //! Hosts of all versions identify a job by checksums of the result, so it must not change. It
 //! misses many secrets, and must never be stored or shown.
 
-use super::arguments::Arguments;
-use super::names::Rules;
 use super::{logins, replace};
+
+/// The endings of secret names: without separators, and as written.
+const JOINED_ENDINGS: [&str; 9] = [
+    "password",
+    "passwd",
+    "passphrase",
+    "secret",
+    "token",
+    "apikey",
+    "secretkey",
+    "secretaccesskey",
+    "authorization",
+];
+const LITERAL_ENDINGS: [&str; 4] = ["_pwd", "_pass", "-pass", "cli_auth"];
+
+/// The beginnings of programs' names, and their short options that take a password.
+const SHORT_OPTIONS: [(&str, &str); 7] = [
+    ("mysql", "-p"),
+    ("maria", "-p"),
+    ("mydumper", "-p"),
+    ("mongo", "-p"),
+    ("sshpass", "-p"),
+    ("redis-cli", "-a"),
+    ("valkey-cli", "-a"),
+];
 
 /// How deeply scripts within scripts are searched.
 const DEPTH_MAX: u8 = 4;
@@ -17,31 +40,42 @@ pub(in crate::config) fn mask_for_job_id(words: &[String]) -> Vec<String> {
 }
 
 /// Masks the words of a command, one after another.
+#[derive(Default)]
 struct Masker {
-    arguments: Arguments,
+    /// The name of the last program that has a short option for passwords.
+    program: String,
+    previous: String,
     /// How many scripts enclose the command.
     depth: u8,
 }
 
 impl Masker {
     fn new(depth: u8) -> Self {
-        let arguments = Arguments::new(Rules::ForJobIds);
-        Self { arguments, depth }
+        Self {
+            depth,
+            ..Self::default()
+        }
     }
 
     fn mask(&mut self, word: &str) -> String {
         let masked = self.masked(word);
-        self.arguments.remember(word);
+        let name = word.rsplit('/').next().unwrap_or_default();
+        if (short_option(name).is_some() || name.starts_with("curl")) && !word.contains(['=', ' '])
+        {
+            name.clone_into(&mut self.program);
+        }
+        word.clone_into(&mut self.previous);
         masked
     }
 
     fn masked(&self, word: &str) -> String {
         let may_descend = self.depth < DEPTH_MAX;
-        if self.arguments.expects_script() && may_descend {
+        let is_script = self.previous.starts_with('-') && self.previous.ends_with('c');
+        if is_script && may_descend {
             return mask_script(word, self.depth + 1);
         }
         let is_variable = |value: &str| self.depth > 0 && value.trim_matches('"').starts_with('$');
-        if let Some(start) = self.arguments.start_by_name(word)
+        if let Some(start) = self.secret_start(word)
             && start < word.len()
             && !is_variable(&word[start..])
         {
@@ -52,6 +86,51 @@ impl Masker {
         }
         without_logins(word)
     }
+
+    /// Returns the offset from which a word is secret.
+    fn secret_start(&self, word: &str) -> Option<usize> {
+        let previous = &*self.previous;
+        let short = short_option(&self.program);
+        let follows_option =
+            (previous.starts_with("--") && is_secret_name(previous)) || short == Some(previous);
+        let is_mysql = self.program.starts_with("mysql") || self.program.starts_with("maria");
+        if follows_option && !is_mysql && !word.starts_with('-') {
+            return Some(0);
+        }
+        if let Some(option) = short
+            && word.starts_with(option)
+        {
+            return Some(option.len());
+        }
+        if self.program == "curl" && matches!(previous, "-u" | "--user") {
+            return word.find(':').map(|at| at + 1);
+        }
+        let mut separators = word.match_indices(['=', ':']).take(2);
+        let (at, separator) = separators
+            .find(|&(at, _)| word[..at].rsplit('=').next().is_some_and(is_secret_name))?;
+        let value = &word[at + 1..];
+        let is_header = value.starts_with(' ') || word[..at].ends_with("ion") || previous == "-H";
+        (separator == "=" || is_header).then(|| word.len() - value.trim_start().len())
+    }
+}
+
+/// Returns whether an option, variable or header of this name has a secret for its value.
+pub(super) fn is_secret_name(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let joined = name.replace(['-', '_'], "");
+    let is_name = name
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+    let is_switch = name.starts_with("--no-") || name.starts_with("--ask-");
+    let has_ending = JOINED_ENDINGS.iter().any(|end| joined.ends_with(end))
+        || LITERAL_ENDINGS.iter().any(|end| name.ends_with(end));
+    is_name && has_ending && !is_switch
+}
+
+fn short_option(program: &str) -> Option<&'static str> {
+    let mut options = SHORT_OPTIONS.into_iter();
+    let (_, option) = options.find(|(beginning, _)| program.starts_with(beginning))?;
+    Some(option)
 }
 
 fn without_logins(text: &str) -> String {

@@ -1,31 +1,8 @@
 //! Which names and options stand for a secret. Pure.
 
-/// What a masker knows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Rules {
-    /// For all that is stored or shown.
-    Current,
-    /// For the checksums that identify a job. Hosts of all versions compare these, so the rules
-    /// stay those of version 0.2.1.
-    ForJobIds,
-}
+use super::job_ids;
 
-/// The endings of the names that [`Rules::ForJobIds`] knows: without separators, and as written.
-/// These two lists must not change.
-const JOINED_ENDINGS: [&str; 9] = [
-    "password",
-    "passwd",
-    "passphrase",
-    "secret",
-    "token",
-    "apikey",
-    "secretkey",
-    "secretaccesskey",
-    "authorization",
-];
-const LITERAL_ENDINGS: [&str; 4] = ["_pwd", "_pass", "-pass", "cli_auth"];
-
-/// The other endings of secret names, without separators.
+/// The endings of secret names, without separators, beside those that [`job_ids`] knows.
 const ENDINGS: [&str; 4] = ["pass", "pwd", "pw", "bearer"];
 
 /// The endings of names that as often stand for a file, an id or a method. Those of variables,
@@ -51,23 +28,15 @@ const SWITCHES: [&str; 5] = ["--no-", "--ask-", "--skip-", "--use-", "--with-"];
 /// The endings of the files that hold keys and cookies.
 const FILE_ENDINGS: [&str; 7] = [".pem", ".key", ".json", ".txt", ".p12", ".pub", ".asc"];
 
-/// The beginnings of programs' names, and their short options that take a password. Job ids
-/// depend on this list, so it must not change.
-const SHORT_OPTIONS: [(&str, &str); 7] = [
-    ("mysql", "-p"),
-    ("maria", "-p"),
-    ("mydumper", "-p"),
-    ("mongo", "-p"),
-    ("sshpass", "-p"),
-    ("redis-cli", "-a"),
-    ("valkey-cli", "-a"),
-];
-
 /// How a program takes a password without naming it.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Convention {
     /// As the value of this option.
-    Option(&'static str),
+    Single(&'static str),
+    /// The same, but other short options may precede it in one word.
+    Combinable(&'static str),
+    /// In the same word as this option. To MySQL's clients, the word after a bare `-p` is the database.
+    Attached(&'static str),
     /// As the word after this option, which is also the beginning of others.
     Separate(&'static str),
     /// In the value of this option or of `--user`, after the user and this character.
@@ -76,59 +45,53 @@ pub(super) enum Convention {
     Oracle,
 }
 
+/// The beginnings of the names of programs, and their conventions.
+const FAMILIES: [(&str, Convention); 4] = [
+    ("mysql maria", Convention::Attached("-p")),
+    ("mydumper mongo sshpass", Convention::Single("-p")),
+    ("redis-cli valkey-cli", Convention::Single("-a")),
+    ("curl", Convention::Login("-u", ':')),
+];
+
 /// The whole names of more programs, and their conventions.
-const CONVENTIONS: [(&str, Convention); 8] = [
+const PROGRAMS: [(&str, Convention); 7] = [
     (
         "bcp ipmitool mosquitto_pub mosquitto_sub sqlcmd unzip zip",
-        Convention::Option("-P"),
+        Convention::Combinable("-P"),
     ),
     (
         "7z 7za innobackupex myloader ncftpget ncftpput rar unrar xtrabackup",
-        Convention::Option("-p"),
+        Convention::Combinable("-p"),
     ),
     (
         "ldapadd ldapdelete ldapmodify ldapsearch",
-        Convention::Option("-w"),
+        Convention::Combinable("-w"),
     ),
     ("openssl", Convention::Separate("-k")),
-    ("curl", Convention::Login("-u", ':')),
     ("lftp", Convention::Login("-u", ',')),
     ("smbclient", Convention::Login("-U", '%')),
     ("expdp impdp rman sqlldr sqlplus", Convention::Oracle),
 ];
 
-impl Rules {
-    /// Returns whether a word is an option, and not a password that begins with a dash.
-    pub(super) fn is_option(self, word: &str) -> bool {
-        let name = word.split('=').next().unwrap_or_default();
-        word.starts_with('-') && (self == Self::ForJobIds || name.chars().all(is_name_char))
+/// Returns whether an option, variable or header of this name makes its value a secret.
+pub(super) fn is_secret(name: &str, value: &str) -> bool {
+    if job_ids::is_secret_name(name) {
+        return true;
     }
-
-    /// Returns whether an option, variable or header of this name makes its value a secret.
-    pub(super) fn is_secret(self, name: &str, value: &str) -> bool {
-        let name = name.to_ascii_lowercase();
-        let is_switch = |prefixes: &[&str]| prefixes.iter().any(|it| name.starts_with(it));
-        if !name.chars().all(is_name_char) || is_switch(&SWITCHES[..2]) {
-            return false;
-        }
-        let joined = name.replace(['-', '_'], "");
-        if JOINED_ENDINGS.iter().any(|end| joined.ends_with(end))
-            || LITERAL_ENDINGS.iter().any(|end| name.ends_with(end))
-        {
-            return true;
-        }
-        let ends_in = |endings: &[&str]| endings.iter().any(|end| joined.ends_with(end));
-        let is_suspect = ends_in(&ENDINGS)
-            || (ends_in(&DOUBTFUL_ENDINGS) && !name.starts_with('-'))
-            || is_secret_option(&joined, value);
-        let is_harmless = || {
-            joined == "key"
-                || is_switch(&SWITCHES)
-                || is_file(value)
-                || HARMLESS_ENDINGS.split(' ').any(|end| joined.ends_with(end))
-        };
-        self == Self::Current && is_suspect && !is_harmless()
-    }
+    // Java's `-Dapi.key=` sets a variable.
+    let name = name.strip_prefix("-D").unwrap_or(name).to_ascii_lowercase();
+    let joined = name.replace(['-', '_'], "");
+    let ends_in = |endings: &[&str]| endings.iter().any(|end| joined.ends_with(end));
+    let is_suspect = ends_in(&ENDINGS)
+        || (ends_in(&DOUBTFUL_ENDINGS) && !name.starts_with('-'))
+        || is_secret_option(&joined, value);
+    let is_harmless = || {
+        joined == "key"
+            || SWITCHES.iter().any(|switch| name.starts_with(switch))
+            || is_file(value)
+            || HARMLESS_ENDINGS.split(' ').any(|end| joined.ends_with(end))
+    };
+    name.chars().all(is_name_char) && is_suspect && !is_harmless()
 }
 
 /// Returns whether the kind of key, or the form of the value, shows that an option with a doubtful
@@ -146,7 +109,7 @@ fn is_secret_option(joined_name: &str, value: &str) -> bool {
 
 /// Returns whether a parameter in the query of a URL is a secret.
 pub(super) fn is_secret_in_query(name: &str, value: &str) -> bool {
-    IN_QUERY.iter().any(|it| name.eq_ignore_ascii_case(it)) || Rules::Current.is_secret(name, value)
+    IN_QUERY.iter().any(|it| name.eq_ignore_ascii_case(it)) || is_secret(name, value)
 }
 
 pub(super) fn is_name_char(letter: char) -> bool {
@@ -162,18 +125,19 @@ fn is_file(value: &str) -> bool {
         || FILE_ENDINGS.iter().any(|end| value.ends_with(end))
 }
 
-/// Returns the short option with which a program takes a password, by the rules for job ids.
-pub(super) fn short_option(program: &str) -> Option<&'static str> {
-    let mut options = SHORT_OPTIONS.into_iter();
-    let (_, option) = options.find(|(beginning, _)| program.starts_with(beginning))?;
-    Some(option)
-}
-
-/// Returns the convention of the program that a word names. A path counts only if it is in a
-/// directory for programs.
+/// Returns the convention of the program that a word names.
 pub(super) fn convention(word: &str) -> Option<Convention> {
-    let program = word.rsplit("bin/").next()?;
-    let mut all = CONVENTIONS.into_iter();
-    let (_, found) = all.find(|(programs, _)| programs.split(' ').any(|it| it == program))?;
-    Some(found)
+    if word.contains(['=', ' ']) {
+        return None;
+    }
+    let (directory, name) = word.rsplit_once('/').unwrap_or(("bin", word));
+    let mut families = FAMILIES.into_iter();
+    let family = families.find(|(all, _)| all.split(' ').any(|it| name.starts_with(it)));
+    let program = || {
+        let mut programs = PROGRAMS.into_iter();
+        let found = programs.find(|(all, _)| all.split(' ').any(|it| it == name));
+        // `/srv/zip` is a directory. Oracle's clients are installed anywhere.
+        found.filter(|&(_, it)| directory.ends_with("bin") || it == Convention::Oracle)
+    };
+    family.or_else(program).map(|(_, convention)| convention)
 }

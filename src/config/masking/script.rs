@@ -26,7 +26,7 @@ pub(super) struct Word {
     pub value: String,
     /// Where each byte of the value comes from.
     origins: Vec<Origin>,
-    end: usize,
+    pub span: Range<usize>,
 }
 
 #[derive(Clone)]
@@ -52,14 +52,16 @@ impl Script {
         let mut command = Vec::new();
         let mut at = 0;
         while let Some(letter) = text[at..].chars().next() {
-            if is_separator(letter) {
+            if text[at..].starts_with("\\\n") {
+                at += 2;
+            } else if is_separator(letter) {
                 if ends_command(text, at) {
                     script.commands.push(mem::take(&mut command));
                 }
                 at += letter.len_utf8();
             } else {
                 let word = script.read_word(text, at);
-                at = word.end;
+                at = word.span.end;
                 command.push(word);
             }
         }
@@ -82,7 +84,10 @@ impl Script {
     }
 
     fn read_word(&mut self, text: &str, mut at: usize) -> Word {
-        let mut word = Word::default();
+        let mut word = Word {
+            span: at..at,
+            ..Word::default()
+        };
         while text[at..].starts_with(|letter| !is_separator(letter)) {
             let Some((quoting, inside)) = quotation(text, at) else {
                 let (letter, span) = self.read_letter(text, at, Quoting::Bare);
@@ -97,7 +102,7 @@ impl Script {
             at = inside.end + 1;
             self.quotations.push(start..at);
         }
-        word.end = at;
+        word.span.end = at;
         word
     }
 
@@ -150,8 +155,8 @@ impl Word {
             .last()
             .is_some_and(|before| before.quotation != first.quotation);
         match first.quotation {
-            Some(start) if is_rest && opens_quotation => start..self.end,
-            None if is_rest => first.span.start..self.end,
+            Some(start) if is_rest && opens_quotation => start..self.span.end,
+            None if is_rest => first.span.start..self.span.end,
             _ => first.span.start..last.span.end,
         }
     }

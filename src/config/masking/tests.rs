@@ -128,8 +128,8 @@ fn job_ids_take_any_leading_dollar_in_a_script_for_a_variable() {
     assert_eq!(masked_by(mask_for_job_id, &words), words.join("|"));
 }
 
-#[test]
-fn a_secret_is_masked_however_often_its_script_is_quoted() {
+/// Asserts that `hunter2` is hidden and `last` is not, in a script and in up to three around it.
+fn assert_masked_however_often_quoted(script: &str) {
     let styles: [fn(&str) -> String; 3] = [
         shell::quote,
         |script| format!("'{}'", script.replace('\'', r#"'"'"'"#)),
@@ -138,6 +138,19 @@ fn a_secret_is_masked_however_often_its_script_is_quoted() {
             format!("\"{}\"", escaped.replace('$', r"\$").replace('`', r"\`"))
         },
     ];
+    let in_shell = |script: &str| styles.map(|quoted| format!("sh -c {}", quoted(script)));
+    let once = in_shell(script);
+    let twice = once.iter().flat_map(|line| in_shell(line));
+    for line in twice.chain(once.clone()).chain([script.to_owned()]) {
+        for shown in [without_passwords(&line), masked(&["sh", "-c", &line])] {
+            assert!(!shown.contains("hunter2"), "{line} is shown as {shown}");
+            assert!(shown.contains("last"), "{line} is shown as {shown}");
+        }
+    }
+}
+
+#[test]
+fn a_secret_is_masked_however_often_its_script_is_quoted() {
     for script in [
         "curl -H 'Authorization: Bearer hunter2' last",
         "curl -H \"X-Api-Key: hunter2\" last",
@@ -171,15 +184,30 @@ fn a_secret_is_masked_however_often_its_script_is_quoted() {
         "rsync --rsh='sshpass -p hunter2 ssh' last",
         "GIT_SSH_COMMAND='sshpass -p hunter2 ssh' last",
     ] {
-        let in_shell = |script: &str| styles.map(|quoted| format!("sh -c {}", quoted(script)));
-        let once = in_shell(script);
-        let twice = once.iter().flat_map(|line| in_shell(line));
-        for line in twice.chain(once.clone()).chain([script.to_owned()]) {
-            for shown in [without_passwords(&line), masked(&["sh", "-c", &line])] {
-                assert!(!shown.contains("hunter2"), "{line} is shown as {shown}");
-                assert!(shown.contains("last"), "{line} is shown as {shown}");
-            }
-        }
+        assert_masked_however_often_quoted(script);
+    }
+}
+
+#[test]
+fn a_secret_is_masked_however_its_program_and_its_name_are_written() {
+    for script in [
+        "$(which mysqldump 2>/dev/null) -phunter2 last",
+        "\"`command -v curl`\" -u me:hunter2 last",
+        "${MYSQLDUMP} -phunter2 last",
+        "/opt/mysql-backup.sh --password hunter2 last",
+        "mongodump -u maria -p hunter2 last",
+        "redis-cli -h mongo1 -a hunter2 last",
+        "curl --header X-Api-Key:hunter2 -sH PRIVATE-TOKEN:hunter2 last",
+        "wget --header=X-Auth-Token:hunter2 last",
+        "curl -fsSLu me:hunter2 last",
+        "/opt/client/sqlplus me/hunter2@db last",
+        "rman TARGET=sys/hunter2@db last",
+        r#"expdp \"sys/hunter2@db as sysdba\" last"#,
+        r#"curl -d '{"token" : "hunter2"}' 'h?user%5Bpassword%5D=hunter2' last"#,
+        "java -Dapi.key=hunter2 last",
+        "a --password \\\n  hunter2 last",
+    ] {
+        assert_masked_however_often_quoted(script);
     }
 }
 
@@ -187,6 +215,7 @@ fn a_secret_is_masked_however_often_its_script_is_quoted() {
 fn a_script_keeps_its_quotes_around_a_masked_secret() {
     for script in [
         r#"R="$(mysql -pX -e "select 1")"; a "$R""#,
+        r#"a -d '{"token": "X", "b": 1}'"#,
         r#"a --header='Authorization: X' --password "X" b"#,
         r#"sh -c 'curl -H '\''Authorization: X'\'' b'"#,
         r#"ssh h "curl -d \"{\\\"token\\\": \\\"X\\\"}\" b""#,
@@ -238,6 +267,7 @@ fn stored_commands_have_no_passwords() {
         ),
         ("mysql://u@h/d?pwd=p@w", "mysql://u@h/d?pwd=***"),
         ("https://X:x-oauth-basic@h/", "https://***:***@h/"),
+        (r#"{"password":1234,"a":1}"#, r#"{"password":***,"a":1}"#),
         ("https://X:@h/", "https://***:@h/"),
         ("https://u:p@h/", "https://u:***@h/"),
         (

@@ -139,6 +139,14 @@ fn a_command_line_that_is_mistaken_for_a_program_is_masked_too() {
 }
 
 #[test]
+fn a_usage_error_repeats_no_secret_of_an_argument_with_quotes() {
+    let store = TestStore::embedded();
+    let line = format!("curl -H 'X-Token: {SECRET}' url");
+    let output = store.dblock().arg(line).run().code(64);
+    output.one_line(&["'curl -H 'X-Token: ***' url'"]);
+}
+
+#[test]
 fn the_conversion_of_a_crontab_repeats_no_secret_in_a_key_or_a_message() {
     let store = TestStore::embedded();
     let lines =
