@@ -87,8 +87,15 @@ impl MarkedProcesses {
         entries
             .flatten()
             .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+            .filter(|&pid| self.has_mark(pid))
             .filter_map(|pid| self.find(pid))
             .collect()
+    }
+
+    fn has_mark(&self, pid: i32) -> bool {
+        let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
+        let mut variables = environment.split(|byte| *byte == 0);
+        variables.any(|variable| variable == self.mark.as_bytes())
     }
 
     fn find(&self, pid: i32) -> Option<MarkedProcess> {
@@ -96,9 +103,7 @@ impl MarkedProcesses {
         // first.
         let process = Process::of(pid)?;
         let place = Path::new("/proc").join(pid.to_string());
-        let environment = fs::read(place.join("environ")).ok()?;
-        let mut variables = environment.split(|byte| *byte == 0);
-        if !variables.any(|variable| variable == self.mark.as_bytes()) {
+        if !self.has_mark(pid) {
             return None;
         }
         let (state, parent) = state_and_parent(&place)?;

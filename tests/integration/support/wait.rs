@@ -9,8 +9,10 @@ use std::time::{Duration, Instant};
 /// busy, and costs nothing when a test passes.
 pub(crate) const LIMIT: Duration = Duration::from_secs(20);
 
-/// The polling interval.
-const PAUSE: Duration = Duration::from_millis(5);
+/// The polling interval grows with the wait, between these bounds. Many probes start a process or
+/// read all of /proc, and would take the processors from the other tests.
+const PAUSE_MIN: Duration = Duration::from_millis(5);
+const PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// Polls `probe` until it returns `Ok`, and returns that.
 ///
@@ -30,7 +32,7 @@ pub(crate) fn within<T>(
         match probe() {
             Ok(found) => return found,
             Err(facts) if late => panic!("waited {limit:?} for {what}; at last: {facts}"),
-            Err(_) => std::thread::sleep(PAUSE),
+            Err(_) => std::thread::sleep((begin.elapsed() / 25).clamp(PAUSE_MIN, PAUSE_MAX)),
         }
     }
 }
