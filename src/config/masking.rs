@@ -10,14 +10,14 @@ mod job_ids;
 mod logins;
 mod names;
 mod script;
+mod spans;
 #[cfg(test)]
 mod tests;
-
-use std::ops::Range;
 
 use self::arguments::Arguments;
 use self::names::is_name_char;
 use self::script::Script;
+use self::spans::{Secrets, replace, shifted};
 use crate::system::shell;
 
 pub(super) use embedded::secrets_in_word;
@@ -26,9 +26,6 @@ pub(super) use logins::{is_url, password_after};
 
 /// How deeply scripts within scripts are searched.
 const DEPTH_MAX: u8 = 8;
-
-/// The parts of a text that are secret. They are not empty, but may overlap and be in any order.
-type Secrets = Vec<Range<usize>>;
 
 /// Whether a text is a script.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -61,20 +58,6 @@ pub(crate) fn shown_command(stored: &str) -> String {
         return stored.to_owned();
     }
     Vec::from_iter(masked.iter().map(|word| shell::quote(word))).join(" ")
-}
-
-/// Returns a text with one `***` in place of each run of secrets.
-fn replace(text: &str, mut secrets: Secrets) -> String {
-    secrets.sort_by_key(|secret| secret.start);
-    let mut shown = String::new();
-    let mut copied_until = 0;
-    for secret in secrets {
-        if shown.is_empty() || secret.start > copied_until {
-            shown.extend([&text[copied_until..secret.start], "***"]);
-        }
-        copied_until = copied_until.max(secret.end);
-    }
-    shown + &text[copied_until..]
 }
 
 /// Returns the secrets in each word of a command, given its value and how it is written. `depth` is
@@ -163,10 +146,4 @@ fn is_usual_variable(text: &str) -> bool {
 
 fn in_logins(text: &str) -> Secrets {
     [logins::passwords(text), logins::tokens(text)].concat()
-}
-
-/// Returns where the secrets of a part are in the whole text, in which the part begins at `offset`.
-fn shifted(secrets: Secrets, offset: usize) -> Secrets {
-    let shift = |secret: Range<usize>| secret.start + offset..secret.end + offset;
-    secrets.into_iter().map(shift).collect()
 }

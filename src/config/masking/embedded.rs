@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use super::Secrets;
 use super::names::{is_name_char, is_secret, is_secret_in_query};
+use super::spans::Secrets;
 
 /// What precedes the secret part of the path in well-known URLs.
 const WEBHOOKS: [&str; 9] = [

@@ -3,21 +3,9 @@
 //! Hosts of all versions identify a job by checksums of the result, so it must not change. It
 //! misses many secrets, and must never be stored or shown.
 
-use super::{logins, replace};
-
-/// The endings of secret names: without separators, and as written.
-const JOINED_ENDINGS: [&str; 9] = [
-    "password",
-    "passwd",
-    "passphrase",
-    "secret",
-    "token",
-    "apikey",
-    "secretkey",
-    "secretaccesskey",
-    "authorization",
-];
-const LITERAL_ENDINGS: [&str; 4] = ["_pwd", "_pass", "-pass", "cli_auth"];
+use super::logins;
+use super::names::is_secret_for_job_ids;
+use super::spans::replace;
 
 /// The beginnings of programs' names, and their short options that take a password.
 const SHORT_OPTIONS: [(&str, &str); 7] = [
@@ -91,8 +79,8 @@ impl Masker {
     fn secret_start(&self, word: &str) -> Option<usize> {
         let previous = &*self.previous;
         let short = short_option(&self.program);
-        let follows_option =
-            (previous.starts_with("--") && is_secret_name(previous)) || short == Some(previous);
+        let follows_option = (previous.starts_with("--") && is_secret_for_job_ids(previous))
+            || short == Some(previous);
         let is_mysql = self.program.starts_with("mysql") || self.program.starts_with("maria");
         if follows_option && !is_mysql && !word.starts_with('-') {
             return Some(0);
@@ -106,25 +94,16 @@ impl Masker {
             return word.find(':').map(|at| at + 1);
         }
         let mut separators = word.match_indices(['=', ':']).take(2);
-        let (at, separator) = separators
-            .find(|&(at, _)| word[..at].rsplit('=').next().is_some_and(is_secret_name))?;
+        let (at, separator) = separators.find(|&(at, _)| {
+            word[..at]
+                .rsplit('=')
+                .next()
+                .is_some_and(is_secret_for_job_ids)
+        })?;
         let value = &word[at + 1..];
         let is_header = value.starts_with(' ') || word[..at].ends_with("ion") || previous == "-H";
         (separator == "=" || is_header).then(|| word.len() - value.trim_start().len())
     }
-}
-
-/// Returns whether an option, variable or header of this name has a secret for its value.
-pub(super) fn is_secret_name(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    let joined = name.replace(['-', '_'], "");
-    let is_name = name
-        .chars()
-        .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
-    let is_switch = name.starts_with("--no-") || name.starts_with("--ask-");
-    let has_ending = JOINED_ENDINGS.iter().any(|end| joined.ends_with(end))
-        || LITERAL_ENDINGS.iter().any(|end| name.ends_with(end));
-    is_name && has_ending && !is_switch
 }
 
 fn short_option(program: &str) -> Option<&'static str> {

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use super::Secrets;
 use super::names::is_name_char;
+use super::spans::Secrets;
 use crate::store::Address;
 use crate::store::url::{self, UrlParts};
 

@@ -1,8 +1,21 @@
 //! Which names and options stand for a secret. Pure.
 
-use super::job_ids;
+/// The endings of secret names that version 0.2.1 knows: without separators, and as written. The
+/// ids of jobs depend on these two lists, so they must not change.
+const JOINED_ENDINGS: [&str; 9] = [
+    "password",
+    "passwd",
+    "passphrase",
+    "secret",
+    "token",
+    "apikey",
+    "secretkey",
+    "secretaccesskey",
+    "authorization",
+];
+const LITERAL_ENDINGS: [&str; 4] = ["_pwd", "_pass", "-pass", "cli_auth"];
 
-/// The endings of secret names, without separators, beside those that [`job_ids`] knows.
+/// The other endings of secret names, without separators.
 const ENDINGS: [&str; 4] = ["pass", "pwd", "pw", "bearer"];
 
 /// The endings of names that as often stand for a file, an id or a method. Those of variables,
@@ -75,7 +88,7 @@ const PROGRAMS: [(&str, Convention); 7] = [
 
 /// Returns whether an option, variable or header of this name makes its value a secret.
 pub(super) fn is_secret(name: &str, value: &str) -> bool {
-    if job_ids::is_secret_name(name) {
+    if is_secret_for_job_ids(name) {
         return true;
     }
     // Java's `-Dapi.key=` sets a variable.
@@ -92,6 +105,19 @@ pub(super) fn is_secret(name: &str, value: &str) -> bool {
             || HARMLESS_ENDINGS.split(' ').any(|end| joined.ends_with(end))
     };
     name.chars().all(is_name_char) && is_suspect && !is_harmless()
+}
+
+/// Returns whether version 0.2.1 takes a name for that of a secret. This must not change.
+pub(super) fn is_secret_for_job_ids(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let joined = name.replace(['-', '_'], "");
+    let is_name = name
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+    let is_switch = name.starts_with("--no-") || name.starts_with("--ask-");
+    let has_ending = JOINED_ENDINGS.iter().any(|end| joined.ends_with(end))
+        || LITERAL_ENDINGS.iter().any(|end| name.ends_with(end));
+    is_name && has_ending && !is_switch
 }
 
 /// Returns whether the kind of key, or the form of the value, shows that an option with a doubtful
