@@ -18,7 +18,7 @@ jobs:
             command: .ci/run
           # The lints need to run only once, and tests/matrix starts MySQL only on x86-64.
           - runner: ubuntu-24.04-arm
-            command: tests/run && tests/run --other-stores
+            command: tests/run && tests/run --repetitions
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     # The tests take their servers from Debian. As the runner's own user, they would skip

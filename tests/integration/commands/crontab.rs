@@ -11,6 +11,7 @@ use std::path::Path;
 use crate::support::dblock::{Dblock, Output, PROGRAM, search_path};
 use crate::support::fleet::{Fleet, on_every_fleet, on_fleets_with_one_clock};
 use crate::support::running::Running;
+use crate::support::sample;
 use crate::support::store::TestStore;
 use crate::support::users::skipped;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE};
@@ -141,7 +142,10 @@ fn converted_line_on_three_hosts_has_the_effects_of_the_original_on_one() {
         "cat %a%b",
         "echo early & wait",
     ];
-    let commands = known.map(str::to_owned).into_iter().chain(generated);
+    let commands = known
+        .map(str::to_owned)
+        .into_iter()
+        .chain(sample(generated));
     for (command, shell) in commands.zip(["/bin/sh", "/bin/bash"].iter().cycle()) {
         let (head, line) = (format!("SHELL={shell}\n"), format!("{NIGHTLY}{command}\n"));
         let converted = crontab(&[], &(head.clone() + &line)).code(0);

@@ -13,7 +13,7 @@ use crate::support::mysql_proxy::{Backend, MysqlProxy, Upstream};
 use crate::support::running::Running;
 use crate::support::server::{Server, knows, query_on};
 use crate::support::store::{THIEF, TestStore};
-use crate::support::{assert_promise, wait};
+use crate::support::{assert_promise, sample, wait};
 
 /// A key that only a Unicode character set can hold.
 const KEY: &str = "schlüssel-日本-🔒";
@@ -273,7 +273,7 @@ fn no_setting_of_a_session_changes_anything() {
     let known = SETTINGS.iter().filter(|sql| knows(Server::shared(), sql));
     let settings: Vec<_> = known.map(|&sql| (sql, sql)).collect();
     assert!(settings.len() > SETTINGS.len() * 3 / 4, "{settings:?}");
-    each(&settings, under);
+    each(&Vec::from_iter(sample(settings)), under);
 }
 
 fn under(sql: &'static str) {

@@ -39,6 +39,15 @@ pub(crate) const PASSWORD: &str = "s3cr3t-pw";
 /// The variable through which dblock gets it.
 pub(crate) const PASSWORD_VARIABLE: &str = "DBLOCK_PASSWORD";
 
+/// Returns the repetitions of a slow test that this run tries: every eighth in a plain `tests/run`,
+/// and otherwise all. Such a test must be in the list `sampled` of that script.
+pub(crate) fn sample<T>(repetitions: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
+    let is_sampled = std::env::var_os("DBLOCK_TEST_SAMPLE").is_some();
+    repetitions
+        .into_iter()
+        .step_by(if is_sampled { 8 } else { 1 })
+}
+
 /// The prefix of a safety violation's message. `tests/run` retries other failures, but never these.
 pub(crate) const BROKEN: &str = "PROMISE BROKEN";
 

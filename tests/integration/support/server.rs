@@ -44,9 +44,16 @@ if [ "$install" = mysql ]; then
 else
     own="--innodb-log-file-size=8M --key-buffer-size=1M --aria-pagecache-buffer-size=1M"
     serve() { exec $within "$program" --no-defaults $user "$@"; }
+    # A copy costs a twentieth of an installation. The rename lets nobody copy half a template.
     prepare() {
-        "$install" --no-defaults $user --datadir="$data/data" --tmpdir="$data" \
-            --auth-root-authentication-method=normal --skip-test-db --innodb-log-file-size=8M
+        template=${DBLOCK_TEST_TEMPLATES:-$data}/mariadb
+        if [ ! -d "$template" ]; then
+            "$install" --no-defaults $user --datadir="$data/new" --tmpdir="$data" \
+                --auth-root-authentication-method=normal --skip-test-db --innodb-log-file-size=8M &&
+                new=$(mktemp -d "$template-XXXXXX") && mv "$data/new" "$new/data" || return
+            mv -T "$new" "$template" || rm -r "$new"
+        fi
+        cp -a "$template/data" "$data/data"
     }
 fi
 run() {
