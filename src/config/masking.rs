@@ -65,28 +65,40 @@ pub(crate) fn shown_command(stored: &str) -> String {
 fn in_command<'a>(words: impl Iterator<Item = (&'a str, &'a str)>, depth: u8) -> Vec<Secrets> {
     let mut arguments = Arguments::default();
     let in_next = |(word, written)| {
-        let secrets = in_argument(word, &arguments, depth);
+        let secrets = in_argument(word, written, &arguments, depth);
         arguments.remember(word, written);
         secrets
     };
     words.map(in_next).collect()
 }
 
-fn in_argument(word: &str, arguments: &Arguments, depth: u8) -> Secrets {
+fn in_argument(word: &str, written: &str, arguments: &Arguments, depth: u8) -> Secrets {
     let may_descend = depth < DEPTH_MAX;
     // In `mysqldump -c -pSECRET`, an option follows.
     if arguments.expects_script() && !word.starts_with('-') && may_descend {
         return in_script(word, Certainty::Certain, depth);
     }
-    let mut secrets = if word.contains(char::is_whitespace) && may_descend {
+    let may_be_script = word.contains(char::is_whitespace) && may_descend;
+    let mut secrets = if may_be_script {
         let script = after_name(word);
         let secrets = in_script(script, Certainty::Guessed, depth);
         shifted(secrets, word.len() - script.len())
     } else {
         [embedded::secrets_in_word(word), in_logins(word)].concat()
     };
-    let rests = arguments.secret_starts(word).map(|start| start..word.len());
-    secrets.extend(rests.filter(|rest| !rest.is_empty()));
+    // As in `ssh db 'PGPASSWORD=$PW pg_dump'`. In `PGPASSWORD='$PW x'`, only the value is quoted.
+    let is_quoted_script = may_be_script && written.starts_with(['\'', '"']);
+    let is_assignment = |start: usize| !word.starts_with('-') && word[..start].ends_with('=');
+    let is_variable = |start: usize| {
+        let value = word[start..].trim_start_matches('"');
+        is_quoted_script
+            && is_assignment(start)
+            && value.starts_with('$')
+            && is_usual_variable(value)
+    };
+    let starts = arguments.secret_starts(word);
+    let starts = starts.filter(|&start| start < word.len() && !is_variable(start));
+    secrets.extend(starts.map(|start| start..word.len()));
     secrets
 }
 
