@@ -32,9 +32,15 @@ pub(crate) fn within<T>(
         match probe() {
             Ok(found) => return found,
             Err(facts) if late => panic!("waited {limit:?} for {what}; at last: {facts}"),
-            Err(_) => std::thread::sleep((begin.elapsed() / 25).clamp(PAUSE_MIN, PAUSE_MAX)),
+            Err(_) => std::thread::sleep(pause(begin.elapsed(), limit)),
         }
     }
+}
+
+/// Returns the time until the next probe. It ends at the limit, so that it does not extend that.
+fn pause(waited: Duration, limit: Duration) -> Duration {
+    let usual = (waited / 25).clamp(PAUSE_MIN, PAUSE_MAX);
+    usual.min(limit.saturating_sub(waited))
 }
 
 /// Polls `probe` as [`within`] does, for at most [`LIMIT`].
