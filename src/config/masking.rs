@@ -86,20 +86,23 @@ fn in_argument(word: &str, written: &str, arguments: &Arguments, depth: u8) -> S
     } else {
         [embedded::secrets_in_word(word), in_logins(word)].concat()
     };
-    // As in `ssh db 'PGPASSWORD=$PW pg_dump'`. In `PGPASSWORD='$PW x'`, only the value is quoted.
+    // In `PGPASSWORD='$PW x'`, only the value is quoted.
     let is_quoted_script = may_be_script && written.starts_with(['\'', '"']);
-    let is_assignment = |start: usize| !word.starts_with('-') && word[..start].ends_with('=');
-    let is_variable = |start: usize| {
-        let value = word[start..].trim_start_matches('"');
-        is_quoted_script
-            && is_assignment(start)
-            && value.starts_with('$')
-            && is_usual_variable(value)
-    };
-    let starts = arguments.secret_starts(word);
-    let starts = starts.filter(|&start| start < word.len() && !is_variable(start));
-    secrets.extend(starts.map(|start| start..word.len()));
+    for start in arguments.secret_starts(word, written) {
+        let is_variable = is_quoted_script && assigns_variable(word, start);
+        if start < word.len() && !is_variable {
+            secrets.push(start..word.len());
+        }
+    }
     secrets
+}
+
+/// Returns whether a script assigns a variable at this offset, as `PGPASSWORD=$PW pg_dump` does.
+fn assigns_variable(script: &str, at: usize) -> bool {
+    let (name, value) = script.split_at(at);
+    let value = value.trim_start_matches('"');
+    let is_assignment = !name.starts_with('-') && name.ends_with('=');
+    is_assignment && value.starts_with('$') && is_usual_variable(value)
 }
 
 /// Returns the value of `NAME=VALUE`, or else the whole word. In `--rsh='sshpass -p SECRET ssh'`,

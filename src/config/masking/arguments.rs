@@ -37,23 +37,29 @@ impl Arguments {
     }
 
     /// Returns each offset from which the next word is secret.
-    pub(super) fn secret_starts(&self, word: &str) -> impl Iterator<Item = usize> {
-        let by_name = [self.start_by_option(word), self.start_by_name(word)];
+    pub(super) fn secret_starts(&self, word: &str, written: &str) -> impl Iterator<Item = usize> {
+        // The dash of an option is seldom quoted, so `\-abc` and `'-abc'` count as values.
+        let is_value = !is_option(word) || !written.starts_with('-');
+        let by_name = [
+            self.start_by_option(word, is_value),
+            self.start_by_name(word),
+        ];
         let conventions = self.conventions.iter();
-        let by_convention = conventions.map(|&it| self.start_by_convention(word, it));
+        let by_convention =
+            conventions.map(move |&it| self.start_by_convention(word, is_value, it));
         by_name.into_iter().chain(by_convention).flatten()
     }
 
     /// Returns the offset of the value of a long option such as `--password`. Programs in Go and
     /// Java write those with one dash.
-    fn start_by_option(&self, word: &str) -> Option<usize> {
+    fn start_by_option(&self, word: &str, is_value: bool) -> Option<usize> {
         let option = &*self.previous;
         // OpenSSL names the source of a password here, and FFmpeg counts its passes.
         if matches!(option, "-pass" | "-passin" | "-passout") && word.contains(':') {
             return word.starts_with("pass:").then_some("pass:".len());
         }
         let is_long_option = option.starts_with("--") || (has_one_dash(option) && word.len() > 1);
-        (is_long_option && !is_option(word) && names::is_secret(option, word)).then_some(0)
+        (is_long_option && is_value && names::is_secret(option, word)).then_some(0)
     }
 
     /// Returns the offset of the value in `NAME=VALUE` or `NAME: VALUE`, if the name is a secret's.
@@ -74,12 +80,17 @@ impl Arguments {
         (separator == "=" || is_header).then(|| word.len() - value.trim_start().len())
     }
 
-    fn start_by_convention(&self, word: &str, convention: Convention) -> Option<usize> {
+    fn start_by_convention(
+        &self,
+        word: &str,
+        is_value: bool,
+        convention: Convention,
+    ) -> Option<usize> {
         let attached = |option: &str| word.starts_with(option).then_some(option.len());
         match convention {
             Convention::Attached(option) => attached(option),
             Convention::Separate(option) => (self.previous == option).then_some(0),
-            Convention::Single(option) if self.previous == option && !is_option(word) => Some(0),
+            Convention::Single(option) if self.previous == option && is_value => Some(0),
             Convention::Combinable(option) if self.follows(option) => Some(0),
             Convention::Single(option) | Convention::Combinable(option) => attached(option),
             Convention::Login(option, separator) => {

@@ -7,7 +7,7 @@ use super::spans::Secrets;
 use crate::store::Address;
 use crate::store::url::{self, UrlParts};
 
-/// Returns the passwords in URLs.
+/// Returns the passwords in URLs. The ids of jobs depend on the result, so it must not change.
 pub(super) fn passwords(argument: &str) -> Secrets {
     let mut passwords = Vec::new();
     let mut rest = argument;

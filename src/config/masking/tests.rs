@@ -173,6 +173,7 @@ fn a_secret_is_masked_however_often_its_script_is_quoted() {
         "psql 'host=h password=`hunter2' last",
         r"PGPASSWORD=$'ab\'c hunter2' last",
         "a --password '-ab hunter2' last",
+        r"sshpass -p \-hunter2 a --password '-hunter2' last",
         "wget -c --password='ab hunter2' last",
         "wget -c '--header=Authorization: Bearer hunter2' last",
         "mysqldump -c -phunter2 last",
