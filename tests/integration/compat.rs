@@ -116,42 +116,53 @@ mod beside_71a80f3 {
     );
 }
 
+/// Generates the tests of a release that has all of today's stores and features.
+macro_rules! beside_with_every_feature {
+    ($release:literal) => {
+        beside!(
+            $release,
+            [
+                sqlite: Sqlite,
+                mariadb: MariaDb,
+                row_lock: RowLock,
+                postgres: Postgres,
+                session_lock: SessionLock,
+                etcd: Etcd,
+                redis: Redis,
+                redis_quorum: RedisQuorum,
+                zookeeper: ZooKeeper
+            ],
+            [
+                cross::shared_holders_make_way_for_a_writer,
+                cross::a_script_is_stopped_by_force,
+                fleet::a_scheduled_job_runs_once,
+                fleet::a_cron_line_runs_once_whoever_fails_first,
+                state::marks_turn_the_other_version_away,
+                state::two_jobs_under_one_key_are_noticed,
+                state::a_declared_job_is_known_to_be_gone,
+                state::an_alert_is_told_once,
+                state::a_retired_job_stays_recovered,
+                state::a_flapping_job_causes_no_contradictions,
+                stored::schedules_stay
+            ]
+        );
+        decade!(
+            $release,
+            ten_years_of_history_stay,
+            [sqlite: Sqlite, mariadb: MariaDb, postgres: Postgres]
+        );
+        decade!(
+            $release,
+            a_new_store_is_still_trimmed,
+            [sqlite: Sqlite, mariadb: MariaDb, postgres: Postgres]
+        );
+    };
+}
+
 mod beside_c54d5ca {
-    beside!(
-        "c54d5ca",
-        [
-            sqlite: Sqlite,
-            mariadb: MariaDb,
-            row_lock: RowLock,
-            postgres: Postgres,
-            session_lock: SessionLock,
-            etcd: Etcd,
-            redis: Redis,
-            redis_quorum: RedisQuorum,
-            zookeeper: ZooKeeper
-        ],
-        [
-            cross::shared_holders_make_way_for_a_writer,
-            cross::a_script_is_stopped_by_force,
-            fleet::a_scheduled_job_runs_once,
-            fleet::a_cron_line_runs_once_whoever_fails_first,
-            state::marks_turn_the_other_version_away,
-            state::two_jobs_under_one_key_are_noticed,
-            state::a_declared_job_is_known_to_be_gone,
-            state::an_alert_is_told_once,
-            state::a_retired_job_stays_recovered,
-            state::a_flapping_job_causes_no_contradictions,
-            stored::schedules_stay
-        ]
-    );
-    decade!(
-        "c54d5ca",
-        ten_years_of_history_stay,
-        [sqlite: Sqlite, mariadb: MariaDb, postgres: Postgres]
-    );
-    decade!(
-        "c54d5ca",
-        a_new_store_is_still_trimmed,
-        [sqlite: Sqlite, mariadb: MariaDb, postgres: Postgres]
-    );
+    beside_with_every_feature!("c54d5ca");
+}
+
+mod beside_0bf6ab7 {
+    beside_with_every_feature!("0bf6ab7");
 }
