@@ -19,6 +19,7 @@
 
 mod daily;
 mod exchanges;
+mod kill;
 mod memory;
 mod report;
 mod statements;
@@ -45,6 +46,7 @@ type Group = (&'static str, fn(&mut Report));
 const GROUPS: &[Group] = &[
     ("stores", stores::measure),
     ("memory", memory::measure),
+    ("kill", kill::measure),
     ("exchanges", exchanges::measure),
     ("daily", daily::measure),
     ("due-time", statements::due_time),

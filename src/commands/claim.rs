@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Error};
 
+use super::host;
 use super::probe::BlockerProbe;
 use crate::cli::{LockArgs, WakeArg};
 use crate::config::{self, Settings};
@@ -95,6 +96,7 @@ impl Claim {
         call: Duration,
         connects: Connect,
     ) -> Result<Events, Error> {
+        host::check_for_a_lease()?;
         let store = settings.open(Limits {
             connect: settings.connect_timeout,
             call,
@@ -151,7 +153,7 @@ impl Claim {
             has_wait_option: self.has_wait_option,
             is_scheduled: due.is_some(),
             attended: due.is_some_and(|due| due.attended),
-            probe: BlockerProbe::Idle(settings),
+            probe: BlockerProbe::new(settings),
         };
         let obtained =
             obtain_through_outages(wanted, turns.as_mut(), events, &mut command, on_outage)?;

@@ -1,7 +1,8 @@
-//! `dblock doctor`: examines each host of the store, the jobs, and the user's crontab.
+//! `dblock doctor`: examines this host, each host of the store, the jobs, and the user's crontab.
 
 mod checks;
 mod host;
+mod trial_job;
 
 use anyhow::Error;
 
@@ -24,20 +25,19 @@ use crate::views;
 
 pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Error> {
     let timeline = Timeline::new(args.ttl, None)?;
+    // First, because it forks.
+    let this_host = trial_job::finding();
     let settings = session.settings()?;
     let hosts = Hosts::visit_all(settings, args.ttl, &timeline)?;
     let has_several_hosts = hosts.are_several();
     let mut findings = hosts.into_findings(settings);
-    let works = findings
-        .iter()
-        .all(|finding| finding.severity != Severity::Failure);
-
-    let jobs = if works {
-        read_jobs(session)?
-    } else {
+    let jobs = if has_failure(&findings) {
         Overview::default()
+    } else {
+        read_jobs(session)?
     };
-    let mut others = checks::jobs(&jobs.troubles());
+    let mut others = vec![this_host];
+    others.extend(checks::jobs(&jobs.troubles()));
     others.extend(checks::suspicions(&jobs.schedules));
     others.extend(crontab_findings(args));
     // These belong to no host. With a single one they take its name, so that the table needs no
@@ -57,11 +57,15 @@ pub(super) fn doctor(mut session: Session, args: &DoctorArgs) -> Result<Exit, Er
         views::findings(&findings, &jobs, screen())
     };
     output::print(&text)?;
-    Ok(if works {
-        Exit::SUCCESS
-    } else {
+    Ok(if has_failure(&findings) {
         Status::Config.into()
+    } else {
+        Exit::SUCCESS
     })
+}
+
+fn has_failure(findings: &[Finding]) -> bool {
+    findings.iter().any(|it| it.severity == Severity::Failure)
 }
 
 /// The results of visiting every host of the store.

@@ -14,6 +14,7 @@ mod exits;
 mod force_release;
 mod gc;
 mod history;
+mod host;
 mod init;
 mod ledgers;
 mod listing;

@@ -1,19 +1,24 @@
 //! Finding the session that blocks dblock's tables. That takes a second connection,
 //! because the blocked one cannot ask.
+//!
+//! If a burst of starts is what slows the server down, a probe from each would double their
+//! connections. So the probes of one host go through a turnstile.
 
 use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::time::Duration;
 use std::{io, thread};
 
 use crate::config::Settings;
+use crate::lease::turns::turnstile_name;
 use crate::output::Console;
 use crate::store::{Limits, Store};
 use crate::system::clock::{self, Tick};
+use crate::system::turnstile::Turnstile;
 
 /// A nearby server that takes longer than this may be blocked. No server's row lock
 /// timeout is this short.
 const SUSPICIOUS: Duration = Duration::from_millis(700);
-/// How often to check for the probe's answer.
+/// How often to check for the probe's answer, or for room at the turnstile.
 const POLL: Duration = Duration::from_millis(100);
 
 /// Calls a store on a thread that can be abandoned.
@@ -28,40 +33,65 @@ pub(super) fn in_background<T: Send + 'static>(
 }
 
 /// Names the blocking sessions once, when an attempt takes too long. Its own failures are silent.
-pub(super) enum BlockerProbe<'a> {
-    Idle(&'a Settings),
+pub(super) struct BlockerProbe<'a> {
+    settings: &'a Settings,
+    turnstile: Turnstile,
+    phase: Phase,
+}
+
+enum Phase {
+    Idle,
     Asking(Receiver<Vec<String>>),
     Done,
 }
 
-impl BlockerProbe<'_> {
+impl<'a> BlockerProbe<'a> {
+    pub(super) fn new(settings: &'a Settings) -> Self {
+        let name = format!("probe-{}", turnstile_name(&*settings.endpoint));
+        Self {
+            settings,
+            turnstile: Turnstile::new(&name),
+            phase: Phase::Idle,
+        }
+    }
+
     /// Returns when to call it again.
     pub(super) fn advance(&mut self, asking_since: Option<Tick>, console: Console) -> Option<Tick> {
         let now = clock::now();
-        match self {
-            Self::Idle(settings) => {
+        match &self.phase {
+            Phase::Idle => {
                 let since = asking_since?;
-                let overdue = settings.endpoint.overdue_at(since, SUSPICIOUS);
+                let endpoint = &self.settings.endpoint;
+                let overdue = endpoint.overdue_at(since, SUSPICIOUS);
                 let overdue = overdue.unwrap_or((since + SUSPICIOUS).max(now + POLL));
                 if now < overdue {
                     return Some(overdue);
                 }
-                let limits = Limits::for_command(settings.connect_timeout);
-                let store = settings.endpoint.open(limits);
-                let answer = in_background(store, |store| store.blockers().unwrap_or_default());
-                *self = answer.map_or(Self::Done, Self::Asking);
+                if !self.turnstile.try_enter(now) {
+                    return Some(now + POLL);
+                }
+                let store = endpoint.open(Limits::for_command(self.settings.connect_timeout));
+                match in_background(store, |store| store.blockers().unwrap_or_default()) {
+                    Ok(answer) => self.phase = Phase::Asking(answer),
+                    Err(_) => self.finish(),
+                }
             }
-            Self::Asking(answer) => match answer.try_recv() {
+            Phase::Asking(answer) => match answer.try_recv() {
                 Err(TryRecvError::Empty) => {}
                 blockers => {
                     for blocker in blockers.unwrap_or_default() {
                         console.waiting(&format_args!("dblock's tables are blocked by {blocker}"));
                     }
-                    *self = Self::Done;
+                    self.finish();
                 }
             },
-            Self::Done => {}
+            Phase::Done => {}
         }
-        matches!(self, Self::Asking(_)).then(|| now + POLL)
+        matches!(self.phase, Phase::Asking(_)).then(|| now + POLL)
+    }
+
+    fn finish(&mut self) {
+        self.turnstile.leave();
+        self.phase = Phase::Done;
     }
 }

@@ -77,7 +77,7 @@ fn of_field(settings: &Settings, field: AnyField) -> Option<InForce> {
     if field == Extra::ConnectTimeout.into() {
         // The effective limit gets a row of its own, whatever its source.
         None
-    } else if field == Field::Password.into() && settings.has_password_command() {
+    } else if field == Field::Password.into() && settings.password_command.is_some() {
         // The command may contain a secret of its own.
         Some(row("password-command", "***", origin))
     } else if field == settings.address.secret_field().into() {

@@ -6,7 +6,7 @@ use super::file::ConfigFile;
 use super::layer::Layer;
 use super::sourced::ConfigError;
 use crate::durations;
-use crate::store::{Address, Endpoint, Field, Limits, Store};
+use crate::store::{Address, Endpoint, Field, Limits, PasswordCommand, Store};
 
 /// The result of merging all sources.
 #[derive(Debug)]
@@ -19,6 +19,7 @@ pub(crate) struct Settings {
     pub history_keep: HistoryKeep,
     /// The schema that the URL names for an application. The locks are not in it.
     pub schema: Option<String>,
+    pub password_command: Option<PasswordCommand>,
     /// What is unsafe, and what is only doubtful.
     pub warnings: Vec<String>,
     pub advice: Vec<String>,
@@ -28,10 +29,6 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    pub(crate) fn has_password_command(&self) -> bool {
-        self.merged.password_command.is_some()
-    }
-
     /// Returns whether the store is a file, which excludes only the jobs of one host.
     pub(crate) fn is_lock_file(&self) -> bool {
         self.address.fields.get(Field::Path).is_some()

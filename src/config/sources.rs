@@ -17,7 +17,7 @@ use super::settings::{HistoryKeep, Settings};
 use super::sourced::{ConfigError, Sourced, invalid, not_utf8};
 use super::{lints, postgres_options, rotation, secret};
 use crate::cli::StoreArgs;
-use crate::store::{self, Address, Field, Login, LoginSource};
+use crate::store::{self, Address, Field, Login, LoginSource, PasswordCommand};
 use crate::system::files::{expand_home, is_stream};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -142,12 +142,15 @@ impl Sources {
         let file = self.file()?;
         let connect_timeout = merged.connect_timeout.as_ref();
         let connect_timeout = connect_timeout.map_or(CONNECT_TIMEOUT, |limit| limit.value);
-        address.fields.login_source = match &merged.password_command {
-            Some(command) => Some(rotation::by_command(
+        let password_command = merged.password_command.as_ref().map(|command| {
+            PasswordCommand::new(rotation::by_command(
                 command,
                 &merged.fields,
                 connect_timeout,
-            )),
+            ))
+        });
+        address.fields.login_source = match &password_command {
+            Some(command) => Some(command.source()),
             None if address.login() != Login::None => self.rereading(&merged),
             None => None,
         };
@@ -165,6 +168,7 @@ impl Sources {
             history: file.get("history").is_none_or(|entry| entry.is_true()),
             history_keep: HistoryKeep::of(file)?,
             schema: merged.schema.clone(),
+            password_command,
             endpoint: address.endpoint().map_err(|why| {
                 if why.is_located() {
                     ConfigError::Config(why.to_string())

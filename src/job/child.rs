@@ -16,8 +16,11 @@
 
 mod capture;
 mod launch;
+mod targets;
 
+use std::collections::HashSet;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use nix::libc;
@@ -26,11 +29,11 @@ use nix::unistd::{Pid, getpid};
 pub(crate) use self::capture::{CaptureError, capture};
 pub use self::launch::{Helper, JobSpec, replace};
 pub(crate) use self::launch::{call, output_of};
+pub(crate) use self::targets::Targets;
 use crate::job::outcome::StartFault;
 use crate::job::witness::Witness;
 use crate::system::clock::{self, Tick};
-use crate::system::group::PinnedGroup;
-use crate::system::processes::{self, Ended, Entry, Fate, Question, Scope};
+use crate::system::processes::{self, Ended, Entry, Fate, Question, Roster, Scope};
 use crate::system::signals::{self, Sig};
 use crate::system::terminal::Terminal;
 
@@ -57,15 +60,10 @@ pub struct Job {
     /// Exists while the first process lives, if there is a terminal.
     witness: Option<Witness>,
     ended: Option<Ended>,
-    /// Whether the first process is reaped, so that its pid may have been reused.
-    reaped: bool,
-    /// Signals the group from then on.
-    pinned: Option<PinnedGroup>,
+    targets: Arc<Targets>,
     /// Processes of the tree that were seen in other pid namespaces.
     foreign: Vec<Entry>,
     gone: bool,
-    /// Whether the whole tree must be gone, and not only the group.
-    whole: bool,
     /// When the tree was last searched for processes to kill, or when the killing
     /// began.
     searched: Option<Tick>,
@@ -87,18 +85,27 @@ impl Job {
         set: &[(String, String)],
         deadline: Tick,
     ) -> Result<Self, StartFault> {
+        Self::start_on(Roster::default(), spec, set, deadline)
+    }
+
+    /// Does the same, and notes the job's processes on a roster.
+    pub(crate) fn start_on(
+        roster: Roster,
+        spec: &JobSpec,
+        set: &[(String, String)],
+        deadline: Tick,
+    ) -> Result<Self, StartFault> {
         let terminal = Terminal::open();
         // Not fatal: without a witness, dblock's process group only misses keyboard signals.
         let witness = terminal.as_ref().and_then(|_| Witness::fork().ok());
+        let leader = launch::start(spec, set, deadline, terminal, witness.as_ref())?;
         Ok(Self {
-            leader: launch::start(spec, set, deadline, terminal, witness.as_ref())?,
+            leader,
             witness,
             ended: None,
-            reaped: false,
-            pinned: None,
+            targets: Arc::new(Targets::new(leader, roster)),
             foreign: Vec::new(),
             gone: false,
-            whole: false,
             searched: None,
         })
     }
@@ -109,16 +116,21 @@ impl Job {
         self.leader
     }
 
+    pub(crate) fn targets(&self) -> Arc<Targets> {
+        Arc::clone(&self.targets)
+    }
+
     /// Forwards a signal. A termination signal goes to every process of the tree, a signal that a
     /// terminal would send goes to the whole group, and any other signal goes to the first
     /// process.
     pub fn forward(&mut self, sig: Sig) {
-        match sig {
-            _ if self.gone => {}
-            Sig::Usr1 | Sig::Usr2 | Sig::Alrm if self.reaped => {}
-            Sig::Usr1 | Sig::Usr2 | Sig::Alrm => drop(signals::send(self.leader, sig.number())),
-            _ if sig.asks_to_stop() => self.ask_to_stop(sig),
-            _ => self.send_to_group(sig.number()),
+        if sig.asks_to_stop() && !self.gone {
+            self.targets.include_whole_tree();
+            let tree = self.survey();
+            self.targets.forward(sig);
+            self.ask_the_rest_to_stop(&tree, &[sig]);
+        } else {
+            self.targets.forward(sig);
         }
     }
 
@@ -129,30 +141,35 @@ impl Job {
 
     /// Sends SIGTERM to the group, but not to processes that have left it.
     pub fn terminate_group(&mut self) {
-        if !self.gone {
-            self.send_to_group(Sig::Term.number());
-            self.send_to_group(Sig::Cont.number());
-        }
+        self.targets.terminate_group();
     }
 
-    fn ask_to_stop(&mut self, sig: Sig) {
-        self.whole = true;
-        // Search before the first process dies, because its descendants then change
-        // their parent, and a search at that moment may miss them.
-        let mut strays = self.survey();
-        strays.retain(|entry| entry.group != self.leader);
-        self.send_to_group(sig.number());
-        processes::signal_all(&strays, sig.number());
-        // A stopped process receives only SIGKILL until it is continued.
-        self.wake(Scope::Tree);
-    }
-
-    /// Returns the processes of the tree, and remembers those that would drop out of it when
-    /// their parents exit.
+    /// Returns the processes of the tree, and remembers them. Call it before the first process
+    /// is signalled: those in other pid namespaces drop out of the tree when their parents exit.
     pub(crate) fn survey(&mut self) -> Vec<Entry> {
         let tree = self.tree();
+        self.targets.remember(&tree);
         self.foreign = processes::in_other_namespaces(&tree);
         tree
+    }
+
+    /// Returns whether the last survey has found processes in other pid namespaces.
+    pub(crate) fn spans_namespaces(&self) -> bool {
+        !self.foreign.is_empty()
+    }
+
+    /// Sends termination signals that the group has had to the other processes of a survey.
+    pub(crate) fn ask_the_rest_to_stop(&self, tree: &[Entry], stop_signals: &[Sig]) {
+        for sig in stop_signals {
+            let strays = tree.iter().filter(|entry| entry.group != self.leader);
+            processes::signal_all(strays, sig.number());
+        }
+        if !stop_signals.is_empty() {
+            // A stopped process receives only SIGKILL until it is continued.
+            let current = tree.iter().filter_map(Entry::again);
+            let stopped = Vec::from_iter(current.filter(Entry::is_stopped));
+            processes::signal_all(&stopped, libc::SIGCONT);
+        }
     }
 
     /// Continues stopped processes.
@@ -165,24 +182,22 @@ impl Job {
     }
 
     /// Kills the group, or every process of the tree that can be found now. Call it
-    /// repeatedly, because a process may be forking. The group is killed in one step,
-    /// so that its members cannot escape by forking.
+    /// repeatedly, because a process may be forking.
     pub fn kill(&mut self, scope: Scope) {
         if self.gone {
             return;
         }
-        self.foreign = processes::families(&self.foreign);
-        self.send_to_group(libc::SIGKILL);
+        self.targets.signal_group(libc::SIGKILL);
         if scope == Scope::Group {
             return;
         }
-        self.whole = true;
+        self.targets.include_whole_tree();
+        self.foreign = processes::families(&self.foreign);
         processes::signal_all(&self.foreign, libc::SIGKILL);
-        processes::kill_children(&self.own_children());
         let now = clock::now();
-        let searched = self.searched.get_or_insert(now);
-        if now - *searched >= SEARCH_AGAIN {
-            processes::kill_descendants();
+        let goes_deep = now - *self.searched.get_or_insert(now) >= SEARCH_AGAIN;
+        processes::kill_round(&self.own_children(), goes_deep);
+        if goes_deep {
             self.searched = Some(clock::now());
         }
     }
@@ -191,10 +206,11 @@ impl Job {
     /// was terminated, no process of the tree.
     #[must_use]
     pub fn is_over(&self) -> bool {
-        if self.whole && !processes::families(&self.foreign).is_empty() {
-            return false;
+        if self.targets.is_whole_tree() {
+            !processes::has_living_child(None) && processes::families(&self.foreign).is_empty()
+        } else {
+            !processes::has_living_child(None) || self.group_is_empty()
         }
-        !processes::has_living_child(None) || (!self.whole && self.group_is_empty())
     }
 
     /// Returns the processes that the job is still waiting for.
@@ -203,12 +219,12 @@ impl Job {
         if self.gone {
             return Vec::new();
         }
-        let mut entries = if self.whole {
+        let mut entries = if self.targets.is_whole_tree() {
             self.tree()
         } else {
             processes::members(self.leader)
         };
-        if self.reaped {
+        if self.targets.is_leader_reaped() {
             entries.retain(|entry| entry.group != self.leader);
             entries.extend(processes::remains(self.leader));
         }
@@ -253,17 +269,18 @@ impl Job {
             }
         }
         // Whatever fails from here on, the changes so far are reported.
+        let was_whole_tree = self.targets.is_whole_tree();
         let is_over = self.ended.is_some() && self.is_over();
-        if is_over && !self.reaped {
-            // Pin the group before its id can be reused.
-            self.pinned = PinnedGroup::new(self.leader).ok();
-            self.reaped = true;
-            processes::reap(self.leader);
+        if is_over {
+            self.targets.reap_leader();
         }
         self.reap_others();
         // Twice, because a search can miss a process that is forking.
-        if is_over && (0..2).all(|_| processes::remains(self.leader).is_empty()) {
+        let is_gone = is_over && (0..2).all(|_| processes::remains(self.leader).is_empty());
+        // The group may be empty only because the other thread has just begun to kill the tree.
+        if is_gone && self.targets.is_whole_tree() == was_whole_tree {
             self.gone = true;
+            self.targets.dismiss();
             changes.push(Change::Gone);
         }
         Ok(changes)
@@ -273,18 +290,11 @@ impl Job {
         Terminal::open().is_some_and(|terminal| terminal.is_in_foreground(self.leader))
     }
 
-    fn send_to_group(&self, number: i32) {
-        if !self.reaped {
-            signals::send(Pid::from_raw(-self.leader.as_raw()), number).ok();
-        } else if let Some(group) = &self.pinned {
-            group.signal(number).ok();
-        }
-    }
-
     fn tree(&self) -> Vec<Entry> {
         let mut entries = processes::descendants(&[]);
         let mut foreign = processes::families(&self.foreign);
-        foreign.retain(|entry| entries.iter().all(|other| other.pid != entry.pid));
+        let listed: HashSet<Pid> = entries.iter().map(|entry| entry.pid).collect();
+        foreign.retain(|entry| !listed.contains(&entry.pid));
         entries.extend(foreign);
         entries
     }
@@ -302,7 +312,7 @@ impl Job {
     /// Returns the children that are reaped separately, to keep their pids reserved.
     fn own_children(&self) -> Vec<Pid> {
         let witness = self.witness.as_ref().map(|witness| witness.pid);
-        let leader = (!self.reaped).then_some(self.leader);
+        let leader = (!self.targets.is_leader_reaped()).then_some(self.leader);
         leader.into_iter().chain(witness).collect()
     }
 
@@ -317,6 +327,12 @@ impl Job {
                 processes::reap(child);
             }
         }
+    }
+}
+
+impl Drop for Job {
+    fn drop(&mut self) {
+        self.targets.dismiss();
     }
 }
 

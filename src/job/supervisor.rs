@@ -446,6 +446,7 @@ impl Supervisor {
             actions.extend(match step {
                 StoreRequest::Renew => Some(Action::Renew),
                 StoreRequest::Release(end) => Some(Action::Release(end)),
+                StoreRequest::ForgetRefusals => Some(Action::ForgetRefusals),
                 StoreRequest::Record => self.outcome().cloned().map(Action::Record),
             });
         }

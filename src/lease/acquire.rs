@@ -390,7 +390,10 @@ impl Acquisition {
                 self.aborted = Some(AbortReason::Signal(sig));
                 Step::Wait
             }
-            Activity::CleaningUp(_) => Step::Wait,
+            Activity::CleaningUp(cleanup) => {
+                cleanup.give_up = cleanup.give_up.min(now + FINAL_WAIT);
+                Step::Wait
+            }
         }
     }
 
@@ -415,18 +418,22 @@ impl Acquisition {
             kind: self.wanted.kind,
             claimant: self.wanted.claimant.clone(),
         };
-        self.await_answer(Purpose::Attempt(request.owner.clone()), now);
-        Step::Ask(Call::Acquire(request))
+        let purpose = Purpose::Attempt(request.owner.clone());
+        self.ask_for(purpose, Call::Acquire(request), now)
     }
 
     fn ask(&mut self, call: Call, now: Tick) -> Step {
-        self.await_answer(Purpose::Other, now);
-        Step::Ask(call)
+        self.ask_for(Purpose::Other, call, now)
     }
 
-    fn await_answer(&mut self, purpose: Purpose, now: Tick) {
-        let give_up = self.call_deadline(now);
+    fn ask_for(&mut self, purpose: Purpose, call: Call, now: Tick) -> Step {
+        let sleep = match call {
+            Call::Wait(_, limit) => limit,
+            _ => Duration::ZERO,
+        };
+        let give_up = self.call_deadline(sleep, now);
         self.activity = Activity::Asking { give_up, purpose };
+        Step::Ask(call)
     }
 
     fn look(&mut self, now: Tick) -> Step {

@@ -46,6 +46,8 @@ pub(crate) enum Call {
     Skip(Skip),
     /// Remove what attempts with an unknown outcome may have left.
     Forget(Key, Vec<Owner>),
+    /// Let the next call send a password again that was refused.
+    ForgetRefusals,
 }
 
 /// The answer to a call.
@@ -69,7 +71,7 @@ pub(crate) enum Reply {
     Recorded(Result<()>),
     /// To [`Call::Skip`].
     Skipped(Result<()>),
-    /// To [`Call::Forget`].
+    /// To [`Call::Forget`] and [`Call::ForgetRefusals`].
     Forgot(Result<()>),
     /// The thread has ended, because it was dismissed or failed.
     Gone,
@@ -110,6 +112,10 @@ impl Call {
             }
             Self::Skip(skip) => Reply::Skipped(store.skip(&skip)),
             Self::Forget(key, owners) => Reply::Forgot(store.forget(&key, &owners)),
+            Self::ForgetRefusals => {
+                store.forget_refusals();
+                Reply::Forgot(Ok(()))
+            }
         }
     }
 }

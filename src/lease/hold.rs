@@ -12,9 +12,12 @@
 //!   stop after a loss.
 //! - It ends exactly once.
 
+mod last_try;
+
 use std::fmt;
 use std::time::Duration;
 
+use self::last_try::LastTry;
 use crate::lease::call::Reply;
 use crate::lease::{REFUSAL_PATIENCE, Timeline};
 use crate::lock::{Holder, Revocation, Who};
@@ -74,6 +77,8 @@ pub(crate) enum LeaseEnd {
 pub(crate) enum StoreRequest {
     Renew,
     Release(End),
+    /// Let the next call send a password again that was refused.
+    ForgetRefusals,
     /// Record the end in the history, and leave the row alone.
     Record,
 }
@@ -126,14 +131,21 @@ struct Releasing {
 }
 
 impl Releasing {
+    /// Returns until when the release is repeated if the store refuses it.
+    fn refusals_end(&self, expiry: Tick, now: Tick) -> Tick {
+        if self.may_take_longer {
+            expiry.min(self.refused_since.unwrap_or(now) + REFUSAL_PATIENCE)
+        } else {
+            now
+        }
+    }
+
     /// Notes that the store has refused the release, and returns whether to try again.
     fn outlasts_refusal(&mut self, expiry: Tick, now: Tick) -> bool {
-        let since = *self.refused_since.get_or_insert(now);
-        let end = expiry.min(since + REFUSAL_PATIENCE);
-        if self.may_take_longer {
-            self.give_up = self.give_up.max(end);
-        }
-        self.may_take_longer && now < end
+        self.refused_since.get_or_insert(now);
+        let end = self.refusals_end(expiry, now);
+        self.give_up = self.give_up.max(end);
+        now < end
     }
 }
 
@@ -150,6 +162,7 @@ pub(crate) struct HeldLease {
     renew_at: Option<Tick>,
     failures: u32,
     last_error: Option<String>,
+    last_try: LastTry,
     lost: Option<Loss>,
     /// Whether the row is known not to be ours, or the store can no longer be called.
     gone: bool,
@@ -176,6 +189,7 @@ impl HeldLease {
             renew_at: Some(if fresh { plan.line.renew_at(sent) } else { now }),
             failures: 0,
             last_error: None,
+            last_try: LastTry::default(),
             lost: None,
             gone: false,
             unproven: None,
@@ -300,6 +314,9 @@ impl HeldLease {
 
     /// Handles the answer to a call that was sent at `sent`.
     pub(crate) fn answer(&mut self, sent: Tick, reply: Reply, now: Tick) -> Option<Renewal> {
+        if let Reply::Renewed(Err(error)) | Reply::Released(Err(error)) = &reply {
+            self.last_try.note_failure(error, now - sent);
+        }
         match reply {
             Reply::Renewed(Ok(Renewed::Extended)) => return Some(self.renewed(sent, now)),
             Reply::Renewed(Err(error)) => return self.renewal_failed(&error, now),
@@ -341,6 +358,7 @@ impl HeldLease {
             self.phase = LeasePhase::Leaving;
             return;
         }
+        self.last_try.allow_another();
         // The report of a loss must not be delayed for long.
         let limit = self.plan.line.call_limit();
         let timeout = if lost {
@@ -387,6 +405,11 @@ impl HeldLease {
     pub(crate) fn next_step(&mut self, now: Tick) -> Option<StoreRequest> {
         self.unproven(now);
         self.loss(now);
+        if let Some(limit) = self.limit_of_due_call(now)
+            && self.last_try.take(limit, self.plan.line.retry_pause(), now)
+        {
+            return Some(StoreRequest::ForgetRefusals);
+        }
         match &mut self.phase {
             LeasePhase::Proving { .. } | LeasePhase::Held => {
                 self.renew_at.take_if(|moment| now >= *moment)?;
@@ -411,6 +434,20 @@ impl HeldLease {
         }
     }
 
+    /// Returns until when the call that is due is repeated if the store refuses it.
+    fn limit_of_due_call(&self, now: Tick) -> Option<Tick> {
+        let (due_at, limit) = match &self.phase {
+            LeasePhase::Proving { by } => (self.renew_at?, *by),
+            LeasePhase::Held => (self.renew_at?, self.lost_at()),
+            LeasePhase::Releasing(releasing) => (
+                releasing.retry_at?,
+                releasing.refusals_end(self.expires_at(), now),
+            ),
+            LeasePhase::Leaving | LeasePhase::Done => return None,
+        };
+        (now >= due_at).then_some(limit)
+    }
+
     fn renewed(&mut self, sent: Tick, now: Tick) -> Renewal {
         let took = now - sent;
         self.reject_if_expired(now);
@@ -421,6 +458,7 @@ impl HeldLease {
             now
         });
         self.last_error = None;
+        self.last_try = LastTry::default();
         if let LeasePhase::Proving { .. } = self.phase {
             if self.plan.line.may_start(self.sent, now) {
                 self.phase = LeasePhase::Held;

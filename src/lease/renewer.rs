@@ -65,6 +65,7 @@ impl Renewer {
                     }
                     calls.push(Call::Release(grant, end, self.entry(lease, now)));
                 }
+                StoreRequest::ForgetRefusals => calls.push(Call::ForgetRefusals),
                 StoreRequest::Record => calls.extend(self.record_end(lease, now)),
             }
         }

@@ -3,14 +3,17 @@
 //! At midnight every job of every host starts in the same second, and each needs a connection. So a
 //! start takes a turn for its first calls, and again for those after each pause. A holder of a lease
 //! never waits for one.
+//!
+//! A `password-command` may take seconds, and needs no connection. So it runs before the turn.
 
-use std::io;
+use std::os::fd::AsFd as _;
 use std::time::Duration;
+use std::{io, thread};
 
 use super::call::Call;
 use super::events::{Events, Incoming};
 use crate::schedule::Due;
-use crate::store::Endpoint;
+use crate::store::{Endpoint, PasswordCommand};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::Sig;
 use crate::system::turnstile::Turnstile;
@@ -24,6 +27,13 @@ const LOOK_AGAIN: Duration = Duration::from_millis(250);
 /// How long a turn covers a call that may log in, and then sleep in the key's queue.
 const LOGIN: Duration = Duration::from_secs(1);
 
+/// Processes share a turnstile if they use the same server or file. That is all that the debug text
+/// of a built-in endpoint names.
+pub(crate) fn turnstile_name(store: &dyn Endpoint) -> String {
+    let checksum = crc32fast::hash(format!("{store:?}").as_bytes());
+    format!("{checksum:08x}")
+}
+
 #[derive(Debug)]
 pub(crate) struct Turns {
     turnstile: Turnstile,
@@ -32,24 +42,25 @@ pub(crate) struct Turns {
     /// Whether the current turn has had a call, and so a connection.
     has_called: bool,
     ends_at: Option<Tick>,
+    password_command: Option<PasswordCommand>,
+    is_first_turn: bool,
 }
 
 impl Turns {
-    /// Jobs share their turns if they use the same server or file. That is all that the debug text
-    /// of a built-in endpoint names.
-    pub(crate) fn at(store: &dyn Endpoint) -> Self {
-        let checksum = crc32fast::hash(format!("{store:?}").as_bytes());
+    pub(crate) fn at(store: &dyn Endpoint, password_command: Option<PasswordCommand>) -> Self {
         Self {
-            turnstile: Turnstile::new(&format!("{checksum:08x}")),
+            turnstile: Turnstile::new(&turnstile_name(store)),
             started: clock::now(),
             has_called: false,
             ends_at: None,
+            password_command,
+            is_first_turn: true,
         }
     }
 
     /// Takes a turn if that needs no waiting, and returns whether it has.
     pub(crate) fn try_take(&mut self) -> bool {
-        self.turnstile.try_enter(clock::now())
+        self.password_command.is_none() && self.turnstile.try_enter(clock::now())
     }
 
     /// Waits for a turn, but only for a small part of the time that the start has. No call may be in
@@ -60,8 +71,18 @@ impl Turns {
         events: &mut Events,
         mut ends: impl FnMut(&Incoming) -> Option<Sig>,
     ) -> io::Result<Option<Sig>> {
+        let is_first_turn = std::mem::take(&mut self.is_first_turn);
+        if let Some(command) = &self.password_command {
+            // A start that has stayed connected needs no turn, and no new password.
+            if !command.take_was_needed() && !is_first_turn {
+                return Ok(None);
+            }
+            if let Some(sig) = fetch(command, events, &mut ends)? {
+                return Ok(Some(sig));
+            }
+        }
         let give_up = clock::now() + WAIT_MAX.min(due.slack());
-        while !self.try_take() && clock::now() < give_up {
+        while !self.turnstile.try_enter(clock::now()) && clock::now() < give_up {
             let until = give_up.min(clock::now() + LOOK_AGAIN);
             let happened = events.wait(Some(until), self.turnstile.bell())?;
             if let Some(sig) = happened.iter().find_map(&mut ends) {
@@ -84,10 +105,49 @@ impl Turns {
     /// Ends the turn if the start `is_pausing` or asleep. Returns when to check that again.
     pub(super) fn end_if_idle(&mut self, is_pausing: bool) -> Option<Tick> {
         if is_pausing || self.ends_at.is_some_and(|end| end <= clock::now()) {
-            self.turnstile.leave();
-            self.ends_at = None;
+            self.end();
         }
         self.has_called &= !is_pausing;
         self.ends_at
+    }
+
+    fn end(&mut self) {
+        self.turnstile.leave();
+        self.ends_at = None;
+        if let Some(command) = &self.password_command {
+            command.discard();
+        }
+    }
+}
+
+impl Drop for Turns {
+    fn drop(&mut self) {
+        self.end();
+    }
+}
+
+/// Runs the command on a thread, and waits for it. Returns a signal if `ends` finds one meanwhile.
+fn fetch(
+    command: &PasswordCommand,
+    events: &mut Events,
+    mut ends: impl FnMut(&Incoming) -> Option<Sig>,
+) -> io::Result<Option<Sig>> {
+    let (done, running) = io::pipe()?;
+    let command = command.clone();
+    // Without a thread the pipe is closed at once, and the login runs the command.
+    let thread = thread::Builder::new().name("password".into());
+    let fetch = move || {
+        command.fetch();
+        drop(running);
+    };
+    thread.spawn(fetch).ok();
+    loop {
+        let happened = events.wait(None, Some(done.as_fd()))?;
+        if let Some(sig) = happened.iter().find_map(&mut ends) {
+            return Ok(Some(sig));
+        }
+        if happened.iter().any(|it| matches!(it, Incoming::Readable)) {
+            return Ok(None);
+        }
     }
 }

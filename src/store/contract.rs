@@ -305,6 +305,11 @@ pub trait Store: Debug + Send {
     /// connection to a server that has few left.
     fn rest(&mut self) {}
 
+    /// Lets the next call send a password that the server has refused a moment ago. Otherwise such a
+    /// password rests for some seconds, because servers lock an account after a few refusals.
+    #[doc(hidden)]
+    fn forget_refusals(&mut self) {}
+
     /// Returns whether a process should drop the store before it exits. A server may log an
     /// aborted connection, or keep its session.
     fn needs_disconnect(&self) -> bool {

@@ -224,6 +224,8 @@ impl<A: Access> Connection for MemoryStore<A> {
 
     fn rest(&mut self) {}
 
+    fn forget_refusals(&mut self) {}
+
     fn take_connected(&mut self) -> Option<Connected> {
         None
     }

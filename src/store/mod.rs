@@ -59,6 +59,7 @@ mod mysql;
 #[cfg(feature = "net")]
 mod net;
 mod parts;
+mod password_command;
 mod passwords;
 #[cfg(feature = "postgres")]
 mod postgres;
@@ -104,7 +105,8 @@ pub use url_error::UrlError;
 pub(crate) use field::{AnyField, Extra};
 pub(crate) use {
     amend::amend, fields::LoginSource, finding::GROWTH, finding::JOBS, finding::ORIGIN,
-    finding::TRIMMING, history::RunContext, passwords::Passwords,
+    finding::TRIMMING, history::RunContext, password_command::PasswordCommand,
+    passwords::Passwords,
 };
 use {answers::SWEEP, error::Result, fields::UrlFields, history::Retention};
 

@@ -118,6 +118,7 @@ pub(super) trait Admin {
 pub(super) trait Connection {
     fn prepare(&mut self);
     fn rest(&mut self);
+    fn forget_refusals(&mut self);
     fn take_connected(&mut self) -> Option<Connected>;
     fn needs_disconnect(&self) -> bool;
     fn canceller(&self) -> Option<Box<dyn Canceller>>;
@@ -321,6 +322,10 @@ impl<B: Backend> Store for B {
 
     fn rest(&mut self) {
         Connection::rest(self);
+    }
+
+    fn forget_refusals(&mut self) {
+        Connection::forget_refusals(self);
     }
 
     fn take_connected(&mut self) -> Option<Connected> {

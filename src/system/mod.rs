@@ -10,6 +10,7 @@ pub mod errors;
 pub(crate) mod files;
 pub(crate) mod fork;
 pub(crate) mod group;
+pub(crate) mod kernel;
 pub(crate) mod keyboard;
 pub(crate) mod moment;
 pub(crate) mod notice;

@@ -181,7 +181,7 @@ impl CronHost for Machine {
                     Some(why) => StoreSetting::Refused(why),
                     None => StoreSetting::Found {
                         hidden: config::credential_variables(Some(&settings)),
-                        has_password_command: settings.has_password_command(),
+                        has_password_command: settings.password_command.is_some(),
                     },
                 }
             }

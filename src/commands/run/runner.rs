@@ -307,6 +307,7 @@ impl<'a> Runner<'a> {
             Action::Extend(deadline) => self.setup.guard.extend(deadline),
             Action::Renew => events.ask(Call::Renew(grant.clone(), self.spec.claim.ttl)),
             Action::Release(end) => self.release(end, machine),
+            Action::ForgetRefusals => events.ask(Call::ForgetRefusals),
             Action::Forward(Sig::Cont) | Action::Resume => {
                 self.hand_terminal_over();
                 self.setup.guard.forward(Sig::Cont);

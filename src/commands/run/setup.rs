@@ -1,12 +1,11 @@
 //! Everything that a job needs, set up before the lock is requested: a system that
 //! cannot run the job must not take its lock.
 
-use std::io::ErrorKind;
-
 use anyhow::{Context, Error};
 
 use super::spec::RunSpec;
-use crate::config::{self, ConfigError, Settings};
+use crate::commands::host;
+use crate::config::{self, Settings};
 use crate::job::capture::Capture;
 use crate::job::guard::Guard;
 use crate::job::lease_file::LeaseFile;
@@ -16,8 +15,7 @@ use crate::lease::turns::Turns;
 use crate::lock::Claimant;
 use crate::output::Console;
 use crate::schedule::Due;
-use crate::system::terminal::Terminal;
-use crate::system::{processes, terminal};
+use crate::system::terminal::{self, Terminal};
 
 pub(super) struct Setup {
     pub console: Console,
@@ -43,7 +41,8 @@ impl Setup {
     ) -> Result<Self, Error> {
         // A nested run keeps the enclosing job's lease waiting, so it takes no turns.
         let takes_turns = spec.is_scheduled() && outers.is_empty();
-        let mut turns = takes_turns.then(|| Turns::at(&*settings.endpoint));
+        let mut turns =
+            takes_turns.then(|| Turns::at(&*settings.endpoint, settings.password_command.clone()));
         let connects = if turns.as_mut().is_none_or(Turns::try_take) {
             Connect::AtOnce
         } else {
@@ -61,7 +60,7 @@ impl Setup {
             due,
             turns,
             outers,
-            lease_file: lease_file()?,
+            lease_file: host::lease_file()?,
             events,
             guard,
             capture,
@@ -77,14 +76,10 @@ impl Setup {
     }
 }
 
-/// Starts the guard process, if it will be able to see the job's processes, and the
+/// Starts the guard process, if this host can run a job, and the
 /// process for the job's output if an option needs it.
 pub(super) fn fork_helpers(spec: &RunSpec) -> Result<(Guard, Option<Capture>), Error> {
-    processes::check_view().map_err(|why| {
-        ConfigError::Config(format!(
-            "cannot see the processes of a job, so it could outlive its lock: {why}"
-        ))
-    })?;
+    host::check_for_a_job()?;
     let (capture, pipes) = (spec.keep_output || spec.output_on_failure)
         .then(|| Capture::fork(spec.output_on_failure))
         .transpose()
@@ -99,15 +94,4 @@ pub(super) fn fork_helpers(spec: &RunSpec) -> Result<(Guard, Option<Capture>), E
         job
     });
     Ok((guard.context("cannot start the guard process")?, capture))
-}
-
-fn lease_file() -> Result<LeaseFile, Error> {
-    LeaseFile::new().map_err(|error| match error.kind() {
-        ErrorKind::FileTooLarge => {
-            let text = "the file size limit is too small for the lease file; raise it to at least \
-                        8 KiB (ulimit -f, LimitFSIZE=)";
-            ConfigError::Config(text.to_owned()).into()
-        }
-        _ => Error::new(error).context("cannot create the lease file in memory"),
-    })
 }

@@ -9,16 +9,17 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getpid};
 
 use crate::job::child::JobSpec;
-use crate::job::guard::messages::{Order, Report};
+use crate::job::guard::messages::{Message, Order, Report};
 use crate::job::guard::spare;
 use crate::job::outcome::{StartFault, Unstarted};
 use crate::system::clock::{self, Tick};
 use crate::system::fork::{self, Channel};
-use crate::system::processes::{self, Ended, Fate, Question, Scope};
+use crate::system::processes::{self, Ended, Fate, Question, Roster, Scope};
 use crate::system::signals::{Inherited, Sig};
 
-/// Number of kills in a row before the first pause.
+/// The most kills in a row, and the time after which none begins: the lease needs attention too.
 const KILL_ROUNDS: u32 = 20;
+const KILL_ROUNDS_TIME: Duration = Duration::from_millis(100);
 /// The bounds of the time that the guard may take to start. Signals wait meanwhile.
 const START_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 const START_TIMEOUT_MAX: Duration = Duration::from_secs(60);
@@ -33,6 +34,10 @@ pub struct Guard {
     duty: Duty,
     leader: Option<Pid>,
     ended: bool,
+    /// The processes of the job that the guard knows.
+    roster: Roster,
+    /// Whether the job has been told to stop, so that an order to kill may follow at any moment.
+    is_stopping: bool,
     /// Children of this process that do not belong to the job: if another program
     /// has replaced itself by dblock, the children of that program, and what these
     /// have left behind.
@@ -64,7 +69,8 @@ impl Guard {
         let strangers = processes::children(dblock);
         nix::sys::prctl::set_child_subreaper(true)?;
         let (own, theirs) = Channel::pair()?;
-        let run = |mask| spare::run(theirs, dblock, spec(Inherited::now(mask)));
+        let roster = Roster::new();
+        let run = |mask| spare::run(theirs, dblock, &spec(Inherited::now(mask)), &roster);
         let (spare, own) = fork::spawn(c"lock-spare", own, run)?;
         Ok(Self {
             spare,
@@ -72,6 +78,8 @@ impl Guard {
             duty: Duty::None,
             leader: None,
             ended: false,
+            roster,
+            is_stopping: false,
             strangers,
             unanswered: None,
         })
@@ -95,7 +103,7 @@ impl Guard {
             channel.receive().ok()?
         });
         match ready {
-            Some(Report::Ready) => Ok(()),
+            Some(Message::Report(Report::Ready)) => Ok(()),
             _ => Err(io::Error::other("it did not start in time")),
         }
     }
@@ -128,11 +136,13 @@ impl Guard {
 
     /// Forwards a signal to the job.
     pub fn forward(&mut self, sig: Sig) {
+        self.is_stopping |= sig.asks_to_stop();
         self.order(&Order::Forward(sig.number()));
     }
 
     /// Terminates processes of the job.
     pub fn terminate(&mut self, scope: Scope) {
+        self.is_stopping = true;
         self.order(&Order::Terminate(scope));
     }
 
@@ -153,6 +163,7 @@ impl Guard {
     /// within `timeout`, it is killed too, and dblock kills the job's processes
     /// itself.
     pub fn kill(&mut self, scope: Scope, timeout: Duration) {
+        self.is_stopping = true;
         match self.duty {
             Duty::None => {}
             Duty::Own => self.kill_adopted(),
@@ -160,6 +171,8 @@ impl Guard {
                 self.order(&Order::Kill(scope));
                 let now = clock::now();
                 if now - *self.unanswered.get_or_insert(now) > timeout {
+                    // Not SIGKILL, so that the listing still finds the tree whole.
+                    self.roster.signal_all(libc::SIGSTOP);
                     self.kill_adopted();
                 }
             }
@@ -195,10 +208,10 @@ impl Guard {
         if let Ok(Some(Fate::Stopped(_))) = processes::ask(self.spare, Question::Stopped) {
             kill(self.spare, Signal::SIGCONT).ok();
         }
-        self.track_strangers();
         while let Some(channel) = &self.channel {
             match channel.receive() {
-                Ok(Some(report)) => {
+                Ok(Some(Message::Killing)) => self.unanswered = None,
+                Ok(Some(Message::Report(report))) => {
                     self.unanswered = None;
                     match &report {
                         Report::Started(leader) => self.leader = Some(Pid::from_raw(*leader)),
@@ -212,7 +225,7 @@ impl Guard {
                     self.channel = None;
                     if self.duty == Duty::Guard {
                         self.duty = Duty::Own;
-                        self.kill_adopted();
+                        self.roster.signal_all(libc::SIGKILL);
                         reports.push(Report::Dead);
                     }
                 }
@@ -222,6 +235,8 @@ impl Guard {
         }
         if self.duty == Duty::Own {
             self.check_adopted(&mut reports);
+        } else if !self.is_stopping {
+            self.track_strangers();
         }
         reports
     }
@@ -233,7 +248,7 @@ impl Guard {
 
     /// Records new strangers, and reaps those that have ended, because in a container
     /// this may be process 1. While the spare lives, what the job leaves behind
-    /// becomes its child or the guard's, and not ours.
+    /// becomes its child or the guard's, and not ours. This takes a listing.
     fn track_strangers(&mut self) {
         let is_guarded = || processes::is_alive(self.spare);
         if (self.strangers.is_empty() && getpid().as_raw() != 1) || !is_guarded() {
@@ -286,13 +301,15 @@ impl Guard {
     /// moment may miss them. So this repeats the search at once, because dblock
     /// itself may be killed next.
     fn kill_adopted(&self) {
+        let began = clock::now();
         for _ in 0..KILL_ROUNDS {
             let settled = !processes::is_alive(self.spare);
             let found = processes::descendants(&self.strangers);
             // The spare does the same, and continues if dblock is killed, too.
             let others = found.iter().filter(|entry| entry.pid != self.spare);
             processes::signal_all(others, libc::SIGKILL);
-            if settled && found.is_empty() {
+            let is_done = settled && found.is_empty();
+            if is_done || clock::now() - began > KILL_ROUNDS_TIME {
                 break;
             }
         }

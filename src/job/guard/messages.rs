@@ -32,6 +32,14 @@ pub(super) enum Order {
 }
 
 /// A message from the guard to dblock.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Message {
+    Report(Report),
+    /// The answer to [`Order::Kill`], which shows that the guard is alive.
+    Killing,
+}
+
+/// What the guard has seen or done.
 #[derive(Debug, Serialize, Deserialize, PartialEq, Eq)]
 pub enum Report {
     /// The guard is ready.

@@ -11,14 +11,19 @@
 //! and the guard are killed one right after the other, the spare inherits the job's
 //! processes and kills them.
 //!
-//! Both are forked while dblock is single-threaded, so they are not limited to async-signal-safe
-//! calls. This happens before the lock is requested, so a host that is out of processes fails
-//! without taking the lock.
+//! Listing the processes of a job can take seconds, so none of the three lists before it has killed
+//! the job's group and the processes that are known. The guard has a second thread for that, the
+//! sentry, which obeys orders and the deadline while the first one lists.
+//!
+//! The guard and the spare are forked while dblock is single-threaded, so they are not limited to
+//! async-signal-safe calls. This happens before the lock is requested, so a host that is out of
+//! processes fails without taking the lock.
 //!
 //! This module must not depend on leases: a deadline is just a timestamp.
 
 mod handle;
 mod messages;
+mod sentry;
 mod spare;
 mod watch;
 

@@ -4,21 +4,30 @@ use std::io;
 use std::time::Duration;
 
 use nix::errno::Errno;
+use nix::libc;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
 
 use crate::job::child::JobSpec;
 use crate::job::guard::watch;
+use crate::system::clock;
 use crate::system::fork::{self, Channel};
-use crate::system::{clock, processes};
+use crate::system::processes::{self, Roster};
 
 /// Forks the guard, and waits for it to end. If the guard was killed, this process inherits the
 /// job's processes, and kills them. This covers dblock and the guard being killed in quick
 /// succession.
-pub(super) fn run(channel: Channel, dblock: Pid, spec: JobSpec) -> io::Result<()> {
+pub(super) fn run(
+    channel: Channel,
+    dblock: Pid,
+    spec: &JobSpec,
+    roster: &Roster,
+) -> io::Result<()> {
     fork::detach()?;
-    let (guard, ()) = fork::spawn(c"lock-guard", (), |_| watch::run(channel, dblock, spec))?;
+    let (guard, ()) = fork::spawn(c"lock-guard", (), |_| {
+        watch::run(channel, dblock, spec, roster)
+    })?;
     fork::release_streams();
     loop {
         match waitpid(guard, Some(WaitPidFlag::WUNTRACED)) {
@@ -31,12 +40,12 @@ pub(super) fn run(channel: Channel, dblock: Pid, spec: JobSpec) -> io::Result<()
             _ => break,
         }
     }
+    roster.signal_all(libc::SIGKILL);
     loop {
-        processes::kill_children(&[]);
+        processes::kill_round(&[], true);
         if !processes::has_living_child(None) {
             return Ok(());
         }
-        processes::kill_descendants();
         clock::pause(Duration::from_millis(1));
     }
 }

@@ -54,6 +54,8 @@ pub(crate) enum Action {
     Renew,
     /// Ask the store thread to release.
     Release(End),
+    /// Let the store's next call send a password again that was refused.
+    ForgetRefusals,
     /// Record the outcome in the history without a release, because there is nothing
     /// to release, or the row has to stay.
     Record(Outcome),

@@ -18,15 +18,22 @@ use crate::system::clock::Tick;
 const CLEANUP_RETRIES: u32 = 3;
 
 impl Acquisition {
-    /// Returns the deadline of a call made now. A waiter's final poll gets extra time; the first
-    /// contact does not.
-    pub(super) fn call_deadline(&self, now: Tick) -> Option<Tick> {
-        let extra = if self.contact.has_responded() {
-            FINAL_WAIT
+    /// Returns when to give up a call that is made now, and that may `sleep` in the key's queue.
+    /// [`Self::deadline`] decides whether it is made. Once made, it gets the time in which it can
+    /// succeed, however late that is.
+    pub(super) fn call_deadline(&self, sleep: Duration, now: Tick) -> Option<Tick> {
+        let deadline = self.deadline()?;
+        if self.contact.has_responded() || self.wanted.due.is_some() {
+            Some((deadline + FINAL_WAIT).max(now + sleep + self.time_for_a_call()))
         } else {
-            Duration::ZERO
-        };
-        self.deadline().map(|moment| moment.max(now) + extra)
+            // The calls to a store that never responds share one timeout, without the pauses.
+            Some((deadline + self.contact.paused()).max(now))
+        }
+    }
+
+    /// Returns the time for a login and an answer.
+    fn time_for_a_call(&self) -> Duration {
+        self.wanted.contact + FINAL_WAIT
     }
 
     /// Returns the deadline for retrying errors. The first contact has its own timeout. After a
@@ -150,6 +157,7 @@ impl Acquisition {
     pub(super) fn pause(&mut self, times: u32, now: Tick) -> Step {
         let pause = backoff::after_failures(times, self.wanted.wait_limit);
         let pause = self.rng.jitter(pause);
+        self.contact.note_pause(pause);
         self.activity = Activity::Pausing {
             until: now + pause,
             then: NextCall::Acquire,
@@ -192,8 +200,13 @@ impl Acquisition {
     }
 
     fn clean_up(&mut self, call: Call, refusal: Refusal, now: Tick) -> Step {
+        let limit = match refusal {
+            // Somebody waits for the exit, or the store has had its time.
+            Refusal::Interrupted(_) | Refusal::Failed(_) => FINAL_WAIT,
+            _ => self.time_for_a_call(),
+        };
         self.activity = Activity::CleaningUp(Cleanup {
-            give_up: now + FINAL_WAIT,
+            give_up: now + limit,
             call: Box::new(call.clone()),
             retries_left: CLEANUP_RETRIES,
             refusal,

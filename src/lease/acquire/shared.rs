@@ -70,16 +70,15 @@ impl Acquisition {
             kind: Kind::Acquire,
             claimant: self.wanted.claimant.clone(),
         };
-        self.await_answer(Purpose::Intent, now);
-        Step::Ask(Call::Acquire(request))
+        self.ask_for(Purpose::Intent, Call::Acquire(request), now)
     }
 
     pub(super) fn keep_intent(&mut self, intent: Holder, now: Tick) -> Step {
         if intent.remaining > intent.ttl * 2 / 3 {
             return self.poll_shared_holders(now);
         }
-        self.await_answer(Purpose::Intent, now);
-        Step::Ask(Call::Renew(intent.grant, self.intent_ttl()))
+        let renewal = Call::Renew(intent.grant, self.intent_ttl());
+        self.ask_for(Purpose::Intent, renewal, now)
     }
 
     /// Shows the writer as a waiter, whatever the answer was: the next rows will tell.

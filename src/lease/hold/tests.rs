@@ -220,6 +220,65 @@ fn a_release_of_unknown_outcome_is_tried_again() {
     assert!(matches!(lease.take_outcome(), Some(LeaseEnd::Lost(_))));
 }
 
+/// Refuses each call after `took`, until `end`. Returns when the last tries were made.
+fn last_tries(lease: &mut HeldLease, mut now: Tick, took: Duration, end: Tick) -> Vec<Tick> {
+    let refused = || StoreError::Denied("1045".into());
+    let mut tries = Vec::new();
+    while now < end && !lease.is_over() {
+        let reply = match lease.next_step(now) {
+            Some(StoreRequest::ForgetRefusals) => {
+                tries.push(now);
+                continue;
+            }
+            Some(StoreRequest::Renew) => Reply::Renewed(Err(refused())),
+            Some(StoreRequest::Release(_)) => Reply::Released(Err(refused())),
+            Some(StoreRequest::Record) | None => {
+                now = lease.wake_at().unwrap_or(end);
+                continue;
+            }
+        };
+        lease.answer(now, reply, now + took);
+        now = now + took;
+    }
+    tries
+}
+
+#[test]
+fn a_refused_renewal_has_one_last_try_that_can_still_succeed() {
+    for took in [Duration::ZERO, Duration::from_secs(2)] {
+        let mut lease = held();
+        let lost_at = lease.lost_at();
+        let tries = last_tries(&mut lease, at(10_000), took, lost_at);
+        assert_eq!(tries.len(), 1, "{took:?}");
+        let left = lost_at - tries[0];
+        assert!(
+            left > took && left <= (took + Duration::from_secs(1)) * 2,
+            "{left:?}"
+        );
+    }
+}
+
+#[test]
+fn a_refused_release_has_one_last_try_before_the_lease_ends() {
+    let mut lease = held();
+    lease.release(SUCCESS, at(1_000));
+    let tries = last_tries(&mut lease, at(1_000), Duration::ZERO, at(60_000));
+    assert_eq!(tries, [at(28_000)]);
+}
+
+#[test]
+fn a_release_in_a_hurry_is_sent_although_the_renewals_were_refused() {
+    let mut lease = held();
+    assert_eq!(
+        last_tries(&mut lease, at(10_000), Duration::ZERO, at(12_000)),
+        []
+    );
+    lease.release(SUCCESS, at(12_000));
+    lease.hurry();
+    let tries = last_tries(&mut lease, at(12_000), Duration::ZERO, at(60_000));
+    assert_eq!(tries, [at(12_000)]);
+}
+
 #[test]
 fn a_release_without_an_answer_ends_by_itself() {
     let mut lease = held();

@@ -527,8 +527,12 @@ impl<C: KvBackend> Admin for Quorum<C> {
         findings.sort_by_key(|finding| finding.severity);
         findings.reverse();
         findings.retain(|finding| checks.insert(finding.check));
-        // The servers make up for each other's losses.
-        findings.retain(|finding| finding.check != PERSISTENCE);
+        // A server gets back what it has lost only when somebody uses the key.
+        for finding in findings.iter_mut().filter(|it| it.check == PERSISTENCE) {
+            finding.why = "if the servers restart, even one at a time, they forget blocks and which \
+                           jobs have run, so that a job may run again";
+            finding.remedy = "set appendonly to yes on every server".into();
+        }
         findings.insert(0, servers);
         Ok(findings)
     }
@@ -550,6 +554,12 @@ impl<C: KvBackend> Connection for Quorum<C> {
     fn prepare(&mut self) {}
 
     fn rest(&mut self) {}
+
+    fn forget_refusals(&mut self) {
+        self.servers
+            .iter_mut()
+            .for_each(Connection::forget_refusals);
+    }
 
     fn take_connected(&mut self) -> Option<Connected> {
         let mut connected = self

@@ -307,9 +307,6 @@ impl<C: KvBackend> Locks for KvStore<C> {
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
-        if let Some(dialer) = self.cells.dialer_mut() {
-            dialer.has_renewed = true;
-        }
         self.begin();
         let own = self.own.clone().filter(|row| row.grant == *grant);
         // Only an expired lease depends on the exact time.
@@ -562,6 +559,12 @@ impl<C: KvBackend> Connection for KvStore<C> {
     fn prepare(&mut self) {}
 
     fn rest(&mut self) {}
+
+    fn forget_refusals(&mut self) {
+        if let Some(dialer) = self.cells.dialer() {
+            dialer.server.forget_refusals();
+        }
+    }
 
     fn take_connected(&mut self) -> Option<Connected> {
         self.cells.dialer_mut()?.take_connected()

@@ -151,7 +151,6 @@ impl Locks for MysqlStore {
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
-        self.client.dialer.has_renewed = true;
         let answer = self.renew_lease(grant, ttl, revive);
         if let (Ok(Renewed::Extended), Some(row_lock)) = (&answer, &mut self.row_lock) {
             row_lock.keep(grant, ttl);
@@ -281,6 +280,10 @@ impl Connection for MysqlStore {
 
     fn rest(&mut self) {
         self.client.rest();
+    }
+
+    fn forget_refusals(&mut self) {
+        self.client.dialer.server.forget_refusals();
     }
 
     fn take_connected(&mut self) -> Option<Connected> {

@@ -1,6 +1,5 @@
 //! The user and the password for each login. They may change while a job runs.
 
-use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -15,10 +14,10 @@ const UNCHANGED: &str = "this login worked earlier: if the password has changed,
 /// For this long after the settings were read, a first login does not read them again.
 const FRESH: Duration = Duration::from_secs(1);
 
-/// How long a waiter leaves a refused password alone. Servers lock an account after a few failures.
+/// How long a refused password is left alone. Servers lock an account after a few failures.
 const REST_AFTER_REFUSAL: Duration = Duration::from_secs(10);
 
-/// How many different passwords a waiter tries in that time. A command may print a new token at
+/// How many different passwords are tried in that time. A command may print a new token at
 /// each call.
 const REFUSALS_MAX: usize = 3;
 
@@ -114,26 +113,48 @@ impl Keyring {
     }
 }
 
-/// The credentials that the hosts of a server have refused lately.
-#[derive(Default)]
-pub(super) struct Refusals(Mutex<Vec<Refusal>>);
+/// The credentials that the hosts of a server have refused lately. Clones share them.
+#[derive(Clone, Default)]
+pub(super) struct Refusals(Arc<Mutex<Vec<Refusal>>>);
 
 struct Refusal {
     credentials: Credentials,
     peer: String,
     at: Tick,
     text: String,
+    /// Whether the peer has accepted a login since then.
+    has_login_followed: bool,
+}
+
+/// Whether to send some credentials to a peer.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    Untried,
+    /// They were refused while others worked. If those are refused now, the server may have caught
+    /// up with the files.
+    SecondChoice,
+    /// It is too early to try them again. Contains what the peer has said.
+    Resting(String),
 }
 
 impl Refusals {
-    /// Returns what a peer has said to these credentials, if it is too early to try them again.
-    pub(super) fn recent(&self, credentials: &Credentials, peer: &Peer) -> Option<String> {
+    pub(super) fn standing(&self, credentials: &Credentials, peer: &Peer) -> Standing {
         let peer = peer.to_string();
         let all = self.current();
-        let own = Vec::from_iter(all.iter().filter(|it| it.peer == peer));
-        let same = own.iter().find(|it| it.credentials == *credentials);
-        let refusal = same.or(own.get(REFUSALS_MAX - 1))?;
-        Some(refusal.text.clone())
+        let (earlier, in_a_row): (Vec<&Refusal>, Vec<&Refusal>) = all
+            .iter()
+            .filter(|it| it.peer == peer)
+            .partition(|it| it.has_login_followed);
+        let is_same = |refusal: &&&Refusal| refusal.credentials == *credentials;
+        match in_a_row
+            .iter()
+            .find(is_same)
+            .or(in_a_row.get(REFUSALS_MAX - 1))
+        {
+            Some(refusal) => Standing::Resting(refusal.text.clone()),
+            None if earlier.iter().any(|it| is_same(&it)) => Standing::SecondChoice,
+            None => Standing::Untried,
+        }
     }
 
     pub(super) fn note(&self, credentials: &Credentials, peer: &Peer, text: &str) {
@@ -142,18 +163,27 @@ impl Refusals {
             peer: peer.to_string(),
             at: clock::now(),
             text: text.to_owned(),
+            has_login_followed: false,
         });
+    }
+
+    /// Notes that a peer has accepted these credentials. Servers count only refusals in a row.
+    pub(super) fn note_login(&self, credentials: &Credentials, peer: &Peer) {
+        let peer = peer.to_string();
+        let mut all = self.current();
+        all.retain(|it| it.peer != peer || it.credentials != *credentials);
+        for refusal in all.iter_mut().filter(|it| it.peer == peer) {
+            refusal.has_login_followed = true;
+        }
+    }
+
+    pub(super) fn forget(&self) {
+        self.current().clear();
     }
 
     fn current(&self) -> MutexGuard<'_, Vec<Refusal>> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|refusal| clock::now() - refusal.at < REST_AFTER_REFUSAL);
         all
-    }
-}
-
-impl fmt::Debug for Refusals {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} refusals", self.current().len())
     }
 }

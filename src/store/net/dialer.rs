@@ -6,7 +6,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{io, thread};
 
-use super::credentials::{Candidates, Credentials, Refusals};
+use super::credentials::{Candidates, Standing};
 use super::error::{self, Failure, FailureKind};
 use super::server::Server;
 use super::server_address::{Peer, ServerAddress};
@@ -64,9 +64,6 @@ pub(crate) struct Dialer {
     pub(crate) limits: Limits,
     /// Whether a lease is held, so that a new connection has no more time than a call.
     pub(crate) is_holding: bool,
-    /// Whether a lease has been renewed. The process of `--while-pid` holds one that it has not
-    /// acquired.
-    pub(crate) has_renewed: bool,
     /// Whether the lease keeps its connection between renewals, once that is decided.
     pub(crate) stays_connected: Option<bool>,
     /// The latest connection, until it has been reported.
@@ -77,7 +74,6 @@ pub(crate) struct Dialer {
     read_only: HashSet<usize>,
     /// Why a writable host has failed since then.
     writer_error: Option<String>,
-    refusals: Refusals,
     sleeper: Sleeper,
 }
 
@@ -87,14 +83,12 @@ impl Dialer {
             server,
             limits,
             is_holding: false,
-            has_renewed: false,
             stays_connected: None,
             report: None,
             host: 0,
             deadline: clock::now(),
             read_only: HashSet::new(),
             writer_error: None,
-            refusals: Refusals::default(),
             sleeper: Sleeper::default(),
         }
     }
@@ -269,34 +263,26 @@ impl Dialer {
         peer: &Peer,
         log_in: impl Fn(&Server) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        // A holder has no time to wait, but hundreds of waiters could get the account locked.
-        let is_urgent = self.is_holding || self.has_renewed;
-        let accepted = self.server.keyring.accepted();
-        let rests = |credentials: &Credentials| {
-            self.refusals
-                .recent(credentials, peer)
-                .filter(|_| !is_urgent)
-        };
-        let (mut order, resting): (Vec<_>, Vec<_>) =
-            candidates.all.iter().partition(|it| rests(it).is_none());
+        let refusals = &self.server.refusals;
+        let mut order = Vec::from_iter(&candidates.all);
+        order.sort_by_key(|it| refusals.standing(it, peer) == Standing::SecondChoice);
         let mut refusal = None;
-        if accepted.is_some_and(|accepted| order.contains(&&accepted)) {
-            // If even that one is refused now, the server may have caught up with the files.
-            order.extend(resting);
-        } else {
-            refusal = resting.first().and_then(|credentials| rests(credentials));
-        }
         for credentials in order {
+            if let Standing::Resting(text) = refusals.standing(credentials, peer) {
+                refusal = refusal.or(Some(text));
+                continue;
+            }
             match log_in(&self.server.with(credentials)) {
                 Err(Failure {
                     error: StoreError::Denied(text),
                     cause: FailureKind::Other,
                 }) => {
-                    self.refusals.note(credentials, peer, &text);
+                    refusals.note(credentials, peer, &text);
                     refusal = refusal.or(Some(text));
                 }
                 Err(failure) => return Err(failure),
                 Ok(connection) => {
+                    refusals.note_login(credentials, peer);
                     self.server.keyring.set_accepted(credentials);
                     return Ok(connection);
                 }
@@ -409,6 +395,7 @@ fn look_up(host: &Host, limit: Duration) -> io::Result<Vec<SocketAddr>> {
 mod tests {
     use super::*;
     use crate::store::net::UrlSyntax;
+    use crate::store::net::credentials::Credentials;
     use crate::store::{Field, Fields, Passwords, Secret};
 
     fn two_hosts() -> Dialer {
@@ -453,22 +440,25 @@ mod tests {
     }
 
     #[test]
-    fn only_a_holder_repeats_a_refused_login_at_once() {
+    fn a_refused_login_is_repeated_at_once_only_on_request() {
         let mut dialer = two_hosts();
         let logins = std::cell::Cell::new(0);
         let refuse = |_: &Dial<'_>| -> Result<(), Failure> {
             logins.set(logins.get() + 1);
             Err(StoreError::Denied("wrong".into()).into())
         };
-        for (is_holding, expected) in [(false, 2), (false, 2), (true, 4)] {
-            dialer.begin(is_holding);
+        for (is_last_try, expected) in [(false, 2), (false, 2), (true, 4), (false, 4)] {
+            if is_last_try {
+                dialer.server.forget_refusals();
+            }
+            dialer.begin(true);
             let error = dialer.connect(refuse).expect_err("a refusal");
             assert_eq!((&*error.to_string(), logins.get()), ("wrong", expected));
         }
     }
 
     #[test]
-    fn a_waiter_tries_a_resting_password_once_the_accepted_one_is_refused() {
+    fn a_refused_password_is_tried_again_once_the_accepted_one_is_refused() {
         let dialer = two_hosts();
         let with = |password: &str| Credentials {
             user: None,
@@ -479,7 +469,13 @@ mod tests {
             all: vec![with("new"), with("old")],
             remark: None,
         };
-        for (valid, expected) in [("old", "new old"), ("old", "old"), ("new", "old new")] {
+        for (valid, expected) in [
+            ("old", "new old"),
+            ("old", "old"),
+            ("new", "old new"),
+            ("neither", "new old"),
+            ("neither", ""),
+        ] {
             let tried = std::cell::RefCell::new(Vec::new());
             let peer = Peer::Socket("s".into());
             let login = dialer.try_candidates(&candidates, &peer, |server| {
@@ -491,7 +487,7 @@ mod tests {
                     .then_some(())
                     .ok_or(StoreError::Denied(String::new()).into())
             });
-            assert!(login.is_ok());
+            assert_eq!(login.is_ok(), valid != "neither");
             assert_eq!(tried.into_inner().join(" "), expected);
         }
     }
@@ -501,6 +497,7 @@ mod tests {
         let mut dialer = two_hosts();
         dialer.begin(true);
         let mut is_retryable = |hosts: [&str; 2]| {
+            dialer.server.forget_refusals();
             let reached = dialer.connect(|dial| match hosts[dial.host] {
                 "refuses" => Err(StoreError::Denied(String::new()).into()),
                 "away" => Err(StoreError::Unreachable(String::new()).into()),

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::credentials::{Credentials, Keyring};
+use super::credentials::{Credentials, Keyring, Refusals};
 use super::server_address::{Peer, ServerAddress};
 use super::url::UrlSyntax;
 use crate::lock::Grant;
@@ -25,6 +25,8 @@ pub(crate) struct Server {
     /// The passwords to use if none is given.
     pub(crate) per_host: Passwords,
     pub(super) keyring: Keyring,
+    /// Shared by all connections of one store.
+    pub(super) refusals: Refusals,
     /// Whether `doctor` has picked this host. It also examines those that cannot keep locks.
     pub(crate) is_examined: bool,
     last_login: Arc<Mutex<Option<Range<Tick>>>>,
@@ -46,6 +48,7 @@ impl Server {
             password: text(Field::Password).map(Secret::new),
             per_host: fields.passwords.clone(),
             keyring: Keyring::new(fields),
+            refusals: Refusals::default(),
             is_examined: false,
             last_login: Arc::default(),
         })
@@ -66,6 +69,11 @@ impl Server {
     pub(crate) fn as_last_accepted(&self) -> Self {
         let accepted = self.keyring.accepted();
         accepted.map_or_else(|| self.clone(), |credentials| self.with(&credentials))
+    }
+
+    /// Lets the next login send passwords that were refused a moment ago.
+    pub(crate) fn forget_refusals(&self) {
+        self.refusals.forget();
     }
 
     /// Returns whether to use TLS if this peer offers it. Nobody can eavesdrop on a Unix socket.
@@ -160,7 +168,11 @@ impl fmt::Debug for ServerEndpoint {
 
 impl Endpoint for ServerEndpoint {
     fn open(&self, limits: Limits) -> Box<dyn Store> {
-        (self.open)(self.server.clone(), limits)
+        let server = Server {
+            refusals: Refusals::default(),
+            ..self.server.clone()
+        };
+        (self.open)(server, limits)
     }
 
     fn hosts(&self) -> Vec<(String, Box<dyn Endpoint>)> {

@@ -95,9 +95,9 @@ fn judge_version(imitation: Option<&str>, version: &str) -> Finding {
             "keep the locks in PostgreSQL itself, or in another store",
         )
         .warn_if(
-            major.and_then(|major| major.parse().ok()) < Some(15_u32),
+            major.and_then(|major| major.parse().ok()) < Some(14_u32),
             "dblock is not tested with such an old server",
-            "upgrade to PostgreSQL 15 or newer",
+            "upgrade to PostgreSQL 14 or newer",
         )
 }
 
@@ -296,8 +296,8 @@ mod tests {
     fn reports_old_and_merely_compatible_servers() {
         for (imitation, version, expected) in [
             (None, "9.6.24", Severity::Warning),
-            (None, "14.2 (Debian 14.2-1)", Severity::Warning),
-            (None, "15.0", Severity::Ok),
+            (None, "13.9 (Debian 13.9-1)", Severity::Warning),
+            (None, "14.0", Severity::Ok),
             (None, "19beta1", Severity::Ok),
             (Some("YugabyteDB"), "15.2-YB-2.25", Severity::Failure),
         ] {

@@ -268,7 +268,6 @@ impl Locks for PostgresStore {
     }
 
     fn renew(&mut self, grant: &Grant, ttl: Ttl, revive: Revive) -> Result<Renewed> {
-        self.client.dialer.has_renewed = true;
         let key = &grant.key;
         let mut packet = Packet::default();
         let renewal = packet.push(SQL.renew(grant, ttl, revive));
@@ -415,6 +414,10 @@ impl Connection for PostgresStore {
         if !self.client.database.locks_session {
             self.client.rest();
         }
+    }
+
+    fn forget_refusals(&mut self) {
+        self.client.dialer.server.forget_refusals();
     }
 
     fn take_connected(&mut self) -> Option<Connected> {

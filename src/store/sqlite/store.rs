@@ -450,6 +450,8 @@ impl Connection for SqliteStore {
 
     fn rest(&mut self) {}
 
+    fn forget_refusals(&mut self) {}
+
     fn take_connected(&mut self) -> Option<Connected> {
         None
     }

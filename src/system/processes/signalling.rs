@@ -15,8 +15,8 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, getpid};
 use serde::{Deserialize, Serialize};
 
-use super::tree::{Entry, children, descendants, is_alive, is_same};
-use super::waiting::{is_child, reap};
+use super::tree::{Entry, Listing, descendants, is_alive, is_same};
+use super::waiting::reap;
 use crate::system::{clock, signals};
 
 /// The processes to terminate or kill.
@@ -32,7 +32,21 @@ pub enum Scope {
 /// the dead ones except those in `kept`. Call it repeatedly: the children of a dead
 /// process become children of this one, so that a few calls kill thousands.
 pub fn kill_children(kept: &[Pid]) {
-    for child in children(getpid()) {
+    kill_listed_children(&Listing::default(), kept);
+}
+
+/// Does one round of [`kill_children`], and of [`kill_descendants`] if `goes_deep` or if that takes
+/// no further search.
+pub(crate) fn kill_round(kept: &[Pid], goes_deep: bool) {
+    let listing = Listing::default();
+    kill_listed_children(&listing, kept);
+    if goes_deep || listing.is_complete() {
+        signal_all(&listing.below(getpid(), &[]), libc::SIGKILL);
+    }
+}
+
+fn kill_listed_children(listing: &Listing, kept: &[Pid]) {
+    for child in listing.children(getpid()) {
         // Also the group of a dead child, whose members need not be below this process.
         // EPERM: it has changed its user. It stays in the tree.
         killpg(child, Signal::SIGKILL).ok();
@@ -55,16 +69,18 @@ pub fn kill_descendants() {
 /// Returns the error of pidfd_send_signal(2), except for a process that is gone.
 /// EPERM means that it has changed its user.
 pub fn signal(entry: &Entry, number: i32) -> io::Result<()> {
-    if is_child(entry.pid) {
-        return signals::send(entry.pid, number);
-    }
-    match pin(entry.pid) {
+    signal_if(entry.pid, number, || is_same(entry))
+}
+
+/// Sends a signal if `is_the_one` confirms that the pid still belongs to the right process.
+pub(super) fn signal_if(pid: Pid, number: i32, is_the_one: impl Fn() -> bool) -> io::Result<()> {
+    match pin(pid) {
         Err(Errno::ESRCH) => Ok(()),
-        _ if !is_same(entry) => Ok(()),
+        _ if !is_the_one() => Ok(()),
         Ok(pinned) => send_pinned(&pinned, number),
         // Kernels before 5.3 have no pidfds, and system call filters forbid them in
         // several ways.
-        Err(_) => signals::send(entry.pid, number),
+        Err(_) => signals::send(pid, number),
     }
 }
 

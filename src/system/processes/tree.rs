@@ -1,6 +1,8 @@
 //! Finds processes by reading `/proc`.
 
-use std::collections::BTreeMap;
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::path::Path;
 use std::{fs, io};
 
 use nix::errno::Errno;
@@ -21,8 +23,11 @@ pub struct Entry {
     state: u8,
     threads: u32,
     /// In clock ticks since the boot. With the pid, it identifies the process.
-    started: u64,
+    pub(super) started: u64,
 }
+
+/// The state of an entry that `/proc` hides.
+const HIDDEN: u8 = b'?';
 
 impl Entry {
     /// Reads the entry of a process. `None` if there is no such process.
@@ -43,7 +48,7 @@ impl Entry {
             pid,
             parent,
             group: getpgid(Some(pid)).ok()?,
-            state: b'?',
+            state: HIDDEN,
             threads: 1,
             started: 0,
         })
@@ -77,7 +82,7 @@ impl Entry {
     }
 
     /// Reads the entry again. `None` if the process has ended.
-    pub(in crate::system) fn again(&self) -> Option<Self> {
+    pub(crate) fn again(&self) -> Option<Self> {
         Self::of(self.pid).filter(|now| now.started == self.started && !now.is_dead())
     }
 
@@ -113,38 +118,123 @@ pub fn check_view() -> Result<(), &'static str> {
     }
 }
 
-/// Returns the children of a process. The kernel lists them by thread
-/// (proc_tid_children(5)). If it does not, this searches all processes for their
-/// parents.
-#[must_use]
-pub fn children(parent: Pid) -> Vec<Pid> {
-    // Fast path: a single system call detects that there are no children.
-    if parent == getpid() && has_no_children() {
-        return Vec::new();
-    }
-    listed_children(parent).unwrap_or_else(|| {
-        let own = all().filter(|entry| entry.parent == parent);
-        own.map(|entry| entry.pid).collect()
-    })
+/// One look at the processes. Take a new one for each search, because it may remember what it has
+/// seen.
+///
+/// The kernel lists the children of each thread (proc_tid_children(5)). If it is built without
+/// those files, a listing reads all processes of the system, once.
+#[derive(Default)]
+pub(crate) struct Listing {
+    by_parent: OnceCell<HashMap<Pid, Vec<Entry>>>,
 }
 
-fn listed_children(parent: Pid) -> Option<Vec<Pid>> {
-    let Ok(tasks) = fs::read_dir(format!("/proc/{parent}/task")) else {
-        // The process is gone.
-        return Some(Vec::new());
-    };
-    let mut children = Vec::new();
-    for task in tasks.flatten() {
-        match fs::read_to_string(task.path().join("children")) {
-            Ok(list) => children.extend(list.split_whitespace().filter_map(parse_pid)),
-            Err(error) if error.kind() == io::ErrorKind::NotFound && task.path().exists() => {
-                return None;
+impl Listing {
+    /// Returns whether it has read all processes, so that further questions cost nothing.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.by_parent.get().is_some()
+    }
+
+    /// Returns the children of a process, living or dead.
+    pub(crate) fn children(&self, parent: Pid) -> Vec<Pid> {
+        // Fast path: a single system call detects that there are no children.
+        if parent == getpid() && has_no_children() {
+            return Vec::new();
+        }
+        self.listed_children(parent, Threads::Unknown)
+            .unwrap_or_else(|| self.scanned_children(parent).map(|it| it.pid).collect())
+    }
+
+    /// Returns the living processes below `top`, parents before their children, without those in
+    /// `left_out` and their descendants.
+    pub(crate) fn below(&self, top: Pid, left_out: &[Pid]) -> Vec<Entry> {
+        if top == getpid() && has_no_children() {
+            return Vec::new();
+        }
+        let mut seen: HashSet<Pid> = left_out.iter().copied().collect();
+        let mut found = Vec::new();
+        let mut parents = vec![(top, Threads::Unknown)];
+        while let Some((parent, threads)) = parents.pop() {
+            for child in self.entries_of_children(parent, threads) {
+                if seen.insert(child.pid) {
+                    found.push(child);
+                    parents.push((child.pid, Threads::of(&child)));
+                }
             }
-            // The thread is gone.
-            Err(_) => {}
+        }
+        found.retain(|entry| !entry.is_dead());
+        found
+    }
+
+    fn entries_of_children(&self, parent: Pid, threads: Threads) -> Vec<Entry> {
+        let Some(children) = self.listed_children(parent, threads) else {
+            return self.scanned_children(parent).collect();
+        };
+        let entry = |child| Entry::of(child).or_else(|| Entry::hidden(child, parent));
+        let entries = children.into_iter().filter_map(entry);
+        entries.filter(|entry| entry.parent == parent).collect()
+    }
+
+    /// Reads the `children` files of a process. `None` if the kernel has none.
+    fn listed_children(&self, parent: Pid, threads: Threads) -> Option<Vec<Pid>> {
+        if self.is_complete() {
+            return None;
+        }
+        let tasks = format!("/proc/{parent}/task");
+        let mut children = children_of_thread(&Path::new(&tasks).join(parent.to_string()))?;
+        if threads == Threads::Unknown {
+            // The folder is missing if the process is gone.
+            for task in fs::read_dir(&tasks).into_iter().flatten().flatten() {
+                if task.file_name().to_str().and_then(parse_pid) != Some(parent) {
+                    children.extend(children_of_thread(&task.path())?);
+                }
+            }
+        }
+        Some(children)
+    }
+
+    fn scanned_children(&self, parent: Pid) -> impl Iterator<Item = Entry> {
+        let by_parent = self.by_parent.get_or_init(|| {
+            let mut by_parent: HashMap<Pid, Vec<Entry>> = HashMap::new();
+            for entry in all() {
+                by_parent.entry(entry.parent).or_default().push(entry);
+            }
+            by_parent
+        });
+        by_parent.get(&parent).into_iter().flatten().copied()
+    }
+}
+
+/// Whether the threads of a process have to be listed to find its children.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Threads {
+    One,
+    Unknown,
+}
+
+impl Threads {
+    fn of(entry: &Entry) -> Self {
+        if entry.threads == 1 {
+            Self::One
+        } else {
+            Self::Unknown
         }
     }
-    Some(children)
+}
+
+/// Reads the `children` file in the folder of a thread. `None` if the kernel has no such files.
+fn children_of_thread(task: &Path) -> Option<Vec<Pid>> {
+    match fs::read_to_string(task.join("children")) {
+        Ok(list) => Some(list.split_whitespace().filter_map(parse_pid).collect()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound && task.exists() => None,
+        // The thread is gone.
+        Err(_) => Some(Vec::new()),
+    }
+}
+
+/// Returns the children of a process, living or dead.
+#[must_use]
+pub fn children(parent: Pid) -> Vec<Pid> {
+    Listing::default().children(parent)
 }
 
 /// Returns whether this process is a descendant of another one.
@@ -209,10 +299,11 @@ pub(crate) fn in_other_namespaces(entries: &[Entry]) -> Vec<Entry> {
 
 /// Returns the `known` processes that are still alive, and their descendants, without duplicates.
 pub(crate) fn families(known: &[Entry]) -> Vec<Entry> {
+    let listing = Listing::default();
     let mut found = BTreeMap::new();
     for entry in known {
         if !found.contains_key(&entry.pid) {
-            let family = below(entry.pid, &[]);
+            let family = listing.below(entry.pid, &[]);
             // Checked afterwards, to prove that the pid was not reused during the scan.
             if let Some(head) = entry.again() {
                 found.extend(family.into_iter().chain([head]).map(|one| (one.pid, one)));
@@ -226,36 +317,14 @@ pub(crate) fn families(known: &[Entry]) -> Vec<Entry> {
 /// without those in `left_out` and their descendants.
 #[must_use]
 pub fn descendants(left_out: &[Pid]) -> Vec<Entry> {
-    below(getpid(), left_out)
-}
-
-fn below(top: Pid, left_out: &[Pid]) -> Vec<Entry> {
-    let mut found: Vec<Entry> = Vec::new();
-    let mut parents = vec![top];
-    while let Some(parent) = parents.pop() {
-        for child in children(parent) {
-            if let Some(entry) = Entry::of(child).or_else(|| Entry::hidden(child, parent))
-                && entry.parent == parent
-                && !left_out.contains(&child)
-                && !found.iter().any(|other| other.pid == child)
-            {
-                found.push(entry);
-                // A dead process has no children: they have a new parent.
-                if !entry.is_dead() {
-                    parents.push(child);
-                }
-            }
-        }
-    }
-    found.retain(|entry| !entry.is_dead());
-    found
+    Listing::default().below(getpid(), left_out)
 }
 
 /// Returns whether a pid still belongs to the process of this entry.
 pub(super) fn is_same(entry: &Entry) -> bool {
     match Entry::of(entry.pid) {
         Some(now) => now.started == entry.started,
-        None => children(entry.parent).contains(&entry.pid),
+        None => entry.state == HIDDEN && children(entry.parent).contains(&entry.pid),
     }
 }
 
@@ -297,6 +366,27 @@ mod tests {
         let own = Entry::of(getpid()).expect("an entry");
         assert_eq!(own.parent, nix::unistd::getppid());
         assert_eq!(check_view(), Ok(()));
-        assert!(listed_children(own.parent).is_some_and(|all| all.contains(&own.pid)));
+        assert!(children(own.parent).contains(&own.pid));
+    }
+
+    #[test]
+    fn a_scan_finds_this_process_below_its_parent() {
+        let own = Entry::of(getpid()).expect("an entry");
+        let scan = Listing::default();
+        assert!(
+            scan.scanned_children(own.parent)
+                .any(|it| it.pid == own.pid)
+        );
+        assert!(scan.is_complete());
+        assert!(
+            scan.below(own.parent, &[])
+                .iter()
+                .any(|it| it.pid == own.pid)
+        );
+        assert!(
+            scan.below(own.parent, &[own.pid])
+                .iter()
+                .all(|it| it.pid != own.pid)
+        );
     }
 }

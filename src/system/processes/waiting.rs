@@ -1,10 +1,13 @@
 //! Asks the kernel about the children of this process, with waitid(2). Nothing here blocks.
+//!
+//! The option `__WALL`, which Linux refuses before 4.7, is not needed: a process that is handed to a
+//! subreaper becomes an ordinary child, however it was cloned.
 
 use std::{fmt, io};
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::unistd::Pid;
+use nix::unistd::{Pid, getpid};
 use serde::{Deserialize, Serialize};
 
 use crate::system::signals;
@@ -35,15 +38,13 @@ impl fmt::Display for Ended {
 #[must_use]
 pub fn has_living_child(group: Option<Pid>) -> bool {
     let which = group.map_or(ALL_CHILDREN, |group| (libc::P_PGID, group));
-    // A dead child cannot be stopped or continued, so it does not count.
-    let options = libc::WSTOPPED | libc::WCONTINUED | libc::WNOWAIT | libc::__WALL;
-    !matches!(wait_id(which, options), Err(Errno::ECHILD))
+    !matches!(wait_id(which, IS_ALIVE), Err(Errno::ECHILD))
 }
 
 /// Returns whether this process has a dead child that waits to be reaped.
 #[must_use]
 pub fn has_dead_child() -> bool {
-    let options = libc::WEXITED | libc::WNOWAIT | libc::__WALL;
+    let options = libc::WEXITED | libc::WNOWAIT;
     matches!(wait_id(ALL_CHILDREN, options), Ok((pid, ..)) if pid != 0)
 }
 
@@ -52,9 +53,21 @@ pub(super) fn has_no_children() -> bool {
     wait_id(ALL_CHILDREN, EXISTS) == Err(Errno::ECHILD)
 }
 
-/// Returns whether a process is a child that has not been reaped, so that its pid is reserved.
-pub(super) fn is_child(pid: Pid) -> bool {
-    wait_id((libc::P_PID, pid), EXISTS).is_ok()
+/// Checks that the kernel takes each kind of question that is asked here. No child is affected.
+pub(in crate::system) fn check_questions() -> Result<(), Errno> {
+    let (own, own_group) = ((libc::P_PID, getpid()), (libc::P_PGID, getpid()));
+    let questions = [
+        (ALL_CHILDREN, EXISTS),
+        (own_group, IS_ALIVE),
+        (own, libc::WEXITED),
+    ];
+    for (which, options) in questions {
+        match wait_id(which, options) {
+            Ok(_) | Err(Errno::ECHILD) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
 }
 
 /// A change in the state of a child.
@@ -112,7 +125,9 @@ pub(crate) fn reap(child: Pid) -> Option<Fate> {
 }
 
 /// With these options, [`wait_id`] succeeds for any child that has not been reaped.
-const EXISTS: i32 = libc::WEXITED | libc::WSTOPPED | libc::WNOWAIT | libc::__WALL;
+const EXISTS: i32 = libc::WEXITED | libc::WSTOPPED | libc::WNOWAIT;
+/// With these, it succeeds for a living one: a dead child cannot be stopped or continued.
+const IS_ALIVE: i32 = libc::WSTOPPED | libc::WCONTINUED | libc::WNOWAIT;
 const ALL_CHILDREN: (libc::idtype_t, Pid) = (libc::P_ALL, Pid::from_raw(0));
 
 /// Returns the pid, code and status of a child whose state has changed, without

@@ -1,5 +1,7 @@
 //! How the store has responded so far, which decides how long errors are retried.
 
+use std::time::Duration;
+
 use crate::store::StoreError;
 use crate::system::clock::Tick;
 
@@ -14,6 +16,8 @@ pub(crate) struct Contact {
     last_error: Option<StoreError>,
     /// When the store first refused a call, since the last success.
     refused_since: Option<Tick>,
+    /// The sum of the pauses after errors.
+    paused: Duration,
 }
 
 impl Contact {
@@ -44,6 +48,14 @@ impl Contact {
         self.last_error = Some(error);
         self.failures = self.failures.saturating_add(1);
         self.failures
+    }
+
+    pub(crate) fn note_pause(&mut self, length: Duration) {
+        self.paused += length;
+    }
+
+    pub(crate) fn paused(&self) -> Duration {
+        self.paused
     }
 
     /// Notes that the store has refused a call.

@@ -99,6 +99,37 @@ fn a_server_that_does_not_answer_is_given_up() {
 }
 
 #[test]
+fn the_last_call_of_a_wait_has_time_for_a_login() {
+    let (mut machine, _) = begin(WaitLimit::For(10 * SECOND));
+    let step = machine.answer(at(0), busy(30 * SECOND), at(0));
+    assert!(matches!(step, Step::Ask(Call::Wait(..))));
+    assert_eq!(machine.wake_at(), Some(at(16_000)), "after its sleep");
+    let step = machine.answer(at(0), waited(Turn::Look, 0), at(10_000));
+    assert!(matches!(step, Step::Ask(Call::Look(_))));
+    assert_eq!(machine.wake_at(), Some(at(16_000)));
+
+    // So has the call that leaves the queue, unless a signal cuts it short.
+    let step = machine.answer(at(10_000), looked_busy(SECOND), at(13_000));
+    assert!(matches!(step, Step::Ask(Call::Forget(..))));
+    assert_eq!(machine.wake_at(), Some(at(19_000)));
+    machine.signal(Sig::Term, at(13_500));
+    assert_eq!(machine.wake_at(), Some(at(14_500)));
+}
+
+#[test]
+fn a_store_that_comes_up_at_the_last_moment_has_time_for_a_login() {
+    let (mut machine, _) = begin(WaitLimit::Forever);
+    let mut now = at(0);
+    while now < at(2500) {
+        let away = Reply::Acquired(Err(StoreError::Unreachable("refused".into())));
+        assert!(matches!(machine.answer(now, away, now), Step::Wait));
+        now = machine.wake_at().expect("a moment");
+        request(machine.timer(now));
+    }
+    assert_eq!(machine.wake_at(), Some(now + 5 * SECOND));
+}
+
+#[test]
 fn a_waiter_rides_out_an_outage() {
     let (mut machine, _) = begin(WaitLimit::Forever);
     let step = machine.answer(at(0), busy(SECOND), at(0));

@@ -1,0 +1,81 @@
+//! Proves that this host can run a job, with a trivial one under a real guard.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Error, bail};
+
+use crate::commands::host;
+use crate::job::child::JobSpec;
+use crate::job::guard::{Guard, Report};
+use crate::store::Finding;
+use crate::system::{clock, fork};
+
+const CHECK: &str = "guard";
+
+/// How long the job may take, on however busy a host.
+const LIMIT: Duration = Duration::from_secs(30);
+
+/// Runs the job. Call it while there is one thread.
+pub(super) fn finding() -> Finding {
+    match run() {
+        Ok(()) => Finding::fine(CHECK, "a test job ran under its guard"),
+        Err(error) => {
+            // A message is a problem, and then what to do about it.
+            let message = format!("{error:#}");
+            let (seen, remedy) = message.split_once("; ").unwrap_or((&message, OTHER_REMEDY));
+            Finding::failure(
+                CHECK,
+                seen,
+                "no job can run on this host",
+                remedy.to_owned(),
+            )
+        }
+    }
+}
+
+const OTHER_REMEDY: &str =
+    "check this user's limits (ulimit -a), and which system calls a sandbox allows";
+
+fn run() -> Result<(), Error> {
+    host::check_for_a_job()?;
+    host::lease_file()?;
+    let guard = Guard::fork(|inherited| {
+        fork::release_streams();
+        // dblock itself is the only program that every host has.
+        JobSpec {
+            command: "/proc/self/exe".into(),
+            arguments: vec!["--version".into()],
+            remove: Vec::new(),
+            path: None,
+            inherited,
+            heir_of: None,
+        }
+    });
+    let mut guard = guard.context("cannot start the guard process")?;
+    let ready = guard.confirm_within(LIMIT);
+    ready.context("cannot start the guard process")?;
+    let deadline = clock::now() + LIMIT;
+    if let Err(fault) = guard.start(Vec::new(), deadline) {
+        bail!(fault.text);
+    }
+    while let Some(socket) = guard.socket() {
+        if !clock::await_readable(&[socket], deadline - clock::now())? {
+            break;
+        }
+        for report in guard.reports() {
+            match report {
+                Report::Gone => return Ok(()),
+                Report::NotStarted(fault) => {
+                    guard.dismiss();
+                    bail!(fault.text);
+                }
+                Report::Dead => bail!("the guard process died"),
+                Report::Expired => bail!(UNSEEN),
+                _ => {}
+            }
+        }
+    }
+    bail!(UNSEEN)
+}
+
+const UNSEEN: &str = "the guard did not see a test job end";

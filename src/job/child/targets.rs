@@ -1,0 +1,116 @@
+//! The processes of a job that can be signalled at once: its group, and those that a listing has
+//! shown. Nothing here lists, so a second thread can use it while the first one does.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use nix::unistd::Pid;
+
+use crate::system::group::PinnedGroup;
+use crate::system::processes::{self, Entry, Roster};
+use crate::system::signals::{self, Sig};
+
+#[derive(Debug)]
+pub(crate) struct Targets {
+    leader: Pid,
+    /// Locked while the first process is reaped, and while its pid is used.
+    group: Mutex<Group>,
+    known: Roster,
+    /// Whether the whole tree must be gone, and not only the group.
+    is_whole: AtomicBool,
+}
+
+/// How the job's process group is reached.
+#[derive(Debug)]
+enum Group {
+    /// By the pid of its first process, which has not been reaped.
+    ByLeader,
+    /// That pid may have been reused.
+    Pinned(Option<PinnedGroup>),
+    /// The job is over, and what it has left behind is left alone.
+    Dismissed,
+}
+
+impl Targets {
+    pub(super) fn new(leader: Pid, known: Roster) -> Self {
+        known.set_leader(leader);
+        Self {
+            leader,
+            group: Mutex::new(Group::ByLeader),
+            known,
+            is_whole: AtomicBool::new(false),
+        }
+    }
+
+    /// Sends a signal to the first process if it is meant for one program, and otherwise to the group.
+    pub(crate) fn forward(&self, sig: Sig) {
+        if !matches!(sig, Sig::Usr1 | Sig::Usr2 | Sig::Alrm) {
+            self.signal_group(sig.number());
+        } else if let Group::ByLeader = *self.group() {
+            signals::send(self.leader, sig.number()).ok();
+        }
+    }
+
+    /// Sends SIGTERM to the group, and continues it so that it can react.
+    pub(crate) fn terminate_group(&self) {
+        self.forward(Sig::Term);
+        self.forward(Sig::Cont);
+    }
+
+    /// Signals the group in one step, so that its members cannot escape by forking.
+    pub(crate) fn signal_group(&self, number: i32) {
+        match &*self.group() {
+            Group::ByLeader => drop(signals::send(Pid::from_raw(-self.leader.as_raw()), number)),
+            Group::Pinned(Some(group)) => drop(group.signal(number)),
+            Group::Pinned(None) | Group::Dismissed => {}
+        }
+    }
+
+    /// Signals the group, and then the other known processes.
+    pub(crate) fn signal_all(&self, number: i32) {
+        self.signal_group(number);
+        let signalled = match *self.group() {
+            Group::ByLeader => Some(self.leader),
+            Group::Pinned(_) => None,
+            Group::Dismissed => return,
+        };
+        self.known.signal_outside_of(signalled, number);
+    }
+
+    /// Makes the job last until every process of its tree is gone. Call it before the signal that
+    /// may end the group, or that could pass for the job's own end.
+    pub(crate) fn include_whole_tree(&self) {
+        self.is_whole.store(true, Ordering::SeqCst);
+    }
+
+    pub(super) fn is_whole_tree(&self) -> bool {
+        self.is_whole.load(Ordering::SeqCst)
+    }
+
+    pub(super) fn remember(&self, tree: &[Entry]) {
+        self.known.set_listed(tree);
+    }
+
+    pub(super) fn is_leader_reaped(&self) -> bool {
+        !matches!(*self.group(), Group::ByLeader)
+    }
+
+    /// Reaps the first process, unless that has been done.
+    pub(super) fn reap_leader(&self) {
+        let mut group = self.group();
+        if let Group::ByLeader = *group {
+            // Pin the group before its id can be reused.
+            *group = Group::Pinned(PinnedGroup::new(self.leader).ok());
+            processes::reap(self.leader);
+        }
+    }
+
+    /// Sends no more signals, and lets a pinned group outlive this process.
+    pub(super) fn dismiss(&self) {
+        *self.group() = Group::Dismissed;
+    }
+
+    fn group(&self) -> MutexGuard<'_, Group> {
+        self.group.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

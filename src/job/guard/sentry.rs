@@ -1,0 +1,359 @@
+//! The part of the guard that never lists: it takes dblock's orders, watches the deadline, and sends
+//! the signals that cannot wait. Whatever needs a listing becomes [`Work`] for the guard's main thread.
+//!
+//! It has a thread of its own. The main thread does the same steps whenever it wakes, so the guard
+//! still works on a host that has no thread to spare.
+//!
+//! A signal may end a process whose children are in another pid namespace, and these are then lost to
+//! every later listing. So a signal for the whole tree is held back for a survey, within limits:
+//!
+//! | signal | waits for the survey |
+//! |---|---|
+//! | SIGTERM and its kind | up to [`STOP_SIGNAL_DELAY`] |
+//! | SIGKILL, if the last survey has found a single namespace | not at all |
+//! | SIGKILL, if there has been no survey | up to [`KILL_DELAY`], with the job stopped |
+//! | SIGKILL, if there are several namespaces or dblock is gone | up to the deadline, with the job stopped |
+
+use std::io::{self, ErrorKind};
+use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::Duration;
+
+use nix::libc;
+use nix::sys::eventfd::EventFd;
+
+use crate::job::child::Targets;
+use crate::job::guard::messages::{Message, Order, Report};
+use crate::system::clock::{self, Tick, Timer};
+use crate::system::fork::Channel;
+use crate::system::processes::Scope;
+use crate::system::signals::Sig;
+
+const STOP_SIGNAL_DELAY: Duration = Duration::from_millis(250);
+/// Half of the shortest safety margin.
+const KILL_DELAY: Duration = Duration::from_millis(50);
+/// How much earlier to kill for each process, because thousands take longer to die than a few.
+const TIME_TO_DIE: Duration = Duration::from_micros(100);
+/// The limit of that, and how close to the deadline the surveys stop.
+const HEAD_START_MAX: Duration = Duration::from_millis(500);
+
+/// What the main thread has to do. Orders that have piled up count once.
+#[derive(Debug, Default)]
+pub(super) struct Work {
+    /// List the tree, and call [`Sentry::surveyed`].
+    pub(super) survey: bool,
+    /// The signals for the processes of that survey that are outside the job's group.
+    pub(super) stop_signals: Vec<Sig>,
+    pub(super) name_survivors: bool,
+    pub(super) orphan: bool,
+    pub(super) leave: bool,
+}
+
+/// The result of a survey.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Census {
+    pub(super) processes: usize,
+    pub(super) spans_namespaces: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Sentry {
+    channel: Channel,
+    timer: Timer,
+    /// Wakes the main thread.
+    bell: EventFd,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    targets: Arc<Targets>,
+    is_dblock_gone: bool,
+    /// `None` once it has passed.
+    deadline: Option<Tick>,
+    survey_at: Option<Tick>,
+    census: Option<Census>,
+    /// The signals that wait for a survey, and any that came after them.
+    held_back: Vec<Sig>,
+    /// When those are sent without it.
+    send_by: Option<Tick>,
+    kill: Kill,
+    work: Work,
+}
+
+/// How far the killing has come. It never goes back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Kill {
+    Nothing,
+    Group,
+    /// SIGKILL for the tree follows the signals that are held back.
+    TreeAfterSurvey,
+    Tree,
+}
+
+impl Sentry {
+    /// Begins to watch over a job that has just started.
+    pub(super) fn start(
+        (channel, timer, bell): (Channel, Timer, EventFd),
+        targets: Arc<Targets>,
+        deadline: Tick,
+    ) -> Arc<Self> {
+        let state = State {
+            targets,
+            is_dblock_gone: false,
+            deadline: Some(deadline),
+            survey_at: next_survey(deadline),
+            census: None,
+            held_back: Vec::new(),
+            send_by: None,
+            kill: Kill::Nothing,
+            work: Work::default(),
+        };
+        let sentry = Arc::new(Self {
+            channel,
+            timer,
+            bell,
+            state: Mutex::new(state),
+        });
+        let own = Arc::clone(&sentry);
+        let thread = thread::Builder::new().name("lock-sentry".into());
+        thread.spawn(move || own.stand_guard()).ok();
+        sentry
+    }
+
+    fn stand_guard(&self) -> io::Result<()> {
+        loop {
+            self.await_events(&[], Duration::MAX)?;
+            let has_to_leave = self.step()?.work.leave;
+            self.bell.write(1).ok();
+            if has_to_leave {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Waits up to `limit` until there may be work, or until `other` is readable.
+    pub(super) fn await_work(&self, other: BorrowedFd<'_>, limit: Duration) -> io::Result<()> {
+        self.await_events(&[other, self.bell.as_fd()], limit)
+    }
+
+    pub(super) fn take_work(&self) -> io::Result<Work> {
+        // Reset first, so that work which is added meanwhile rings again.
+        self.bell.read().ok();
+        let mut state = self.step()?;
+        let mut work = std::mem::take(&mut state.work);
+        state.work.leave = work.leave;
+        // The gravest order counts.
+        work.survey &= state.kill != Kill::Tree;
+        Ok(work)
+    }
+
+    /// Takes the result of a survey, and sends the signals that have waited for it.
+    pub(super) fn surveyed(&self, census: Census) -> io::Result<()> {
+        let mut state = self.state();
+        state.census = Some(census);
+        // An order that has come since the survey began waits for the next one.
+        let is_outdated = state.work.survey;
+        match state.kill {
+            // The processes that have just become known must not run on during another listing.
+            Kill::Tree => state.targets.signal_all(libc::SIGKILL),
+            Kill::TreeAfterSurvey if is_outdated => state.stop_tree(),
+            _ if is_outdated => {}
+            _ => state.send_held_back(),
+        }
+        Ok(self.timer.set(state.wake_at())?)
+    }
+
+    /// Returns whether the whole tree is being killed, or is about to be.
+    pub(super) fn is_tree_doomed(&self) -> bool {
+        self.state().kill >= Kill::TreeAfterSurvey
+    }
+
+    /// Returns which processes have to be killed until none is left.
+    pub(super) fn killing(&self) -> Option<Scope> {
+        match self.state().kill {
+            Kill::Nothing | Kill::TreeAfterSurvey => None,
+            Kill::Group => Some(Scope::Group),
+            Kill::Tree => Some(Scope::Tree),
+        }
+    }
+
+    pub(super) fn report(&self, report: Report) {
+        // With the lock, the end of a job that is killed at its deadline follows `Report::Expired`.
+        let _state = self.state();
+        self.channel.send(&Message::Report(report));
+    }
+
+    fn await_events(&self, others: &[BorrowedFd<'_>], limit: Duration) -> io::Result<()> {
+        let mut fds = vec![self.timer.as_fd()];
+        if !self.state().is_dblock_gone {
+            fds.push(self.channel.as_fd());
+        }
+        fds.extend(others);
+        clock::await_readable(&fds, limit)?;
+        Ok(())
+    }
+
+    /// Obeys the pending orders and then the clock, because an order may move the deadline.
+    fn step(&self) -> io::Result<MutexGuard<'_, State>> {
+        let mut state = self.state();
+        while !state.is_dblock_gone && !state.work.leave {
+            match self.channel.receive() {
+                Ok(Some(order)) => self.obey(order, &mut state),
+                Ok(None) => {
+                    state.is_dblock_gone = true;
+                    state.kill_tree();
+                }
+                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+                // An invalid message means that dblock is broken.
+                Err(_) => {
+                    state.kill_tree();
+                    break;
+                }
+            }
+        }
+        if !state.work.leave {
+            self.check_clock(&mut state);
+            self.timer.set(state.wake_at())?;
+        }
+        Ok(state)
+    }
+
+    fn obey(&self, order: Order, state: &mut State) {
+        match order {
+            Order::Deadline(moment) => {
+                let deadline = Tick::from_boot(moment);
+                state.deadline = Some(deadline);
+                state.survey_at = next_survey(deadline);
+            }
+            Order::Forward(number) => {
+                if let Some(sig) = Sig::from_number(number) {
+                    state.forward(sig);
+                }
+            }
+            Order::Terminate(Scope::Group) => state.targets.terminate_group(),
+            Order::Terminate(Scope::Tree) => state.forward(Sig::Term),
+            Order::Kill(scope) => {
+                // Before the signals, since thousands of them take longer than dblock waits.
+                self.channel.send(&Message::Killing);
+                match scope {
+                    Scope::Group => state.kill_group(),
+                    Scope::Tree => state.kill_tree(),
+                }
+            }
+            Order::Name => state.work.name_survivors = true,
+            Order::Orphan => state.work.orphan = true,
+            Order::Leave => state.work.leave = true,
+            Order::Start { .. } => {}
+        }
+    }
+
+    fn check_clock(&self, state: &mut State) {
+        let now = clock::now();
+        let has_come = |moment: Option<Tick>| moment.is_some_and(|moment| now >= moment);
+        if has_come(state.kill_at()) {
+            state.deadline = None;
+            state.kill_tree();
+            self.channel.send(&Message::Report(Report::Expired));
+        }
+        if has_come(state.send_by) {
+            state.send_held_back();
+        }
+        if has_come(state.survey_at) {
+            state.work.survey = true;
+            state.survey_at = state.deadline.and_then(next_survey);
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Returns when to list the tree, so that it is known at the deadline however slow a listing is: each
+/// time that half of the remaining time has passed. A lease that is renewed in time never gets there.
+fn next_survey(deadline: Tick) -> Option<Tick> {
+    let left = deadline - clock::now();
+    (left > HEAD_START_MAX).then(|| deadline - left / 2)
+}
+
+impl State {
+    /// Returns the deadline, brought forward for a large tree.
+    fn kill_at(&self) -> Option<Tick> {
+        let processes = self.census.map_or(0, |census| census.processes);
+        let time_to_die = TIME_TO_DIE * u32::try_from(processes).unwrap_or(u32::MAX);
+        Some(self.deadline? - time_to_die.min(HEAD_START_MAX))
+    }
+
+    fn wake_at(&self) -> Option<Tick> {
+        let moments = [self.kill_at(), self.survey_at, self.send_by];
+        moments.into_iter().flatten().min()
+    }
+
+    fn forward(&mut self, sig: Sig) {
+        if self.kill >= Kill::TreeAfterSurvey {
+            return;
+        }
+        if sig.asks_to_stop() {
+            self.targets.include_whole_tree();
+            if !self.work.stop_signals.contains(&sig) {
+                self.work.stop_signals.push(sig);
+            }
+            self.hold_back_until(clock::now() + STOP_SIGNAL_DELAY);
+        }
+        self.held_back.push(sig);
+        if self.send_by.is_none() {
+            self.send_held_back();
+        }
+    }
+
+    fn kill_group(&mut self) {
+        self.kill = self.kill.max(Kill::Group);
+        self.targets.signal_group(libc::SIGKILL);
+    }
+
+    fn kill_tree(&mut self) {
+        if self.kill >= Kill::TreeAfterSurvey {
+            return;
+        }
+        self.kill = Kill::TreeAfterSurvey;
+        self.targets.include_whole_tree();
+        let soon = clock::now() + KILL_DELAY;
+        // If dblock has died out of the blue, any census is old, and the lease has time left.
+        let may_span_namespaces =
+            self.is_dblock_gone || self.census.is_some_and(|census| census.spans_namespaces);
+        if may_span_namespaces {
+            self.hold_back_until(self.kill_at().map_or(soon, |moment| moment.max(soon)));
+        } else if self.census.is_none() {
+            self.hold_back_until(soon);
+        } else {
+            return self.send_held_back();
+        }
+        self.stop_tree();
+    }
+
+    fn stop_tree(&self) {
+        // A stopped job would not die of the signal that came first, and so have another status.
+        if self.held_back.is_empty() {
+            self.targets.signal_all(libc::SIGSTOP);
+        }
+    }
+
+    /// Asks for a survey, and holds signals back until it is done, or at the latest until `limit`.
+    fn hold_back_until(&mut self, limit: Tick) {
+        self.work.survey = true;
+        self.send_by = Some(self.send_by.map_or(limit, |moment| moment.min(limit)));
+    }
+
+    fn send_held_back(&mut self) {
+        self.send_by = None;
+        for sig in std::mem::take(&mut self.held_back) {
+            self.targets.forward(sig);
+        }
+        if self.kill == Kill::TreeAfterSurvey {
+            self.kill = Kill::Tree;
+            self.targets.signal_all(libc::SIGKILL);
+        }
+    }
+}

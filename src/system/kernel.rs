@@ -1,0 +1,112 @@
+//! What dblock needs of the kernel. Old kernels, sandboxes and imitations of Linux lack some of it.
+
+use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, SealFlag, fcntl};
+use nix::sys::eventfd::{EfdFlags, EventFd};
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use nix::sys::prctl;
+use nix::sys::signal::SigSet;
+use nix::sys::signalfd::{SfdFlags, SignalFd};
+use nix::sys::socket::{AddressFamily, SockFlag, SockType, socketpair};
+use nix::time::{ClockId, clock_gettime};
+
+use super::clock::Timer;
+use super::processes;
+
+/// A system call that the kernel, or a filter in front of it, has refused.
+#[derive(Debug, thiserror::Error)]
+#[error("the kernel refuses {call} ({errno:?}), which dblock needs to {purpose}")]
+pub(crate) struct Refused {
+    call: &'static str,
+    purpose: &'static str,
+    errno: Errno,
+}
+
+struct Need {
+    call: &'static str,
+    purpose: &'static str,
+    /// Makes the call, and changes nothing.
+    probe: fn() -> nix::Result<()>,
+}
+
+/// What every holder of a lease needs.
+const FOR_A_LEASE: [Need; 3] = [
+    Need {
+        call: "clock_gettime(CLOCK_BOOTTIME)",
+        purpose: "time a lease",
+        probe: || clock_gettime(ClockId::CLOCK_BOOTTIME).map(drop),
+    },
+    Need {
+        call: "a timerfd on CLOCK_BOOTTIME",
+        purpose: "time a lease",
+        probe: || Timer::new()?.set(None),
+    },
+    Need {
+        call: "eventfd",
+        purpose: "wait for the store",
+        probe: || EventFd::from_flags(EfdFlags::EFD_CLOEXEC).map(drop),
+    },
+];
+
+/// What a job needs as well.
+const FOR_A_JOB: [Need; 5] = [
+    Need {
+        call: "prctl(PR_SET_CHILD_SUBREAPER)",
+        purpose: "keep track of a job's processes",
+        probe: || prctl::set_child_subreaper(prctl::get_child_subreaper().unwrap_or(false)),
+    },
+    Need {
+        call: "waitid",
+        purpose: "see a job end",
+        probe: processes::check_questions,
+    },
+    Need {
+        call: "signalfd",
+        purpose: "see a job end",
+        probe: || SignalFd::with_flags(&SigSet::empty(), SfdFlags::SFD_CLOEXEC).map(drop),
+    },
+    Need {
+        call: "socketpair(SOCK_SEQPACKET)",
+        purpose: "talk to a job's guard",
+        probe: || {
+            let flags = SockFlag::SOCK_CLOEXEC;
+            socketpair(AddressFamily::Unix, SockType::SeqPacket, None, flags).map(drop)
+        },
+    },
+    Need {
+        call: "a sealed memfd",
+        purpose: "show a job its lease",
+        probe: || {
+            let file = memfd_create(
+                c"probe",
+                MFdFlags::MFD_CLOEXEC | MFdFlags::MFD_ALLOW_SEALING,
+            )?;
+            fcntl(file, FcntlArg::F_ADD_SEALS(SealFlag::F_SEAL_WRITE)).map(drop)
+        },
+    },
+];
+
+/// Checks that a lease can be held on this kernel.
+pub(crate) fn check_for_a_lease() -> Result<(), Refused> {
+    FOR_A_LEASE.iter().try_for_each(Need::check)
+}
+
+/// Checks that a job can run under a lease on this kernel.
+pub(crate) fn check_for_a_job() -> Result<(), Refused> {
+    check_for_a_lease()?;
+    FOR_A_JOB.iter().try_for_each(Need::check)
+}
+
+impl Need {
+    fn check(&self) -> Result<(), Refused> {
+        match (self.probe)() {
+            // A shortage is not the kernel's fault, and the real call will report it.
+            Ok(()) | Err(Errno::EMFILE | Errno::ENFILE | Errno::ENOMEM | Errno::ENOBUFS) => Ok(()),
+            Err(errno) => Err(Refused {
+                call: self.call,
+                purpose: self.purpose,
+                errno,
+            }),
+        }
+    }
+}

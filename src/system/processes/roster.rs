@@ -1,0 +1,122 @@
+//! The processes of a job that are known, so that they can be signalled without a listing.
+//!
+//! The guard writes them into a file in memory that it shares with the spare and with dblock, which
+//! may have to kill in its place. Each record has a pid and a start time, and is checked before it is
+//! used. So a record that is out of date or half written does no harm, and neither does a missing
+//! one: a listing finds that process later.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt as _;
+use std::sync::Arc;
+
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use nix::unistd::{Pid, getpgid};
+
+use super::signalling::signal_if;
+use super::tree::Entry;
+use crate::system::signals;
+
+/// The job's first process, and the others as they were last listed. Clones and forked processes
+/// share the contents. The default remembers nothing.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Roster(Option<Arc<File>>);
+
+/// The length of a record. The first one is that of the job's first process.
+const RECORD: usize = size_of::<i32>() + size_of::<u64>();
+
+impl Roster {
+    pub(crate) fn new() -> Self {
+        let file = memfd_create(c"dblock-processes", MFdFlags::MFD_CLOEXEC);
+        Self(file.ok().map(File::from).map(Arc::new))
+    }
+
+    /// Notes the job's first process, whose pid is the id of the job's group.
+    pub(crate) fn set_leader(&self, leader: Pid) {
+        self.write(0, Entry::of(leader).as_slice());
+    }
+
+    /// Notes the result of a listing. The end of a longer one before it stays.
+    pub(crate) fn set_listed(&self, entries: &[Entry]) {
+        self.write(RECORD, entries);
+    }
+
+    /// Signals the job's group and the known processes, for a caller that is not the job's parent.
+    pub(crate) fn signal_all(&self, number: i32) {
+        let leader = self.read().into_iter().next();
+        // The id of the group is reserved for as long as its first process has not been reaped.
+        let group = leader.filter(Record::is_current).map(|leader| leader.pid);
+        if let Some(group) = group {
+            signals::send(Pid::from_raw(-group.as_raw()), number).ok();
+        }
+        self.signal_outside_of(group, number);
+    }
+
+    /// Signals the known processes, apart from those of a group that has had the signal already.
+    pub(crate) fn signal_outside_of(&self, group: Option<Pid>, number: i32) {
+        for record in self.read() {
+            if group.is_none() || getpgid(Some(record.pid)).ok() != group {
+                signal_if(record.pid, number, || record.is_current()).ok();
+            }
+        }
+    }
+
+    fn write(&self, offset: usize, entries: &[Entry]) {
+        let mut bytes = Vec::with_capacity(entries.len() * RECORD);
+        for entry in entries {
+            bytes.extend(entry.pid.as_raw().to_ne_bytes());
+            bytes.extend(entry.started.to_ne_bytes());
+        }
+        if let Some(file) = &self.0 {
+            file.write_all_at(&bytes, offset as u64).ok();
+        }
+    }
+
+    fn read(&self) -> Vec<Record> {
+        let Some(file) = &self.0 else {
+            return Vec::new();
+        };
+        let length = file.metadata().map_or(0, |metadata| metadata.len());
+        let mut bytes = vec![0; usize::try_from(length).unwrap_or(0)];
+        file.read_exact_at(&mut bytes, 0).ok();
+        bytes.chunks(RECORD).map_while(Record::parse).collect()
+    }
+}
+
+struct Record {
+    pid: Pid,
+    started: u64,
+}
+
+impl Record {
+    fn parse(bytes: &[u8]) -> Option<Self> {
+        let (pid, started) = bytes.split_first_chunk()?;
+        Some(Self {
+            pid: Pid::from_raw(i32::from_ne_bytes(*pid)),
+            started: u64::from_ne_bytes(started.try_into().ok()?),
+        })
+    }
+
+    /// Returns whether the pid still belongs to this process, living or dead.
+    fn is_current(&self) -> bool {
+        Entry::of(self.pid).is_some_and(|now| now.started == self.started)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use nix::unistd::getpid;
+
+    use super::*;
+
+    #[test]
+    fn only_the_record_of_the_same_process_is_current() {
+        let own = Entry::of(getpid()).expect("an entry");
+        let mut earlier = own;
+        earlier.started -= 1;
+        let roster = Roster::new();
+        // Without a leader, the first record is all zeros.
+        roster.clone().set_listed(&[own, earlier]);
+        let current = Vec::from_iter(roster.read().iter().map(Record::is_current));
+        assert_eq!(current, [false, true, false]);
+    }
+}

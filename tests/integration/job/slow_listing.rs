@@ -1,0 +1,218 @@
+//! The kill waits for no listing of processes. Here a listing hangs until the job is dead.
+
+use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP, SIGTERM};
+
+use crate::support::dblock::Dblock;
+use crate::support::kernel::{ChildrenFiles, Listings};
+use crate::support::process::Process;
+use crate::support::process_marks::MarkedProcesses;
+use crate::support::running::Running;
+use crate::support::store::TestStore;
+use crate::support::wait;
+
+macro_rules! on_both_kernels {
+    ($($test:ident),+ $(,)?) => {
+        mod with_children_files {
+            use super::{ChildrenFiles, Host};
+            $(#[test] fn $test() { super::$test(&Host::new(ChildrenFiles::Present)); })+
+        }
+        mod without_children_files {
+            use super::{ChildrenFiles, Host};
+            $(#[test] fn $test() { super::$test(&Host::new(ChildrenFiles::Missing)); })+
+        }
+    };
+}
+
+on_both_kernels!(
+    a_revoked_job_is_killed,
+    a_job_is_killed_at_its_timeout,
+    a_signal_reaches_the_group,
+    a_known_daemon_is_killed_with_the_group,
+    an_unknown_daemon_is_killed_before_the_release,
+    the_job_of_a_killed_dblock_stops_at_once_and_dies_by_the_deadline,
+    the_job_of_a_stopped_dblock_is_killed_with_its_daemon,
+    the_spare_kills_the_group,
+    dblock_kills_the_group_in_place_of_both_guards,
+    timing_a_renewal_counts_while_the_guard_lists,
+);
+
+/// Two processes in the job's group that ignore SIGTERM.
+const STUBBORN: &str = "trap '' TERM; sleep 100 & echo $$; echo $!; exec sleep 100";
+
+/// A first process, and a daemon that answers SIGTERM with a line.
+const WITH_DAEMON: &str = r#"trap '' TERM; echo $$
+    setsid perl -e '$| = 1; $SIG{TERM} = sub { print "TERM\n" }; print "$$\n"; sleep 1 for 1 .. 100' &
+    exec sleep 100"#;
+
+struct Host {
+    store: TestStore<'static>,
+    processes: MarkedProcesses,
+    listings: Listings,
+}
+
+impl Host {
+    fn new(children: ChildrenFiles) -> Self {
+        Self {
+            store: TestStore::embedded(),
+            processes: MarkedProcesses::new(),
+            listings: Listings::new(children),
+        }
+    }
+
+    fn run(&self, options: &str) -> Dblock {
+        let run = self.processes.mark(self.store.run("k"));
+        self.listings.of(run).args(options.split(' '))
+    }
+
+    /// Returns when the job has printed two pids.
+    fn start(&self, options: &str, job: &str) -> Running {
+        let mut running = self.run(options).job(job).start();
+        running.processes(2);
+        running
+    }
+
+    #[track_caller]
+    fn assert_killed_without_a_listing(&self) {
+        wait::promised_within(wait::LIMIT, "the job to die while listings hang", || {
+            let alive = self.processes.job();
+            wait::check(alive.is_empty(), format!("{alive:?}"))
+        });
+        self.listings.resume();
+    }
+}
+
+fn a_revoked_job_is_killed(host: &Host) {
+    let running = host.start("--ttl 12s --kill-after 1s", STUBBORN);
+    host.listings.stall();
+    let revocation = host.store.dblock().args(["force-release", "k", "--yes"]);
+    let revocation = revocation.start();
+    host.assert_killed_without_a_listing();
+    running.wait().code(76).says(&["revoked"]);
+    revocation.wait().code(0);
+}
+
+fn a_job_is_killed_at_its_timeout(host: &Host) {
+    host.listings.stall();
+    let run = host.run("--timeout 2s --kill-after 500ms");
+    let running = run.job(STUBBORN).start();
+    host.listings.wait_until_stalled();
+    host.assert_killed_without_a_listing();
+    running.wait().code(124);
+    host.store.assert_free("k");
+}
+
+fn a_signal_reaches_the_group(host: &Host) {
+    let job = "sleep 100 & echo $$; echo $!; exec sleep 100";
+    let running = host.start("--ttl 10m --kill-after 1m", job);
+    host.listings.stall();
+    running.signal(SIGTERM);
+    host.assert_killed_without_a_listing();
+    running.wait().signal(SIGTERM);
+}
+
+fn a_known_daemon_is_killed_with_the_group(host: &Host) {
+    let mut running = host.start("--kill-after 5s", WITH_DAEMON);
+    running.signal(SIGTERM);
+    assert_eq!(running.lines(3)[2], "TERM");
+    host.listings.stall();
+    host.assert_killed_without_a_listing();
+    running.wait().signal(SIGKILL);
+}
+
+fn an_unknown_daemon_is_killed_before_the_release(host: &Host) {
+    let mut running = host.start("--kill-after 500ms", WITH_DAEMON);
+    let first = running.processes(2)[0];
+    host.listings.stall();
+    running.signal(SIGTERM);
+    wait::promised_within(wait::LIMIT, "the group to die", || {
+        wait::check(!first.is_alive(), String::new())
+    });
+    host.store.run("k").job("true").run().code(75);
+    host.listings.resume();
+    running.wait().signal(SIGKILL);
+    host.processes.assert_gone();
+    host.store.assert_free("k");
+}
+
+fn the_job_of_a_killed_dblock_stops_at_once_and_dies_by_the_deadline(host: &Host) {
+    let mut running = host.start("--ttl 12s", STUBBORN);
+    let job = running.processes(2);
+    host.listings.stall();
+    running.signal(SIGKILL);
+    job.into_iter().for_each(Process::wait_until_stopped);
+    host.assert_killed_without_a_listing();
+    running.wait().signal(SIGKILL);
+    host.processes.vanishes();
+}
+
+/// The guard lists the tree once a renewal is overdue, and so knows the daemon at the deadline.
+fn the_job_of_a_stopped_dblock_is_killed_with_its_daemon(host: &Host) {
+    let running = host.start("--ttl 16s", WITH_DAEMON);
+    running.signal(SIGSTOP);
+    running.process().wait_until_stopped();
+    wait::until("most of the lease to pass", || {
+        let left = host.store.left_ms("k");
+        wait::check(left < 3000, format!("{left} ms left"))
+    });
+    host.listings.stall();
+    host.assert_killed_without_a_listing();
+    running.signal(SIGCONT);
+    running.wait().code(76);
+}
+
+fn the_spare_kills_the_group(host: &Host) {
+    let running = host.start("--ttl 10m", STUBBORN);
+    let guard = guard_of_started_job(host, &running);
+    host.listings.stall();
+    running.signal(SIGSTOP);
+    running.process().wait_until_stopped();
+    guard.signal(SIGKILL);
+    host.assert_killed_without_a_listing();
+    running.signal(SIGCONT);
+    running.wait().code(76);
+}
+
+fn dblock_kills_the_group_in_place_of_both_guards(host: &Host) {
+    let running = host.start("--ttl 10m", STUBBORN);
+    let guard = guard_of_started_job(host, &running);
+    let own = host.processes.own().into_iter().map(|it| it.process);
+    let spare = Vec::from_iter(own.filter(|it| ![guard, running.process()].contains(it)))[0];
+    host.listings.stall();
+    spare.signal(SIGKILL);
+    wait::until("the spare to die", || {
+        wait::check(!spare.is_alive(), String::new())
+    });
+    guard.signal(SIGKILL);
+    host.assert_killed_without_a_listing();
+    running.wait().code(76);
+}
+
+/// Returns the guard once it has noted the job's first process, which it does before it starts its
+/// second thread.
+fn guard_of_started_job(host: &Host, running: &Running) -> Process {
+    let guard = host.processes.guard(running.pid());
+    wait::until("the guard's second thread", || {
+        let threads = crate::support::process_marks::status_field(guard, "Threads");
+        wait::check(threads.as_deref() == Some("2"), format!("{threads:?}"))
+    });
+    guard
+}
+
+fn timing_a_renewal_counts_while_the_guard_lists(host: &Host) {
+    let gate = host.store.gate();
+    let job = format!("echo $$; echo $$; {}; exit 5", gate.wait());
+    let running = host.start("--ttl 10s --kill-after 100ms", &job);
+    host.listings.stall();
+    running.signal(SIGSTOP);
+    running.process().wait_until_stopped();
+    let before = host.store.row("k");
+    host.listings.wait_until_stalled();
+    running.signal(SIGCONT);
+    wait::until("a renewal after the deadline that the guard had", || {
+        let now = host.store.row("k");
+        wait::check(now.expire_at > before.expire_at + 10_000, running.facts())
+    });
+    gate.open();
+    host.listings.resume();
+    running.wait().code(5);
+}

@@ -1,0 +1,154 @@
+//! Imitations of a kernel that is slow to list processes, has no `children` files, or refuses a
+//! system call. They are in C, because Rust needs a C compiler anyway.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use super::dblock::Dblock;
+use super::{cleanup, wait};
+
+/// A library for `LD_PRELOAD`. Each listing of processes opens a folder in `/proc`.
+const LISTING: &str = r#"
+#define _GNU_SOURCE
+#include <dirent.h>
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+DIR *opendir(const char *path) {
+    const char *stall = getenv("TEST_STALL"), *stalled = getenv("TEST_STALLED");
+    if (stall && !strncmp(path, "/proc", 5)) {
+        for (int i = 0; i < 12000 && !access(stall, F_OK); i++) {
+            mkdir(stalled, 0700);
+            usleep(10000);
+        }
+    }
+    DIR *(*real)(const char *) = dlsym(RTLD_NEXT, "opendir");
+    return real(path);
+}
+
+int open64(const char *path, int flags, ...) {
+    const char *name = strrchr(path, '/');
+    if (getenv("TEST_NO_CHILDREN") && name && !strcmp(name, "/children")) {
+        errno = ENOENT;
+        return -1;
+    }
+    va_list rest;
+    va_start(rest, flags);
+    int mode = va_arg(rest, int);
+    va_end(rest);
+    return openat(AT_FDCWD, path, flags, mode);
+}
+"#;
+
+/// `refuse NUMBER ARGUMENT BITS PROGRAM...` makes a system call fail with EINVAL if the argument with
+/// that index has all of these bits.
+const REFUSE: &str = r#"
+#include <errno.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+int main(int count, char **words) {
+    unsigned number = atol(words[1]), index = atol(words[2]), bits = atol(words[3]);
+    struct sock_filter steps[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, number, 0, 4),
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args) + 8 * index),
+        BPF_STMT(BPF_ALU | BPF_AND | BPF_K, bits),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, bits, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EINVAL),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+    };
+    struct sock_fprog filter = {sizeof steps / sizeof *steps, steps};
+    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) || prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter))
+        return 125;
+    execvp(words[4], words + 4);
+    return 127;
+}
+"#;
+
+/// Compiles a source into `output`.
+pub(crate) fn compile(source: &str, options: &[&str], output: &Path) {
+    let file = output.with_extension("c");
+    fs::write(&file, source).expect("the source can be written");
+    let mut compiler = Command::new("cc");
+    let compiled = compiler.arg("-o").args([output, &file]).args(options).output();
+    let compiled = compiled.expect("there is a C compiler");
+    assert!(compiled.status.success(), "{compiled:?}");
+}
+
+/// Whether the kernel lists the children of each thread.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ChildrenFiles {
+    Present,
+    Missing,
+}
+
+/// Controls the listings of a dynamically linked dblock.
+#[derive(Debug)]
+pub(crate) struct Listings {
+    folder: TempDir,
+    children: ChildrenFiles,
+}
+
+impl Listings {
+    pub(crate) fn new(children: ChildrenFiles) -> Self {
+        let folder = cleanup::directory();
+        let library = folder.path().join("listing.so");
+        compile(LISTING, &["-shared", "-fPIC", "-ldl"], &library);
+        Self { folder, children }
+    }
+
+    pub(crate) fn of(&self, call: Dblock) -> Dblock {
+        let call = call
+            .env("LD_PRELOAD", self.file("listing.so"))
+            .env("TEST_STALL", self.file("stall"))
+            .env("TEST_STALLED", self.file("stalled"));
+        match self.children {
+            ChildrenFiles::Present => call,
+            ChildrenFiles::Missing => call.env("TEST_NO_CHILDREN", "1"),
+        }
+    }
+
+    /// Makes each listing hang until [`Self::resume`], or for two minutes.
+    pub(crate) fn stall(&self) {
+        fs::write(self.file("stall"), "").expect("a file");
+    }
+
+    #[track_caller]
+    pub(crate) fn wait_until_stalled(&self) {
+        wait::until("a listing to hang", || {
+            wait::check(self.file("stalled").exists(), String::new())
+        });
+    }
+
+    pub(crate) fn resume(&self) {
+        fs::remove_file(self.file("stall")).expect("the listings hang");
+    }
+
+    fn file(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+}
+
+/// Returns the start of a shell command under which a system call fails with EINVAL, if its argument
+/// with that index has all of these bits.
+pub(crate) fn refusing(folder: &Path, call: i64, argument: u8, bits: i32) -> String {
+    let program = folder.join("refuse");
+    if !program.exists() {
+        compile(REFUSE, &[], &program);
+    }
+    format!("'{}' {call} {argument} {bits}", program.display())
+}
