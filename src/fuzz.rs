@@ -3,6 +3,8 @@
 //! The targets are in the files `fuzz.rs` beside the parsers, and `tests/fuzz` runs them for
 //! longer. Each input follows from a seed of its own, so one number replays a failure.
 
+pub(crate) mod proportion;
+
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -51,7 +51,10 @@ fn subcommand(args: &[OsString]) -> Option<&str> {
 /// Returns the first paragraph of clap's message, with a tip and a pointer to the help.
 fn in_one_line(error: &clap::Error, args: &[OsString], command: Option<&str>) -> String {
     // clap puts quotes around an argument, which would be confused with the argument's own.
-    let mask = |text: String, word: &str| text.replace(word, &config::without_passwords(word));
+    let mask = |text: String, word: &str| match config::without_passwords(word) {
+        masked if masked == word => text,
+        masked => text.replace(word, &masked),
+    };
     let words = args.iter().filter_map(|word| word.to_str());
     let text = words.fold(error.to_string(), mask);
     let paragraph = text.split("\n\n").next().unwrap_or_default();

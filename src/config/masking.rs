@@ -3,24 +3,33 @@
 //! It knows the usual forms, not every program's: see SECURITY.md. It reads a script as a shell
 //! would, searches the values of its words, and traces each secret back to the text as it was
 //! written. So quotes hide no secret however deeply they are nested, and all else stays as it is.
+//!
+//! Its time is in proportion to the text: nothing may read the rest of a word for each of its parts.
 
 mod arguments;
 mod embedded;
+mod ends;
+mod inner_words;
 mod job_ids;
 mod logins;
 mod names;
+mod position;
+mod rules;
 mod script;
 mod spans;
 #[cfg(test)]
 mod tests;
 
+use std::mem;
+
 use self::arguments::Arguments;
 use self::names::is_name_char;
+use self::position::Position;
+use self::rules::Rules;
 use self::script::Script;
 use self::spans::{Secrets, replace, shifted};
 use crate::system::shell;
 
-pub(super) use embedded::secrets_in_word;
 pub(super) use job_ids::mask_for_job_id;
 pub(super) use logins::{is_url, password_after};
 
@@ -35,56 +44,114 @@ enum Certainty {
     Guessed,
 }
 
+/// How a text is searched.
+#[derive(Clone, Copy)]
+struct Search {
+    rules: Rules,
+    /// The number of scripts around the text.
+    depth: u8,
+    /// Whether the text comes from the store, which has spaces in place of line ends.
+    is_stored: bool,
+}
+
+impl Search {
+    fn by(rules: Rules) -> Self {
+        Self {
+            rules,
+            depth: 0,
+            is_stored: false,
+        }
+    }
+
+    fn deeper(self) -> Self {
+        let depth = self.depth + 1;
+        Self { depth, ..self }
+    }
+
+    fn may_descend(self) -> bool {
+        self.depth < DEPTH_MAX
+    }
+}
+
 /// Returns the words of a command with `***` in place of each secret.
 pub(super) fn mask(words: &[String]) -> Vec<String> {
-    let secrets = in_command(words.iter().map(|word| (&**word, &**word)), 0);
-    let masked = words.iter().zip(secrets);
-    masked
-        .map(|(word, secrets)| replace(word, secrets))
-        .collect()
+    mask_words(words, Search::by(Rules::Current))
+}
+
+fn mask_words(words: &[String], search: Search) -> Vec<String> {
+    let mut arguments = Arguments::new(Position::default(), search.rules);
+    let mask_next = |word: &String| {
+        let secrets = in_argument(word, word, &arguments, search);
+        arguments.remember(word, word);
+        replace(word, secrets)
+    };
+    words.iter().map(mask_next).collect()
 }
 
 /// Hides the secrets in a line of text.
 pub(crate) fn without_passwords(text: &str) -> String {
-    replace(text, in_script(text, Certainty::Certain, 0))
+    mask_line(text, Rules::Current)
+}
+
+/// Returns whether version 0.2.2 finds a secret in a line of text. This is for decisions in which
+/// all versions have to agree.
+pub(crate) fn has_password(text: &str) -> bool {
+    mask_line(text, Rules::OfKeys) != text
+}
+
+fn mask_line(text: &str, rules: Rules) -> String {
+    let secrets = in_script(
+        text,
+        Certainty::Certain,
+        Position::default(),
+        Search::by(rules),
+    );
+    replace(text, secrets)
+}
+
+/// Returns the secrets inside one argument: in a URL, a form, or JSON.
+pub(super) fn secrets_in_word(word: &str) -> Secrets {
+    embedded::secrets_in_word(word, Rules::Current)
 }
 
 /// Returns a stored command as it may be shown. The version that stored it may have known fewer
 /// kinds of secret.
 pub(crate) fn shown_command(stored: &str) -> String {
     let words = shell::words(stored);
-    let masked = mask(&words);
+    let search = Search {
+        is_stored: true,
+        ..Search::by(Rules::Current)
+    };
+    let masked = mask_words(&words, search);
     if masked == words {
         return stored.to_owned();
     }
     Vec::from_iter(masked.iter().map(|word| shell::quote(word))).join(" ")
 }
 
-/// Returns the secrets in each word of a command, given its value and how it is written. `depth` is
-/// the number of scripts around the command.
-fn in_command<'a>(words: impl Iterator<Item = (&'a str, &'a str)>, depth: u8) -> Vec<Secrets> {
-    let mut arguments = Arguments::default();
-    let in_next = |(word, written)| {
-        let secrets = in_argument(word, written, &arguments, depth);
-        arguments.remember(word, written);
-        secrets
-    };
-    words.map(in_next).collect()
-}
-
-fn in_argument(word: &str, written: &str, arguments: &Arguments, depth: u8) -> Secrets {
-    let may_descend = depth < DEPTH_MAX;
+/// Returns the secrets in a word of a command, given its value and how it is written.
+fn in_argument(word: &str, written: &str, arguments: &Arguments, search: Search) -> Secrets {
     // In `mysqldump -c -pSECRET`, an option follows.
-    if arguments.expects_script() && !word.starts_with('-') && may_descend {
-        return in_script(word, Certainty::Certain, depth);
+    if arguments.expects_script() && !word.starts_with('-') && search.may_descend() {
+        return in_script(word, Certainty::Certain, Position::default(), search);
     }
-    let may_be_script = word.contains(char::is_whitespace) && may_descend;
+    let may_be_script = word.contains(char::is_whitespace) && search.may_descend();
     let mut secrets = if may_be_script {
         let script = after_name(word);
-        let secrets = in_script(script, Certainty::Guessed, depth);
+        // In `COMPRESS=gzip mysqldump`, what follows the name is no program.
+        let position = if script.len() < word.len() {
+            Position::unclear()
+        } else {
+            Position::default()
+        };
+        let secrets = in_script(script, Certainty::Guessed, position, search);
         shifted(secrets, word.len() - script.len())
     } else {
-        [embedded::secrets_in_word(word), in_logins(word)].concat()
+        [
+            embedded::secrets_in_word(word, search.rules),
+            in_logins(word),
+        ]
+        .concat()
     };
     // In `PGPASSWORD='$PW x'`, only the value is quoted.
     let is_quoted_script = may_be_script && written.starts_with(['\'', '"']);
@@ -114,7 +181,8 @@ fn after_name(word: &str) -> &str {
     }
 }
 
-fn in_script(text: &str, certainty: Certainty, depth: u8) -> Secrets {
+/// Returns the secrets in a script, whose first word is at `position`.
+fn in_script(text: &str, certainty: Certainty, mut position: Position, search: Search) -> Secrets {
     let script = Script::read(text);
     let is_certain = certainty == Certainty::Certain;
     // A variable that the shell has yet to expand is no secret.
@@ -123,23 +191,34 @@ fn in_script(text: &str, certainty: Certainty, depth: u8) -> Secrets {
     // A shell would tear a URL or JSON apart, so the text is also searched as a whole. What is quoted
     // is left to the search of its word, unless the quotes may be those of JSON.
     let is_searched = |at| script.is_bare_at(at) || (!is_certain && text[at..].starts_with(':'));
-    let mut secrets = embedded::secrets_in_script(text, is_searched);
+    let mut secrets = embedded::secrets_in_script(text, search.rules, is_searched);
     secrets.retain(|secret| !is_variable(secret.start));
     secrets.extend(in_logins(text));
 
+    let mut read_until = 0;
     for command in &script.commands {
-        let words = command
-            .iter()
-            .map(|word| (&*word.value, &text[word.span.clone()]));
-        let found = in_command(words, depth + 1);
-        for (word, parts) in command.iter().zip(found) {
+        let mut arguments = Arguments::new(mem::take(&mut position), search.rules);
+        for word in command {
+            let written = &text[word.span.clone()];
+            arguments.remember_gap(&text[read_until..word.span.start]);
+            let parts = in_argument(&word.value, written, &arguments, search.deeper());
+            if search.is_stored {
+                arguments.allow_for_line_end(&word.value, written);
+            }
+            arguments.remember(&word.value, written);
+            read_until = word.span.end;
             let parts = parts.iter();
             let literal = parts.filter(|part| !is_variable(word.origin(part.start)));
             secrets.extend(literal.map(|part| word.span_of(part)));
         }
     }
-    for inside in script.substitutions.iter().filter(|_| depth < DEPTH_MAX) {
-        let found = in_script(&text[inside.clone()], certainty, depth + 1);
+    for inside in script.substitutions.iter().filter(|_| search.may_descend()) {
+        let found = in_script(
+            &text[inside.clone()],
+            certainty,
+            Position::default(),
+            search.deeper(),
+        );
         secrets.extend(shifted(found, inside.start));
     }
     secrets
@@ -160,5 +239,9 @@ fn is_usual_variable(text: &str) -> bool {
 }
 
 fn in_logins(text: &str) -> Secrets {
+    // Most words have no colon, and a command may have very many.
+    if !text.contains(':') {
+        return Vec::new();
+    }
     [logins::passwords(text), logins::tokens(text)].concat()
 }

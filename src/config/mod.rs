@@ -49,7 +49,7 @@ pub(crate) use environment::{
 };
 pub(crate) use in_force::{InForce, in_force};
 pub(crate) use lints::file_lints;
-pub(crate) use masking::{shown_command, without_passwords};
+pub(crate) use masking::{has_password, shown_command, without_passwords};
 pub(crate) use secret::protect;
 pub(crate) use settings::{HistoryKeep, Settings, credential_variables};
 pub use sourced::ConfigError;

@@ -9,7 +9,7 @@ use clap::ValueEnum as _;
 
 use super::text::shell_word;
 use crate::cli::StoreArgs;
-use crate::config::without_passwords;
+use crate::config::has_password;
 
 /// Set at startup.
 static STORE_OPTIONS: OnceLock<String> = OnceLock::new();
@@ -61,7 +61,7 @@ fn url(given: &OsStr) -> String {
     let given = given.to_string_lossy();
     match given.strip_prefix("sqlite:") {
         Some(path) => format!("sqlite:{}", absolute(Path::new(path))),
-        None if without_passwords(&given) != given => "URL".to_owned(),
+        None if has_password(&given) => "URL".to_owned(),
         None => given.into_owned(),
     }
 }

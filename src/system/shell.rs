@@ -39,15 +39,6 @@ pub(crate) fn words(line: &str) -> Vec<String> {
     words
 }
 
-/// Returns the offset of the `end` of a quotation or a substitution, given the text after its
-/// beginning.
-pub(crate) fn find_end(end: char, text: &str) -> Option<usize> {
-    let mut letters = text.char_indices().peekable();
-    skip_until(end, &mut letters, 0)?;
-    let after = letters.peek().map_or(text.len(), |(at, _)| *at);
-    Some(after - end.len_utf8())
-}
-
 /// Skips what follows a `$` or a backtick, if that begins a substitution.
 pub(crate) fn skip_substitution(
     first: char,

@@ -20,9 +20,8 @@ pub(super) fn options<'a>(
     program: &'a str,
     mode: Mode,
 ) -> Result<ConvertOptions<'a>, ConfigError> {
-    let has_password = |url: &str| config::without_passwords(url) != url;
     let url = args.store.url.as_ref();
-    if url.is_some_and(|url| has_password(&url.to_string_lossy())) {
+    if url.is_some_and(|url| config::has_password(&url.to_string_lossy())) {
         let why = "every user can see a password in a line's --url; use password-file";
         return Err(ConfigError::Usage(why.to_owned()));
     }
@@ -30,7 +29,7 @@ pub(super) fn options<'a>(
         prefix: args.prefix.as_deref().unwrap_or_default(),
         program,
         store: output::store_options(),
-        has_password,
+        has_password: config::has_password,
         mode,
     })
 }

@@ -1,34 +1,61 @@
 //! Tells which arguments of a command are secret, from the words before them. Pure.
 
-use super::names::{self, Convention, is_name_char};
+use super::names::{self, Convention, Value, is_name_char};
+use super::position::Position;
+use super::rules::Rules;
 
 /// What the words so far mean for the next one.
-#[derive(Default)]
 pub(super) struct Arguments {
-    /// Those of all the programs that the words may name. Which word is a program cannot be known:
+    /// Those of all the programs that the words may name. Which word is a program is seldom certain:
     /// `sshpass` may start `mysql`, and a host may be called `mongo1`.
     conventions: Vec<Convention>,
     previous: String,
+    position: Position,
+    rules: Rules,
 }
 
 impl Arguments {
+    pub(super) fn new(position: Position, rules: Rules) -> Self {
+        Self {
+            conventions: Vec::new(),
+            previous: String::new(),
+            position,
+            rules,
+        }
+    }
+
+    /// Notes what a script has between the last word and the next.
+    pub(super) fn remember_gap(&mut self, gap: &str) {
+        self.position.pass_gap(gap);
+    }
+
+    /// Notes that a line may have ended before the next word, if that may be a program with password
+    /// options. A script of two lines is stored as `rm a.zip zip -P SECRET a.zip b`.
+    pub(super) fn allow_for_line_end(&mut self, word: &str, written: &str) {
+        let names_program = names::convention(word, false).is_some()
+            || expanded_conventions(word, written).next().is_some();
+        let is_test_of_find = names::is_among("-group -iname -name -user", &self.previous);
+        if self.position.is_in_file_tool()
+            && names_program
+            && !is_test_of_find
+            && !is_path_of_data(word)
+        {
+            self.position = Position::unclear();
+        }
+    }
+
     /// Notes what a word means for those that follow it. In a script, `written` has its quotes and
     /// substitutions.
     pub(super) fn remember(&mut self, word: &str, written: &str) {
-        self.note_program(word);
-        // As in `$(which mysqldump)` and `"${CURL}"`.
-        if word.starts_with('$') {
-            for name in written.split(|letter| !is_name_char(letter)) {
-                self.note_program(&name.to_ascii_lowercase());
+        let is_program = self.rules == Rules::Current && self.position.expects_program();
+        let own = names::convention(word, is_program);
+        for convention in own.into_iter().chain(expanded_conventions(word, written)) {
+            if !self.conventions.contains(&convention) {
+                self.conventions.push(convention);
             }
         }
+        self.position.pass_word(word, &self.previous);
         word.clone_into(&mut self.previous);
-    }
-
-    fn note_program(&mut self, word: &str) {
-        let convention = names::convention(word);
-        self.conventions
-            .extend(convention.filter(|new| !self.conventions.contains(new)));
     }
 
     /// Returns whether the next word may be a script, as in `sh -c` and `bash -lc`.
@@ -44,7 +71,9 @@ impl Arguments {
             self.start_by_option(word, is_value),
             self.start_by_name(word),
         ];
-        let conventions = self.conventions.iter();
+        // The `-print` of `find /var/backups/mysql -print` is no password.
+        let is_of_file_tool = self.rules == Rules::Current && self.position.is_in_file_tool();
+        let conventions = self.conventions.iter().filter(move |_| !is_of_file_tool);
         let by_convention =
             conventions.map(move |&it| self.start_by_convention(word, is_value, it));
         by_name.into_iter().chain(by_convention).flatten()
@@ -59,21 +88,33 @@ impl Arguments {
             return word.starts_with("pass:").then_some("pass:".len());
         }
         let is_long_option = option.starts_with("--") || (has_one_dash(option) && word.len() > 1);
-        (is_long_option && is_value && names::is_secret(option, word)).then_some(0)
+        if !is_long_option || !is_value {
+            return None;
+        }
+        // In `mysqldump -pMySecret1 shop`, what looks like a name is the password itself.
+        let may_have_password = option.starts_with("-p") && !option.starts_with("-pass");
+        let is_secret = if may_have_password {
+            names::has_secret_ending(option, Value::of(word))
+        } else {
+            self.rules.is_secret(option, Value::of(word))
+        };
+        is_secret.then_some(0)
     }
 
     /// Returns the offset of the value in `NAME=VALUE` or `NAME: VALUE`, if the name is a secret's.
     fn start_by_name(&self, word: &str) -> Option<usize> {
+        let name_before = |at: usize| word[..at].rsplit('=').next().unwrap_or_default();
+        let value_after = |at: usize| Value::of(word[at + 1..].trim_start());
         // The second name is for forms like `--env=PGPASSWORD=x` and `--header=Authorization: x`.
         let mut separators = word.match_indices(['=', ':']).take(2);
-        let (at, separator) = separators.find(|&(at, _)| {
-            let name = word[..at].rsplit('=').next().unwrap_or_default();
-            names::is_secret(name, word[at + 1..].trim_start())
-        })?;
+        let (at, separator) =
+            separators.find(|&(at, _)| self.rules.is_secret(name_before(at), value_after(at)))?;
         let value = &word[at + 1..];
         // In `token:refresh` the colon joins two words. `Authorization` is always a header.
+        let is_authorization = word[..at].ends_with("ion")
+            && names::has_secret_ending(name_before(at), value_after(at));
         let is_header = value.starts_with(' ')
-            || word[..at].ends_with("ion")
+            || is_authorization
             || self.follows("-H")
             || self.previous == "--header"
             || word.starts_with("--header=");
@@ -123,6 +164,22 @@ impl Arguments {
     fn follows(&self, option: &str) -> bool {
         are_short_options(&self.previous) && self.previous.ends_with(&option[1..])
     }
+}
+
+/// Returns the conventions of the programs in a word such as `$(which mysqldump)` or `"${CURL}"`.
+fn expanded_conventions(word: &str, written: &str) -> impl Iterator<Item = Convention> {
+    let expansion = if word.starts_with('$') { written } else { "" };
+    let parts = expansion.split(|letter| !is_name_char(letter));
+    parts.filter_map(|name| names::convention(&name.to_ascii_lowercase(), false))
+}
+
+/// Returns whether a word is a path that does not look like a program's.
+fn is_path_of_data(word: &str) -> bool {
+    let Some((directory, name)) = word.rsplit_once('/') else {
+        return false;
+    };
+    let is_of_oracle = names::convention(word, false) == Some(Convention::Oracle);
+    !directory.ends_with("bin") && directory != "." && !name.ends_with(".sh") && !is_of_oracle
 }
 
 /// Returns the offset of the password in `USER/PASSWORD@SERVICE`, which may be a keyword's value.

@@ -2,8 +2,10 @@
 
 use std::ops::Range;
 
-use super::names::{is_name_char, is_secret, is_secret_in_query};
+use super::names::{Value, is_name_char, is_secret_in_query};
+use super::rules::Rules;
 use super::spans::Secrets;
+use crate::store::url::AFTER_SCHEME;
 
 /// What precedes the secret part of the path in well-known URLs.
 const WEBHOOKS: [&str; 9] = [
@@ -28,90 +30,149 @@ enum Syntax {
 }
 
 /// Returns the secrets in one argument, as its program gets it.
-pub(in crate::config) fn secrets_in_word(word: &str) -> Secrets {
-    secrets(word, Syntax::Word, |_| true)
+pub(super) fn secrets_in_word(word: &str, rules: Rules) -> Secrets {
+    Reader::new(word, Syntax::Word, rules).secrets(|_| true)
 }
 
 /// Returns the secrets in a script. `is_searched` selects them by the offset of what announces
 /// them, such as the `=`.
-pub(super) fn secrets_in_script(script: &str, is_searched: impl Fn(usize) -> bool) -> Secrets {
-    secrets(script, Syntax::Script, is_searched)
+pub(super) fn secrets_in_script(
+    script: &str,
+    rules: Rules,
+    is_searched: impl Fn(usize) -> bool,
+) -> Secrets {
+    Reader::new(script, Syntax::Script, rules).secrets(is_searched)
 }
 
-fn secrets(text: &str, syntax: Syntax, is_searched: impl Fn(usize) -> bool) -> Secrets {
-    let named = text
-        .match_indices(['=', ':'])
-        .filter(|&(at, _)| is_searched(at))
-        .filter_map(|(at, _)| named_value(text, at, syntax));
-    let in_paths = WEBHOOKS
-        .iter()
-        .flat_map(|marker| text.match_indices(marker))
-        .filter(|&(at, _)| is_searched(at))
-        .map(|(at, marker)| value_at(text, at + marker.len(), syntax));
-    let all = named.chain(in_paths);
-    all.filter(|secret| !secret.is_empty()).collect()
+struct Reader<'a> {
+    text: &'a str,
+    syntax: Syntax,
+    rules: Rules,
+    /// In `a=1,b=2,c=3`, each value goes on to the end. It is searched for only once.
+    last_stretch: Stretch,
 }
 
-/// Returns the value of `NAME=VALUE` or `"NAME": "VALUE"` if it is a secret. The separator is `at`
-/// this offset.
-fn named_value(text: &str, at: usize, syntax: Syntax) -> Option<Range<usize>> {
-    let (before, value) = if text[at..].starts_with('=') {
-        // A form may say `user[password]=`, and a script `token\=`.
-        let before = text[..at].trim_end_matches([']', '\\']);
-        (
-            before.trim_end_matches("%5D"),
-            value_at(text, at + 1, syntax),
-        )
-    } else {
-        let before = text[..at].trim_end().strip_suffix(['"', '\''])?;
-        (
-            before.trim_end_matches('\\'),
-            json_value(text, at + 1, syntax)?,
-        )
-    };
-    let lead = before.trim_end_matches(is_name_char);
-    let name = &before[lead.len()..];
-    let has_secret = if lead.ends_with(['?', '&']) || lead.ends_with("&amp;") {
-        is_secret_in_query(name, &text[value.clone()])
-    } else {
-        is_secret(name, &text[value.clone()])
-    };
-    has_secret.then_some(value)
+/// A part of the text in which nothing ends a value without quotes.
+#[derive(Default)]
+struct Stretch {
+    span: Range<usize>,
+    /// Its end without the backslashes there.
+    value_end: usize,
+    /// The offset of its last `://`.
+    last_url: Option<usize>,
 }
 
-/// Returns the string or the number that follows this offset.
-fn json_value(text: &str, at: usize, syntax: Syntax) -> Option<Range<usize>> {
-    let rest = text[at..].trim_start();
-    let start = text.len() - rest.len();
-    if rest.starts_with(['"', '\'', '\\']) {
-        return Some(value_at(text, start, syntax));
+impl<'a> Reader<'a> {
+    fn new(text: &'a str, syntax: Syntax, rules: Rules) -> Self {
+        Self {
+            text,
+            syntax,
+            rules,
+            last_stretch: Stretch::default(),
+        }
     }
-    let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
-    (digits > 0).then_some(start..start + digits)
-}
 
-/// Returns the value that begins at `start`, without its quotes.
-fn value_at(text: &str, start: usize, syntax: Syntax) -> Range<usize> {
-    let rest = &text[start..];
-    let is_quote = |letter| letter == '"' || letter == '\'';
-    let unescaped = rest.strip_prefix('\\').unwrap_or(rest);
-    if let Some(quote) = unescaped.chars().next().filter(|&it| is_quote(it)) {
-        let inside = &unescaped[1..];
-        let start = text.len() - inside.len();
-        let is_escaped =
-            |at: &usize| inside[..*at].ends_with('\\') && unescaped.len() == rest.len();
-        let mut quotes = inside.match_indices(quote).map(|(at, _)| at);
-        return match quotes.find(|at| !is_escaped(at)) {
-            // The value is empty, and the quote ends the word around it.
-            _ if inside.starts_with(char::is_whitespace) => start..start,
-            Some(end) => start..start + inside[..end].trim_end_matches('\\').len(),
-            None => start..start + inside.split(char::is_whitespace).next().map_or(0, str::len),
+    fn secrets(mut self, is_searched: impl Fn(usize) -> bool) -> Secrets {
+        let mut secrets = Vec::new();
+        for (at, _) in self.text.match_indices(['=', ':']) {
+            if is_searched(at) {
+                secrets.extend(self.named_value(at));
+            }
+        }
+        if self.text.contains('/') {
+            for marker in WEBHOOKS {
+                for (at, _) in self.text.match_indices(marker) {
+                    if is_searched(at) {
+                        secrets.push(self.value_at(at + marker.len()).0);
+                    }
+                }
+            }
+        }
+        secrets.retain(|secret| !secret.is_empty());
+        secrets
+    }
+
+    /// Returns the value of `NAME=VALUE` or `"NAME": "VALUE"` if it is a secret. The separator is
+    /// `at` this offset.
+    fn named_value(&mut self, at: usize) -> Option<Range<usize>> {
+        let text = self.text;
+        let (before, (span, value)) = if text[at..].starts_with('=') {
+            // A form may say `user[password]=`, and a script `token\=`.
+            let before = text[..at].trim_end_matches([']', '\\']);
+            (before.trim_end_matches("%5D"), self.value_at(at + 1))
+        } else {
+            let before = text[..at].trim_end().strip_suffix(['"', '\''])?;
+            (before.trim_end_matches('\\'), self.json_value(at + 1)?)
         };
+        let lead = before.trim_end_matches(is_name_char);
+        let name = &before[lead.len()..];
+        let is_in_query = lead.ends_with(['?', '&']) || lead.ends_with("&amp;");
+        let has_secret =
+            (is_in_query && is_secret_in_query(name)) || self.rules.is_secret(name, value);
+        has_secret.then_some(span)
     }
-    let ends_value = |letter: char| {
-        let ends_word = syntax == Syntax::Script && (is_quote(letter) || ";|)<>`".contains(letter));
-        letter == '&' || letter.is_whitespace() || ends_word
+
+    /// Returns the string or the number that follows this offset.
+    fn json_value(&mut self, at: usize) -> Option<(Range<usize>, Value<'a>)> {
+        let rest = self.text[at..].trim_start();
+        let start = self.text.len() - rest.len();
+        if rest.starts_with(['"', '\'', '\\']) {
+            return Some(self.value_at(start));
+        }
+        let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
+        (digits > 0).then(|| (start..start + digits, Value::of(&rest[..digits])))
+    }
+
+    /// Returns the value that begins at `start`, without its quotes.
+    fn value_at(&mut self, start: usize) -> (Range<usize>, Value<'a>) {
+        if let Some(span) = quoted_value(self.text, start) {
+            return (span.clone(), Value::of(&self.text[span]));
+        }
+        if !self.last_stretch.span.contains(&start) {
+            self.last_stretch = self.stretch_from(start);
+        }
+        let span = start..self.last_stretch.value_end.max(start);
+        let value = Value {
+            text: &self.text[span.clone()],
+            has_url: self.last_stretch.last_url.is_some_and(|url| url >= start),
+        };
+        (span, value)
+    }
+
+    fn stretch_from(&self, start: usize) -> Stretch {
+        let ends_value = |letter: char| {
+            let ends_word = self.syntax == Syntax::Script && "\"';|)<>`".contains(letter);
+            letter == '&' || letter.is_whitespace() || ends_word
+        };
+        let stretch = self.text[start..]
+            .split(ends_value)
+            .next()
+            .unwrap_or_default();
+        Stretch {
+            span: start..start + stretch.len(),
+            value_end: start + stretch.trim_end_matches('\\').len(),
+            last_url: stretch.rfind(AFTER_SCHEME).map(|at| start + at),
+        }
+    }
+}
+
+/// Returns the inside of the quotes that begin at `start`, if there are any.
+fn quoted_value(text: &str, start: usize) -> Option<Range<usize>> {
+    let rest = &text[start..];
+    let unescaped = rest.strip_prefix('\\').unwrap_or(rest);
+    let quote = unescaped
+        .chars()
+        .next()
+        .filter(|it| ['"', '\''].contains(it))?;
+    let inside = &unescaped[1..];
+    let start = text.len() - inside.len();
+    let is_escaped = |at: &usize| inside[..*at].ends_with('\\') && unescaped.len() == rest.len();
+    let mut quotes = inside.match_indices(quote).map(|(at, _)| at);
+    let length = match quotes.find(|at| !is_escaped(at)) {
+        // The value is empty, and the quote ends the word around it.
+        _ if inside.starts_with(char::is_whitespace) => 0,
+        Some(end) => inside[..end].trim_end_matches('\\').len(),
+        None => inside.split(char::is_whitespace).next().map_or(0, str::len),
     };
-    let value = rest.split(ends_value).next().unwrap_or_default();
-    start..start + value.trim_end_matches('\\').len()
+    Some(start..start + length)
 }

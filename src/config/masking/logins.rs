@@ -42,11 +42,13 @@ pub(super) fn tokens(text: &str) -> Secrets {
 
 /// Returns the user of the URL whose login would begin at `start`, if it has no real password.
 fn token_as_login(text: &str, start: usize) -> Option<Range<usize>> {
-    let url = UrlParts::of(text[start..].split_whitespace().next()?);
+    // To read on would take time in proportion to all the URLs that follow.
+    let ends_authority = |letter: char| letter == '/' || letter == '?' || letter.is_whitespace();
+    let url = UrlParts::of(text[start..].split(ends_authority).next()?);
     let user = url.user();
     let has_no_password = matches!(url.password(), None | Some("" | "x-oauth-basic"));
     let is_token = has_no_password && !user.is_empty() && user.chars().all(is_name_char);
-    (is_token && text[start..].starts_with(user)).then(|| start..start + user.len())
+    is_token.then(|| start..start + user.len())
 }
 
 fn split_first_word(text: &str) -> (&str, &str) {

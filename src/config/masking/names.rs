@@ -1,8 +1,13 @@
 //! Which names and options stand for a secret. Pure.
+//!
+//! The keys of `dblock crontab` depend on every list here: a new rule must not apply to
+//! `Rules::OfKeys`.
+
+use crate::store::url::AFTER_SCHEME;
 
 /// The endings of secret names that version 0.2.1 knows: without separators, and as written. The
 /// ids of jobs depend on these two lists, so they must not change.
-const JOINED_ENDINGS: [&str; 9] = [
+pub(super) const JOINED_ENDINGS: [&str; 9] = [
     "password",
     "passwd",
     "passphrase",
@@ -23,7 +28,7 @@ const ENDINGS: [&str; 4] = ["pass", "pwd", "pw", "bearer"];
 const DOUBTFUL_ENDINGS: [&str; 5] = ["key", "auth", "cookie", "credential", "credentials"];
 
 /// The kinds of key that are secret as options, too.
-const SECRET_KEYS: &str = "access account admin app application auth client cron encryption \
+pub(super) const SECRET_KEYS: &str = "access account admin app application auth client cron encryption \
     integration licence license master storage subscription";
 
 /// The endings of names that only look like those above.
@@ -31,6 +36,19 @@ const HARMLESS_ENDINGS: &str = "bypass compass overpass monkey turkey hotkey \
     sslkey tlskey sshkey gpgkey hostkey publickey pubkey lockkey sortkey primarykey foreignkey \
     uniquekey partitionkey shardkey cachekey objectkey groupkey projectkey configkey queuekey \
     idempotencykey";
+
+/// Each word that tells of a secret has one of these in it.
+const STEMS: [&str; 9] = [
+    "pass",
+    "pw",
+    "secret",
+    "token",
+    "key",
+    "auth",
+    "cookie",
+    "credential",
+    "bearer",
+];
 
 /// The names that are secret only in the query of a URL.
 const IN_QUERY: [&str; 4] = ["key", "sig", "signature", "x-amz-signature"];
@@ -86,8 +104,30 @@ const PROGRAMS: [(&str, Convention); 7] = [
     ("expdp impdp rman sqlldr sqlplus", Convention::Oracle),
 ];
 
-/// Returns whether an option, variable or header of this name makes its value a secret.
-pub(super) fn is_secret(name: &str, value: &str) -> bool {
+/// The value that a name is given.
+#[derive(Clone, Copy)]
+pub(super) struct Value<'a> {
+    pub text: &'a str,
+    /// Whether it has a `://`. Values may overlap, so that it would take too long to search each.
+    pub has_url: bool,
+}
+
+impl<'a> Value<'a> {
+    pub(super) fn of(text: &'a str) -> Self {
+        let has_url = text.contains(AFTER_SCHEME);
+        Self { text, has_url }
+    }
+}
+
+/// Returns whether a name may have a telling word. Most have none, and this is the quicker test.
+pub(super) fn has_stem(name: &str) -> bool {
+    let mut joined = name.to_ascii_lowercase();
+    joined.retain(|letter| letter != '-' && letter != '_');
+    joined.len() > 1 && STEMS.iter().any(|stem| joined.contains(stem))
+}
+
+/// Returns whether the end of a name makes its value a secret.
+pub(super) fn has_secret_ending(name: &str, value: Value<'_>) -> bool {
     if is_secret_for_job_ids(name) {
         return true;
     }
@@ -101,7 +141,7 @@ pub(super) fn is_secret(name: &str, value: &str) -> bool {
     let is_harmless = || {
         joined == "key"
             || SWITCHES.iter().any(|switch| name.starts_with(switch))
-            || is_file(value)
+            || is_file(value.text)
             || HARMLESS_ENDINGS.split(' ').any(|end| joined.ends_with(end))
     };
     name.chars().all(is_name_char) && is_suspect && !is_harmless()
@@ -122,20 +162,25 @@ pub(super) fn is_secret_for_job_ids(name: &str) -> bool {
 
 /// Returns whether the kind of key, or the form of the value, shows that an option with a doubtful
 /// ending takes a secret.
-fn is_secret_option(joined_name: &str, value: &str) -> bool {
+fn is_secret_option(joined_name: &str, value: Value<'_>) -> bool {
     if let Some(kind) = joined_name.strip_suffix("key") {
         return SECRET_KEYS.split(' ').any(|secret| kind.ends_with(secret));
     }
-    let is_login_or_cookie = value.contains([':', '=']) && !value.contains("://");
+    let is_login_or_cookie = value.text.contains([':', '=']) && !value.has_url;
     is_login_or_cookie
         && DOUBTFUL_ENDINGS
             .iter()
             .any(|end| joined_name.ends_with(end))
 }
 
-/// Returns whether a parameter in the query of a URL is a secret.
-pub(super) fn is_secret_in_query(name: &str, value: &str) -> bool {
-    IN_QUERY.iter().any(|it| name.eq_ignore_ascii_case(it)) || is_secret(name, value)
+/// Returns whether a name is that of a secret in the query of a URL, although it is none elsewhere.
+pub(super) fn is_secret_in_query(name: &str) -> bool {
+    IN_QUERY.iter().any(|it| name.eq_ignore_ascii_case(it))
+}
+
+/// Returns whether a list of words, with spaces between them, has this one.
+pub(super) fn is_among(list: &str, word: &str) -> bool {
+    list.split_ascii_whitespace().any(|known| known == word)
 }
 
 pub(super) fn is_name_char(letter: char) -> bool {
@@ -143,7 +188,7 @@ pub(super) fn is_name_char(letter: char) -> bool {
 }
 
 /// Returns whether a value is the name of a file. A key in Base64 may begin with a slash too.
-fn is_file(value: &str) -> bool {
+pub(super) fn is_file(value: &str) -> bool {
     let starts_like_path = ["/", "./", "../", "~/"]
         .iter()
         .any(|it| value.starts_with(it));
@@ -151,19 +196,24 @@ fn is_file(value: &str) -> bool {
         || FILE_ENDINGS.iter().any(|end| value.ends_with(end))
 }
 
-/// Returns the convention of the program that a word names.
-pub(super) fn convention(word: &str) -> Option<Convention> {
+/// Returns the convention of the program that a word names. With `is_program`, it is no directory.
+pub(super) fn convention(word: &str, is_program: bool) -> Option<Convention> {
     if word.contains(['=', ' ']) {
         return None;
     }
     let (directory, name) = word.rsplit_once('/').unwrap_or(("bin", word));
+    // A command may have very many words, and none of the names is so short.
+    if name.len() < 2 || name.starts_with('-') {
+        return None;
+    }
     let mut families = FAMILIES.into_iter();
     let family = families.find(|(all, _)| all.split(' ').any(|it| name.starts_with(it)));
     let program = || {
         let mut programs = PROGRAMS.into_iter();
-        let found = programs.find(|(all, _)| all.split(' ').any(|it| it == name));
+        let found = programs.find(|(all, _)| is_among(all, name));
         // `/srv/zip` is a directory. Oracle's clients are installed anywhere.
-        found.filter(|&(_, it)| directory.ends_with("bin") || it == Convention::Oracle)
+        let is_installed = is_program || directory.ends_with("bin");
+        found.filter(|&(_, it)| is_installed || it == Convention::Oracle)
     };
     family.or_else(program).map(|(_, convention)| convention)
 }

@@ -3,10 +3,11 @@
 //! It accepts any text, because a command may have been cut, and a message has apostrophes. A quote
 //! or a substitution that is never closed is a letter like any other.
 
+use std::cell::OnceCell;
 use std::mem;
 use std::ops::Range;
 
-use crate::system::shell;
+use super::ends::Ends;
 
 /// A script and its parts. All offsets count bytes in its text, and all lists are in order.
 #[derive(Default)]
@@ -17,6 +18,8 @@ pub(super) struct Script {
     /// Where the shell expands a variable or a substitution.
     expansions: Vec<usize>,
     quotations: Vec<Range<usize>>,
+    /// Most scripts have nothing that needs them.
+    ends: OnceCell<Ends>,
 }
 
 /// A word of a script.
@@ -89,14 +92,14 @@ impl Script {
             ..Word::default()
         };
         while text[at..].starts_with(|letter| !is_separator(letter)) {
-            let Some((quoting, inside)) = quotation(text, at) else {
-                let (letter, span) = self.read_letter(text, at, Quoting::Bare);
+            let Some((quoting, inside)) = self.quotation(text, at) else {
+                let (letter, span) = self.read_letter(text, at..text.len(), Quoting::Bare);
                 at = word.push(letter, span, None);
                 continue;
             };
             let start = mem::replace(&mut at, inside.start);
             while at < inside.end {
-                let (letter, span) = self.read_letter(&text[..inside.end], at, quoting);
+                let (letter, span) = self.read_letter(text, at..inside.end, quoting);
                 at = word.push(letter, span, Some(start));
             }
             at = inside.end + 1;
@@ -106,13 +109,22 @@ impl Script {
         word
     }
 
-    /// Returns the letter that the text at this offset stands for, and all that it is written with.
-    fn read_letter(&mut self, text: &str, at: usize, quoting: Quoting) -> (char, Range<usize>) {
-        let mut letters = text[at..].chars();
+    /// Returns the letter that a part of the text begins with, and all that it is written with.
+    fn read_letter(
+        &mut self,
+        text: &str,
+        part: Range<usize>,
+        quoting: Quoting,
+    ) -> (char, Range<usize>) {
+        let at = part.start;
+        let mut letters = text[part.clone()].chars();
         let letter = letters.next().unwrap_or_default();
         let end = at + letter.len_utf8();
         let expands = matches!(quoting, Quoting::Bare | Quoting::Double);
-        if expands && let Some(inside) = substitution(text, at) {
+        if expands
+            && let Some(inside) = self.substitution(text, at)
+            && inside.end < part.end
+        {
             let span = at..inside.end + 1;
             self.expansions.push(at);
             self.substitutions.push(inside);
@@ -128,6 +140,40 @@ impl Script {
             }
             _ => (letter, at..end),
         }
+    }
+
+    /// Returns the kind and the inside of the quotation that begins at this offset.
+    fn quotation(&self, text: &str, at: usize) -> Option<(Quoting, Range<usize>)> {
+        let (quoting, start) = match text.as_bytes()[at..] {
+            [b'\'', ..] => (Quoting::Single, at + 1),
+            [b'"', ..] => (Quoting::Double, at + 1),
+            [b'$', b'\'', ..] => (Quoting::DollarSingle, at + 2),
+            _ => return None,
+        };
+        let rest = &text[start..];
+        let unescaped = |quote| Some(start + find_unescaped(quote, rest)?);
+        let end = match quoting {
+            Quoting::Double => self
+                .find_end(b'"', text, start)
+                .or_else(|| unescaped('"'))?,
+            Quoting::DollarSingle => unescaped('\'')?,
+            Quoting::Single | Quoting::Bare => start + rest.find('\'')?,
+        };
+        Some((quoting, start..end))
+    }
+
+    /// Returns the inside of the substitution that begins at this offset.
+    fn substitution(&self, text: &str, at: usize) -> Option<Range<usize>> {
+        let (closer, start) = match text.as_bytes()[at..] {
+            [b'`', ..] => (b'`', at + 1),
+            [b'$', b'(', ..] => (b')', at + 2),
+            _ => return None,
+        };
+        Some(start..self.find_end(closer, text, start)?)
+    }
+
+    fn find_end(&self, closer: u8, text: &str, start: usize) -> Option<usize> {
+        self.ends.get_or_init(|| Ends::of(text)).find(closer, start)
     }
 }
 
@@ -184,23 +230,6 @@ fn ends_command(text: &str, at: usize) -> bool {
     rest.starts_with([';', '|', '&', '\n']) && !is_redirection
 }
 
-/// Returns the kind and the inside of the quotation that begins at this offset.
-fn quotation(text: &str, at: usize) -> Option<(Quoting, Range<usize>)> {
-    let (quoting, start) = match text.as_bytes()[at..] {
-        [b'\'', ..] => (Quoting::Single, at + 1),
-        [b'"', ..] => (Quoting::Double, at + 1),
-        [b'$', b'\'', ..] => (Quoting::DollarSingle, at + 2),
-        _ => return None,
-    };
-    let rest = &text[start..];
-    let length = match quoting {
-        Quoting::Double => shell::find_end('"', rest).or_else(|| find_unescaped('"', rest)),
-        Quoting::DollarSingle => find_unescaped('\'', rest),
-        Quoting::Single | Quoting::Bare => rest.find('\''),
-    };
-    Some((quoting, start..start + length?))
-}
-
 fn find_unescaped(quote: char, text: &str) -> Option<usize> {
     let mut letters = text.char_indices();
     loop {
@@ -210,14 +239,4 @@ fn find_unescaped(quote: char, text: &str) -> Option<usize> {
             _ => {}
         }
     }
-}
-
-/// Returns the inside of the substitution that begins at this offset.
-fn substitution(text: &str, at: usize) -> Option<Range<usize>> {
-    let (end, start) = match text.as_bytes()[at..] {
-        [b'`', ..] => ('`', at + 1),
-        [b'$', b'(', ..] => (')', at + 2),
-        _ => return None,
-    };
-    Some(start..start + shell::find_end(end, &text[start..])?)
 }

@@ -286,3 +286,192 @@ fn stored_commands_have_no_passwords() {
         assert_eq!(masked(&[argument]), stored);
     }
 }
+
+/// Returns the ways to give a value to a name.
+fn uses_of(name: &str, value: &str) -> Vec<String> {
+    if name.starts_with('-') {
+        return vec![
+            format!("a {name}={value} last"),
+            format!("a {name} {value} last"),
+        ];
+    }
+    vec![
+        format!("env {name}={value} last"),
+        format!("curl -d 'a=1&{name}={value}&b=2' 'h?{name}={value}' last"),
+        format!(r#"curl -d '{{"{name}": "{value}"}}' -H '{name}: {value}' last"#),
+    ]
+}
+
+#[test]
+fn a_telling_word_within_a_name_makes_a_secret() {
+    let names = "SECRET_KEY_BASE secretKeyBase secret.key.base --secret-key-base token_auth \
+        --token-auth --token_auth -token-auth tokenAuth DB_PASSWORD_2 PASSWORD1 PGPASSWORD_PROD \
+        DB_PASS_REPORTING APIKeyForShop STRIPE_KEY_LIVE PRIVATE_KEY_BASE64 AUTH_HEADER \
+        X-Auth-Token-V2 --pass-phrase --password-hash PASSWORD_RESET_TOKEN_V2 client_secret_value";
+    for name in names.split_whitespace() {
+        for script in uses_of(name, "hunter2") {
+            assert_masked_however_often_quoted(&script);
+        }
+    }
+    for (command, stored) in [
+        ("a|SECRET_ID=9f86d081-884c-7d65", "a|SECRET_ID=***"),
+        ("a|SECRET_KEY_BASE=/wJalrXUt", "a|SECRET_KEY_BASE=***"),
+        ("mysqldump|-pMy_Secret_1|shop", "mysqldump|-p***|shop"),
+    ] {
+        assert_eq!(masked(&Vec::from_iter(command.split('|'))), stored);
+    }
+}
+
+#[test]
+fn a_fact_about_a_secret_stays() {
+    let names = "--password-file --password-stdin --password-command --token-ttl TOKEN_URL \
+        TOKEN_URL_PROD --secret-name --secret-id secretName max_tokens tokenizer SECRET_KEY_FILE \
+        AWS_ACCESS_KEY_ID token_type --pass-credentials --no-token-auth --show-secret-values \
+        --two-pass-encoding KEY_PREFIX SORT_KEY_2 --key2 AUTH_USER secretary_email";
+    for name in names.split_whitespace() {
+        for script in uses_of(name, "plain") {
+            assert_eq!(without_passwords(&script), script);
+        }
+    }
+    for script in [
+        "a --token-auth=true TOKEN_BUCKET=10 --secret-key-ring /etc/ring",
+        "rake password_migration:run",
+        "a SECRET_KEY_BASE=$BASE",
+    ] {
+        assert_eq!(without_passwords(script), script);
+    }
+}
+
+const LAUNCHERS: [&str; 15] = [
+    "",
+    "sudo -u mysql",
+    "sudo -iu rsync --",
+    "env A=1 nice -n 5 ionice -c3",
+    "timeout -s KILL 1h",
+    "flock -n /run/lock/mysql",
+    "ssh -p 22 tar",
+    "docker exec -u root find",
+    "docker compose exec -T mysql",
+    "kubectl exec cp --",
+    "ls /var/lib/mysql | xargs -I {}",
+    "cd /var/lib/mysql &&",
+    "find /var/lib/mysql -exec",
+    "0 3 * * * root",
+    "0 3 * * * dblock run --key mysql-1a2b --",
+];
+
+/// Returns a line as it is shown, and as it is stored if each of its words is an argument.
+fn shown_and_stored(line: &str) -> [String; 2] {
+    let words = Vec::from_iter(line.split_whitespace().map(str::to_owned));
+    [without_passwords(line), mask(&words).join(" ")]
+}
+
+#[test]
+fn password_options_apply_behind_any_launcher() {
+    for launcher in LAUNCHERS {
+        for command in [
+            "mysql -pX",
+            "/usr/bin/mysql -pX",
+            "/opt/mysql-backup.sh -pX",
+            "/opt/tools/7z a -pX",
+        ] {
+            let line = format!("{launcher} {command}");
+            for shown in shown_and_stored(&line) {
+                assert!(shown.ends_with(" -p***"), "{shown}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_path_among_the_arguments_of_a_file_tool_is_no_program() {
+    for launcher in LAUNCHERS {
+        for command in [
+            "find /var/backups/mysql -print",
+            "/usr/bin/find . -name mysql -prune",
+            r"find mysql \( -empty \) -exec rm {} \; -print",
+            "find mysql -exec rm {} + -print",
+            "cp -r /usr/bin/mysql -pv /b",
+            "tar -C /var/lib mysql -pcf a.tar",
+            "rsync /srv/mongo -p h:a",
+            "du /var/lib/redis-cli 2>log -ah",
+        ] {
+            let line = format!("{launcher} {command}");
+            for shown in shown_and_stored(&line) {
+                assert!(!shown.contains("***"), "{shown}");
+            }
+        }
+    }
+}
+
+#[test]
+fn where_the_program_is_unclear_its_options_apply() {
+    for script in [
+        "restore /var/backups/mysql -phunter2 last",
+        "./cp mysql -phunter2 last",
+        "find /var/backups/mysql -exec restore -phunter2 last",
+        "find /opt -name mysql -exec {} -phunter2 last",
+        "sudo --other-user rsync mysql -phunter2 last",
+        "0 3 * * * rsync mysql -phunter2 last",
+        "diff a <(mysql -phunter2 last)",
+        "ls() { mysql -phunter2 last; }",
+        ">ls mysql -phunter2 last",
+        "ls # mysql -phunter2 last",
+        "ssh h 'COMPRESS=gzip mysqldump -phunter2 last'",
+        r"ssh h zcat a \| mysql -phunter2 last",
+        "ssh h ls 'a;' mysql -phunter2 last",
+        "rsync -e 'sshpass -p hunter2 ssh' last",
+    ] {
+        assert_masked_however_often_quoted(script);
+    }
+}
+
+#[test]
+fn a_stored_script_may_have_had_several_lines() {
+    for script in [
+        "rm a.zip zip -P X a.zip b",
+        "ls -l /usr/bin/curl -su me:X h",
+        "ls $(which mysql) -pX",
+        "find /var/backups/mysql -print",
+        "find /var/lib -name mysql -print",
+    ] {
+        let stored = format!("sh -c '{script}'");
+        assert_eq!(shown_command(&stored), stored.replace('X', "***"));
+    }
+}
+
+/// Another answer would give `php SCRIPT` another key than version 0.2.2 does.
+#[test]
+fn keys_do_not_depend_on_the_newer_rules() {
+    for text in ["cron.php?key=X", "cron.php?a=1&token=X", "ls ?/mysql -pX"] {
+        assert!(has_password(text), "{text}");
+    }
+    for text in ["cron.php?secret_key_base=X", "cron.php?a=1", "/a?/7z -pX"] {
+        assert!(!has_password(text), "{text}");
+    }
+}
+
+#[test]
+fn job_ids_do_not_depend_on_the_newer_rules() {
+    for (command, for_id) in [
+        ("env|SECRET_KEY_BASE=X", "env|SECRET_KEY_BASE=X"),
+        ("a|--token-auth|X", "a|--token-auth|X"),
+        ("find|/var/mysql|-print", "find|/var/mysql|-p***"),
+    ] {
+        let words = Vec::from_iter(command.split('|'));
+        assert_eq!(masked_by(mask_for_job_id, &words), for_id);
+    }
+}
+
+#[test]
+fn masking_takes_time_in_proportion_to_the_command() {
+    crate::fuzz::proportion::assert_for_all_shapes(|text| {
+        let words = Vec::from_iter(text.split(' ').map(str::to_owned));
+        let script = ["sh", "-c", text].map(str::to_owned);
+        for command in [&words[..], &script, &script[2..]] {
+            mask(command);
+            mask_for_job_id(command);
+        }
+        secrets_in_word(text);
+    });
+}

@@ -8,7 +8,7 @@ use crate::support::store::TestStore;
 const SECRET: &str = "sesame";
 
 /// Commands as crontabs have them. `SECRET` stands for the secret.
-const COMMANDS: [&str; 25] = [
+const COMMANDS: [&str; 28] = [
     "curl -fsS https://shop.test/cron.php?token=SECRET",
     "wget -qO- 'https://shop.test/cron.php?task=mail&cron_key=SECRET&lang=en'",
     "wget -q 'https://shop.test/?key=SECRET'",
@@ -33,6 +33,9 @@ const COMMANDS: [&str; 25] = [
     "lftp -u me,SECRET ftp.test",
     "7z a -pSECRET dump.7z dump",
     "openssl enc -aes256 -pass pass:SECRET",
+    "env secret_key_base=SECRET rails runner Digest.send",
+    "console core:archive --token-auth=SECRET",
+    "find /var/backups/mysql -exec mysql -pSECRET ';'",
     "sqlplus -s me/SECRET@db @report.sql",
 ];
 

@@ -1,0 +1,71 @@
+//! Finds where the quotations and substitutions of a script end. Pure.
+//!
+//! A search from each beginning would read the rest of the script again for each one that is never
+//! closed. So all ends are found in one pass, from the back.
+
+/// How deeply quotes and substitutions may be nested.
+const DEPTH_MAX: u8 = 50;
+
+/// The letters that end a quotation or a substitution.
+const CLOSERS: [u8; 5] = *b"'`\")}";
+
+/// For each offset of a script and each of the [`CLOSERS`], where a part ends that goes on there.
+pub(super) struct Ends(Vec<[Option<End>; CLOSERS.len()]>);
+
+#[derive(Clone, Copy)]
+struct End {
+    at: u32,
+    /// How deeply the parts before it are nested, counting its own.
+    depth: u8,
+}
+
+impl Ends {
+    pub(super) fn of(script: &str) -> Self {
+        let script = script.as_bytes();
+        let mut ends = Self(vec![[None; CLOSERS.len()]; script.len()]);
+        for at in (0..script.len()).rev() {
+            let is_special = CLOSERS.contains(&script[at]) || b"\\$(".contains(&script[at]);
+            if is_special {
+                ends.0[at] = CLOSERS.map(|closer| ends.work_out(closer, script, at));
+            } else if let Some(&next) = ends.0.get(at + 1) {
+                ends.0[at] = next;
+            }
+        }
+        ends
+    }
+
+    /// Returns the offset of the `closer` of the part whose inside begins at `start`.
+    pub(super) fn find(&self, closer: u8, start: usize) -> Option<usize> {
+        Some(self.get(closer, start)?.at as usize)
+    }
+
+    fn get(&self, closer: u8, start: usize) -> Option<End> {
+        let column = CLOSERS.iter().position(|&it| it == closer)?;
+        self.0.get(start)?[column]
+    }
+
+    /// Returns the end for an offset, given those for all later ones.
+    fn work_out(&self, closer: u8, script: &[u8], at: usize) -> Option<End> {
+        if script[at] == closer {
+            let at = u32::try_from(at).ok()?;
+            return Some(End { at, depth: 1 });
+        }
+        // The order of the arms matters: within single quotes nothing is special, within backticks
+        // only a backslash, and within double quotes also a substitution.
+        let inner = match (closer, &script[at..]) {
+            (b'\'', _) => return self.get(closer, at + 1),
+            (_, [b'\\', ..]) => return self.get(closer, at + 2),
+            (b'`', _) => return self.get(closer, at + 1),
+            (_, [b'`', ..]) => self.get(b'`', at + 1)?,
+            (_, [b'$', b'(', ..]) => self.get(b')', at + 2)?,
+            (_, [b'$', b'{', ..]) => self.get(b'}', at + 2)?,
+            (b'"', _) => return self.get(closer, at + 1),
+            (_, &[quote @ (b'\'' | b'"'), ..]) => self.get(quote, at + 1)?,
+            (b')', [b'(', ..]) => self.get(b')', at + 1)?,
+            _ => return self.get(closer, at + 1),
+        };
+        let end = self.get(closer, inner.at as usize + 1)?;
+        let depth = end.depth.max(inner.depth + 1);
+        (depth <= DEPTH_MAX).then_some(End { depth, ..end })
+    }
+}

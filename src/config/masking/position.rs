@@ -1,0 +1,215 @@
+//! Follows a command through its launchers, to tell the program from its arguments. Pure.
+//!
+//! Any unknown program may start another, or pass a password on. So a word that looks like
+//! `mysql` is certain to be a mere path only among the arguments of a few well-known tools.
+
+use super::names::{is_among, is_name_char};
+
+/// Programs that take paths but no password, and whose arguments are no command.
+const FILE_TOOLS: &str = "basename bzip2 cat chattr chgrp chmod chown cmp cp cpio df diff dirname \
+    du egrep fgrep fuser getfacl grep gunzip gzip head ln ls lsof md5sum mkdir mktemp mv ncdu pax \
+    pbzip2 pigz readlink realpath rm rmdir rsync scp setfacl sha1sum sha256sum shred stat tail tar \
+    tee tmpreaper tmpwatch touch tree truncate wc xz zcat zstd";
+
+/// The words of the shell that stand before a command.
+const RESERVED: &str = "! { do elif else if then until while";
+
+/// A program that starts the command which follows its own arguments.
+struct Launcher {
+    names: &'static str,
+    /// The letters of its short options that take a value.
+    letters: &'static str,
+    /// The number of its other arguments.
+    operands: u8,
+}
+
+const fn launcher(names: &'static str, letters: &'static str, operands: u8) -> Launcher {
+    Launcher {
+        names,
+        letters,
+        operands,
+    }
+}
+
+static LAUNCHERS: [Launcher; 12] = [
+    launcher("busybox chronic command cronic nohup run-one setsid", "", 0),
+    launcher("chroot chrt taskset", "", 1),
+    launcher("doas runuser sudo", "CDRTUghprtu", 0),
+    launcher("env", "CSau", 0),
+    launcher("exec", "a", 0),
+    launcher("flock", "Ecw", 1),
+    launcher("ionice nice", "cn", 0),
+    launcher("ssh", "BDEFIJLOPQRSWbceilmopw", 1),
+    launcher("stdbuf", "eio", 0),
+    launcher("time", "fo", 0),
+    launcher("timeout", "ks", 1),
+    launcher("xargs", "EILPadns", 0),
+];
+
+/// The `exec` of Docker, whose operand is the container.
+static IN_CONTAINER: Launcher = launcher("", "euw", 1);
+
+/// The long options of launchers that take no value. After any other, the program is unclear.
+const LONG_SWITCHES: &str = "-- --foreground --interactive --no-run-if-empty --non-interactive \
+    --nonblock --null --preserve-env --preserve-status --tty --verbose";
+
+/// What the next word of a command is.
+#[derive(Clone, Copy, Default)]
+enum Place {
+    #[default]
+    Program,
+    /// After a time field of a crontab: another field, a user or the program.
+    AfterTime,
+    /// An argument of a launcher that has this many operands left, or else the program.
+    InLauncher(&'static Launcher, u8),
+    /// The value of an option of that launcher.
+    LauncherValue(&'static Launcher, u8),
+    /// A subcommand of Docker.
+    InDocker,
+    /// An argument of a program that starts what follows its `--`.
+    BeforeDashes,
+    InFind,
+    InFileTool,
+    Unclear,
+}
+
+/// How far a command has been read.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Position {
+    place: Place,
+    /// Whether the words are those of an `-exec` of find(1).
+    is_in_exec: bool,
+}
+
+impl Position {
+    /// Returns a position from which nothing follows about the next words.
+    pub(super) fn unclear() -> Self {
+        Self {
+            place: Place::Unclear,
+            is_in_exec: false,
+        }
+    }
+
+    /// Returns whether the next word may be in the place of the program.
+    pub(super) fn expects_program(self) -> bool {
+        matches!(
+            self.place,
+            Place::Program | Place::AfterTime | Place::InLauncher(_, 0)
+        )
+    }
+
+    /// Returns whether the next word is an argument of a program that takes no password.
+    pub(super) fn is_in_file_tool(self) -> bool {
+        matches!(self.place, Place::InFind | Place::InFileTool)
+    }
+
+    /// Notes the brackets and redirections that a script has before the next word.
+    pub(super) fn pass_gap(&mut self, gap: &str) {
+        let is_target = gap.contains(['<', '>']) && !self.is_in_file_tool();
+        if gap.trim_end().ends_with('(') {
+            *self = Self::default();
+        } else if is_target || gap.contains(['(', ')']) {
+            *self = Self::unclear();
+        }
+    }
+
+    pub(super) fn pass_word(&mut self, word: &str, previous: &str) {
+        let ends_exec = matches!((previous, word), (_, ";" | "\\;") | ("{}", "+"));
+        if self.is_in_exec && ends_exec {
+            self.is_in_exec = false;
+            self.place = Place::InFind;
+        } else if matches!(word, ";" | "|" | "||" | "&" | "&&") {
+            // The shell behind ssh(1) takes such an argument for an operator.
+            *self = Self::default();
+        } else if may_begin_command(word) {
+            self.place = Place::Unclear;
+        } else if matches!(self.place, Place::InFind) && is_among("-exec -execdir -ok -okdir", word)
+        {
+            self.is_in_exec = true;
+            self.place = Place::Program;
+        } else {
+            self.place = self.place.after(word, previous);
+        }
+    }
+}
+
+impl Place {
+    fn after(self, word: &str, previous: &str) -> Self {
+        match self {
+            Self::Program | Self::AfterTime if is_time_field(word) => Self::AfterTime,
+            Self::AfterTime if word == "root" => Self::Program,
+            // This is also the name of a user.
+            Self::AfterTime if word == "rsync" => Self::Unclear,
+            Self::Program | Self::AfterTime => Self::after_program(word),
+            Self::InLauncher(launcher, operands) => launcher.place_after(word, operands),
+            Self::LauncherValue(launcher, operands) => Self::InLauncher(launcher, operands),
+            Self::InDocker if word == "exec" => Self::InLauncher(&IN_CONTAINER, 1),
+            Self::InDocker if is_among("compose container", word) => Self::InDocker,
+            Self::InDocker => Self::Unclear,
+            Self::BeforeDashes if word == "--" => Self::Program,
+            // A message may quote a whole line of dblock.
+            Self::Unclear if word == "run" && previous.ends_with("dblock") => Self::BeforeDashes,
+            Self::BeforeDashes | Self::InFind | Self::InFileTool | Self::Unclear => self,
+        }
+    }
+
+    fn after_program(word: &str) -> Self {
+        if is_among(RESERVED, word) || is_assignment(word) {
+            return Self::Program;
+        }
+        // In any other directory, `tar` may be anybody's script.
+        let name = word.strip_prefix("/usr").unwrap_or(word);
+        let name = name.strip_prefix("/bin/").unwrap_or(word);
+        match name {
+            "find" => Self::InFind,
+            "docker" | "docker-compose" | "podman" => Self::InDocker,
+            "kubectl" => Self::BeforeDashes,
+            _ if is_among(FILE_TOOLS, name) => Self::InFileTool,
+            _ => match LAUNCHERS.iter().find(|it| is_among(it.names, name)) {
+                Some(launcher) => Self::InLauncher(launcher, launcher.operands),
+                None => Self::Unclear,
+            },
+        }
+    }
+}
+
+impl Launcher {
+    fn place_after(&'static self, word: &str, operands: u8) -> Place {
+        let goes_on = Place::InLauncher(self, operands);
+        if word.starts_with("--") {
+            return match word {
+                "--user" => Place::LauncherValue(self, operands),
+                _ if word.contains('=') || is_among(LONG_SWITCHES, word) => goes_on,
+                _ => Place::Unclear,
+            };
+        }
+        if let Some(letters) = word.strip_prefix('-') {
+            // The first letter that takes a value takes the rest of the word, if there is one.
+            return match letters.split_once(|letter| self.letters.contains(letter)) {
+                Some((_, "")) => Place::LauncherValue(self, operands),
+                _ => goes_on,
+            };
+        }
+        match operands.checked_sub(1) {
+            Some(left) => Place::InLauncher(self, left),
+            None => Place::after_program(word),
+        }
+    }
+}
+
+/// Returns whether a shell that reads a word again may find an operator or a comment in it.
+fn may_begin_command(word: &str) -> bool {
+    let is_bracket_of_find = matches!(word, "(" | "\\(");
+    let has_operator = word.contains([';', '|', '&', '(', '`', '\n']) && !is_bracket_of_find;
+    has_operator || word.starts_with('#')
+}
+
+fn is_assignment(word: &str) -> bool {
+    let name = word.split_once('=').map(|(name, _)| name);
+    name.is_some_and(|name| name.chars().all(is_name_char)) && !word.contains(char::is_whitespace)
+}
+
+fn is_time_field(word: &str) -> bool {
+    let is_of_field = |letter: char| letter.is_ascii_digit() || "*/,-~".contains(letter);
+    word.starts_with('@') || word.chars().all(is_of_field)
+}

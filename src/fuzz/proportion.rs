@@ -1,0 +1,96 @@
+//! A test that the work on a command takes time in proportion to its length.
+
+use std::time::Duration;
+
+use nix::time::{ClockId, clock_gettime};
+
+/// The short commands have about this many bytes, and the long ones [`GROWTH`] times as many.
+const SHORT: usize = 2000;
+const GROWTH: u32 = 16;
+
+/// One shape a line. What stands between `«` and `»` is repeated, with its number in place of `№`.
+const SHAPES: &str = r#"
+«k=v,»
+«=»
+«:»
+«token=»
+«token_auth=»
+«--auth=»://
+«a_key=/»
+«a=»«\»
+«"key":\»
+«{"token_a": "№", "b": [1]},»
+«://»
+«http://»
+«a:b@»
+mysql://«a:b@»
+«redis://a:b@c »
+«hc-ping.com/»
+«'»
+«"»
+«"'»
+«\"»
+«='»
+«`»
+«\»
+«$(»
+«$(»«)»
+«"$(»«)"»
+«"${»
+«$( $'\'' »
+«sh -c "»
+«-p»
+«-p »job
+«-c »
+mysql «-p№ »
+«mysql »
+«--password № »
+«a »
+«a;»
+«a_»=1
+«secret_»a=x
+«tokenA1»=x
+«sudo »job
+«flock a »-c b
+find «-exec a {} + »
+cd «a»; «b;»
+«a »; «[ "$(date )" ] || »b
+cron.php?«k=v,»
+a «'echo x№ | mysql -p' »
+echo «a »| mysql -p
+"#;
+
+/// Asserts for each shape that a longer command takes no more than its share of time.
+pub(crate) fn assert_for_all_shapes(work: impl Fn(&str)) {
+    for shape in SHAPES.trim().lines() {
+        let short = command(shape, SHORT);
+        let long = command(shape, SHORT * GROWTH as usize);
+        // Time that grows with the square would be four times the limit.
+        let is_in_proportion = |_| {
+            let limit = cpu_time(|| work(&short)) * GROWTH * 4 + Duration::from_millis(20);
+            cpu_time(|| work(&long)) <= limit
+        };
+        assert!((0..3).any(is_in_proportion), "{shape} takes too long");
+    }
+}
+
+fn command(shape: &str, length: usize) -> String {
+    let mut command = String::new();
+    for (index, part) in shape.split(['«', '»']).enumerate() {
+        if index % 2 == 0 {
+            command += part;
+        } else {
+            let numbers = 0..length / part.len();
+            command.extend(numbers.map(|number| part.replace('№', &number.to_string())));
+        }
+    }
+    command
+}
+
+/// Returns the time for which this thread has run, which other processes do not lengthen.
+fn cpu_time(work: impl FnOnce()) -> Duration {
+    let now = || Duration::from(clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).expect("a clock"));
+    let start = now();
+    work();
+    now() - start
+}
