@@ -112,7 +112,10 @@ fn has_own_test(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
     let mut tests = before_last
         .iter()
         .filter(|step| step.decides() && is_test(step));
-    tests.any(|test| !is_harmless_date_test(test, job) && !precedes_only_true(test, steps))
+    let has_usual_form = date_test(&job.tokens).is_some();
+    tests.any(|test| {
+        !is_harmless_date_test(test, has_usual_form) && !precedes_only_true(test, steps)
+    })
 }
 
 fn is_test(step: &ShellStep) -> bool {
@@ -125,9 +128,8 @@ fn is_test(step: &ShellStep) -> bool {
 
 /// A test of the date is the same on each host. But on the other days it must not count as a
 /// failure, and the conversion sees to that only for its usual form.
-fn is_harmless_date_test(test: &ShellStep, job: &JobLine<'_>) -> bool {
+fn is_harmless_date_test(test: &ShellStep, has_usual_form: bool) -> bool {
     let asks_date = test.arguments().any(|word| word.contains("date "));
-    let has_usual_form = date_test(&job.tokens).is_some();
     let cannot_fail_the_job = has_usual_form || test.is_condition || test.operator_after == "||";
     asks_date && cannot_fail_the_job
 }

@@ -112,11 +112,15 @@ fn name_of_command(command: &[ShellToken]) -> String {
 
 /// Returns whether a word is a variable, a launcher, or an argument of a launcher.
 fn only_starts_program(word: &ShellToken, before: &[ShellToken]) -> bool {
+    // This comes first, so that a long row of options is searched only once.
+    if is_option(word) {
+        return true;
+    }
     let previous_operand = before.iter().rfind(|earlier| !is_option(earlier));
     let is_lock_file = previous_operand.is_some_and(|operand| operand.file_name() == "flock");
     // As in `uv run` and `poetry run`.
     let is_verb = word.text == "run" && before.last().is_some_and(is_launcher);
-    word.is_assignment() || is_option(word) || is_launcher(word) || is_lock_file || is_verb
+    word.is_assignment() || is_launcher(word) || is_lock_file || is_verb
 }
 
 /// What follows an option may be a password, and so may a path or a number.

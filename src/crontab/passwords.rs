@@ -18,6 +18,13 @@ const IMPLICIT_OPTIONS: [(&str, &str); 4] = [
     ("gh", "--with-token"),
 ];
 
+/// How deeply scripts within scripts are searched.
+const DEPTH_MAX: u8 = 16;
+
+/// The most passwords that are hidden one by one. Each takes a search of the whole text, so a text
+/// with more is hidden as a whole.
+const PASSWORDS_MAX: usize = 32;
+
 /// Returns the command that prints a password, if the job's work begins with one, and the command
 /// that reads it.
 pub(super) fn piped_password(tokens: &[ShellToken]) -> Option<(&[ShellToken], &[ShellToken])> {
@@ -32,27 +39,37 @@ pub(super) fn piped_password(tokens: &[ShellToken]) -> Option<(&[ShellToken], &[
 
 /// Returns a text that quotes a command, with `***` in place of a password that it pipes in.
 pub(super) fn without_piped_password(text: &str, command: &str, tokens: &[ShellToken]) -> String {
-    let mut text = mask(text, command, tokens);
-    // Under the lock, the whole pipe is one word: the argument of `sh -c`.
-    for script in tokens {
-        if script.text.len() < command.len()
-            && let Some(inner_tokens) = shell::tokens(&script.text)
-        {
-            text = without_piped_password(&text, &script.text, &inner_tokens);
-        }
+    let mut passwords = Vec::new();
+    collect_passwords(command, tokens, 0, &mut passwords);
+    if passwords.len() > PASSWORDS_MAX {
+        return "***".to_owned();
+    }
+    let mut text = text.to_owned();
+    for words in passwords {
+        // Within `sh -c '…'`, a quote is written differently.
+        let quoted = words.replace('\'', "'\"'\"'");
+        text = text
+            .replace(&format!(" {quoted}"), " ***")
+            .replace(&format!(" {words}"), " ***");
     }
     text
 }
 
-fn mask(text: &str, command: &str, tokens: &[ShellToken]) -> String {
-    let Some(([_, first, rest @ ..], _)) = piped_password(tokens) else {
-        return text.to_owned();
-    };
-    let words = &command[first.span.start..rest.last().unwrap_or(first).span.end];
-    // Within `sh -c '…'`, a quote is written differently.
-    let quoted = words.replace('\'', "'\"'\"'");
-    text.replace(&format!(" {quoted}"), " ***")
-        .replace(&format!(" {words}"), " ***")
+/// Adds the passwords that a command and the scripts in it pipe in, as they are written.
+fn collect_passwords(command: &str, tokens: &[ShellToken], depth: u8, passwords: &mut Vec<String>) {
+    if let Some(([_, first, rest @ ..], _)) = piped_password(tokens) {
+        let end = rest.last().unwrap_or(first).span.end;
+        passwords.push(command[first.span.start..end].to_owned());
+    }
+    // Under the lock, the whole pipe is one word: the argument of `sh -c`.
+    for script in tokens {
+        if depth < DEPTH_MAX
+            && script.text.len() < command.len()
+            && let Some(inner_tokens) = shell::tokens(&script.text)
+        {
+            collect_passwords(&script.text, &inner_tokens, depth + 1, passwords);
+        }
+    }
 }
 
 /// Returns whether a command reads a password from its standard input.

@@ -1,5 +1,7 @@
 //! The scripts that a job starts, as far as this machine has them.
 
+use std::collections::HashSet;
+
 use super::host::CronHost;
 use super::job_line::JobLine;
 use super::steps::{ShellStep, steps};
@@ -15,6 +17,9 @@ const OWN_NAME: [&str; 6] = [
     "argv[0]",
 ];
 
+/// The longest path that Linux opens, in bytes.
+const PATH_MAX: usize = 4096;
+
 pub(super) struct Script {
     /// Its file's name without the ending.
     stem: String,
@@ -24,14 +29,19 @@ pub(super) struct Script {
 pub(super) fn scripts(job: &JobLine<'_>, steps: &[ShellStep], host: &dyn CronHost) -> Vec<Script> {
     let mut scripts = Vec::new();
     let mut directory = "";
+    let mut seen = HashSet::new();
     for step in steps {
         if step.program() == "cd" {
             directory = step.operands().next().unwrap_or_default();
         }
         let path = match step.script() {
             file if file.starts_with(['/', '~', '$']) || directory.is_empty() => file.to_owned(),
+            _ if directory.len() > PATH_MAX => continue,
             file => format!("{directory}/{file}"),
         };
+        if !seen.insert(path.clone()) {
+            continue;
+        }
         let name = path.rsplit('/').next().unwrap_or_default();
         let stem = name.split('.').next().unwrap_or_default().to_owned();
         if let Some(text) = host.read_script(&path, job.user, job.path()) {

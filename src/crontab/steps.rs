@@ -249,7 +249,8 @@ fn script_of(words: &[ShellToken]) -> Option<Vec<ShellToken>> {
             .starts_with(|c: char| c == '-' || c.is_ascii_digit())
     };
     let own_operands = usize::from(is_among(WITH_OPERAND, program.file_name()));
-    if between.iter().filter(is_operand).count() > own_operands {
+    let mut operands = between.iter().filter(is_operand);
+    if operands.nth(own_operands).is_some() {
         return None;
     }
     let mut tokens = shell::tokens(&script.text)?;

@@ -1,5 +1,6 @@
 mod corrections;
 mod install;
+mod proportion;
 mod review;
 
 use super::convert::Edit;

@@ -21,7 +21,8 @@ pub(crate) struct ConvertOptions<'a> {
     pub program: &'a str,
     /// The options that select the store, each after a space.
     pub store: &'a str,
-    /// Returns whether a URL has a password, which must not stand in a command line.
+    /// Returns whether a URL has a password, which must not stand in a command line. Keys depend
+    /// on the answer, so it has to be the same in all versions.
     pub has_password: fn(&str) -> bool,
     pub mode: Mode,
 }
