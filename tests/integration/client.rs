@@ -12,7 +12,9 @@ use dblock::store::{Endpoint, Released, Renewed, StoreError};
 use crate::support::faulty::{Fault, Faulty};
 use crate::support::proxy::Proxy;
 use crate::support::store::TestStore;
-use crate::support::{PASSWORD, assert_promise, on_every_store, on_one_store, wait};
+use crate::support::{
+    PASSWORD, assert_in_time, assert_promise, on_every_store, on_one_store, wait,
+};
 
 on_every_store!(
     programs_and_runs_exclude_each_other,
@@ -232,7 +234,8 @@ fn a_wait_ends_in_time(store: &TestStore) {
     let begin = Instant::now();
     let rows = busy(lock(store).wait_for(SECOND).acquire());
     let took = begin.elapsed();
-    assert!(took >= SECOND && took < wait::LIMIT, "{took:?}");
+    assert!(took >= SECOND, "{took:?}");
+    assert_in_time!(took < wait::LIMIT, "{took:?}");
     assert_eq!(rows[0].grant, *lease.grant());
     assert_eq!(store.row("k").token, lease.token().0);
 }
@@ -412,17 +415,17 @@ fn the_network_is_lost(store: &TestStore<'_>, lose: impl FnOnce(&Proxy)) {
     let begin = Instant::now();
     drop(lease);
     let took = begin.elapsed();
-    assert!(took < wait::LIMIT, "a drop is bounded: {took:?}");
+    assert_in_time!(took < wait::LIMIT, "a drop is bounded: {took:?}");
 }
 
 #[test]
-fn loss_is_reported_before_expiry_when_packets_are_dropped() {
+fn timing_loss_is_reported_before_expiry_when_packets_are_dropped() {
     the_network_is_lost(&TestStore::on_server(), Proxy::hold);
     the_network_is_lost(&TestStore::postgres(), Proxy::hold);
 }
 
 #[test]
-fn loss_is_reported_before_expiry_when_connections_are_refused() {
+fn timing_loss_is_reported_before_expiry_when_connections_are_refused() {
     the_network_is_lost(&TestStore::on_server(), Proxy::refuse);
     the_network_is_lost(&TestStore::postgres(), Proxy::refuse);
 }

@@ -15,7 +15,7 @@ use crate::support::ports::free_port;
 use crate::support::proxy::Proxy;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, on_one_store};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_in_time, on_one_store};
 
 on_one_store!(
     death_by_a_signal_is_passed_on,
@@ -60,7 +60,7 @@ fn exit_7_after(disturb: impl FnOnce(&Proxy)) -> (Output, Duration) {
 fn a_release_that_is_refused_is_a_warning() {
     let (output, took) = exit_7_after(Proxy::refuse);
     output.code(7).one_line(&["\"k\""]);
-    assert!(took < Duration::from_secs(6), "{took:?}");
+    assert_in_time!(took < Duration::from_secs(6), "{took:?}");
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn a_release_that_is_never_answered_is_a_warning() {
     let (output, took) = exit_7_after(Proxy::hold);
     output.code(7).one_line(&["\"k\""]);
     // Two call timeouts of less than a third of the TTL each, plus some slack.
-    assert!(took < Duration::from_secs(6), "{took:?}");
+    assert_in_time!(took < Duration::from_secs(6), "{took:?}");
 }
 
 fn death_by_a_signal_is_passed_on(store: &TestStore) {

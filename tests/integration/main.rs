@@ -31,6 +31,7 @@ mod compat;
 mod crontab_keys;
 mod exit_codes;
 mod generated;
+mod harness;
 mod layers;
 mod library;
 mod packaging;

@@ -9,8 +9,9 @@ use nix::unistd::geteuid;
 
 use crate::support::dblock::{Dblock, PROGRAM};
 use crate::support::faketime::FalseClock;
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
-use crate::support::users::{as_a_user, skipped};
+use crate::support::users::as_a_user;
 use crate::support::{assert_promise, on_every_store, on_one_store, wait};
 
 on_every_store!(
@@ -319,7 +320,7 @@ fn reader_of_the_document(reader: &str, words: &[&str]) {
     let store = TestStore::embedded();
     let gate = store.gate();
     let job = format!("env | grep ^DBLOCK_; {}", gate.wait());
-    let mut running = store.run("k").args(["--ttl", "2s"]).job(&job).start();
+    let mut running = store.run("k").args(["--ttl", "4s"]).job(&job).start();
     let lines = running.lines(7);
     let ask = || {
         let mut call = Dblock::program("/usr/bin/env").args(words).arg(reader);
@@ -396,8 +397,7 @@ fn the_time_of_day_changes_no_answer() {
 #[test]
 fn a_job_without_any_rights_can_check() {
     if !geteuid().is_root() {
-        // In that case every other test covers it.
-        return;
+        return skipped("only root can give up its rights");
     }
     let folder = tempfile::tempdir_in("/tmp").expect("a folder");
     // Regardless of the umask.

@@ -12,8 +12,8 @@ use crate::support::dblock::{Dblock, Output, PROGRAM, search_path};
 use crate::support::fleet::{Fleet, on_every_fleet, on_fleets_with_one_clock};
 use crate::support::running::Running;
 use crate::support::sample;
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
-use crate::support::users::skipped;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE};
 
 on_every_fleet!(declaration_names_the_jobs_that_are_gone);
@@ -133,7 +133,7 @@ fn random_command(random: &mut fastrand::Rng) -> String {
 }
 
 #[test]
-fn converted_line_on_three_hosts_has_the_effects_of_the_original_on_one() {
+fn sampled_converted_line_on_three_hosts_has_the_effects_of_the_original_on_one() {
     let mut random = fastrand::Rng::with_seed(1);
     let generated = (0..150).map(|_| random_command(&mut random));
     let known = [

@@ -4,6 +4,7 @@ use std::fs;
 
 use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 
+use crate::support::dblock::Dblock;
 use crate::support::on_every_store;
 use crate::support::running::Running;
 use crate::support::store::TestStore;
@@ -14,7 +15,7 @@ on_every_store!(
     a_job_that_fails_is_run_by_the_next_host,
     a_job_that_was_told_to_stop_is_run_by_the_next_host,
     a_job_whose_output_was_lost_is_run_by_the_next_host,
-    many_hosts_run_it_once,
+    timing_many_hosts_run_it_once,
     a_run_out_of_turn_is_possible,
     an_overdue_job_is_trouble_until_it_is_retired,
 );
@@ -29,10 +30,13 @@ fn pass(store: &TestStore, length: i64) {
     ));
 }
 
-/// Starts what cron starts on a host once an hour.
+/// Returns what cron starts on a host once an hour. A busy machine would lose a shorter lease.
+fn hourly(store: &TestStore) -> Dblock {
+    store.run("k").args(["--every", "1h", "--ttl", "4s"])
+}
+
 fn host(store: &TestStore, job: &str) -> Running {
-    let run = store.run("k").args(["--every", "1h", "--ttl", "1s"]);
-    run.job(job).start()
+    hourly(store).job(job).start()
 }
 
 /// Three hosts, whose clocks are 0.4 s, 30 s and 5 min apart. At every third tick, the first one
@@ -43,8 +47,7 @@ fn each_tick_has_one_success_whatever_hosts_and_clocks_do(store: &TestStore) {
     let job = format!("echo >> '{}'", runs.display());
     for tick in 0..TICKS {
         if tick % 3 == 0 {
-            let mut first = host(store, "echo $$; exec sleep 60");
-            first.job();
+            let first = hourly(store).hold("exec sleep 60");
             first.signal(SIGKILL);
             first.wait().signal(SIGKILL);
         }
@@ -60,8 +63,7 @@ fn each_tick_has_one_success_whatever_hosts_and_clocks_do(store: &TestStore) {
 }
 
 fn a_tick_is_not_lost_with_the_host_that_runs_it(store: &TestStore) {
-    let mut first = host(store, "echo $$; exec sleep 60");
-    first.job();
+    let first = hourly(store).hold("exec sleep 60");
     let others = [host(store, "echo ran"), host(store, "echo ran")];
     for waiter in &others {
         store.wait_until_reached_by(waiter);
@@ -125,7 +127,7 @@ fn a_job_whose_output_was_lost_is_run_by_the_next_host(store: &TestStore) {
     }
 }
 
-fn many_hosts_run_it_once(store: &TestStore) {
+fn timing_many_hosts_run_it_once(store: &TestStore) {
     let runs: Vec<Running> = (0..50)
         .map(|_| {
             store
@@ -181,8 +183,7 @@ fn an_overdue_job_is_trouble_until_it_is_retired(store: &TestStore) {
         assert!(metrics.text().contains(line), "{}", metrics.text());
     }
     // The holder is named.
-    let mut holder = store.run("k").job("echo $$; exec sleep 60").start();
-    holder.job();
+    let holder = store.run("k").hold("exec sleep 60");
     let objects = dblock("status --json").code(0).json();
     assert_eq!(objects[1]["kind"], "schedule");
     for field in objects[0].as_object().expect("a lease").keys() {

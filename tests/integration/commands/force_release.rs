@@ -13,14 +13,16 @@ use crate::support::mysql_proxy::{Act, MysqlProxy, Stage, Times, Upstream};
 use crate::support::pty::{CTRL_C, DASH, Terminal};
 use crate::support::running::Running;
 use crate::support::store::TestStore;
-use crate::support::{assert_promise, on_every_store, on_one_store, outcome, soak, wait};
+use crate::support::{
+    assert_in_time, assert_promise, on_every_store, on_one_store, outcome, soak, wait,
+};
 
 on_every_store!(
     a_revoked_holder_stops_before_anybody_else_is_granted_the_key,
     now_frees_the_key_and_warns_of_the_running_job,
     pending_revocation_is_shown,
-    a_holder_that_does_not_answer_keeps_the_key_until_its_lease_has_run_out,
-    a_row_that_would_last_for_years_is_waited_for_no_longer_than_its_ttl,
+    timing_a_holder_that_does_not_answer_keeps_the_key_until_its_lease_has_run_out,
+    timing_a_row_that_would_last_for_years_is_waited_for_no_longer_than_its_ttl,
     a_renewed_lease_is_not_revoked_twice,
     revoked_lease_does_not_close_its_slot,
     all_that_a_host_holds_is_released,
@@ -33,14 +35,6 @@ const DEAF: &str = "trap '' TERM; echo $$; while :; do sleep 0.1; done";
 
 fn force(store: &TestStore<'_>) -> Dblock {
     store.dblock().args(["force-release", "k", "--yes"])
-}
-
-/// Starts a job that prints its pid, and returns once it is running.
-#[track_caller]
-fn hold(store: &TestStore<'_>, key: &str, options: &[&str], job: &str) -> Running {
-    let mut running = store.run(key).args(options).job(job).start();
-    running.job();
-    running
 }
 
 /// Waits until `status` shows the key in a state, and returns its row.
@@ -77,10 +71,10 @@ fn a_revoked_holder_stops_before_anybody_else_is_granted_the_key(store: &TestSto
     let text = output.text();
     assert!(text.starts_with("stopped: \"k\" of "), "{text}");
     assert_eq!(text.lines().count(), 1, "{text}");
+    let said = first.wait().code(76);
     // A third of the TTL until the next renewal, plus a quarter as grace. The lease would have
     // expired after 4 s at the latest.
-    assert!(took < Duration::from_secs(4), "{took:?}");
-    let said = first.wait().code(76);
+    assert_in_time!(took < Duration::from_secs(4), "{took:?}");
     said.says(&[
         "\"k\" was revoked by ",
         ": wrong branch; the job was stopped",
@@ -100,8 +94,8 @@ fn a_revoked_holder_stops_before_anybody_else_is_granted_the_key(store: &TestSto
 
 fn a_job_that_ends_first_keeps_its_status(store: &TestStore) {
     let gate = store.gate();
-    let job = format!("echo $$; {}; exit 3", gate.wait());
-    let first = hold(store, "k", &["--ttl", "30s"], &job);
+    let job = format!("{}; exit 3", gate.wait());
+    let first = store.run("k").args(["--ttl", "30s"]).hold(&job);
     let command = force(store).start();
     await_state(store, "revoked");
     gate.open();
@@ -114,14 +108,14 @@ fn a_job_that_ends_first_keeps_its_status(store: &TestStore) {
 
 fn now_frees_the_key_and_warns_of_the_running_job(store: &TestStore) {
     let gate = store.gate();
-    let job = format!("echo $$; {}; exit 3", gate.wait());
-    let first = hold(store, "k", &["--ttl", "1m"], &job);
+    let job = format!("{}; exit 3", gate.wait());
+    let first = store.run("k").args(["--ttl", "1m"]).hold(&job);
     let output = force(store).arg("--now").run().code(0);
     let output = output.one_line(&["warning", "may keep running for up to 59s"]);
     assert!(output.text().starts_with("removed: "), "{}", output.text());
     let second_gate = store.gate();
-    let job = format!("echo $$; {}", second_gate.wait());
-    let second = hold(store, "k", &["--no-wait"], &job);
+    let job = second_gate.wait();
+    let second = store.run("k").args(["--no-wait"]).hold(&job);
     let row = store.row("k");
     gate.open();
     first.wait().code(3).one_line(&["warning", "already lost"]);
@@ -134,9 +128,9 @@ fn now_frees_the_key_and_warns_of_the_running_job(store: &TestStore) {
 fn pending_revocation_is_shown(store: &TestStore) {
     let gate = store.gate();
     // The next renewal is far away.
-    let job = format!("echo $$; {}; dblock check; echo $?", gate.wait());
+    let job = format!("{}; dblock check; echo $?", gate.wait());
     let options = ["--ttl", "10m", "--note", "a ticket"];
-    let first = hold(store, "k", &options, &job);
+    let first = store.run("k").args(options).hold(&job);
     let owner = store.row("k").owner;
     let command = force(store).args(["--reason", "by mistake"]).start();
     let row = await_state(store, "revoked");
@@ -183,7 +177,9 @@ fn pending_revocation_is_shown(store: &TestStore) {
     store.assert_free("k");
 }
 
-fn a_holder_that_does_not_answer_keeps_the_key_until_its_lease_has_run_out(store: &TestStore) {
+fn timing_a_holder_that_does_not_answer_keeps_the_key_until_its_lease_has_run_out(
+    store: &TestStore,
+) {
     let mut first = store.run("k").args(["--ttl", "3s"]).job(DEAF).start();
     let job = first.job();
     first.signal(SIGSTOP);
@@ -201,7 +197,7 @@ fn a_holder_that_does_not_answer_keeps_the_key_until_its_lease_has_run_out(store
 }
 
 /// A lease that was written with another clock, or by another program.
-fn a_row_that_would_last_for_years_is_waited_for_no_longer_than_its_ttl(store: &TestStore) {
+fn timing_a_row_that_would_last_for_years_is_waited_for_no_longer_than_its_ttl(store: &TestStore) {
     let acquire = ["acquire", "--ttl", "2s", "--key", "k"];
     store.dblock().args(acquire).run().code(0);
     store.query("UPDATE dblock_lock SET kind = 'run', expire_at = expire_at + 4000000000000");
@@ -231,7 +227,7 @@ fn a_renewed_lease_is_not_revoked_twice(store: &TestStore) {
 /// The job has stopped, and an operator wants the key to be free.
 fn revoked_lease_does_not_close_its_slot(store: &TestStore) {
     let terms = ["--at-least", "1h", "--lock-delay", "1h", "--ttl", "3s"];
-    let first = hold(store, "k", &terms, "echo $$; exec sleep 60");
+    let first = store.run("k").args(terms).hold("exec sleep 60");
     force(store).run().code(0);
     first.wait().code(76);
     store.assert_free("k");
@@ -259,8 +255,8 @@ fn all_that_a_host_holds_is_released(store: &TestStore) {
         ));
     }
     let gate = store.gate();
-    let job = format!("echo $$; {}", gate.wait());
-    let alive = hold(store, "k", &["--ttl", "10m"], &job);
+    let job = gate.wait();
+    let alive = store.run("k").args(["--ttl", "10m"]).hold(&job);
     let force = |words: &[&str]| {
         let force = store.dblock().args(["force-release", "--yes"]);
         force.args(words).run()
@@ -297,8 +293,8 @@ fn all_that_a_host_holds_is_released(store: &TestStore) {
 
 fn one_slot_is_revoked_beside_others(store: &TestStore) {
     let options = ["--ttl", "3s", "--slots", "2"];
-    let job = "echo $$; exec sleep 60";
-    let mut both = [0, 1].map(|_| Some(hold(store, "k", &options, job)));
+    let job = "exec sleep 60";
+    let mut both = [0, 1].map(|_| Some(store.run("k").args(options).hold(job)));
     let pid = |store: &TestStore<'_>| {
         let rows = store.query("SELECT pid FROM dblock_lock WHERE slot = 1");
         rows[0][0].clone()
@@ -318,7 +314,7 @@ fn one_slot_is_revoked_beside_others(store: &TestStore) {
     assert_eq!(store.rows("k").len(), 1);
 
     // Without a slot, it applies to all slots.
-    let third = hold(store, "k", &options, job);
+    let third = store.run("k").args(options).hold(job);
     let output = force(store).run().code(0);
     assert_eq!(output.text().lines().count(), 2, "{}", output.text());
     for run in [other, third] {
@@ -408,12 +404,7 @@ fn the_question_says_what_a_yes_does() {
 fn after_ctrl_c_the_revocation_stands_and_the_answer_names_the_next_host() {
     let store = TestStore::embedded();
     let gates = [store.gate(), store.gate()];
-    let first = hold(
-        &store,
-        "k",
-        &["--ttl=10m"],
-        &format!("echo $$; {}", gates[0].wait()),
-    );
+    let first = store.run("k").args(["--ttl=10m"]).hold(&gates[0].wait());
     let next = store.run("k").arg("--wait").job(&gates[1].wait()).start();
     let host = wait::until("the waiter to be shown", || {
         let hosts = store.query("SELECT host FROM dblock_waiter");
@@ -487,7 +478,7 @@ fn terminal_shows_progress() {
 fn a_lock_with_another_holder_is_not_called_free() {
     let store = TestStore::embedded();
     let options = ["--ttl", "3s", "--slots", "2"];
-    let _holders = [0, 1].map(|_| hold(&store, "k", &options, "echo $$; exec sleep 60"));
+    let _holders = [0, 1].map(|_| store.run("k").args(options).hold("exec sleep 60"));
     let mut terminal = Terminal::with(&store, DASH);
     terminal.line("dblock force-release k --slot 1 --yes");
     terminal.expect("stopped; nobody is waiting");
@@ -499,17 +490,18 @@ fn a_lock_with_another_holder_is_not_called_free() {
 
 /// Holders come and go, and are revoked continually.
 #[test]
-fn under_load_no_two_run_at_once() {
+fn timing_under_load_no_two_run_at_once() {
     let store = TestStore::on_server();
     let lock = store.file("lock");
+    // The job lasts for two renewals, at which a holder learns that it is revoked.
     let job = format!(
-        "exec 9>>'{0}'; flock -n 9 || {{ echo overlap; exit 1; }}; exec sleep 0.7",
+        "exec 9>>'{0}'; flock -n 9 || {{ echo overlap; exit 1; }}; exec sleep 2.1",
         lock.display()
     );
     let one_after_another = || {
         let mut ends = [0, 0];
         for _ in 0..4 {
-            let run = store.run("k").args(["--ttl", "1s", "--wait"]);
+            let run = store.run("k").args(["--ttl", "3s", "--wait"]);
             let output = run.job(&job).run();
             assert_eq!(output.text(), "", "{output:?}");
             match outcome::status(&output) {

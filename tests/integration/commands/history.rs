@@ -150,8 +150,7 @@ fn manual_leases_are_recorded(store: &TestStore) {
 fn holder_records_its_lost_lease(store: &TestStore) {
     let mut run = store.run("k").args(["--ttl", "3s"]);
     run = run.args(["--lock-delay", "1s"]);
-    let mut run = run.job("echo $$; exec sleep 60").start();
-    run.job();
+    let run = run.hold("exec sleep 60");
     store.steal("k");
     run.wait().code(76);
     let entry = only(store, "k");
@@ -170,8 +169,7 @@ fn revocation_is_recorded_with_its_reason(store: &TestStore) {
     for now in [false, true] {
         let key = if now { "now" } else { "later" };
         let run = store.run(key).args(["--ttl", "3s"]);
-        let mut run = run.job("echo $$; exec sleep 60").start();
-        run.job();
+        let run = run.hold("exec sleep 60");
         let force = if now {
             force(key).arg("--now")
         } else {
@@ -282,8 +280,7 @@ fn the_table_is_read_at_a_glance(store: &TestStore) {
 
 fn the_table_ends_with_what_keeps_a_key_busy(store: &TestStore) {
     let run = store.run("k").args(["--ttl", "3s"]);
-    let mut run = run.job("echo $$; exec sleep 60").start();
-    run.job();
+    let run = run.hold("exec sleep 60");
     let force = ["force-release", "k", "--yes", "--reason", "wrong branch"];
     store.dblock().args(force).run().code(0);
     run.wait().code(76);
@@ -594,8 +591,7 @@ fn unwritable_history_does_not_block_release() {
         run(&[]).job("true").run().code(0).quiet();
         store.assert_free("k");
         let steal = run(&["--ttl", "3s"]);
-        let mut steal = steal.job("echo $$; exec sleep 60").start();
-        steal.job();
+        let steal = steal.hold("exec sleep 60");
         store.delete("k");
         steal.wait().code(76).one_line(&["was lost"]);
         crash(&store, "k");

@@ -9,7 +9,7 @@ use crate::support::dblock::Dblock;
 use crate::support::ports::free_port;
 use crate::support::process::Process;
 use crate::support::store::TestStore;
-use crate::support::{assert_promise, on_one_store, wait};
+use crate::support::{assert_in_time, assert_promise, on_one_store, wait};
 
 on_one_store!(
     busy_key_runs_the_hook,
@@ -84,11 +84,7 @@ fn lost_lease_runs_the_hook(store: &TestStore) {
 fn revoked_lease_runs_the_hook(store: &TestStore) {
     let told = "echo \"$DBLOCK_OUTCOME: $DBLOCK_REASON\" >&2; dblock status -k k";
     let run = store.run("k").args(["--ttl", "3s", "--pass-credentials"]);
-    let mut run = run
-        .args(["--on-lost", told])
-        .job("echo $$; exec sleep 60")
-        .start();
-    run.job();
+    let run = run.args(["--on-lost", told]).hold("exec sleep 60");
     let force = ["force-release", "k", "--yes", "--reason", "wrong branch"];
     store.dblock().args(force).run().code(0);
     // The lock has been released by then.
@@ -122,11 +118,7 @@ fn failure_runs_the_hook(store: &TestStore) {
     run().job("true").run().code(0).quiet();
 
     // Each outcome runs one hook.
-    let mut lost = run()
-        .args(["--ttl", "3s"])
-        .job("echo $$; exec sleep 60")
-        .start();
-    lost.job();
+    let lost = run().args(["--ttl", "3s"]).hold("exec sleep 60");
     store.steal("k");
     let lost = lost.wait().code(76);
     assert!(!lost.told().contains("k lost:"), "{lost:?}");
@@ -205,7 +197,7 @@ fn a_command_that_takes_too_long_is_killed_with_all_it_has_started() {
     let processes = pids();
     begun.signal(SIGTERM);
     let output = begun.wait().code(75);
-    assert!(output.took < Duration::from_secs(10), "{output:?}");
+    assert_in_time!(output.took < Duration::from_secs(10), "{output:?}");
     output.one_line(&["warning", "--on-busy", "a signal asked dblock to stop"]);
     gone(&processes);
 }

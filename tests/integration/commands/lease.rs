@@ -25,7 +25,7 @@ on_one_store!(
     acquire_as_json,
     unheld_key_is_77,
     lease_of_another_owner_is_77,
-    check_by_hand,
+    timing_check_by_hand,
     force_release_asks_first_and_hits_no_other,
 );
 
@@ -222,7 +222,7 @@ fn acquire_waits_for_an_expiry(store: &TestStore) {
     assert_eq!(output.text().trim_end(), store.row("k").owner);
 }
 
-fn check_by_hand(store: &TestStore) {
+fn timing_check_by_hand(store: &TestStore) {
     let owner = acquire(store, "k", "60s");
     by_hand(store, "check", &owner).run().code(0).quiet();
     by_hand(store, "check", &owner)

@@ -287,11 +287,7 @@ fn the_job_has_its_own_process_group(store: &TestStore) {
 
 fn the_row_is_there_as_long_as_the_job(store: &TestStore) {
     let gate = store.gate();
-    let mut running = store
-        .run("k")
-        .job(&format!("echo $$; {}; exit 3", gate.wait()))
-        .start();
-    running.job();
+    let running = store.run("k").hold(&format!("{}; exit 3", gate.wait()));
     let left = store.left_ms("k");
     assert!(
         (1..=30_000).contains(&left),
@@ -331,11 +327,7 @@ fn tokens_rise(store: &TestStore) {
 /// Holds `k` until the gate opens, and calls `meanwhile` with dblock's pid.
 fn while_held(store: &TestStore, meanwhile: impl FnOnce(u32)) {
     let gate = store.gate();
-    let mut holder = store
-        .run("k")
-        .job(&format!("echo $$; {}; exit 1", gate.wait()))
-        .start();
-    holder.job();
+    let holder = store.run("k").hold(&format!("{}; exit 1", gate.wait()));
     let row = store.row("k");
     meanwhile(holder.pid());
     let now = store.row("k");
@@ -643,7 +635,7 @@ fn report_of_a_busy_key(store: &TestStore) {
 }
 
 #[test]
-fn a_whole_run_takes_five_round_trips() {
+fn timing_a_whole_run_takes_five_round_trips() {
     let store = TestStore::on_server();
     // MySQL needs more round trips for a password that it has not cached.
     store.dblock().arg("status").run().code(0);
@@ -671,7 +663,7 @@ fn a_whole_run_takes_five_round_trips() {
     let turns = proxy.turns();
     let run = store.run("k");
     let run = run.env("DBLOCK_URL", store.database().url_at(proxy.port()));
-    run.args(["--", "true"]).run().code(75);
+    run.args(["--ttl", "9s", "--", "true"]).run().code(75);
     assert_eq!(proxy.turns() - turns, 4);
 }
 

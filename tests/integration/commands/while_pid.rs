@@ -10,6 +10,7 @@ use crate::support::etcd::Etcd;
 use crate::support::process::Process;
 use crate::support::redis::Redis;
 use crate::support::running::Running;
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
 use crate::support::zookeeper::ZooKeeper;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_promise, users, wait};
@@ -167,9 +168,13 @@ fn on_etcd() {
     works_at(&Etcd::start(&[]).url());
 }
 
-#[test]
-fn on_zookeeper() {
-    works_at(&ZooKeeper::start().url("locks"));
+mod timing {
+    use super::{ZooKeeper, works_at};
+
+    #[test]
+    fn on_zookeeper() {
+        works_at(&ZooKeeper::start().url("locks"));
+    }
 }
 
 #[test]
@@ -266,7 +271,7 @@ fn another_user_cannot_dismiss_the_keeper() {
     let store = TestStore::embedded();
     let stranger = match users::as_a_user(&store) {
         Ok(call) => call,
-        Err(why) => return users::skipped(&why),
+        Err(why) => return skipped(&why),
     };
     let held = hold(&|it| store.shell(it), "--ttl 3s", IDLE);
     let release = ["dblock", "release", "k", "--owner", &held.owner];
@@ -330,7 +335,7 @@ fn an_unusable_pid_is_refused_before_the_lock_is_taken() {
             let refused = call.arg(process.pid().to_string()).run().code(64);
             refused.one_line(&["may not signal"]);
         }
-        Err(why) => users::skipped(&why),
+        Err(why) => skipped(&why),
     }
     store.assert_free("k");
 }

@@ -9,6 +9,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::support::certificates::{Authority, Certificate};
 use crate::support::dblock::{Dblock, PROGRAM};
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, on_every_store, on_one_store};
 
@@ -528,7 +529,7 @@ fn denied_user_learns_who_may_read_the_files() {
     use std::os::unix::fs::{PermissionsExt as _, chown};
 
     if !nix::unistd::geteuid().is_root() {
-        return crate::support::users::skipped("only root can give a file away");
+        return skipped("only root can give a file away");
     }
     let directory = crate::support::cleanup::directory();
     let file = directory.path().join("closed");

@@ -21,11 +21,11 @@ use crate::support::process::Process;
 use crate::support::process_marks::{A_SECOND, MarkedProcesses};
 use crate::support::running::Running;
 use crate::support::store::{Gate, TestStore};
-use crate::support::{assert_promise, on_one_store, pty, wait};
+use crate::support::{assert_in_time, assert_promise, on_one_store, pty, wait};
 
 on_one_store!(
-    the_job_dies_when_dblock_is_killed,
-    the_job_dies_when_the_guard_is_killed,
+    timing_the_job_dies_when_dblock_is_killed,
+    timing_the_job_dies_when_the_guard_is_killed,
     stopped_dblock_reports_the_status_of_its_ended_job,
     a_run_leaves_nothing_but_a_daemon,
 );
@@ -123,7 +123,7 @@ fn the_guard_is_between_dblock_and_the_job() {
     processes.vanishes();
 }
 
-fn the_job_dies_when_dblock_is_killed(store: &TestStore) {
+fn timing_the_job_dies_when_dblock_is_killed(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let running = start(store, &processes, "k", true);
     running.signal(SIGKILL);
@@ -135,7 +135,7 @@ fn the_job_dies_when_dblock_is_killed(store: &TestStore) {
 }
 
 #[test]
-fn the_job_dies_when_dblock_is_killed_at_any_moment() {
+fn timing_the_job_dies_when_dblock_is_killed_at_any_moment() {
     let store = TestStore::embedded();
     at_any_moment(|key, settled, pause| {
         let processes = MarkedProcesses::new();
@@ -149,7 +149,7 @@ fn the_job_dies_when_dblock_is_killed_at_any_moment() {
 }
 
 #[test]
-fn the_job_dies_when_the_group_of_dblock_is_killed() {
+fn timing_the_job_dies_when_the_group_of_dblock_is_killed() {
     let store = TestStore::embedded();
     at_any_moment(|key, settled, pause| {
         let processes = MarkedProcesses::new();
@@ -163,7 +163,7 @@ fn the_job_dies_when_the_group_of_dblock_is_killed() {
     });
 }
 
-fn the_job_dies_when_the_guard_is_killed(store: &TestStore) {
+fn timing_the_job_dies_when_the_guard_is_killed(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let running = start(store, &processes, "k", true);
     processes.guard(running.pid()).signal(SIGKILL);
@@ -174,7 +174,7 @@ fn the_job_dies_when_the_guard_is_killed(store: &TestStore) {
 }
 
 #[test]
-fn the_job_dies_when_the_guard_is_killed_at_any_moment() {
+fn timing_the_job_dies_when_the_guard_is_killed_at_any_moment() {
     let store = TestStore::embedded();
     at_any_moment(|key, settled, pause| {
         let processes = MarkedProcesses::new();
@@ -247,12 +247,12 @@ impl Scheduled {
 }
 
 #[test]
-fn the_job_dies_when_dblock_is_killed_and_then_the_guard() {
+fn timing_the_job_dies_when_dblock_is_killed_and_then_the_guard() {
     both_are_killed(|dblock, guard| kill_in_turn(dblock, guard));
 }
 
 #[test]
-fn the_job_dies_when_the_guard_is_killed_and_then_dblock() {
+fn timing_the_job_dies_when_the_guard_is_killed_and_then_dblock() {
     both_are_killed(|dblock, guard| kill_in_turn(guard, dblock));
 }
 
@@ -309,7 +309,7 @@ fn a_stopped_dblock(store: &TestStore, clock: StoreClock) {
     );
     // The deadline killed it, and nothing did so earlier.
     let early = row.expire_at - last;
-    assert!(
+    assert_in_time!(
         early < 1500,
         "the job was dead {early} ms before the end of the lease"
     );
@@ -324,7 +324,7 @@ fn a_stopped_dblock(store: &TestStore, clock: StoreClock) {
     store.assert_free("k");
 }
 
-mod a_stopped_dblock_does_not_keep_its_job_alive {
+mod timing_a_stopped_dblock_does_not_keep_its_job_alive {
     use super::{StoreClock, TestStore, a_stopped_dblock};
 
     #[test]
@@ -433,7 +433,7 @@ fn a_job_that_had_ended_before_the_lease_did_keeps_its_status() {
     gate.open();
     processes.dies_within(Duration::from_secs(1));
     // The guard kills the survivors one safety margin before the lease expires.
-    assert!(
+    assert_in_time!(
         store.left_ms("k") > 200,
         "the test was too slow for {row:?}"
     );
@@ -449,7 +449,7 @@ fn a_job_that_had_ended_before_the_lease_did_keeps_its_status() {
 }
 
 #[test]
-fn a_stopped_guard_does_not_keep_a_lost_job_alive() {
+fn timing_a_stopped_guard_does_not_keep_a_lost_job_alive() {
     stopped_guards(|stop| {
         let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
         let run = processes.mark(store.run("k")).args(["--ttl", "4s"]);
@@ -458,7 +458,7 @@ fn a_stopped_guard_does_not_keep_a_lost_job_alive() {
         stop(processes.guard(running.pid()));
         let left = u64::try_from(store.left_ms("k")).expect("the lease is alive");
         store.delete("k");
-        processes.dies_within(Duration::from_millis(left));
+        processes.dies_before_expiry(Duration::from_millis(left));
         running.wait().code(76).says(&["\"k\""]);
         processes.vanishes();
         store.assert_free("k");
@@ -498,7 +498,7 @@ fn a_stopped_guard_does_not_hold_up_the_end() {
 }
 
 #[test]
-fn a_guard_that_was_stopped_knows_of_the_renewals() {
+fn timing_a_guard_that_was_stopped_knows_of_the_renewals() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let (running, gate) = gated(&store, &processes, "2s");
     let guard = processes.guard(running.pid());
@@ -550,8 +550,7 @@ fn no_guard_is_left_without_a_job() {
     processes.assert_gone();
     run().args(["--", "/etc/passwd"]).run().code(126);
     processes.assert_gone();
-    let mut holder = store.run("k").job("echo $$; exec sleep 60").start();
-    holder.job();
+    let _holder = store.run("k").hold("exec sleep 60");
     run().args(["--", "true"]).run().code(75);
     processes.assert_gone();
     run().args(["--wait", "100ms", "--", "true"]).run().code(75);
@@ -562,11 +561,7 @@ fn no_guard_is_left_without_a_job() {
 fn a_waiter_without_a_guard_starts_no_job_and_reports_no_loss() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let gate = store.gate();
-    let mut holder = store
-        .run("k")
-        .job(&format!("echo $$; {}", gate.wait()))
-        .start();
-    holder.job();
+    let holder = store.run("k").hold(&gate.wait());
     let run = processes.mark(store.run("k"));
     let waiter = run
         .args(["--wait", "1h", "--at-least", "1h"])
@@ -591,8 +586,7 @@ fn a_waiter_without_a_guard_starts_no_job_and_reports_no_loss() {
 #[test]
 fn nothing_is_left_of_a_killed_waiter() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
-    let mut holder = store.run("k").job("echo $$; exec sleep 60").start();
-    holder.job();
+    let _holder = store.run("k").hold("exec sleep 60");
     let run = processes
         .mark(store.run("k"))
         .args(["--wait", "1h", "--", "true"]);
@@ -688,7 +682,7 @@ fn a_leftover_dies_when_the_guard_is_killed() {
 
 /// Whichever process is killed while dblock is stopped, the job dies at once, not at the deadline.
 #[test]
-fn the_job_dies_when_a_stopped_dblock_is_killed() {
+fn timing_the_job_dies_when_a_stopped_dblock_is_killed() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let running = start(&store, &processes, "k", true);
     running.signal(SIGSTOP);
@@ -702,7 +696,7 @@ fn the_job_dies_when_a_stopped_dblock_is_killed() {
 /// A thousand processes in separate sessions take longer to die than one, but are still dead before
 /// the next holder starts. The kernel has the safety margin for this: here one second.
 #[test]
-fn a_large_tree_is_dead_before_the_lease_is_over() {
+fn alone_a_large_tree_is_dead_before_the_lease_is_over() {
     const LARGE_TREE: &str = r#"
         use POSIX; $SIG{TERM} = 'IGNORE';
         for (1 .. 1000) {

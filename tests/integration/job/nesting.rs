@@ -7,8 +7,9 @@ use nix::sys::signal::Signal::SIGTERM;
 
 use crate::support::dblock::Dblock;
 use crate::support::process::Process;
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
-use crate::support::users::{as_a_user, skipped};
+use crate::support::users::as_a_user;
 use crate::support::{on_every_store, on_one_store, wait};
 
 on_every_store!(another_store_is_another_lock);
@@ -177,7 +178,7 @@ fn another_store_is_another_lock(store: &TestStore) {
     other.assert_free("k");
     // Somebody else's lease there is not an enclosing one.
     let gate = other.gate();
-    let (running, _) = held_by_another(&other, &gate.wait());
+    let running = other.run("k").hold(&gate.wait());
     for option in ["--reentrant", "--no-wait"] {
         let script = format!(
             "exec dblock run --url '{}' -k k {option} -- echo no",
@@ -194,12 +195,11 @@ fn another_store_is_another_lock(store: &TestStore) {
 /// Starts a run of `k`, and returns the value of its `DBLOCK_HELD`.
 #[track_caller]
 fn held_by_another(store: &TestStore, gate: &str) -> (crate::support::running::Running, String) {
-    let mut running = store
+    let mut holder = store
         .run("k")
-        .job(&format!("echo \"$DBLOCK_HELD\"; {gate}"))
-        .start();
-    let held = running.lines(1).remove(0);
-    (running, held)
+        .hold(&format!("echo \"$DBLOCK_HELD\"; {gate}"));
+    let held = holder.first_line_of_script();
+    (holder, held)
 }
 
 fn stale_lease_variables_are_ignored(store: &TestStore) {
@@ -218,7 +218,7 @@ fn stale_lease_variables_are_ignored(store: &TestStore) {
         .quiet();
     inside("k").args(["--", "true"]).run().code(0).quiet();
     let gate = store.gate();
-    let (running, _) = held_by_another(store, &gate.wait());
+    let running = store.run("k").hold(&gate.wait());
     for option in ["--reentrant", "--no-wait"] {
         let output = inside("k").args([option, "--", "true"]).run();
         output

@@ -13,16 +13,17 @@ use crate::support::jobs::{CHAIN, COUNTER, HEADLESS, HOPPER, STAMP, ZOMBIE_KEEPE
 use crate::support::process::Process;
 use crate::support::process_marks::{MarkedProcesses, zombies_of};
 use crate::support::running::Running;
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
-use crate::support::users::{as_a_user, set_user_id_root, skipped};
-use crate::support::{assert_promise, on_one_store, wait};
+use crate::support::users::{as_a_user, set_user_id_root};
+use crate::support::{assert_in_time, assert_promise, on_one_store, wait};
 
 on_one_store!(
-    detached_process_is_killed_on_a_loss,
+    timing_detached_process_is_killed_on_a_loss,
     detached_process_gets_the_stop_signal,
-    leftovers_are_waited_for_and_named,
-    leftovers_are_killed,
-    leftovers_are_left,
+    timing_leftovers_are_waited_for_and_named,
+    timing_leftovers_are_killed,
+    timing_leftovers_are_left,
 );
 
 /// Starts a job with a short lease.
@@ -60,7 +61,7 @@ fn assert_all_dies_on_a_loss(store: &TestStore, running: Running, processes: &Ma
     store.assert_free("k");
 }
 
-fn detached_process_is_killed_on_a_loss(store: &TestStore) {
+fn timing_detached_process_is_killed_on_a_loss(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let job = "setsid sleep 61 & setsid sh -c 'setsid sleep 62 & exit' & exec sleep 60";
     let running = start(store, &processes, job);
@@ -86,7 +87,7 @@ fn detached_process_gets_the_stop_signal(store: &TestStore) {
 }
 
 #[test]
-fn nothing_that_ignores_term_survives_a_loss() {
+fn timing_nothing_that_ignores_term_survives_a_loss() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let job = "trap '' TERM HUP INT QUIT; setsid sleep 61 & \
                setsid sh -c 'setsid sleep 62 & exit' & sleep 63 & exec sleep 60";
@@ -96,7 +97,7 @@ fn nothing_that_ignores_term_survives_a_loss() {
 }
 
 #[test]
-fn a_job_that_hops_from_session_to_session_dies_on_a_loss() {
+fn timing_a_job_that_hops_from_session_to_session_dies_on_a_loss() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let hopper = perl(HOPPER, &[]);
     let job = format!("{hopper} & {hopper} & {hopper} & exec {hopper}");
@@ -111,7 +112,7 @@ fn a_job_that_hops_from_session_to_session_dies_on_a_loss() {
 }
 
 #[test]
-fn a_deep_chain_dies_on_a_loss() {
+fn timing_a_deep_chain_dies_on_a_loss() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let end = store.file("end of the chain");
     let chain = perl(CHAIN, &["50", end.to_str().expect("the path is UTF-8")]);
@@ -139,7 +140,7 @@ fn stopped_process_outside_the_group_gets_term() {
 }
 
 #[test]
-fn a_stopped_tree_that_ignores_term_dies_on_a_loss() {
+fn timing_a_stopped_tree_that_ignores_term_dies_on_a_loss() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let job = "trap '' TERM; echo $$; setsid sleep 61 & echo $!; sleep 62 & echo $!; wait";
     let mut running = start(&store, &processes, job);
@@ -160,7 +161,7 @@ fn wait_for_the_end_of(pid: &str) {
     });
 }
 
-fn leftovers_are_waited_for_and_named(store: &TestStore) {
+fn timing_leftovers_are_waited_for_and_named(store: &TestStore) {
     for option in [&[][..], &["--leftovers", "wait"]] {
         let (processes, gate) = (MarkedProcesses::new(), store.gate());
         let job = format!(
@@ -196,7 +197,7 @@ fn leftovers_are_waited_for_and_named(store: &TestStore) {
     }
 }
 
-fn leftovers_are_killed(store: &TestStore) {
+fn timing_leftovers_are_killed(store: &TestStore) {
     for deaf in ["", "trap '' TERM;"] {
         let processes = MarkedProcesses::new();
         let run =
@@ -211,7 +212,7 @@ fn leftovers_are_killed(store: &TestStore) {
     }
 }
 
-fn leftovers_are_left(store: &TestStore) {
+fn timing_leftovers_are_left(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let run = processes
         .mark(store.run("k"))
@@ -228,7 +229,7 @@ fn leftovers_are_left(store: &TestStore) {
 }
 
 #[test]
-fn tolerated_leftovers_die_on_a_loss() {
+fn timing_tolerated_leftovers_die_on_a_loss() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let run = processes
         .mark(store.run("k"))
@@ -241,7 +242,7 @@ fn tolerated_leftovers_die_on_a_loss() {
 }
 
 #[test]
-fn a_leftover_dies_on_a_loss() {
+fn timing_a_leftover_dies_on_a_loss() {
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let mut running = start(
         &store,
@@ -325,7 +326,7 @@ fn wait_until_headless(pid: &str) {
 }
 
 #[test]
-fn a_process_whose_first_thread_has_ended_keeps_the_lock() {
+fn timing_a_process_whose_first_thread_has_ended_keeps_the_lock() {
     let store = TestStore::embedded();
     let gate = store.file("gate");
     let job = format!("{} & echo $!; echo $$; exit 3", headless(&store, &gate));
@@ -341,7 +342,7 @@ fn a_process_whose_first_thread_has_ended_keeps_the_lock() {
 }
 
 #[test]
-fn a_process_whose_first_thread_has_ended_is_killed() {
+fn timing_a_process_whose_first_thread_has_ended_is_killed() {
     let store = TestStore::embedded();
     let gate = store.file("gate");
     let job = format!("setsid {} & echo $!; wait", headless(&store, &gate));
@@ -429,7 +430,7 @@ fn run_ends_with_the_job_even_if_its_output_stays_open() {
         );
         let call = store.shell(&script).run().code(0);
         call.stdout("done\nstatus 3\n");
-        assert!(
+        assert_in_time!(
             begin.elapsed() < Duration::from_secs(5),
             "{options}: {:?}",
             begin.elapsed()
@@ -480,7 +481,7 @@ fn second_signal_halves_the_grace_period() {
     // Half of what is left of the six seconds.
     let most = (Duration::from_secs(6) - (second - begin)) / 2 + Duration::from_millis(800);
     let took = second.elapsed();
-    assert!(
+    assert_in_time!(
         took < most,
         "{took:?} after the second signal, at most {most:?}"
     );

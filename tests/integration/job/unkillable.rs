@@ -12,9 +12,9 @@ use crate::support::process::Process;
 use crate::support::process_marks::MarkedProcesses;
 use crate::support::proxy::Proxy;
 use crate::support::running::Running;
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
-use crate::support::users::skipped;
-use crate::support::{on_one_store, wait};
+use crate::support::{assert_in_time, on_one_store, wait};
 
 on_one_store!(
     a_stuck_job_keeps_the_lock_until_it_is_gone,
@@ -102,7 +102,7 @@ fn loss_is_reported_despite_a_stuck_job(store: &TestStore) {
     let output = running.wait().code(76).says(&["\"k\""]);
     // Five seconds after the first kill, plus slack for a busy machine.
     let took = killed.elapsed();
-    assert!(took < Duration::from_secs(10), "{took:?}");
+    assert_in_time!(took < Duration::from_secs(10), "{took:?}");
     assert!(took > Duration::from_secs(3), "{took:?}");
     assert!(stuck.is_alive());
     assert!(names(&output.stderr, stuck), "{}", output.stderr);

@@ -11,7 +11,7 @@ use crate::support::proxy::Proxy;
 use crate::support::running::Running;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
-use crate::support::{assert_promise, on_every_store, on_one_store, wait};
+use crate::support::{assert_in_time, assert_promise, on_every_store, on_one_store, wait};
 
 on_every_store!(
     the_whole_ordinary_tree_dies_when_the_row_is_gone,
@@ -78,7 +78,7 @@ fn the_job_is_stopped_when_another_owner_has_the_row(store: &TestStore) {
     let tree = running.processes(2);
     let successor = store.steal("k");
     let took = lost(running, &tree, "thief-host");
-    assert!(took < NOTICED_AND_STOPPED, "{took:?}");
+    assert_in_time!(took < NOTICED_AND_STOPPED, "{took:?}");
     assert_eq!(store.row("k"), successor);
 }
 
@@ -139,7 +139,7 @@ fn a_holder_that_slept_changes_nothing_of_its_successors(store: &TestStore) {
 /// extend the row meanwhile.
 #[track_caller]
 fn assert_dead_before_expiry(store: &TestStore, tree: &[Process]) {
-    wait::until("the job to die", || {
+    wait::promised_within(wait::LIMIT, "the job to die", || {
         let alive = alive(tree);
         wait::check(alive.is_empty(), format!("{alive:?}"))
     });
@@ -156,11 +156,7 @@ fn assert_dead_before_expiry(store: &TestStore, tree: &[Process]) {
 
 fn a_job_that_ends_before_the_loss_is_noticed_keeps_its_status(store: &TestStore) {
     let gate = store.gate();
-    let mut running = store
-        .run("k")
-        .job(&format!("echo $$; {}; exit 5", gate.wait()))
-        .start();
-    running.job();
+    let running = store.run("k").hold(&format!("{}; exit 5", gate.wait()));
     let successor = store.steal("k");
     gate.open();
     running.wait().code(5).one_line(&["\"k\""]);
@@ -183,13 +179,13 @@ fn the_network_is_lost(store: &TestStore<'_>, lose: impl FnOnce(&Proxy)) {
 }
 
 #[test]
-fn the_job_is_dead_before_the_lease_ends_when_packets_vanish() {
+fn timing_the_job_is_dead_before_the_lease_ends_when_packets_vanish() {
     the_network_is_lost(&TestStore::on_server(), Proxy::hold);
     the_network_is_lost(&TestStore::postgres(), Proxy::hold);
 }
 
 #[test]
-fn the_job_is_dead_before_the_lease_ends_when_connections_are_refused() {
+fn timing_the_job_is_dead_before_the_lease_ends_when_connections_are_refused() {
     the_network_is_lost(&TestStore::on_server(), Proxy::refuse);
     the_network_is_lost(&TestStore::postgres(), Proxy::refuse);
 }

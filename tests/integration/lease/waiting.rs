@@ -18,17 +18,16 @@ use serde_json::Value;
 
 use crate::support::dblock::Dblock;
 use crate::support::mysql_proxy::{Act, MysqlProxy, Stage, Times, Upstream};
-use crate::support::running::Running;
 use crate::support::server::Server;
-use crate::support::store::{Gate, TestStore};
+use crate::support::store::TestStore;
 use crate::support::wire::ServerError;
-use crate::support::{assert_promise, on_every_store, soak, wait};
+use crate::support::{assert_in_time, assert_promise, on_every_store, soak, wait};
 
 on_every_store!(
     a_waiter_is_shown_while_it_waits,
     stale_waiter_is_hidden,
     a_wait_ends_in_time,
-    a_signal_ends_a_wait_at_once,
+    timing_a_signal_ends_a_wait_at_once,
     waiters_outlive_a_holder_that_is_killed,
     killed_waiter_does_not_block_others,
 );
@@ -46,19 +45,10 @@ macro_rules! in_a_queue {
 
 in_a_queue!(
     waiters_are_served_in_order,
-    newcomer_queues_behind_waiters,
+    timing_newcomer_queues_behind_waiters,
     a_dead_waiters_row_costs_a_newcomer_no_time,
     a_waiter_whose_connection_is_cut_goes_on,
 );
-
-/// Starts a job that prints its pid and waits at the gate, and waits until it runs.
-#[track_caller]
-fn hold(store: &TestStore<'_>, options: &[&str], gate: &Gate) -> Running {
-    let job = format!("echo $$; {}", gate.wait());
-    let mut running = store.run("k").args(options).job(&job).start();
-    running.job();
-    running
-}
 
 /// Returns a run that waits without a limit.
 fn waiting(store: &TestStore<'_>) -> Dblock {
@@ -151,7 +141,10 @@ fn status(store: &TestStore<'_>) -> Value {
 fn long_wait_names_the_holder() {
     let store = TestStore::on_one_server();
     let gate = store.gate();
-    let holder = hold(&store, &["--note", "the holder"], &gate);
+    let holder = store
+        .run("k")
+        .args(["--note", "the holder"])
+        .hold(&gate.wait());
     // Without a terminal, the first message comes after 30 s.
     let long = || store.run("k").args(["--wait", "32s"]);
     let quiet = long().arg("--quiet").job("echo no").start();
@@ -179,11 +172,7 @@ fn non_ascii_key_has_a_queue() {
     let store = TestStore::on_one_server();
     let gate = store.gate();
     let key = "\u{1f37a}\u{ffff}\u{e9}";
-    let mut holder = store
-        .run(key)
-        .job(&format!("echo $$; {}", gate.wait()))
-        .start();
-    holder.job();
+    let holder = store.run(key).hold(&gate.wait());
     let next = store.run(key).args(["--wait", "60s"]).job("true").start();
     await_sleepers(&store, 1);
     gate.open();
@@ -194,7 +183,7 @@ fn non_ascii_key_has_a_queue() {
 
 fn a_waiter_is_shown_while_it_waits(store: &TestStore) {
     let gate = store.gate();
-    let holder = hold(store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     assert_eq!(status(store)[0]["waiters"], Value::Array(Vec::new()));
     let first = waiting(store).job("true").start();
     await_waiters(store, 1);
@@ -209,7 +198,7 @@ fn a_waiter_is_shown_while_it_waits(store: &TestStore) {
             (&row["host"], &row["user"])
         );
         let waited = waiter["waiting_ms"].as_u64().expect("a number");
-        assert!(waited < 20_000, "{row}");
+        assert_in_time!(waited < 20_000, "{row}");
     }
     assert_eq!(shown.len(), 2, "{row}");
     let table = store.dblock().args(["status", "k"]).run().code(0);
@@ -227,7 +216,7 @@ fn a_waiter_is_shown_while_it_waits(store: &TestStore) {
 /// A waiter that dies without deregistering expires after a while.
 fn stale_waiter_is_hidden(store: &TestStore) {
     let gate = store.gate();
-    let holder = hold(store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     let waiter = waiting(store).job("true").start();
     await_waiters(store, 1);
     store.query("UPDATE dblock_waiter SET seen = seen - 91000");
@@ -241,7 +230,7 @@ fn stale_waiter_is_hidden(store: &TestStore) {
 fn a_wait_ends_in_time(store: &TestStore) {
     const LENGTH: Duration = Duration::from_secs(3);
     let gate = store.gate();
-    let holder = hold(store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     let late = store.run("k").args(["--wait", "3"]).job("echo ran").run();
     let late = late
         .code(75)
@@ -259,9 +248,9 @@ fn a_wait_ends_in_time(store: &TestStore) {
     store.assert_free("k");
 }
 
-fn a_signal_ends_a_wait_at_once(store: &TestStore) {
+fn timing_a_signal_ends_a_wait_at_once(store: &TestStore) {
     let gate = store.gate();
-    let holder = hold(store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     for signal in [SIGTERM, SIGINT] {
         let waiter = waiting(store).job("echo ran").start();
         await_waiters(store, 1);
@@ -270,7 +259,7 @@ fn a_signal_ends_a_wait_at_once(store: &TestStore) {
         waiter.wait().signal(signal).stdout("").quiet();
         let took = begin.elapsed();
         // It takes tens of milliseconds; the sleep would take half a minute.
-        assert!(took < Duration::from_secs(3), "{took:?}");
+        assert_in_time!(took < Duration::from_secs(3), "{took:?}");
         await_waiters(store, 0);
     }
     assert_eq!(store.rows("k").len(), 1, "the holder is not touched");
@@ -289,7 +278,7 @@ fn waiter_cleans_up_after_an_unanswered_registration() {
     };
     let store = TestStore::on_one_server();
     let gate = store.gate();
-    let holder = hold(&store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     let proxy = MysqlProxy::start(Upstream::Server(store.database().server().port()));
     proxy.order(Stage::Show, Act::ErrorAfter(KILLED), Times::Always);
     let url = store.database().url_at(proxy.port());
@@ -317,7 +306,7 @@ fn refused_removal_of_a_waiter_is_retried() {
     let url = store.database().url_at(proxy.port());
     let wait = |ttl, job: &str| {
         let gate = store.gate();
-        let holder = hold(&store, &[], &gate);
+        let holder = store.run("k").hold(&gate.wait());
         let waiter = waiting(&store).env("DBLOCK_URL", &url);
         let waiter = waiter.args(["--ttl", ttl]).job(job).start();
         await_waiters(&store, 1);
@@ -355,7 +344,7 @@ fn refused_removal_of_a_waiter_is_retried() {
 fn signal_removes_the_waiter_from_the_server_queue() {
     let store = TestStore::on_one_server();
     let gate = store.gate();
-    let holder = hold(&store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     for signal in [SIGTERM, SIGINT] {
         let waiter = waiting(&store).job("echo ran").start();
         await_sleepers(&store, 1);
@@ -363,7 +352,7 @@ fn signal_removes_the_waiter_from_the_server_queue() {
         waiter.signal(signal);
         waiter.wait().signal(signal).stdout("").quiet();
         let took = begin.elapsed();
-        assert!(took < Duration::from_secs(3), "{took:?}");
+        assert_in_time!(took < Duration::from_secs(3), "{took:?}");
         wait::until("the waiter's connections to be gone", || {
             match traces(&store) {
                 [connections, _, waiters] if [&*connections, &*waiters] == ["1", "0"] => Ok(()),
@@ -379,7 +368,7 @@ fn signal_removes_the_waiter_from_the_server_queue() {
 
 fn waiters_outlive_a_holder_that_is_killed(store: &TestStore) {
     let gate = store.gate();
-    let holder = hold(store, &["--ttl", "3s"], &gate);
+    let holder = store.run("k").args(["--ttl", "3s"]).hold(&gate.wait());
     let token = store.row("k").token;
     let waiters: Vec<_> = (1..=3)
         .map(|count| {
@@ -403,7 +392,7 @@ fn waiters_outlive_a_holder_that_is_killed(store: &TestStore) {
 
 fn killed_waiter_does_not_block_others(store: &TestStore) {
     let gate = store.gate();
-    let holder = hold(store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     let first = waiting(store).job("echo ran").start();
     await_waiters(store, 1);
     let second = waiting(store).job("echo ran").start();
@@ -415,7 +404,7 @@ fn killed_waiter_does_not_block_others(store: &TestStore) {
     let begin = Instant::now();
     second.wait().code(0).quiet().stdout("ran\n");
     let took = begin.elapsed();
-    assert!(took < Duration::from_secs(10), "{took:?}");
+    assert_in_time!(took < Duration::from_secs(10), "{took:?}");
     store.assert_free("k");
     // The dead waiter's row stays until it expires.
     assert_eq!(waiters(store), 1);
@@ -424,7 +413,7 @@ fn killed_waiter_does_not_block_others(store: &TestStore) {
 fn waiters_are_served_in_order(store: &TestStore<'_>) {
     const WAITERS: usize = 6;
     let (gate, order) = (store.gate(), store.file("order"));
-    let holder = hold(store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     let waiters: Vec<_> = (1..=WAITERS)
         .map(|number| {
             let job = format!("echo {number} >> '{}'", order.display());
@@ -445,11 +434,11 @@ fn waiters_are_served_in_order(store: &TestStore<'_>) {
 
 /// A first attempt between a release and the first waiter's attempt would leave the waiter with the
 /// queue lock and the holder without it.
-fn newcomer_queues_behind_waiters(store: &TestStore<'_>) {
+fn timing_newcomer_queues_behind_waiters(store: &TestStore<'_>) {
     const WAITERS: usize = 4;
     const NEWCOMERS: usize = 24;
     let (gate, order) = (store.gate(), store.file("order"));
-    let holder = hold(store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     let job = |who: &str| format!("echo {who} >> '{}'; sleep 0.05", order.display());
     let start = |who: &str| waiting(store).arg("--quiet").job(&job(who)).start();
     let mut calls: Vec<_> = (1..=WAITERS)
@@ -480,7 +469,7 @@ fn newcomer_queues_behind_waiters(store: &TestStore<'_>) {
 /// A killed waiter's row stays until it expires.
 fn a_dead_waiters_row_costs_a_newcomer_no_time(store: &TestStore<'_>) {
     let gate = store.gate();
-    let holder = hold(store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     let dead = waiting(store).job("echo ran").start();
     await_sleepers(store, 1);
     dead.signal(SIGKILL);
@@ -493,16 +482,16 @@ fn a_dead_waiters_row_costs_a_newcomer_no_time(store: &TestStore<'_>) {
     let report = patient.arg("true").run().code(0).json();
     let waited = report["waited_ms"].as_u64().expect("a time");
     // A waiter behind others sleeps for at least a second.
-    assert!(waited < 900, "{report}");
+    assert_in_time!(waited < 900, "{report}");
 }
 
 /// A small server keeps half of its connections for other clients.
 #[test]
-fn waiters_leave_connections_free_on_a_small_server() {
+fn timing_waiters_leave_connections_free_on_a_small_server() {
     let server = Server::start_with(&["--max-connections=20"]);
     let store = TestStore::on(&server);
     let gate = store.gate();
-    let holder = hold(&store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     let calls: Vec<_> = (0..30)
         .map(|_| waiting(&store).arg("--quiet").job("true").start())
         .collect();
@@ -549,7 +538,7 @@ fn waiters_leave_connections_free_on_a_small_server() {
 fn a_waiter_whose_connection_is_cut_goes_on(store: &TestStore<'_>) {
     let (url, proxy) = store.proxy();
     let gate = store.gate();
-    let holder = hold(store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     let waiter = waiting(store).env("DBLOCK_URL", url);
     let waiter = waiter.job("echo ran").start();
     await_sleepers(store, 1);
@@ -570,7 +559,7 @@ fn a_waiter_outlives_a_restart_of_the_server() {
     let server = Server::start();
     let store = TestStore::on(&server);
     let gate = store.gate();
-    let holder = hold(&store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     let waiter = waiting(&store).job("echo ran").start();
     await_sleepers(&store, 1);
     server.kill();
@@ -591,7 +580,7 @@ fn polling_waiter_does_not_use_the_server_queue() {
     let asked = |store: &TestStore<'_>, how: &str| -> usize {
         server.execute("TRUNCATE mysql.general_log");
         let gate = store.gate();
-        let holder = hold(store, &["--wake", how], &gate);
+        let holder = store.run("k").args(["--wake", how]).hold(&gate.wait());
         let waiter = waiting(store).args(["--wake", how]).job("echo ran").start();
         await_waiters(store, 1);
         if how == "auto" {
@@ -624,7 +613,7 @@ fn account_without_the_waiter_table_can_wait() {
     ));
     server.execute(&format!("GRANT SELECT ON {name}.dblock_meta TO {user}@'%'"));
     let gate = store.gate();
-    let holder = hold(&store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     let waiter = waiting(&store).job("echo ran").start();
     await_sleepers(&store, 1);
     assert_eq!(status(&store)[0]["waiters"], Value::Array(Vec::new()));
@@ -640,7 +629,7 @@ fn account_without_the_waiter_table_can_wait() {
 fn a_job_is_orphaned_if_its_shell_exits_during_the_wait() {
     let store = TestStore::embedded();
     let (gate, logout) = (store.gate(), store.gate());
-    let holder = hold(&store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     let job = "until [ $(cut -d ' ' -f 6 /proc/$PPID/stat) = $PPID ]; do sleep 0.05; done";
     let run = r#"dblock run --key k --wait --timeout 5s --report "$REPORT" -- sh -c "$JOB""#;
     // The pause forces a wait, however fast the test is.

@@ -18,10 +18,9 @@ const NOT_HELD: u16 = 1242;
 #[track_caller]
 fn holder(store: &TestStore, ttl: &str, gate: &str) -> (Running, u64, String) {
     let job = format!("echo $DBLOCK_TOKEN; dblock check --print-sql; {gate}");
-    let mut running = store.run("k").args(["--ttl", ttl]).job(&job).start();
-    let mut lines = running.lines(2);
-    let sql = lines.remove(1);
-    let token = lines[0].parse().expect("a token");
+    let mut running = store.run("k").args(["--ttl", ttl]).hold(&job);
+    let token = running.first_line_of_script().parse().expect("a token");
+    let sql = running.lines(3).remove(2);
     (running, token, sql)
 }
 
@@ -57,7 +56,7 @@ fn write(connection: &mut Conn, token: u64, amount: i32) -> u64 {
 }
 
 #[test]
-fn stale_write_finds_a_larger_token() {
+fn timing_stale_write_finds_a_larger_token() {
     let store = TestStore::on_server();
     let mut connection = table(&store);
     let (stale, old, _) = holder(&store, "2s", "sleep 60");
@@ -156,7 +155,7 @@ fn the_statement_holds_in_every_mode_and_fails_without_the_lease() {
 }
 
 #[test]
-fn nobody_takes_over_between_the_statement_and_the_commit() {
+fn timing_nobody_takes_over_between_the_statement_and_the_commit() {
     let store = TestStore::on_one_server();
     let mut connection = table(&store);
     let (stale, _, sql) = holder(&store, "2s", "sleep 60");
@@ -231,7 +230,7 @@ fn renewals_wait_for_the_row_only_behind_the_statement() {
 }
 
 #[test]
-fn a_fence_delays_a_successor_in_another_slot() {
+fn timing_a_fence_delays_a_successor_in_another_slot() {
     let kinds = [["--shared", "--slots=1"], ["--slots=50", "--slots=1"]];
     for [first, second] in kinds.into_iter().flat_map(|[a, b]| [[a, b], [b, a]]) {
         let store = TestStore::on_one_server();

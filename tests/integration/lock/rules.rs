@@ -12,20 +12,20 @@ use crate::support::proxy::Proxy;
 use crate::support::running::Running;
 use crate::support::server::Server;
 use crate::support::store::{Gate, TestStore};
-use crate::support::{assert_promise, on_every_store, on_one_store, wait};
+use crate::support::{assert_in_time, assert_promise, on_every_store, on_one_store, wait};
 
 on_every_store!(
     as_many_jobs_as_there_are_slots,
     another_number_of_slots_is_refused,
     slot_by_excludes_only_the_same_slot,
-    at_least_keeps_the_key_closed,
+    timing_at_least_keeps_the_key_closed,
     a_job_that_has_succeeded_is_skipped,
     a_success_is_cleared_by_force_release,
     terms_hold_for_what_is_held_by_hand,
-    crash_closes_the_key_for_the_lock_delay,
-    loss_closes_the_key_for_the_lock_delay,
+    timing_crash_closes_the_key_for_the_lock_delay,
+    timing_loss_closes_the_key_for_the_lock_delay,
     clean_end_has_no_lock_delay,
-    a_blocked_key_is_busy_and_its_holder_goes_on,
+    timing_a_blocked_key_is_busy_and_its_holder_goes_on,
     a_waiting_run_starts_after_unblock,
     a_block_ends_by_itself,
     a_block_is_shown,
@@ -42,14 +42,13 @@ on_one_store!(
 /// Longer than any test.
 const AN_HOUR: &str = "1h";
 
-/// Starts a job that prints its slot and waits at the gate, and waits until it
-/// runs; returns it and the slot.
+/// Holds a slot of `k` until the gate opens, and returns the holder and the slot.
 #[track_caller]
-fn hold(store: &TestStore<'_>, options: &[&str], gate: &Gate) -> (Running, String) {
-    let job = format!("echo $DBLOCK_SLOT; {}", gate.wait());
-    let mut running = store.run("k").args(options).job(&job).start();
-    let slot = running.lines(1).remove(0);
-    (running, slot)
+fn take_a_slot(store: &TestStore<'_>, options: &[&str], gate: &Gate) -> (Running, String) {
+    let run = store.run("k").args(options);
+    let mut holder = run.hold(&format!("echo $DBLOCK_SLOT; {}", gate.wait()));
+    let slot = holder.first_line_of_script();
+    (holder, slot)
 }
 
 /// Returns what `status --json` says of the key.
@@ -94,7 +93,8 @@ fn granted_at(store: &TestStore<'_>) -> i64 {
 fn as_many_jobs_as_there_are_slots(store: &TestStore) {
     const SLOTS: [&str; 2] = ["--slots", "3"];
     let gate = store.gate();
-    let mut held: Vec<(Running, String)> = (0..3).map(|_| hold(store, &SLOTS, &gate)).collect();
+    let mut held: Vec<(Running, String)> =
+        (0..3).map(|_| take_a_slot(store, &SLOTS, &gate)).collect();
     let mut slots: Vec<&str> = held.iter().map(|(_, slot)| slot.as_str()).collect();
     slots.sort_unstable();
     assert_eq!(slots, ["0", "1", "2"]);
@@ -139,7 +139,7 @@ fn another_number_of_slots_is_refused(store: &TestStore) {
     let mut held = Vec::new();
     // One slot is free at first, then none.
     for _ in 0..2 {
-        held.push(hold(store, &["--slots", "2"], &gate).0);
+        held.push(store.run("k").args(["--slots", "2"]).hold(&gate.wait()));
         // It may or may not be the same slot.
         for (number, waiting) in [("1", "--no-wait"), ("3", "--no-wait"), ("1", "--wait")] {
             for _ in 0..2 {
@@ -200,9 +200,9 @@ const VALUES: [(&str, &str); 2] = [("a", "2"), ("b", "1")];
 fn slot_by_excludes_only_the_same_slot(store: &TestStore) {
     let by = |value: &'static str| ["--slots", "5", "--slot-by", value];
     let gate = store.gate();
-    let (first, slot) = hold(store, &by(VALUES[0].0), &gate);
+    let (first, slot) = take_a_slot(store, &by(VALUES[0].0), &gate);
     assert_eq!(slot, VALUES[0].1);
-    let (second, slot) = hold(store, &by(VALUES[1].0), &gate);
+    let (second, slot) = take_a_slot(store, &by(VALUES[1].0), &gate);
     assert_eq!(slot, VALUES[1].1);
     for (holder, value) in [(&first, VALUES[0].0), (&second, VALUES[1].0)] {
         let again = store.run("k").args(by(value)).job("echo ran").run();
@@ -237,7 +237,7 @@ fn slot_by_excludes_only_the_same_slot(store: &TestStore) {
 
 // Times for which the key stays closed.
 
-fn at_least_keeps_the_key_closed(store: &TestStore) {
+fn timing_at_least_keeps_the_key_closed(store: &TestStore) {
     const LENGTH: Duration = Duration::from_secs(4);
     let processes = MarkedProcesses::new();
     let run = processes
@@ -271,7 +271,7 @@ fn at_least_keeps_the_key_closed(store: &TestStore) {
     let took = begin.elapsed();
     assert!(took >= LENGTH, "{took:?}");
     // A waiter that slept through its whole backoff would come later.
-    assert!(took < LENGTH + Duration::from_secs(10), "{took:?}");
+    assert_in_time!(took < LENGTH + Duration::from_secs(10), "{took:?}");
     store.assert_free("k");
 }
 
@@ -408,7 +408,10 @@ fn terms_hold_for_what_is_held_by_hand(store: &TestStore) {
 #[track_caller]
 fn granted_not_before(store: &TestStore<'_>, moment: i64) {
     let gate = store.gate();
-    let (running, _) = hold(store, &["--wait", "20s", "--ttl", "30s"], &gate);
+    let running = store
+        .run("k")
+        .args(["--wait", "20s", "--ttl", "30s"])
+        .hold(&gate.wait());
     let granted = granted_at(store);
     assert!(granted >= moment, "{} ms early", moment - granted);
     gate.open();
@@ -430,12 +433,11 @@ fn assert_shut(store: &TestStore<'_>) {
     busy.one_line(&["\"k\"", "closed"]);
 }
 
-fn crash_closes_the_key_for_the_lock_delay(store: &TestStore) {
+fn timing_crash_closes_the_key_for_the_lock_delay(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let run = processes.mark(store.run("k"));
     let run = run.args(["--ttl", "2s", "--lock-delay", "3s"]);
-    let mut running = run.job("echo $$; exec sleep 30").start();
-    running.job();
+    let running = run.hold("exec sleep 30");
     processes.guard(running.pid());
     // Killing one process may end another.
     for own in processes.own() {
@@ -449,12 +451,11 @@ fn crash_closes_the_key_for_the_lock_delay(store: &TestStore) {
 }
 
 /// dblock sleeps through its lease, and the guard kills the job in time.
-fn loss_closes_the_key_for_the_lock_delay(store: &TestStore) {
+fn timing_loss_closes_the_key_for_the_lock_delay(store: &TestStore) {
     let processes = MarkedProcesses::new();
     let run = processes.mark(store.run("k"));
     let run = run.args(["--ttl", "2s", "--lock-delay", "4s"]);
-    let mut running = run.job("echo $$; exec sleep 30").start();
-    running.job();
+    let running = run.hold("exec sleep 30");
     running.signal(SIGSTOP);
     running.process().wait_until_stopped();
     let row = store.row("k");
@@ -470,7 +471,7 @@ fn loss_closes_the_key_for_the_lock_delay(store: &TestStore) {
 
 /// The network stays cut: dblock's lease times out, and it cannot touch the row.
 #[test]
-fn network_cut_closes_the_key_for_the_lock_delay() {
+fn timing_network_cut_closes_the_key_for_the_lock_delay() {
     let store = TestStore::on_server();
     let proxy = Proxy::start(store.database().server().port());
     let url = store.database().url_at(proxy.port());
@@ -495,8 +496,7 @@ fn clean_end_has_no_lock_delay(store: &TestStore) {
         store.assert_free("k");
     }
     let run = store.run("k").args(["--lock-delay", AN_HOUR]);
-    let mut running = run.job("echo $$; exec sleep 30").start();
-    running.job();
+    let running = run.hold("exec sleep 30");
     running.signal(SIGTERM);
     running.wait().fails();
     store.assert_free("k");
@@ -512,9 +512,9 @@ fn unblock(store: &TestStore<'_>) -> Dblock {
     store.dblock().args(["unblock", "k", "--quiet"])
 }
 
-fn a_blocked_key_is_busy_and_its_holder_goes_on(store: &TestStore) {
+fn timing_a_blocked_key_is_busy_and_its_holder_goes_on(store: &TestStore) {
     let gate = store.gate();
-    let (holder, _) = hold(store, &["--ttl", "2s"], &gate);
+    let holder = store.run("k").args(["--ttl", "2s"]).hold(&gate.wait());
     block(store, &["--reason", "new disks"])
         .run()
         .code(0)
@@ -585,7 +585,7 @@ fn a_block_ends_by_itself(store: &TestStore) {
     waiting.code(0).quiet().stdout("ran\n");
     let took = begin.elapsed();
     assert!(took >= LENGTH, "{took:?}");
-    assert!(took < LENGTH + Duration::from_secs(10), "{took:?}");
+    assert_in_time!(took < LENGTH + Duration::from_secs(10), "{took:?}");
     unblock(store).run().code(77);
     store.assert_free("k");
 }

@@ -8,7 +8,8 @@ use nix::sys::signal::Signal;
 use super::{Host, recipe};
 use crate::support::dblock::{Dblock, PROGRAM};
 use crate::support::process::Process;
-use crate::support::{PASSWORD, users, wait};
+use crate::support::skip::skipped;
+use crate::support::{PASSWORD, wait};
 
 /// Returns the command of the step that calls `dblock run`.
 fn step(pipeline: &str) -> &str {
@@ -79,7 +80,7 @@ impl Job {
     /// Returns `None` on a machine without Node.js.
     fn new() -> Option<Self> {
         if Command::new("/usr/bin/node").arg("-v").output().is_err() {
-            users::skipped("the GitHub action needs /usr/bin/node");
+            skipped("the GitHub action needs /usr/bin/node");
             return None;
         }
         let host = Host::new(&[]);

@@ -60,7 +60,7 @@ macro_rules! contract {
         mod $store {
             $($more! { $when, $setup })?
             tests! { $when, $setup::ready:
-                one_of_many_threads_holds_at_a_time,
+                timing_one_of_many_threads_holds_at_a_time,
                 one_of_many_threads_takes_over,
                 busy_shows_the_holder,
                 duplicate_attempt_gets_one_lease,

@@ -29,12 +29,12 @@ fn round_trips(store: &TestStore<'_>, key: &str) -> usize {
 }
 
 #[test]
-fn a_scheduled_run_takes_eight_round_trips_on_mariadb() {
+fn timing_a_scheduled_run_takes_eight_round_trips_on_mariadb() {
     assert_eq!(round_trips(&TestStore::on_server(), "k"), 8);
 }
 
 #[test]
-fn a_scheduled_run_takes_ten_round_trips_on_postgres() {
+fn timing_a_scheduled_run_takes_ten_round_trips_on_postgres() {
     // One release in sixteen also looks for old history.
     let store = TestStore::postgres();
     let counts = (0..6).map(|number| round_trips(&store, &format!("job-{number}")));
@@ -154,10 +154,7 @@ fn watching_reads_no_old_skip_counters_on_mariadb() {
     let server = Server::start();
     let store = TestStore::on(&server);
     let gate = store.gate();
-    let mut holder = hourly(&store, "k")
-        .job(&format!("echo $$; {}", gate.wait()))
-        .start();
-    holder.job();
+    let holder = hourly(&store, "k").hold(&gate.wait());
     store.run("k").job("true").run().code(75);
     store.query(
         "INSERT INTO dblock_skip (lock_key, hour_at, cause, token, skips, in_a_row, last_at) \

@@ -12,7 +12,7 @@ use crate::support::etcd::{Etcd, ROOT, START, encoded};
 use crate::support::ports::free_port;
 use crate::support::running::Running;
 use crate::support::turns::{assert_stops_with, dblock, hold, hold_with_ttl, let_go, run, stress};
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, cleanup, soak, wait};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_in_time, cleanup, soak, wait};
 
 /// The key that exists for as long as the slot's lease.
 const LIVE: &str = "dblock/k\0live:0";
@@ -58,7 +58,7 @@ fn a_wait_longer_than_the_ttl_ends_with_a_full_lease() {
     let lease = server.ask("lease/timetolive", &json!({"ID": lease}));
     let left = |field: &str| lease[field].as_str().and_then(|text| text.parse().ok());
     assert_eq!(left("grantedTTL"), Some(4), "{lease}");
-    assert!(left("TTL") >= Some(2), "{lease}");
+    assert_in_time!(left("TTL") >= Some(2), "{lease}");
     waiter.wait().code(0);
 }
 
@@ -109,7 +109,7 @@ fn many_expired_slots_are_removed() {
 }
 
 #[test]
-fn job_ends_before_its_lease_if_the_server_hangs() {
+fn timing_job_ends_before_its_lease_if_the_server_hangs() {
     let server = Etcd::start(&[]);
     assert_stops_with(&server, &server.url());
 }

@@ -21,8 +21,8 @@ use crate::support::process::Process;
 use crate::support::proxy::Proxy;
 use crate::support::running::Running;
 use crate::support::server::{Server, query_on};
+use crate::support::skip::skipped;
 use crate::support::store::{THIEF, TestStore};
-use crate::support::users::skipped;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_promise, wait};
 
 /// A server that only an administrator may write to.
@@ -385,7 +385,7 @@ fn a_row_is_released_through_the_second_host_when_the_first_falls_silent() {
 }
 
 #[test]
-fn the_job_is_dead_before_the_lease_ends_when_every_host_dies() {
+fn timing_the_job_is_dead_before_the_lease_ends_when_every_host_dies() {
     let store = TestStore::on_server();
     let port = store.database().server().port();
     let ways = [Proxy::start(port), Proxy::start(port)];

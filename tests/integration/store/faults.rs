@@ -4,7 +4,6 @@
 //! `faults/matrix.md`, which `BLESS=1 tests/run faults` regenerates.
 
 use std::env;
-use std::fmt::Write as _;
 use std::fs;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
@@ -20,7 +19,7 @@ use crate::support::mysql_proxy::{Act, MysqlProxy, Stage, Times, Upstream};
 use crate::support::running::Running;
 use crate::support::store::TestStore;
 use crate::support::wire::ServerError;
-use crate::support::{jobs, outcome, wait};
+use crate::support::{assert_in_time, jobs, outcome, wait};
 
 mod document;
 mod table;
@@ -41,7 +40,7 @@ const WAIT: Duration = Duration::from_secs(8);
 const SLACK: Duration = Duration::from_secs(3);
 
 /// How many cells run at once. They mostly wait.
-const AT_A_TIME: usize = 20;
+const AT_A_TIME: usize = 16;
 
 /// The job's status if it runs to completion.
 const STATUS: i32 = 7;
@@ -408,11 +407,13 @@ fn assert_told(said: &str, end: &End, times: Times, facts: &str) {
     }
 }
 
-/// Returns whether the duration matches the table.
-fn is_in_time(seen: &Seen) -> bool {
+/// Checks the end and the duration against the table.
+fn assert_as_the_table_says(cell: &Cell, seen: &Seen) {
+    let Seen { end, took, facts } = seen;
+    assert_eq!(*end, cell.end, "after {took:?}: {facts}");
     let call = TTL * 3 / 10;
     let last_word = Duration::from_secs(1);
-    let (least, most) = match seen.end.when {
+    let (least, most) = match end.when {
         When::AtOnce => (Duration::ZERO, Duration::ZERO),
         When::OneCall => (call, call),
         When::LastWord => (Duration::ZERO, 2 * last_word),
@@ -424,7 +425,11 @@ fn is_in_time(seen: &Seen) -> bool {
     };
     // A timer tick, plus the job's own overrun.
     let early = Duration::from_millis(100);
-    seen.took + early >= least && seen.took <= most + SLACK
+    assert!(
+        *took + early >= least,
+        "ended after {took:?} already: {facts}"
+    );
+    assert_in_time!(*took <= most + SLACK, "took {took:?}: {facts}");
 }
 
 #[test]
@@ -446,11 +451,11 @@ fn the_document_says_what_the_table_says() {
 }
 
 #[test]
-fn each_fault_ends_as_the_table_says() {
+fn alone_each_fault_ends_as_the_table_says() {
     let store = TestStore::on_server();
     let cells = cells();
     let next = AtomicUsize::new(0);
-    let wrong = Mutex::new(Vec::new());
+    let failure = Mutex::new(None);
     thread::scope(|scope| {
         for _ in 0..AT_A_TIME {
             scope.spawn(|| {
@@ -458,30 +463,28 @@ fn each_fault_ends_as_the_table_says() {
                     let number = next.fetch_add(1, Ordering::Relaxed);
                     let Some(cell) = cells.get(number) else { break };
                     let key = format!("fault-{number}");
-                    // One that fails badly must not hide the others.
-                    let seen = panic::catch_unwind(AssertUnwindSafe(|| happen(&store, &key, cell)));
-                    let saw = match seen {
-                        Ok(seen) if seen.end == cell.end && is_in_time(&seen) => continue,
-                        Ok(seen) => {
-                            let Seen { end, took, facts } = seen;
-                            format!("saw {end:?} after {took:?}: {facts}")
-                        }
-                        Err(_) => "failed as is said above".to_owned(),
-                    };
-                    wrong.lock().expect("no panic").push((*cell, saw));
+                    let check = || assert_as_the_table_says(cell, &happen(&store, &key, cell));
+                    // One that fails must not hide the others.
+                    if let Err(payload) = panic::catch_unwind(AssertUnwindSafe(check)) {
+                        name_the_failed(cell);
+                        *failure.lock().expect("no panic") = Some(payload);
+                    }
                 }
             });
         }
     });
-    let mut report = String::new();
-    for (cell, saw) in wrong.into_inner().expect("no panic") {
-        let Cell { phase, fault, end } = cell;
-        let (what, times) = (fault.what, fault.times);
-        write!(
-            report,
-            "\n{phase:?}: {what} ({times:?})\nexpected {end:?}\n{saw}\n"
-        )
-        .expect("a string takes everything");
+    // Each cell has reported its failure. A new message would hide from `tests/run` that they were
+    // all timeouts.
+    if let Some(payload) = failure.into_inner().expect("no panic") {
+        panic::resume_unwind(payload);
     }
-    assert!(report.is_empty(), "{report}");
+}
+
+#[expect(
+    clippy::print_stdout,
+    reason = "the test harness shows it with the failure"
+)]
+fn name_the_failed(cell: &Cell) {
+    let Cell { phase, fault, .. } = cell;
+    println!("failed: {phase:?}: {} ({:?})", fault.what, fault.times);
 }

@@ -18,7 +18,7 @@ use crate::support::proxy::Proxy;
 use crate::support::running::Running;
 use crate::support::server::{SLOW, Server, query_on};
 use crate::support::store::{Gate, TestStore};
-use crate::support::{PASSWORD_VARIABLE, assert_promise, wait};
+use crate::support::{PASSWORD_VARIABLE, assert_in_time, assert_promise, wait};
 
 /// What a busy machine may add to a documented time.
 fn generous(limit: Duration) -> Duration {
@@ -402,12 +402,14 @@ fn all_commands_under(blocker: fn(&TestStore<'_>) -> Blocker, effect: &Effect) {
                 } else {
                     call
                 };
-                let output = call.run().took_at_most(generous(limit));
+                let output = call.run();
+                let took = output.took;
                 if goes_on {
                     output.code(0).quiet();
                 } else {
                     output.code(69).stdout("").one_line(&["Lock wait timeout"]);
                 }
+                assert_in_time!(took <= generous(limit), "{took:?}");
             });
         }
     });

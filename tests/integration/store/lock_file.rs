@@ -9,9 +9,8 @@ use nix::unistd::geteuid;
 
 use crate::support::dblock::Dblock;
 use crate::support::outcome::status;
-use crate::support::running::Running;
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
-use crate::support::users::skipped;
 use crate::support::wait;
 
 /// Returns a script with its own mount and time namespaces; its arguments follow, from `$0` on.
@@ -26,14 +25,6 @@ fn in_namespaces(store: &TestStore<'_>, options: &str, script: &str) -> Result<D
         0 => Ok(store.shell(&unshare).args(["sh", script])),
         _ => Err(format!("no namespaces: {}", tried.stderr)),
     }
-}
-
-/// Returns a run that holds the key `k` until the gate is opened.
-fn hold(store: &TestStore<'_>, gate: &str, options: &[&str]) -> Running {
-    let run = store.run("k").args(options);
-    let mut running = run.job(&format!("echo $$; {gate}")).start();
-    running.job();
-    running
 }
 
 fn mode(path: &Path) -> u32 {
@@ -112,7 +103,7 @@ fn other_boot_id_alone_does_not_count_as_a_reboot() {
     };
     let run = ["run", "--key", "k", "--", "true"];
     let gate = store.gate();
-    let holder = hold(&store, &gate.wait(), &["--ttl", "30s"]);
+    let holder = store.run("k").args(["--ttl", "30s"]).hold(&gate.wait());
     match elsewhere(&run) {
         Ok(output) => output.code(75).one_line(&["has been held for"]),
         Err(why) => return skipped(&why),
@@ -134,7 +125,10 @@ fn other_boot_id_alone_does_not_count_as_a_reboot() {
     elsewhere(&["release", "--key", "k", "--owner", owner.text().trim()]).code(0);
     store.assert_free("k");
 
-    let holder = hold(&store, &store.gate().wait(), &["--ttl", "4s"]);
+    let holder = store
+        .run("k")
+        .args(["--ttl", "4s"])
+        .hold(&store.gate().wait());
     elsewhere(&["force-release", "--yes", "k"]).code(0);
     holder.wait().code(76);
 }
@@ -143,7 +137,7 @@ fn other_boot_id_alone_does_not_count_as_a_reboot() {
 fn time_namespace_does_not_expire_leases() {
     let store = TestStore::embedded();
     let gate = store.gate();
-    let holder = hold(&store, &gate.wait(), &["--ttl", "30s"]);
+    let holder = store.run("k").args(["--ttl", "30s"]).hold(&gate.wait());
     for shift in ["100000", "-1"] {
         let options = format!("--time --boottime {shift} --fork");
         match in_namespaces(&store, &options, "exec dblock run --key k -- true") {
@@ -159,7 +153,7 @@ fn time_namespace_does_not_expire_leases() {
 fn it_is_refused_without_its_folder() {
     let store = TestStore::embedded();
     let gate = store.gate();
-    let holder = hold(&store, &gate.wait(), &["--ttl", "30s"]);
+    let holder = store.run("k").args(["--ttl", "30s"]).hold(&gate.wait());
     let script = "mkdir \"$1\" && touch \"$1/locks.db\" && mount --bind \"$0\" \"$1/locks.db\" && \
                   exec dblock run --url \"sqlite:$1/locks.db\" --key k -- true";
     let run = match in_namespaces(&store, "--mount", script) {
@@ -175,7 +169,7 @@ fn it_is_refused_without_its_folder() {
 fn a_link_to_it_is_the_same_lock() {
     let store = TestStore::embedded();
     let gate = store.gate();
-    let holder = hold(&store, &gate.wait(), &["--ttl", "30s"]);
+    let holder = store.run("k").args(["--ttl", "30s"]).hold(&gate.wait());
     let link = store.file("link.db");
     symlink(store.file("locks.db"), &link).expect("a link");
     let url = format!("sqlite:{}", link.display());
@@ -198,7 +192,7 @@ fn delete(store: &TestStore<'_>) {
 fn holder_restores_its_lease_in_a_deleted_file() {
     let store = TestStore::embedded();
     let gate = store.gate();
-    let holder = hold(&store, &gate.wait(), &["--ttl", "6s"]);
+    let holder = store.run("k").args(["--ttl", "6s"]).hold(&gate.wait());
     let before = store.row("k");
     delete(&store);
     wait::until("the lock to be there again", || {
@@ -217,11 +211,14 @@ fn holder_restores_its_lease_in_a_deleted_file() {
 #[test]
 fn a_holder_stops_if_it_is_deleted_and_the_key_is_granted_again() {
     let store = TestStore::embedded();
-    let first = hold(&store, &store.gate().wait(), &["--ttl", "20s"]);
+    let first = store
+        .run("k")
+        .args(["--ttl", "20s"])
+        .hold(&store.gate().wait());
     delete(&store);
     // Before the first one renews its lease, which is after a third of it.
     let gate = store.gate();
-    let second = hold(&store, &gate.wait(), &["--ttl", "30s"]);
+    let second = store.run("k").args(["--ttl", "30s"]).hold(&gate.wait());
     first.wait().code(76).one_line(&["\"k\" was lost"]);
     gate.open();
     second.wait().code(0).quiet();
@@ -229,7 +226,7 @@ fn a_holder_stops_if_it_is_deleted_and_the_key_is_granted_again() {
 }
 
 #[test]
-fn a_full_disk_ends_no_job() {
+fn timing_a_full_disk_ends_no_job() {
     let store = TestStore::embedded();
     let script = r#"
         mount -t tmpfs -o size=8m none "$0" && cd "$0" || exit 99
@@ -292,7 +289,10 @@ fn a_paused_writer_is_named() {
     const WRITER: &str = r#"$| = 1; open F, "+<", shift or die; $lock = pack "s s x4 q q x8", 1, 0, 120, 1;
         1 until fcntl F, 6, $lock; print "$$\n"; kill STOP => $$"#;
     let store = TestStore::embedded();
-    let _holder = hold(&store, &store.gate().wait(), &["--ttl", "10m"]);
+    let _holder = store
+        .run("k")
+        .args(["--ttl", "10m"])
+        .hold(&store.gate().wait());
     let writer = store.shell("exec perl -e \"$0\" \"$1\"").arg(WRITER);
     let mut writer = writer.arg(store.file("locks.db-shm")).start();
     let paused = writer.job();

@@ -285,7 +285,7 @@ fn a_lease_that_no_replica_confirms_is_not_used() {
 }
 
 #[test]
-fn job_ends_before_its_lease_if_the_server_hangs() {
+fn timing_job_ends_before_its_lease_if_the_server_hangs() {
     let server = Redis::start(&[]);
     assert_stops_with(&server, &server.url(0));
 }
@@ -540,7 +540,7 @@ fn doctor_warns_that_one_server_without_appendonly_forgets_marks() {
 }
 
 #[test]
-fn job_runs_with_a_majority_and_stops_without() {
+fn timing_job_runs_with_a_majority_and_stops_without() {
     let (servers, url) = independent(3);
     let files = cleanup::directory();
     servers[0].kill();

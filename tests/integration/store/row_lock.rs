@@ -12,7 +12,6 @@ use nix::sys::signal::Signal::SIGTERM;
 use crate::store::contract::request;
 use crate::support::database::Database;
 use crate::support::dblock::Dblock;
-use crate::support::running::Running;
 use crate::support::server::Server;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE, turns, wait};
 
@@ -28,12 +27,6 @@ fn run_for(key: &str, database: &Database<'_>, ttl: &str) -> Dblock {
     let dblock = Dblock::unconfigured().env("DBLOCK_URL", url(database));
     let dblock = dblock.env(PASSWORD_VARIABLE, PASSWORD);
     dblock.args(["run", "--key", key, "--ttl", ttl])
-}
-
-fn hold(database: &Database<'_>, ttl: &str) -> Running {
-    let mut holder = run(database, ttl).job("echo $$; exec sleep 60").start();
-    holder.job();
-    holder
 }
 
 /// Returns the number of the connection that has the lock. Hosts of all versions have to
@@ -54,7 +47,7 @@ fn pass_an_hour(database: &Database<'_>) {
 #[test]
 fn a_clock_that_is_set_forward_gives_no_lock_away() {
     let database = Database::new(Server::alone());
-    let holder = hold(&database, "60s");
+    let holder = run(&database, "60s").hold("exec sleep 60");
     pass_an_hour(&database);
     let busy = run(&database, "60s").job("echo two").run();
     busy.code(75).stdout("");
@@ -70,8 +63,7 @@ fn a_clock_jump_and_gc_let_no_holder_of_the_other_kind_in() {
     for [first, second] in kinds.into_iter().flat_map(|[a, b]| [[a, b], [b, a]]) {
         let database = Database::new(Server::alone());
         let run = |kind| run(&database, "10m").arg(kind);
-        let mut holder = run(first).job("echo $$; exec sleep 60").start();
-        holder.job();
+        let holder = run(first).hold("exec sleep 60");
         pass_an_hour(&database);
         run(second).job("echo two").run().code(75).stdout("");
         turns::dblock(&url(&database)).arg("gc").run().code(0);
@@ -92,7 +84,7 @@ fn it_works_on_a_server_that_refuses_large_joins() {
 #[test]
 fn a_broken_row_lock_leaves_the_lease_and_is_taken_again() {
     let database = Database::new(Server::alone());
-    let holder = hold(&database, "3s");
+    let holder = run(&database, "3s").hold("exec sleep 60");
     let first = locker(&database).expect("somebody has the lock");
     database.query(&format!("KILL {first}"));
     let busy = run(&database, "3s").job("echo two").run();
@@ -143,9 +135,7 @@ fn each_slot_and_each_database_has_its_own_lock() {
     let [one, other] = [(); 2].map(|()| Database::new(Server::alone()));
     let _holders = [&one, &one, &other].map(|database| {
         let call = run(database, "60s").args(["--slots", "2"]);
-        let mut holder = call.job("echo $$; exec sleep 60").start();
-        holder.job();
-        holder
+        call.hold("exec sleep 60")
     });
     pass_an_hour(&one);
     let third = run(&one, "60s").args(["--slots", "2"]);
@@ -156,7 +146,7 @@ fn each_slot_and_each_database_has_its_own_lock() {
 #[test]
 fn a_dump_does_not_wait_for_a_holder() {
     let database = Database::new(Server::alone());
-    let holder = hold(&database, "60s");
+    let holder = run(&database, "60s").hold("exec sleep 60");
     let tables = database.query("SHOW TABLES").concat().join(" READ, ");
     let mut dump = database.connect();
     for sql in [

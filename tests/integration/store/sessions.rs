@@ -13,7 +13,7 @@ use crate::support::mysql_proxy::{Backend, MysqlProxy, Upstream};
 use crate::support::running::Running;
 use crate::support::server::{Server, knows, query_on};
 use crate::support::store::{THIEF, TestStore};
-use crate::support::{assert_promise, sample, wait};
+use crate::support::{assert_in_time, assert_promise, sample, wait};
 
 /// A key that only a Unicode character set can hold.
 const KEY: &str = "schlüssel-日本-🔒";
@@ -152,7 +152,7 @@ fn renewals_under_a_job(caller: &Caller<'_>) {
     assert_eq!(before.owner, owner);
     let after = store.wait_for_renewal(KEY);
     assert!(after.expire_at > before.expire_at, "{before:?} {after:?}");
-    assert!(store.left_ms(KEY) > 1000, "{after:?}");
+    assert_in_time!(store.left_ms(KEY) > 1000, "{after:?}");
     caller.call(&["acquire", "--key", KEY], 75);
     gate.open();
     running.wait().code(5).quiet();
@@ -207,7 +207,11 @@ fn each<T: Copy + Send>(things: &[(&'static str, T)], test: fn(T)) {
         .chunks(8)
         .flat_map(|some| together(some, test))
         .collect();
-    assert!(failed.is_empty(), "it goes wrong with {failed:#?}");
+    if !failed.is_empty() {
+        // Each thread has reported its failure under its name. A new message would hide from
+        // `tests/run` that they were all timeouts.
+        std::panic::resume_unwind(Box::new(format!("it goes wrong with {failed:#?}")));
+    }
 }
 
 fn together<T: Copy + Send>(things: &[(&'static str, T)], test: fn(T)) -> Vec<&'static str> {
@@ -269,7 +273,7 @@ const SETTINGS: &[&str] = &[
 ];
 
 #[test]
-fn no_setting_of_a_session_changes_anything() {
+fn sampled_no_setting_of_a_session_changes_anything() {
     let known = SETTINGS.iter().filter(|sql| knows(Server::shared(), sql));
     let settings: Vec<_> = known.map(|&sql| (sql, sql)).collect();
     assert!(settings.len() > SETTINGS.len() * 3 / 4, "{settings:?}");
@@ -312,7 +316,7 @@ fn each_packet_may_go_over_a_connection_with_settings_of_its_own() {
 /// A renewal counts only if the server commits it, by its own clock: while a job runs, nobody else
 /// gets its key.
 #[test]
-fn a_key_stays_taken_whatever_the_next_connection_presets() {
+fn timing_a_key_stays_taken_whatever_the_next_connection_presets() {
     let settings = [
         "SET autocommit=0",
         "SET timestamp=1000000000",

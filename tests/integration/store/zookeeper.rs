@@ -82,7 +82,7 @@ fn a_job_is_dead_when_a_server_comes_back_after_its_session() {
 }
 
 #[test]
-fn job_ends_before_its_session_if_the_server_hangs() {
+fn timing_job_ends_before_its_session_if_the_server_hangs() {
     let server = ZooKeeper::start();
     assert_stops_with(&server, &server.url(""));
 }
@@ -117,8 +117,7 @@ fn rights_below_the_path_are_enough() {
 fn a_broken_connection_ends_no_session() {
     let proxy = Proxy::start(SHARED.port());
     let url = format!("zookeeper://127.0.0.1:{}/broken", proxy.port());
-    let mut holder = run(&url, &[]).job("echo $$; exec sleep 5").start();
-    holder.job();
+    let holder = run(&url, &[]).hold("exec sleep 5");
     let mut client = SHARED.client();
     let cell = cell(&mut client, "broken");
     let mut seen = || {
@@ -152,7 +151,7 @@ fn no_clock_ends_a_lease_while_its_session_lives() {
 }
 
 #[test]
-fn a_session_that_is_shorter_than_the_lease_is_refused() {
+fn timing_a_session_that_is_shorter_than_the_lease_is_refused() {
     let server = ZooKeeper::start_with(&["tickTime=100"]);
     let refused = run(&server.url(""), &[]).job("echo one").run();
     let refused = refused.code(78).stdout("");
@@ -224,10 +223,9 @@ fn waiters_are_woken_in_the_order_of_their_arrival() {
 
 /// A waiter may be idle for longer than the session timeout.
 #[test]
-fn a_waiter_keeps_its_session() {
+fn timing_a_waiter_keeps_its_session() {
     let (url, mut client) = (SHARED.url("idle"), SHARED.client());
-    let mut holder = run_for(&url, "20s").job("echo $$; exec sleep 4").start();
-    holder.job();
+    let holder = run_for(&url, "20s").hold("exec sleep 4");
     let waiter = run_for(&url, "1s").args(["--wait", "20s"]).job("true");
     let waiter = waiter.start();
     let mut node = || {

@@ -11,11 +11,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 use super::running::Running;
-use super::{BROKEN, PASSWORD, cleanup};
-
-/// The statuses for a job that was not run or was stopped: the database did not answer in time, the
-/// key was held, or the lease was lost.
-const TROUBLE: [i32; 5] = [69, 75, 76, 77, 78];
+use super::{PASSWORD, assert_in_time, cleanup};
 
 /// Path of the program under test.
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_dblock");
@@ -176,6 +172,15 @@ impl Dblock {
         )
     }
 
+    /// Starts a run whose job prints its pid and then runs `script`, and returns when the job has
+    /// begun, so that the key is held. The script must last until the test ends it.
+    #[track_caller]
+    pub(crate) fn hold(self, script: &str) -> Running {
+        let mut holder = self.job(&format!("echo $$; {script}")).start();
+        holder.job();
+        holder
+    }
+
     /// Makes the call and waits for its end.
     #[track_caller]
     pub(crate) fn run(self) -> Output {
@@ -273,19 +278,14 @@ impl Output {
         assert!(
             as_expected,
             "{} and not {expected} of {}",
-            self.unexpected(),
-            self.facts
+            self.status, self.facts
         );
         self
     }
 
-    /// Describes an unexpected end. A status that reports trouble outside dblock may be true on a
-    /// busy machine; any other is a safety violation.
-    fn unexpected(&self) -> String {
-        match self.status.code() {
-            Some(status) if TROUBLE.contains(&status) => self.status.to_string(),
-            _ => format!("{BROKEN}: {}", self.status),
-        }
+    /// Returns how the process ended.
+    pub(crate) fn exit_status(&self) -> ExitStatus {
+        self.status
     }
 
     /// Returns stderr, for parsing.
@@ -307,8 +307,7 @@ impl Output {
         assert!(
             as_expected,
             "{} and not {expected} of {}",
-            self.unexpected(),
-            self.facts
+            self.status, self.facts
         );
         assert!(!self.status.core_dumped(), "a core of {}", self.facts);
         self
@@ -355,10 +354,10 @@ impl Output {
         self
     }
 
-    /// Checks that it took at most this long.
+    /// Checks that it took at most this long. `tests/run` retries this, so check the status first.
     #[track_caller]
     pub(crate) fn took_at_most(self, limit: Duration) -> Self {
-        assert!(self.took <= limit, "longer than {limit:?}: {}", self.facts);
+        assert_in_time!(self.took <= limit, "longer than {limit:?}: {}", self.facts);
         self
     }
 

@@ -25,6 +25,7 @@ pub(crate) mod redis;
 pub(crate) mod router;
 pub(crate) mod running;
 pub(crate) mod server;
+pub(crate) mod skip;
 pub(crate) mod soak;
 pub(crate) mod store;
 pub(crate) mod turns;
@@ -40,25 +41,46 @@ pub(crate) const PASSWORD: &str = "s3cr3t-pw";
 pub(crate) const PASSWORD_VARIABLE: &str = "DBLOCK_PASSWORD";
 
 /// Returns the repetitions of a slow test that this run tries: every eighth in a plain `tests/run`,
-/// and otherwise all. Such a test must be in the list `sampled` of that script.
+/// and otherwise all. The test's name must begin with `sampled_`, by which
+/// `tests/run --repetitions` finds it.
+#[track_caller]
 pub(crate) fn sample<T>(repetitions: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
+    let thread = std::thread::current();
+    let test = thread.name().unwrap_or_default();
+    assert!(
+        test.contains("::sampled_"),
+        "{test} would never run in full"
+    );
     let is_sampled = std::env::var_os("DBLOCK_TEST_SAMPLE").is_some();
     repetitions
         .into_iter()
         .step_by(if is_sampled { 8 } else { 1 })
 }
 
-/// The prefix of a safety violation's message. `tests/run` retries other failures, but never these.
-pub(crate) const BROKEN: &str = "PROMISE BROKEN";
-
 /// Asserts a safety property: one holder at a time, rising tokens, a job that is dead before its
-/// lease expires, a truthful status. Such bugs are intermittent, so one failure is enough.
+/// lease expires, a truthful status. It fails as `assert!` does, and tells the reader of the failure
+/// that the guarantee is at stake.
 macro_rules! assert_promise {
     ($holds:expr, $($text:tt)+) => {
-        assert!($holds, "{}: {}", $crate::support::BROKEN, format_args!($($text)+))
+        assert!($holds, "PROMISE BROKEN: {}", format_args!($($text)+))
     };
 }
 pub(crate) use assert_promise;
+
+/// Begins the message of a failure that a busy machine can cause. `tests/run` retries a test only if
+/// each of its failures begins with this.
+pub(crate) const TOO_SLOW: &str = "TOO SLOW";
+
+/// Asserts an upper bound on a duration, and lets `tests/run` retry the test if it is exceeded.
+///
+/// Check the outcome first, or a wrong one hides behind a slow one. The end of a lease is no such
+/// bound: a job that outlives it fails with [`assert_promise`].
+macro_rules! assert_in_time {
+    ($holds:expr, $($text:tt)+) => {
+        assert!($holds, "{}: {}", $crate::support::TOO_SLOW, format_args!($($text)+))
+    };
+}
+pub(crate) use assert_in_time;
 
 /// Generates a test for each store from each function that takes a store.
 ///

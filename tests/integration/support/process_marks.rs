@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use super::dblock::{Dblock, PROGRAM};
 use super::process::Process;
-use super::{assert_promise, wait};
+use super::{TOO_SLOW, assert_promise, wait};
 
 /// The variable that carries the mark.
 const VARIABLE: &str = "TEST_PROCESS_MARK";
@@ -163,15 +163,22 @@ impl MarkedProcesses {
         })
     }
 
-    /// Waits until no process of the job is alive, and returns how long that
-    /// took.
+    /// Waits until no process of the job is alive. A job that takes longer than `limit` is slow, and
+    /// the test may be retried. One that survives is a violation.
     #[track_caller]
-    pub(crate) fn dies_within(&self, limit: Duration) -> Duration {
-        let begin = Instant::now();
-        wait::within(limit, "the job's processes to die", || {
-            let took = begin.elapsed();
-            nobody(self.job()).map(|()| took)
-        })
+    pub(crate) fn dies_within(&self, limit: Duration) {
+        let in_time = wait::poll(limit, || nobody(self.job()));
+        if let Err(facts) = in_time {
+            wait::promised_within(wait::LIMIT, "the job to die", || nobody(self.job()));
+            panic!("{TOO_SLOW}: the job's processes were alive after {limit:?}: {facts}");
+        }
+    }
+
+    /// Waits until no process of the job is alive, which must be within the time that its lease
+    /// has `left`.
+    #[track_caller]
+    pub(crate) fn dies_before_expiry(&self, left: Duration) {
+        wait::promised_within(left, "the job's processes to die", || nobody(self.job()));
     }
 
     /// Waits until dblock's own processes are gone as well.

@@ -9,7 +9,7 @@ use nix::sys::signal::Signal;
 
 use super::dblock::{Call, Output};
 use super::process::Process;
-use super::{cleanup, wait};
+use super::{TOO_SLOW, cleanup, wait};
 
 /// A running dblock. It is killed when the test ends, together with the job's processes that the
 /// test knows of.
@@ -65,14 +65,29 @@ impl Running {
     /// Waits until standard output has `count` whole lines, and returns them.
     #[track_caller]
     pub(crate) fn lines(&mut self, count: usize) -> Vec<String> {
-        wait::until("lines on standard output", || {
+        let lines = wait::poll(wait::LIMIT, || {
             let text = self.call().scratch.written("stdout");
             let text = String::from_utf8_lossy(&text);
             if text.matches('\n').count() >= count {
                 return Ok(text.lines().take(count).map(str::to_owned).collect());
             }
             Err(self.facts())
-        })
+        });
+        match lines {
+            Ok(lines) => lines,
+            Err(facts) if self.process.is_alive() => {
+                panic!("{TOO_SLOW}: waited for {count} lines on standard output: {facts}")
+            }
+            // That is a wrong outcome, not a slow one.
+            Err(facts) => panic!("ended without {count} lines on standard output: {facts}"),
+        }
+    }
+
+    /// Waits for the first line that the script of [`Dblock::hold`](super::dblock::Dblock::hold)
+    /// prints, and returns it.
+    #[track_caller]
+    pub(crate) fn first_line_of_script(&mut self) -> String {
+        self.lines(2).remove(1)
     }
 
     /// Waits until the job has printed `count` pids, a line each, and returns the processes. The

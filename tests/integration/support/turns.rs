@@ -33,9 +33,7 @@ pub(crate) fn hold_with_ttl(url: &str, files: &Path, ttl: &str) -> Running {
     let gate = files.join("gate");
     let job = format!("until [ -e '{}' ]; do sleep 0.05; done", gate.display());
     let run = dblock(url).args(["run", "--key", "k", "--ttl", ttl, "--wait", "20s"]);
-    let mut running = run.job(&format!("echo $$; {job}")).start();
-    running.job();
-    running
+    run.hold(&job)
 }
 
 /// Ends the job of [`hold`], which must have kept its lease.
@@ -52,7 +50,7 @@ pub(crate) fn assert_stops_with(server: &Daemon, url: &str) {
     let job = running.job();
     server.freeze();
     // The lease lasts 4 s, and a busy machine needs some time to notice.
-    wait::within(Duration::from_secs(5), "the job to die", || {
+    wait::promised_within(Duration::from_secs(5), "the job to die", || {
         wait::check(!job.is_alive(), running.facts())
     });
     server.thaw();

@@ -1,7 +1,6 @@
 //! Calls as another user: an ordinary one, and programs that become root.
 
 use std::fs;
-use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -12,11 +11,6 @@ use super::dblock::Dblock;
 use super::store::TestStore;
 
 static USERS: AtomicU32 = AtomicU32::new(0);
-
-/// Reports that a test is skipped here. The test harness does not capture this output.
-pub(crate) fn skipped(why: &str) {
-    writeln!(std::io::stderr(), "SKIPPED: {why}").ok();
-}
 
 /// Returns the prefix of a call by an ordinary user that has no other processes; the command
 /// follows.

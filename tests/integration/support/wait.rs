@@ -1,9 +1,11 @@
 //! Waiting for a condition, with a limit.
 //!
 //! Tests poll for their condition instead of sleeping, and report the last observation on a
-//! timeout.
+//! timeout. A busy machine can cause a timeout, so `tests/run` retries the test.
 
 use std::time::{Duration, Instant};
+
+use super::{TOO_SLOW, assert_promise};
 
 /// The limit for everything that should happen at once. It is generous because test machines are
 /// busy, and costs nothing when a test passes.
@@ -23,17 +25,44 @@ const PAUSE_MAX: Duration = Duration::from_millis(50);
 pub(crate) fn within<T>(
     limit: Duration,
     what: &str,
-    mut probe: impl FnMut() -> Result<T, String>,
+    probe: impl FnMut() -> Result<T, String>,
 ) -> T {
+    match poll(limit, probe) {
+        Ok(found) => found,
+        Err(facts) => panic!("{TOO_SLOW}: waited {limit:?} for {what}; at last: {facts}"),
+    }
+}
+
+/// Polls `probe` as [`within`] does, for what dblock guarantees by `limit`, such as the death of a
+/// job by the end of its lease. A timeout is not retried.
+#[track_caller]
+pub(crate) fn promised_within(
+    limit: Duration,
+    what: &str,
+    probe: impl FnMut() -> Result<(), String>,
+) {
+    let facts = poll(limit, probe).err();
+    assert_promise!(
+        facts.is_none(),
+        "waited {limit:?} for {what}; at last: {}",
+        facts.unwrap_or_default()
+    );
+}
+
+/// Polls `probe` until it returns `Ok` or `limit` has passed, and returns its last result.
+pub(crate) fn poll<T>(
+    limit: Duration,
+    mut probe: impl FnMut() -> Result<T, String>,
+) -> Result<T, String> {
     let begin = Instant::now();
     loop {
         // Reads the clock before the probe, so that a delayed probe still counts if it succeeds.
         let late = begin.elapsed() > limit;
-        match probe() {
-            Ok(found) => return found,
-            Err(facts) if late => panic!("waited {limit:?} for {what}; at last: {facts}"),
-            Err(_) => std::thread::sleep(pause(begin.elapsed(), limit)),
+        let result = probe();
+        if result.is_ok() || late {
+            return result;
         }
+        std::thread::sleep(pause(begin.elapsed(), limit));
     }
 }
 

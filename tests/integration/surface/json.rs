@@ -76,10 +76,7 @@ fn status() {
         .run()
         .code(1);
     store.age_schedules(3 * 3600);
-    let mut holder = call(&store, "run -k running -t 1h")
-        .job("echo $$; exec sleep 600")
-        .start();
-    holder.job();
+    let _holder = call(&store, "run -k running -t 1h").hold("exec sleep 600");
     let _waiter = call(&store, "run -k running -t 1h --wait 1h true").start();
     store.query("UPDATE dblock_lock SET expire_at = 1 WHERE lock_key = 'expired'");
     let facts = wait::until("the waiter to be listed", || {

@@ -13,13 +13,14 @@ use crate::support::outcome::status;
 use crate::support::process::Process;
 use crate::support::process_marks::{MarkedProcesses, status_field};
 use crate::support::running::Running;
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
-use crate::support::users::{as_a_user, skipped};
-use crate::support::{on_one_store, soak, wait};
+use crate::support::users::as_a_user;
+use crate::support::{assert_in_time, on_one_store, soak, wait};
 
 on_one_store!(
     closed_streams_are_closed_for_the_job,
-    unread_stderr_blocks_nothing,
+    timing_unread_stderr_blocks_nothing,
 );
 
 fn path_text(path: &Path) -> &str {
@@ -107,7 +108,7 @@ fn with_a_full_pipe(store: &TestStore, name: &str, then: &str) -> String {
 }
 
 /// Renews, and passes the status of the job on.
-fn unread_stderr_blocks_nothing(store: &TestStore) {
+fn timing_unread_stderr_blocks_nothing(store: &TestStore) {
     for name in ["gone", "full-pipe", "full-device", "closed"] {
         let gate = store.gate();
         let job = format!("echo $$; {}; exit 7", gate.wait());
@@ -147,7 +148,7 @@ fn unread_stderr_blocks_nothing(store: &TestStore) {
 
 /// Stopping the job of a lost lease must not wait for a reader.
 #[test]
-fn loss_keeps_its_status_if_stderr_is_blocked() {
+fn timing_loss_keeps_its_status_if_stderr_is_blocked() {
     for name in ["gone", "full-pipe"] {
         let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
         let run = "dblock run --verbose --key k --ttl 4s -- sh -c 'echo $$; exec sleep 60' \
@@ -160,7 +161,7 @@ fn loss_keeps_its_status_if_stderr_is_blocked() {
         let job = running.job();
         let left = u64::try_from(store.left_ms("k")).expect("the lease is alive");
         store.delete("k");
-        wait::within(Duration::from_millis(left), "the job to die", || {
+        wait::promised_within(Duration::from_millis(left), "the job to die", || {
             wait::check(!job.is_alive(), running.facts())
         });
         running.wait().code(76);
@@ -220,8 +221,7 @@ fn the_job_has_streams_that_block() {
 #[test]
 fn busy_keeps_its_status_if_stderr_is_blocked() {
     let store = TestStore::embedded();
-    let mut holder = store.run("k").job("echo $$; exec sleep 60").start();
-    holder.job();
+    let _holder = store.run("k").hold("exec sleep 60");
     let run = "dblock run --key k -- true 2>&5; exit $?";
     for script in [
         without_a_reader(&store, "gone", run),
@@ -234,7 +234,7 @@ fn busy_keeps_its_status_if_stderr_is_blocked() {
 }
 
 #[test]
-fn a_loaded_host_loses_no_lease() {
+fn alone_a_loaded_host_loses_no_lease() {
     const TTL: Duration = Duration::from_secs(3);
     let (store, processes) = (TestStore::embedded(), MarkedProcesses::new());
     let gate = store.file("gate");
@@ -254,7 +254,7 @@ fn a_loaded_host_loses_no_lease() {
         last = next;
     }
     let limit = i64::try_from(TTL.as_millis() * 2 / 3).expect("it fits");
-    assert!(
+    assert_in_time!(
         gap < limit,
         "{gap} ms between two renewals; {}",
         running.facts()

@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use nix::unistd::geteuid;
 
-use crate::support::BROKEN;
+use crate::support::assert_promise;
 use crate::support::dblock::Dblock;
 use crate::support::jobs::quoted;
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
-use crate::support::users::{set_user_id_root, skipped};
+use crate::support::users::set_user_id_root;
 
 /// Returns a shell script that runs as init of a new pid namespace, with the test's directory in
 /// `$0`. Any processes that it leaves are killed.
@@ -47,7 +48,7 @@ const AS_NOBODY: &str = "mount -o remount,hidepid=2 /proc; \
 
 /// Killing dblock by name spares the helpers, which then kill the job.
 #[test]
-fn the_job_dies_when_dblock_is_killed_by_its_name() {
+fn timing_the_job_dies_when_dblock_is_killed_by_its_name() {
     const WAYS: [&str; 5] = [
         "pkill -9 dblock",
         "kill -9 $(pidof dblock)",
@@ -72,7 +73,7 @@ fn the_job_dies_when_dblock_is_killed_by_its_name() {
                         return;
                     };
                     let left = call.run();
-                    assert!(left.stdout.is_empty(), "{BROKEN}: {way}: {left:?}");
+                    assert_promise!(left.stdout.is_empty(), "{way}: {left:?}");
                     fs::remove_dir_all(store.file("files")).expect("the folder is there");
                     store.query("DELETE FROM dblock_lock");
                 }

@@ -16,7 +16,7 @@ use crate::support::proxy::Proxy;
 use crate::support::running::Running;
 use crate::support::server::query_on;
 use crate::support::store::TestStore;
-use crate::support::{assert_promise, on_every_store, on_one_store, wait};
+use crate::support::{assert_in_time, assert_promise, on_every_store, on_one_store, wait};
 
 on_every_store!(a_waiter_ends_at_once, a_signal_right_at_the_start,);
 on_one_store!(
@@ -43,12 +43,12 @@ fn each_signal_ends_the_job_and_then_dblock(store: &TestStore) {
         let begin = Instant::now();
         running.signal(signal);
         running.wait().signal(signal);
-        assert!(
+        assert_promise!(!job.is_alive(), "{signal} left the job alive");
+        assert_in_time!(
             begin.elapsed() < AT_ONCE,
             "{signal} took {:?}",
             begin.elapsed()
         );
-        assert_promise!(!job.is_alive(), "{signal} left the job alive");
         store.assert_free("k");
     }
 }
@@ -97,7 +97,7 @@ fn end_by(running: Running, signal: Signal) {
     let begin = Instant::now();
     running.signal(signal);
     running.wait().signal(signal).stdout("");
-    assert!(
+    assert_in_time!(
         begin.elapsed() < AT_ONCE,
         "{signal} took {:?}",
         begin.elapsed()
@@ -192,11 +192,9 @@ fn a_job_that_ignores_term_is_killed(store: &TestStore) {
     running.signal(SIGTERM);
     running.wait().signal(SIGKILL);
     let took = begin.elapsed();
-    assert!(
-        took >= Duration::from_secs(1) && took < Duration::from_secs(5),
-        "{took:?}"
-    );
+    assert!(took >= Duration::from_secs(1), "{took:?}");
     assert_promise!(!job.is_alive(), "the job is alive");
+    assert_in_time!(took < Duration::from_secs(5), "{took:?}");
     store.assert_free("k");
 }
 
@@ -212,13 +210,13 @@ fn a_second_signal_shortens_the_wait(store: &TestStore) {
     running.signal(SIGTERM);
     running.wait().signal(SIGKILL);
     let took = begin.elapsed();
-    assert!(took < Duration::from_secs(7), "{took:?}");
+    assert_in_time!(took < Duration::from_secs(7), "{took:?}");
     store.assert_free("k");
 }
 
 /// An operator pauses a job, without a terminal.
 #[test]
-fn a_paused_job_keeps_its_lease_and_goes_on() {
+fn timing_a_paused_job_keeps_its_lease_and_goes_on() {
     let store = TestStore::embedded();
     for signal in [SIGTSTP, SIGSTOP] {
         let gate = store.gate();
@@ -356,7 +354,7 @@ fn a_signal_inside_a_database_call() {
 }
 
 #[test]
-fn a_signal_while_the_server_inserts_the_row() {
+fn timing_a_signal_while_the_server_inserts_the_row() {
     let store = TestStore::on_one_server();
     let database = store.database();
     // A slow INSERT that checks for a KILL only before and after.

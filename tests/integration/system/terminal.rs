@@ -440,7 +440,7 @@ fn a_job_reads_what_is_typed_after_ctrl_z() {
 }
 
 #[test]
-fn bg_leaves_the_foreground_to_the_shell() {
+fn timing_bg_leaves_the_foreground_to_the_shell() {
     for shell in SHELLS {
         let mut session = TerminalSession::new(shell);
         let go = session.store.file("go");
@@ -471,7 +471,7 @@ fn bg_leaves_the_foreground_to_the_shell() {
 }
 
 #[test]
-fn a_lease_that_ends_behind_ctrl_z_kills_the_job_unresumed() {
+fn timing_a_lease_that_ends_behind_ctrl_z_kills_the_job_unresumed() {
     let mut session = TerminalSession::new(BASH);
     let written = session.store.file("written");
     // A job that could keep writing after TERM, if it were continued to receive it.
@@ -585,12 +585,12 @@ fn interactive_shell_in_the_job(command: &str) {
 }
 
 #[test]
-fn an_interactive_shell_in_the_job_does_not_stop_dblock() {
+fn timing_an_interactive_shell_in_the_job_does_not_stop_dblock() {
     interactive_shell_in_the_job("sleep 5");
 }
 
 #[test]
-fn a_job_of_an_interactive_shell_in_the_job_does_not_stop_dblock() {
+fn timing_a_job_of_an_interactive_shell_in_the_job_does_not_stop_dblock() {
     interactive_shell_in_the_job("sleep 5; true");
 }
 
@@ -653,7 +653,7 @@ fn a_program_that_stops_itself_for_the_keyboard_stops_what_surrounds_it() {
 }
 
 #[test]
-fn a_job_that_somebody_pauses_stops_nobody_else() {
+fn timing_a_job_that_somebody_pauses_stops_nobody_else() {
     let mut session = TerminalSession::new(BASH);
     let go = session.store.file("go");
     let run = session.run("--ttl 2s", &waiting(&[&go]));
@@ -680,7 +680,7 @@ fn a_job_that_somebody_pauses_stops_nobody_else() {
 }
 
 #[test]
-fn stopped_group_continues_with_the_job() {
+fn timing_stopped_group_continues_with_the_job() {
     let mut session = TerminalSession::new(BASH);
     let go = session.store.file("go");
     let run = session.run("--ttl 2s", &waiting(&[&go]));

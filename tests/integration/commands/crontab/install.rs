@@ -8,8 +8,8 @@ use nix::unistd::{User, geteuid};
 
 use crate::support::dblock::{Dblock, Output, PROGRAM};
 use crate::support::pty::{CTRL_C, CTRL_D, DASH, Terminal};
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
-use crate::support::users::skipped;
 use crate::support::{PASSWORD, wait};
 
 const REPORT: &str = "0 2 * * * /opt/report.sh\n";

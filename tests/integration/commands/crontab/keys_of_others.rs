@@ -4,7 +4,7 @@ use std::fs;
 
 use super::install::{Host, answer};
 use crate::support::dblock::{Dblock, Output};
-use crate::support::users::skipped;
+use crate::support::skip::skipped;
 
 const INVOICES: &str = "0 2 * * * /opt/invoices.sh >/dev/null";
 

@@ -9,15 +9,19 @@ use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP, SIGTERM};
 use crate::compat::hosts::Host;
 use crate::lock::readers;
 use crate::support::outcome::status;
-use crate::support::running::Running;
 use crate::support::store::TestStore;
-use crate::support::{assert_promise, cleanup, soak, wait};
+use crate::support::{assert_in_time, assert_promise, cleanup, soak, wait};
 
 macro_rules! on_all_stores {
     ($tests:tt) => {
         on_all_stores!($tests, sqlite: Sqlite, mariadb: MariaDb, row_lock: RowLock,
             postgres: Postgres, session_lock: SessionLock, etcd: Etcd, redis: Redis,
-            redis_quorum: RedisQuorum, zookeeper: ZooKeeper);
+            redis_quorum: RedisQuorum);
+        // ZooKeeper answers late on a busy machine.
+        mod timing {
+            use super::*;
+            on_all_stores!($tests, zookeeper: ZooKeeper);
+        }
     };
     ($tests:tt, $($name:ident: $store:ident),+) => {
         $(mod $name { on_all_stores!(@ $store, $tests); })+
@@ -35,19 +39,11 @@ on_all_stores!([
     waiting_writer_goes_before_later_readers,
     dead_holders_of_either_kind_are_taken_over,
     runs_that_wait_for_each_other_are_diagnosed,
-    dead_waiters_cost_one_delay_together,
+    timing_dead_waiters_cost_one_delay_together,
     readers_and_writers_contend
 ]);
 
 const UNTIL_GATE: &str = "until [ -e gate ]; do sleep 0.05; done";
-
-/// Starts a job that lasts until the file `gate` exists, and waits until it runs.
-fn hold(host: &Host, options: &str, files: &Path) -> Running {
-    let run = host.call(&format!("run {options}")).cwd(files);
-    let mut running = run.job(&format!("echo held; {UNTIL_GATE}")).start();
-    running.lines(1);
-    running
-}
 
 fn status_shows_what_a_key_remembers(host: &Host) {
     let card = || host.call("status k").run().code(77).text().to_owned();
@@ -68,9 +64,9 @@ fn status_shows_what_a_key_remembers(host: &Host) {
     assert!(!card().contains("--o"), "{}", card());
 }
 
-fn dead_waiters_cost_one_delay_together(host: &Host) {
+fn timing_dead_waiters_cost_one_delay_together(host: &Host) {
     let files = cleanup::directory();
-    let holder = hold(host, "--key k", files.path());
+    let holder = host.call("run --key k").cwd(files.path()).hold(UNTIL_GATE);
     let mut queue = Vec::new();
     for count in 1..=11 {
         queue.push(host.call("run --key k --wait 100s true").start());
@@ -91,7 +87,7 @@ fn dead_waiters_cost_one_delay_together(host: &Host) {
         alive.wait().code(0);
     }
     // A delay of 2 s for each would make 20 s. The rest is room for a busy machine.
-    assert!(
+    assert_in_time!(
         began.elapsed() < Duration::from_secs(12),
         "{:?}",
         began.elapsed()
@@ -148,7 +144,7 @@ fn success_is_remembered_until_retire(host: &Host) {
     host.assert_runs("-k k");
     host.ok("gc --keep 1s");
     let files = cleanup::directory();
-    let holder = hold(host, "-k k", files.path());
+    let holder = host.call("run -k k").cwd(files.path()).hold(UNTIL_GATE);
     let served = once("echo ran").code(0).stdout("");
     served.one_line(&["\"k\" was done", "dblock retire k"]);
     open_gate(files.path());
@@ -195,7 +191,7 @@ fn builds_in_random_order_never_go_back(host: &Host) {
 fn waiting_writer_goes_before_later_readers(host: &Host) {
     let directory = cleanup::directory();
     let files = directory.path();
-    let readers = [0, 1].map(|_| hold(host, "-k k --shared", files));
+    let readers = [0, 1].map(|_| host.call("run -k k --shared").cwd(files).hold(UNTIL_GATE));
     let refused = host.call("run -k k true").run().code(75);
     refused.one_line(&["has 2 shared holders"]);
     let start = |options: &str, name: &str| {
@@ -224,7 +220,11 @@ fn dead_holders_of_either_kind_are_taken_over(host: &Host) {
     let files = cleanup::directory();
     for (dead, count, next) in [("--shared", 3, ""), ("", 1, "--shared")] {
         let options = format!("-k k -t 3s {dead}");
-        let holders = Vec::from_iter((0..count).map(|_| hold(host, &options, files.path())));
+        let holders = Vec::from_iter((0..count).map(|_| {
+            host.call(&format!("run {options}"))
+                .cwd(files.path())
+                .hold(UNTIL_GATE)
+        }));
         for holder in holders {
             holder.signal(SIGKILL);
             holder.wait();
@@ -297,9 +297,7 @@ fn operators_see_and_stop_shared_holders() {
     let store = TestStore::embedded();
     let start = || {
         let run = store.run("k").args(["--shared", "--ttl", "4s"]);
-        let mut running = run.job("echo $$; exec sleep 60").start();
-        running.job();
-        running
+        run.hold("exec sleep 60")
     };
     let holders = [start(), start()];
     let shown = |line: &[&str]| store.dblock().args(line).run().code(0).text().to_owned();

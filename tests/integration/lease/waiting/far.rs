@@ -3,7 +3,8 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use super::{await_sleepers, await_waiters, hold, waiting};
+use super::{await_sleepers, await_waiters, waiting};
+use crate::support::assert_in_time;
 use crate::support::server::Server;
 use crate::support::store::TestStore;
 use crate::support::wait;
@@ -23,7 +24,7 @@ fn local_waiter_wakes_disconnected_waiters() {
     let server = Server::start();
     let store = TestStore::on(&server);
     let gate = store.gate();
-    let holder = hold(&store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     add_waiters(&store, 0..40);
     let near = waiting(&store).job("true").start();
     await_sleepers(&store, 1);
@@ -45,5 +46,6 @@ fn local_waiter_wakes_disconnected_waiters() {
         run.wait().code(0);
     }
     // Left alone, it pauses for at least 15 s.
-    assert!(paused.elapsed() < Duration::from_secs(14));
+    let took = paused.elapsed();
+    assert_in_time!(took < Duration::from_secs(14), "{took:?}");
 }

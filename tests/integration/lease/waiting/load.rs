@@ -1,8 +1,12 @@
 //! Many waiters, and how soon they are served.
 
 use super::*;
+use crate::support::assert_in_time;
 
-on_every_store!(five_slots_are_used_by_many, released_slot_is_taken_soon);
+on_every_store!(
+    timing_five_slots_are_used_by_many,
+    timing_released_slot_is_taken_soon
+);
 
 /// Returns the numbers that the jobs wrote to a file, one per line.
 #[track_caller]
@@ -45,7 +49,7 @@ fn next_waiter_is_woken_at_once() {
         took.push(Duration::from_nanos(stamps[1] - stamps[0]));
     }
     took.sort_unstable();
-    assert!(took[TURNS / 2] < Duration::from_millis(500), "{took:?}");
+    assert_in_time!(took[TURNS / 2] < Duration::from_millis(500), "{took:?}");
     soak::report(&format!("from job to job: {took:?}"));
 }
 
@@ -79,7 +83,7 @@ impl WaiterLoad {
 fn queue_up(server: &Server, count: usize, window: Duration) -> WaiterLoad {
     let store = TestStore::on(server);
     let (gate, alone, stamps) = (store.gate(), store.file("alone"), store.file("stamps"));
-    let holder = hold(&store, &[], &gate);
+    let holder = store.run("k").hold(&gate.wait());
     let (alone, file) = (alone.display(), stamps.display());
     let job = format!(
         "mkdir '{alone}' || echo overlap; date +%s%N >> '{file}'; rmdir '{alone}' || echo overlap"
@@ -128,7 +132,7 @@ fn queue_up(server: &Server, count: usize, window: Duration) -> WaiterLoad {
 }
 
 #[test]
-fn many_waiters_send_few_statements() {
+fn timing_many_waiters_send_few_statements() {
     let (count, window) = match soak::seconds() {
         Some(_) => (100, Duration::from_secs(60)),
         None => (40, Duration::from_secs(5)),
@@ -142,7 +146,7 @@ fn many_waiters_send_few_statements() {
 /// More waiters than the server has connections. Those at the front keep one (at most half of the
 /// server's, and at most 64); the others poll.
 #[test]
-fn waiters_may_outnumber_the_connection_limit() {
+fn timing_waiters_may_outnumber_the_connection_limit() {
     let (count, connections, window) = match soak::seconds() {
         Some(_) => (600, "--max-connections=151", Duration::from_secs(60)),
         None => (72, "--max-connections=70", Duration::ZERO),
@@ -159,7 +163,7 @@ const PROCESSES: usize = 40;
 /// load.
 const SLOT_FREE: Duration = Duration::from_secs(5);
 
-fn five_slots_are_used_by_many(store: &TestStore) {
+fn timing_five_slots_are_used_by_many(store: &TestStore) {
     let job_log = store.file("jobs");
     let job = format!(
         "echo $(date +%s%N) 1 >> '{0}'; sleep 0.$((2 + $$ % 6)); echo $(date +%s%N) -1 >> '{0}'",
@@ -193,13 +197,13 @@ fn five_slots_are_used_by_many(store: &TestStore) {
         "{PROCESSES} processes, {SLOTS} slots: {grants} grants, a slot free for {longest:?}, \
          a call took {longest_call:?} at most"
     ));
-    assert!(longest < SLOT_FREE, "a slot was free for {longest:?}");
+    assert_in_time!(longest < SLOT_FREE, "a slot was free for {longest:?}");
     store.assert_free("k");
     await_waiters(store, 0);
 }
 
 /// No new process arrives, so the existing waiters must notice.
-fn released_slot_is_taken_soon(store: &TestStore) {
+fn timing_released_slot_is_taken_soon(store: &TestStore) {
     let job_log = store.file("jobs");
     let job = format!(
         "echo $(date +%s%N) 1 >> '{0}'; sleep 0.$((2 + $$ % 6)); echo $(date +%s%N) -1 >> '{0}'",
@@ -219,7 +223,7 @@ fn released_slot_is_taken_soon(store: &TestStore) {
     soak::report(&format!(
         "{PROCESSES} waiters, {SLOTS} slots: a slot free for {longest:?}"
     ));
-    assert!(longest < SLOT_FREE, "a slot was free for {longest:?}");
+    assert_in_time!(longest < SLOT_FREE, "a slot was free for {longest:?}");
     store.assert_free("k");
     await_waiters(store, 0);
 }

@@ -25,7 +25,7 @@ use crate::support::dblock::Dblock;
 use crate::support::outcome::status;
 use crate::support::running::Running;
 use crate::support::store::TestStore;
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_promise, soak, wait};
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, assert_in_time, assert_promise, soak, wait};
 
 /// How many jobs have to run.
 const GRANTS: usize = 500;
@@ -208,7 +208,7 @@ fn stress_at(
         let _over = soak::Over(&over);
         let mut deaths = 0;
         while tally.granted() < GRANTS || deaths < 2 {
-            assert!(
+            assert_in_time!(
                 begun.elapsed() < LONGEST,
                 "too slow: {tally:?}, {deaths} deaths"
             );

@@ -48,8 +48,7 @@ fn mariadb_that_refuses_user_level_locks_is_not_left_for_another_host() {
     let url = database.url_over(&[first.port(), second.port()]);
     let patient = ["--ttl", "60s", "--wait", "60s", "--connect-timeout", "40s"];
     let run = || store.run("k").env("DBLOCK_URL", &url).args(patient);
-    let mut holder = run().job("echo $$; exec sleep 60").start();
-    holder.job();
+    let holder = run().hold("exec sleep 60");
     let waiter = run().job("true").start();
     wait::until("the waiter to have tried the queue", || {
         let sent = first.sent();

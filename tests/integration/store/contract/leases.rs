@@ -15,11 +15,12 @@ use super::helpers::{
     Call, DONE, ROUNDING, acquire, assert_remaining, assert_untouched, await_expiry, busy, extend,
     key, long, lost, only, release, request, rows, seconds,
 };
-use crate::support::{assert_promise, wait};
+use crate::support::skip::skipped;
+use crate::support::{assert_in_time, assert_promise, wait};
 
 // Exclusion.
 
-pub(super) fn one_of_many_threads_holds_at_a_time(fixture: &dyn StoreFixture) {
+pub(super) fn timing_one_of_many_threads_holds_at_a_time(fixture: &dyn StoreFixture) {
     const THREADS: usize = 16;
     const GRANTS: usize = 100;
     let held = AtomicBool::new(false);
@@ -30,7 +31,7 @@ pub(super) fn one_of_many_threads_holds_at_a_time(fixture: &dyn StoreFixture) {
             scope.spawn(|| {
                 let mut store = fixture.open();
                 while tokens.lock().expect("no panic").len() < GRANTS {
-                    assert!(clock::now() < limit, "too few grants");
+                    assert_in_time!(clock::now() < limit, "too few grants");
                     let grant = match store.acquire(&request("k", long())) {
                         Ok(Acquired::Granted(grant)) => grant,
                         Ok(Acquired::Busy(_)) | Err(StoreError::Transient(_)) => continue,
@@ -70,7 +71,7 @@ pub(super) fn one_of_many_threads_takes_over(fixture: &dyn StoreFixture) {
             scope.spawn(|| {
                 let mut store = fixture.open();
                 loop {
-                    assert!(clock::now() < limit, "nobody takes the lease over");
+                    assert_in_time!(clock::now() < limit, "nobody takes the lease over");
                     match store.acquire(&request("k", long())) {
                         Ok(Acquired::Granted(grant)) => {
                             let after = clock::now() - sent;
@@ -534,7 +535,7 @@ pub(super) fn blocked_call_times_out_without_effect(fixture: &dyn StoreFixture) 
     let grant = acquire(store.as_mut(), &request("held", long()));
     let before = store.holders(None).expect("an answer");
     let Some(obstacle) = fixture.obstruct() else {
-        return;
+        return skipped("no other client can block this store");
     };
     let calls: [(&str, &Call); 5] = [
         ("acquire, free", &|store| {
@@ -564,7 +565,7 @@ pub(super) fn blocked_call_times_out_without_effect(fixture: &dyn StoreFixture) 
                     matches!(answer, Err(StoreError::Transient(_))),
                     "{name}: {answer:?}"
                 );
-                assert!(
+                assert_in_time!(
                     passed < LIMIT + Duration::from_secs(2),
                     "{name}: {passed:?}"
                 );

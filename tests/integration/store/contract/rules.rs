@@ -16,7 +16,7 @@ use super::helpers::{
     release, request, rows, seconds,
 };
 use super::leases::assert_changes_nothing;
-use crate::support::{assert_promise, wait};
+use crate::support::{assert_in_time, assert_promise, wait};
 
 /// How a failed job releases its lease.
 const FAILED: End = End::Finished { succeeded: false };
@@ -630,7 +630,7 @@ pub(super) fn a_wait_ends_within_its_limit(fixture: &dyn StoreFixture) {
         other.wait(&waiter, limit).expect("an answer");
         let passed = clock::now() - begin;
         // A busy machine may be slow, but not infinitely so.
-        assert!(passed < limit + wait::LIMIT / 2, "{limit:?}: {passed:?}");
+        assert_in_time!(passed < limit + wait::LIMIT / 2, "{limit:?}: {passed:?}");
     }
     assert_eq!(shown(store.as_mut(), Some("k")), [waiter.id]);
 }
@@ -648,7 +648,7 @@ pub(super) fn cancel_before_the_sleep_is_not_lost(fixture: &dyn StoreFixture) {
     let begin = clock::now();
     other.wait(&waiter, wait::LIMIT).expect("an answer");
     let passed = clock::now() - begin;
-    assert!(passed < wait::LIMIT / 2, "{passed:?}");
+    assert_in_time!(passed < wait::LIMIT / 2, "{passed:?}");
     other.forget(&key("k"), &[waiter.id]).expect("an answer");
     assert_eq!(shown(store.as_mut(), Some("k")), []);
 }

@@ -3,16 +3,17 @@
 use std::fs;
 
 use crate::support::certificates::Authority;
+use crate::support::cleanup;
 use crate::support::database::Database;
 use crate::support::dblock::Dblock;
 use crate::support::outcome::status;
 use crate::support::server::Server;
-use crate::support::{cleanup, users};
+use crate::support::skip::skipped;
 
 #[test]
 fn token_is_sent_only_to_a_verified_mariadb_or_over_a_socket() {
     if status(&Dblock::program("unshare").args(["--mount", "true"]).run()) != 0 {
-        return users::skipped("no mount namespaces");
+        return skipped("no mount namespaces");
     }
     let folder = cleanup::directory();
     let (path, at) = (folder.path(), folder.path().display());

@@ -256,13 +256,11 @@ fn one_signal_ends_a_run_whose_release_is_refused() {
     let server = Server::start();
     let store = TestStore::on(&server);
     let (url, proxy) = store.proxy();
-    let mut holder = store
+    let holder = store
         .run("k")
         .env("DBLOCK_URL", url)
         .args(["--ttl", "5m"])
-        .job("echo $$; exec sleep 300")
-        .start();
-    holder.job();
+        .hold("exec sleep 300");
     let user = store.database().user();
     server.execute(&format!("ALTER USER {user}@'%' IDENTIFIED BY 'other'"));
     proxy.cut();

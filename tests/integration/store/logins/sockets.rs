@@ -8,7 +8,7 @@ use crate::support::database::Database;
 use crate::support::dblock::Dblock;
 use crate::support::ports::free_port;
 use crate::support::server::Server;
-use crate::support::users::skipped;
+use crate::support::skip::skipped;
 use crate::support::{PASSWORD, PASSWORD_VARIABLE};
 
 #[test]

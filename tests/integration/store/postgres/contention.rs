@@ -16,13 +16,13 @@ use crate::support::outcome::status;
 use crate::support::postgres::{Database, Postgres};
 use crate::support::store::TestStore;
 use crate::support::turns::{assert_in_pairs, logging_job};
-use crate::support::{PASSWORD, assert_promise, cleanup, soak, wait};
+use crate::support::{PASSWORD, assert_in_time, assert_promise, cleanup, soak, wait};
 
 const CLIENTS: usize = 64;
 
 #[test]
 #[ignore = "tests/matrix postgres"]
-fn many_waiters_keep_their_order_when_some_are_killed() {
+fn timing_many_waiters_keep_their_order_when_some_are_killed() {
     let server = Postgres::start_with(&["max_connections=200"]);
     let store = TestStore::on_postgres(&server);
     let (gate, alone) = (store.gate(), store.file("alone"));
@@ -102,7 +102,7 @@ fn far_away(port: u16) -> u16 {
 /// If each asker kept the row locked for a round trip, a renewal would take 64 times 20 ms.
 #[test]
 #[ignore = "tests/matrix postgres"]
-fn many_distant_clients_do_not_delay_a_renewal() {
+fn timing_many_distant_clients_do_not_delay_a_renewal() {
     let server = Postgres::start_with(&["max_connections=200"]);
     let database = Database::new(&server);
     let open = || {
@@ -141,7 +141,7 @@ fn many_distant_clients_do_not_delay_a_renewal() {
     });
     times.sort();
     let (median, longest) = (times[times.len() / 2], times[times.len() - 1]);
-    assert!(median < Duration::from_millis(640), "{times:?}");
+    assert_in_time!(median < Duration::from_millis(640), "{times:?}");
     soak::report(&format!(
         "renewals among {refusals:?} refusals: median {median:?}, longest {longest:?}"
     ));

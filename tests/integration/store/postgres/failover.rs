@@ -17,18 +17,22 @@ fn run(url: &str) -> Dblock {
 
 /// Starts a job, and returns it with its token.
 #[track_caller]
-fn hold(url: &str, ttl: &str, job: &str) -> (Running, u64) {
-    let job = format!("echo $DBLOCK_TOKEN; {job}");
-    let mut running = run(url).args(["--ttl", ttl]).job(&job).start();
-    let token = running.lines(1)[0].parse().expect("a token");
-    (running, token)
+fn holder_and_token(url: &str, ttl: &str, job: &str) -> (Running, u64) {
+    let run = run(url).args(["--ttl", ttl]);
+    let mut holder = run.hold(&format!("echo $DBLOCK_TOKEN; {job}"));
+    let token = holder.first_line_of_script().parse().expect("a token");
+    (holder, token)
 }
 
 #[track_caller]
 fn assert_next_token_exceeds(url: &str, earlier: u64) {
-    let (next, token) = hold(url, "30s", "true");
+    let next = run(url)
+        .args(["--ttl", "30s"])
+        .job("echo $DBLOCK_TOKEN")
+        .run()
+        .code(0);
+    let token: u64 = next.text().trim().parse().expect("a token");
     assert_promise!(token > earlier, "token {token} after {earlier}");
-    next.wait().code(0);
 }
 
 #[track_caller]
@@ -106,7 +110,7 @@ fn a_commit_that_the_synchronous_standby_lacks_neither_grants_nor_renews() {
     let primary = Postgres::start_with(&["synchronous_commit=local"]);
     let store = TestStore::on_postgres(&primary);
     let standby = synchronous_standby(store.pg());
-    let (holder, token) = hold(&store.url(), "5s", "exec sleep 60");
+    let (holder, token) = holder_and_token(&store.url(), "5s", "exec sleep 60");
     standby.stop();
     cancel_commits_of(&primary, &holder);
     holder.wait().code(76);
@@ -161,7 +165,7 @@ fn holder_and_waiter_move_to_the_synchronous_standby(end: fn(&Postgres)) {
     let (database, gate) = (store.pg(), store.gate());
     let standby = synchronous_standby(database);
     let url = database.url_over(&[standby.port(), primary.port()]);
-    let (holder, token) = hold(&url, "20s", &gate.wait());
+    let (holder, token) = holder_and_token(&url, "20s", &gate.wait());
     let waiter = run(&url)
         .args(["--wait", "60s"])
         .job("echo $DBLOCK_TOKEN")
@@ -209,7 +213,7 @@ fn after_an_asynchronous_loss_the_token_rises_and_the_first_job_is_stopped() {
     let standby = primary.standby();
     let url = database.url_over(&[primary.port(), standby.port()]);
     standby.stop();
-    let (holder, token) = hold(&url, "15s", "exec sleep 60");
+    let (holder, token) = holder_and_token(&url, "15s", "exec sleep 60");
     primary.kill();
     standby.start_again();
     standby.promote();
@@ -228,7 +232,7 @@ fn hosts_that_are_read_only_or_shutting_down_are_passed_over() {
     alone.fails().stdout("").one_line(&["read-only"]);
 
     // The holder's open connection gets 25006.
-    let (holder, token) = hold(&url, "15s", &gate.wait());
+    let (holder, token) = holder_and_token(&url, "15s", &gate.wait());
     primary.set("default_transaction_read_only", "on");
     primary.wait_for(&standby);
     standby.promote();
@@ -255,7 +259,7 @@ fn standby_that_pauses_its_replay_stops_no_job() {
     primary.set("synchronous_commit", "remote_apply");
     standby.query("SELECT pg_wal_replay_pause()");
     let gate = store.gate();
-    let (holder, _) = hold(&store.url(), "6s", &gate.wait());
+    let (holder, _) = holder_and_token(&store.url(), "6s", &gate.wait());
     store.wait_for_renewal("k");
     gate.open();
     holder.wait().code(0);

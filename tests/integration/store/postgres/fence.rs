@@ -8,18 +8,18 @@ use crate::support::running::Running;
 use crate::support::store::TestStore;
 
 /// Starts a job, and returns the fence that it gets from its lease file.
-fn hold(store: &TestStore<'_>, options: &[&str]) -> (Running, String) {
+fn holder_and_fence(store: &TestStore<'_>, options: &[&str]) -> (Running, String) {
     let job = "env -u DBLOCK_URL dblock check --print-sql; exec sleep 60";
     let run = store.run("k").args(["--ttl", "6s"]).args(options);
-    let mut holder = run.job(job).start();
-    let fence = holder.lines(1).remove(0);
+    let mut holder = run.hold(job);
+    let fence = holder.first_line_of_script();
     (holder, fence)
 }
 
 #[test]
 fn renewals_and_the_release_pass_a_fence_but_no_successor() {
     let store = TestStore::postgres();
-    let (holder, fence) = hold(&store, &[]);
+    let (holder, fence) = holder_and_fence(&store, &[]);
     let mut job = store.pg().connect_as_user();
     job.query("BEGIN ISOLATION LEVEL REPEATABLE READ");
     assert_eq!(job.query(&fence), [["1"]]);
@@ -39,7 +39,7 @@ fn renewals_and_the_release_pass_a_fence_but_no_successor() {
 #[test]
 fn the_open_transaction_of_a_killed_job_delays_its_successor() {
     let store = TestStore::postgres();
-    let (holder, fence) = hold(&store, &[]);
+    let (holder, fence) = holder_and_fence(&store, &[]);
     let (mut job, before) = (store.pg().connect_as_user(), store.row("k"));
     job.query(&format!("BEGIN; {fence}"));
     holder.signal(SIGKILL);
@@ -69,7 +69,7 @@ const OF_DIFFERENT_KINDS: [(&[&str], &[&str]); 6] = [
 fn a_fence_delays_a_successor_in_another_slot_even_after_gc() {
     for (first, second) in OF_DIFFERENT_KINDS {
         let store = TestStore::postgres();
-        let (holder, fence) = hold(&store, first);
+        let (holder, fence) = holder_and_fence(&store, first);
         let mut job = store.pg().connect_as_user();
         job.query(&format!("BEGIN; {fence}"));
         holder.signal(SIGTERM);
@@ -91,7 +91,7 @@ fn a_fence_delays_a_successor_in_another_slot_even_after_gc() {
 #[test]
 fn a_waiter_outlasts_a_long_fence_in_another_slot() {
     let store = TestStore::postgres();
-    let (holder, fence) = hold(&store, &["--shared"]);
+    let (holder, fence) = holder_and_fence(&store, &["--shared"]);
     let mut job = store.pg().connect_as_user();
     job.query(&format!("BEGIN; {fence}"));
     holder.signal(SIGTERM);

@@ -8,7 +8,8 @@ use crate::support::certificates::{Authority, Certificate};
 use crate::support::dblock::{Dblock, Output};
 use crate::support::outcome::status;
 use crate::support::postgres::{Database, Mode, Pool, Postgres};
-use crate::support::{PASSWORD, PASSWORD_VARIABLE, users, wait};
+use crate::support::skip::skipped;
+use crate::support::{PASSWORD, PASSWORD_VARIABLE, wait};
 
 type Variables<'a> = &'a [(&'a str, &'a str)];
 
@@ -194,7 +195,7 @@ fn peer_authentication_needs_only_the_database() {
 
     let isolated = || Dblock::program("unshare").args(["--mount", "--net", "sh", "-ec"]);
     if status(&isolated().arg("true").run()) != 0 {
-        return users::skipped("no namespaces");
+        return skipped("no namespaces");
     }
     let script = "mount -t tmpfs none /var/run; mkdir /var/run/postgresql
         ln -s \"$0\" /var/run/postgresql/.s.PGSQL.5432

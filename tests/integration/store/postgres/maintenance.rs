@@ -29,8 +29,7 @@ fn a_holder_outlives_maintenance_and_a_dump() {
 fn truncate_stops_the_job_and_tokens_still_rise() {
     let store = TestStore::postgres();
     let run = store.run("k").args(["--ttl", "6s"]);
-    let mut holder = run.job("echo $$; exec sleep 60").start();
-    holder.job();
+    let holder = run.hold("exec sleep 60");
     let before = store.row("k").token;
     store.query("TRUNCATE dblock.lock");
     holder.wait().fails().says(&["lost"]);

@@ -12,7 +12,7 @@ use crate::store::contract::request;
 use crate::support::postgres::{Mode, Postgres};
 use crate::support::running::Running;
 use crate::support::store::TestStore;
-use crate::support::{PASSWORD, wait};
+use crate::support::{PASSWORD, assert_in_time, wait};
 
 /// The sessions in the test's database.
 pub(super) const SESSIONS: &str = "pg_stat_activity WHERE datname=current_database()";
@@ -33,8 +33,7 @@ pub(super) fn await_blocked(store: &TestStore<'_>) {
 /// Starts a job that holds the key `k` until the function is called.
 pub(super) fn hold(store: &TestStore<'_>, ttl: &str) -> impl FnOnce() + use<> {
     let (gate, run) = (store.gate(), store.run("k").args(["--ttl", ttl]));
-    let mut holder = run.job(&format!("echo $$; {}", gate.wait())).start();
-    holder.job();
+    let holder = run.hold(&gate.wait());
     move || {
         gate.open();
         holder.wait().code(0);
@@ -91,7 +90,8 @@ fn release_just_before_the_sleep_is_not_missed() {
     let continued = clock::now();
     waiter.signal(SIGCONT);
     assert_eq!(served(&store, [waiter]), "11");
-    assert!(clock::now() - continued < Duration::from_secs(15));
+    let took = clock::now() - continued;
+    assert_in_time!(took < Duration::from_secs(15), "{took:?}");
 }
 
 #[test]

@@ -10,7 +10,6 @@ use super::queue::await_count;
 use crate::store::contract::request;
 use crate::support::dblock::Dblock;
 use crate::support::postgres::Mode;
-use crate::support::running::Running;
 use crate::support::store::TestStore;
 use crate::support::{PASSWORD, turns, wait};
 
@@ -23,12 +22,6 @@ fn run(store: &TestStore<'_>, lock: &str) -> Dblock {
     turns::dblock(&format!("{}?lock={lock}", store.url())).args(["run", "--key", "k"])
 }
 
-fn hold(run: Dblock) -> Running {
-    let mut holder = run.job("echo $$; exec sleep 60").start();
-    holder.job();
-    holder
-}
-
 fn open(store: &TestStore<'_>) -> Box<dyn Store> {
     let url = format!("{}?lock=session", store.url());
     let endpoint = endpoint(&url, Some(Secret::new(PASSWORD.into()))).expect("a URL");
@@ -39,7 +32,7 @@ fn open(store: &TestStore<'_>) -> Box<dyn Store> {
 fn a_clock_that_is_set_forward_gives_no_slot_away() {
     let store = TestStore::postgres();
     let run = |lock| run(&store, lock).args(["--slots", "2", "--ttl", "10m"]);
-    let _holders = ["session", "row"].map(|lock| hold(run(lock)));
+    let _holders = ["session", "row"].map(|lock| run(lock).hold("exec sleep 60"));
     store.query("UPDATE dblock.lock SET expire_at=expire_at-3600000");
     run("session").job("echo three").run().code(75).stdout("");
 }
@@ -50,7 +43,7 @@ fn a_clock_jump_and_gc_let_no_holder_of_the_other_kind_in() {
     for [first, second] in kinds.into_iter().flat_map(|[a, b]| [[a, b], [b, a]]) {
         let store = TestStore::postgres();
         let run = |kind| run(&store, "session").args([kind, "--ttl", "10m"]);
-        let holder = hold(run(first));
+        let holder = run(first).hold("exec sleep 60");
         store.query("UPDATE dblock.lock SET expire_at=expire_at-3600000");
         run(second).job("echo two").run().code(75).stdout("");
         store.dblock().arg("gc").run().code(0);
@@ -71,7 +64,9 @@ fn it_works_where_the_list_of_locks_is_hidden() {
 #[test]
 fn a_broken_lock_leaves_the_lease_and_is_taken_again() {
     let store = TestStore::postgres();
-    let holder = hold(run(&store, "session").args(["--ttl", "6s"]));
+    let holder = run(&store, "session")
+        .args(["--ttl", "6s"])
+        .hold("exec sleep 60");
     let ended = store.query(&format!(
         "SELECT pid, pg_terminate_backend(pid) FROM {LOCK}"
     ));
@@ -100,7 +95,7 @@ fn a_client_that_stays_connected_unlocks_with_its_lease() {
         .expect("an answer");
     await_count(&store, LOCK, 0);
 
-    let _without_lock = hold(store.run("k"));
+    let _without_lock = store.run("k").hold("exec sleep 60");
     let refused = client.acquire(&request("k", ttl));
     assert!(matches!(refused, Ok(Acquired::Busy(_))), "{refused:?}");
     await_count(&store, LOCK, 0);
@@ -132,7 +127,7 @@ fn it_is_refused_behind_a_pool() {
             .one_line(&["pool", "lock=session"]);
 
         // A holder that fails over to a pool must leave nothing on a shared session.
-        let _holder = hold(store.run("k"));
+        let _holder = store.run("k").hold("exec sleep 60");
         let mut client = open(&store);
         let grant = client.holders(None).expect("an answer").remove(0).grant;
         let ttl = Ttl::new(Ttl::MAX).expect("a TTL");

@@ -86,8 +86,7 @@ fn a_replica_that_changes_sides_confirms_no_second_job() {
     alone.job("echo two").run().code(69).stdout("");
     assert!(job.is_alive(), "{}", holder.facts());
     follow(&between, &new);
-    let mut next = run(&new).job("echo $$; sleep 1").start();
-    next.job();
+    let next = run(&new).hold("sleep 1");
     assert_promise!(!job.is_alive(), "two jobs ran");
     holder.wait().code(76);
     next.wait().code(0);
