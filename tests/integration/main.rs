@@ -42,6 +42,7 @@ mod surface;
 mod system {
     mod adverse;
     mod clocks;
+    mod kernel;
     mod namespaces;
     mod signals;
     mod terminal;
@@ -76,6 +77,7 @@ mod store {
 }
 mod lease {
     mod loss;
+    mod slow_logins;
     mod waiting;
 }
 mod job {
@@ -83,6 +85,7 @@ mod job {
     mod endings;
     mod guard;
     mod nesting;
+    mod slow_listing;
     mod tree;
     mod unkillable;
 }

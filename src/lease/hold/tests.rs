@@ -103,6 +103,10 @@ fn it_is_lost_in_time_without_any_answer_and_stays_lost() {
     assert_eq!(lease.loss(at(21_000)), Some(&late));
     assert_eq!(lease.time_left(at(21_000)), Duration::from_millis(7_500));
     // The row is kept for as long as the program needs to stop.
+    assert_eq!(
+        lease.next_step(at(21_100)),
+        Some(StoreRequest::ForgetRefusals)
+    );
     assert_eq!(lease.next_step(at(21_100)), Some(StoreRequest::Renew));
     lease.answer(at(21_100), extended(), at(21_200));
     assert_eq!(lease.loss(at(21_200)), Some(&late));

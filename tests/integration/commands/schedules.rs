@@ -22,6 +22,33 @@ on_every_fleet!(
     hosts_outside_the_queue_take_over_too,
 );
 
+/// The same where each answer of the store takes 300 ms, as across an ocean and through a tunnel.
+macro_rules! on_a_distant_server {
+    ($($test:ident),+ $(,)?) => {
+        mod on_distant_server {
+            $(#[test] fn $test() { super::on_a_distant_server(super::$test); })+
+        }
+    };
+}
+
+on_a_distant_server!(
+    each_due_time_has_one_run,
+    manual_run_keeps_scheduled_run,
+    any_success_ends_the_alarm,
+    statuses_and_tries_limit_the_runs,
+    the_run_follows_a_dead_host_and_a_block,
+    timing_nothing_piles_up_behind_a_long_run,
+    hosts_outside_the_queue_take_over_too,
+);
+
+fn on_a_distant_server(test: fn(&Fleet)) {
+    let mut fleet = Fleet::on(TestStore::on_one_server());
+    let proxy;
+    (fleet.url, proxy) = fleet.store.proxy();
+    proxy.delay_answers(Duration::from_millis(300));
+    test(&fleet);
+}
+
 on_fleets_with_one_clock!(the_alarm_knows_weekends_and_lost_crontabs);
 
 fn each_due_time_has_one_run(fleet: &Fleet) {
@@ -145,7 +172,7 @@ fn timing_nothing_piles_up_behind_a_long_run(fleet: &Fleet) {
         .cron(NIGHTLY, &format!("echo $$; {}", gate.wait()));
     long.job();
     // This line is next due in a few seconds.
-    let often = "--every '* 2 * * *' --ttl 1s";
+    let often = "--every '* 2 * * *' --ttl 6s";
     assert!(
         !fleet.at("01-07 02:00:50").runs(often),
         "it leaves before the next start"
@@ -165,7 +192,9 @@ fn hosts_outside_the_queue_take_over_too(fleet: &Fleet) {
         fleet.cron(NIGHTLY, "exit 3").wait().code(3).quiet();
     }
     let hosts = [(); 3].map(|()| fleet.cron(NIGHTLY, "echo ran"));
-    assert_eq!(hosts.map(ran).iter().filter(|it| **it).count(), 1);
+    // A host that finds the key taken looks again after three times as long.
+    let outputs = hosts.map(|host| host.wait_within(wait::LIMIT * 4).code(0).quiet());
+    assert_eq!(outputs.map(|it| it.text().to_owned()).concat(), "ran\n");
 }
 
 #[test]

@@ -10,6 +10,7 @@ use nix::sys::signal::Signal::{
 };
 
 use crate::support::jobs::{CHAIN, COUNTER, HEADLESS, HOPPER, STAMP, ZOMBIE_KEEPER, perl, quoted};
+use crate::support::kernel::compile;
 use crate::support::process::Process;
 use crate::support::process_marks::{MarkedProcesses, zombies_of};
 use crate::support::running::Running;
@@ -305,14 +306,8 @@ fn a_daemon_does_not_keep_the_lock() {
 
 /// Compiles [`HEADLESS`] and returns the shell command that runs it.
 fn headless(store: &TestStore, gate: &std::path::Path) -> String {
-    let (source, program) = (store.file("headless.c"), store.file("headless"));
-    fs::write(&source, HEADLESS).expect("the source can be written");
-    let compiled = std::process::Command::new("cc")
-        .args(["-pthread", "-o"])
-        .args([&program, &source])
-        .output()
-        .expect("there is a C compiler");
-    assert!(compiled.status.success(), "{compiled:?}");
+    let program = store.file("headless");
+    compile(HEADLESS, &["-pthread"], &program);
     let word = |path: &std::path::Path| quoted(path.to_str().expect("the path is UTF-8"));
     format!("{} {}", word(&program), word(gate))
 }

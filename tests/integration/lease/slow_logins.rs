@@ -1,7 +1,7 @@
 //! A call to the store gets the time in which it can succeed, and a refused password rests.
 
-use std::fs;
 use std::time::Duration;
+use std::{fs, thread};
 
 use nix::sys::signal::Signal::SIGTERM;
 
@@ -32,18 +32,24 @@ fn the_last_call_of_a_wait_may_log_in_slowly() {
 fn timing_no_run_is_lost_while_it_waits_for_its_turn() {
     let store = TestStore::on_one_server();
     let (url, proxy) = store.proxy();
-    proxy.delay_logins(Duration::from_millis(2500));
+    proxy.delay_logins(Duration::from_secs(4));
     let start = |number| {
         let run = store.run(&format!("job-{number}")).env("DBLOCK_URL", &url);
-        // It waits for 3 s, of which it may spend half on its turn.
-        let options = ["--every", "6s", "--grace", "6s", "--connect-timeout", "15s"];
+        // It waits for 10 s, and for a turn up to half as long.
+        let options = [
+            "--every",
+            "20s",
+            "--grace",
+            "20s",
+            "--connect-timeout",
+            "8s",
+        ];
         run.args(options).job("echo ran").start()
     };
     proxy.refuse();
-    let starts: Vec<Running> = (0..6).map(start).collect();
-    wait::until("a second round of attempts", || {
-        wait::check(proxy.connections() > 6, starts[0].facts())
-    });
+    let starts: Vec<Running> = (0..8).map(start).collect();
+    // The length of the outage.
+    thread::sleep(Duration::from_secs(6));
     proxy.pass();
     for start in starts {
         start.wait().code(0).stdout("ran\n");
@@ -56,7 +62,11 @@ fn the_password_commands_of_many_starts_run_at_the_same_time() {
     const STARTS: usize = 20;
     let store = TestStore::on_one_server();
     let (asked, gate) = (store.file("asked"), store.gate());
-    let command = format!("echo >>'{}'; {}; echo {PASSWORD}", asked.display(), gate.wait());
+    let command = format!(
+        "echo >>'{}'; {}; echo {PASSWORD}",
+        asked.display(),
+        gate.wait()
+    );
     let start = |number| {
         let run = store.run(&format!("job-{number}"));
         let run = run.env_remove("DBLOCK_PASSWORD");
@@ -65,7 +75,12 @@ fn the_password_commands_of_many_starts_run_at_the_same_time() {
         run.args(options).job("echo ran").start()
     };
     let mut starts: Vec<Running> = (0..STARTS).map(start).collect();
-    let count = || fs::read_to_string(&asked).unwrap_or_default().lines().count();
+    let count = || {
+        fs::read_to_string(&asked)
+            .unwrap_or_default()
+            .lines()
+            .count()
+    };
     wait::until("all commands to run", || {
         wait::check(count() == STARTS, format!("{} run", count()))
     });

@@ -77,36 +77,38 @@ fn beside_an_application(server: &Server, phase: &str, work: impl FnOnce()) -> L
     })
 }
 
-/// Runs a thousand jobs for `length`, which must all succeed in silence. Returns an application's
-/// logins while they started, and from then on.
-fn a_thousand_jobs(server: &Server, length: Duration) -> (Logins, Logins) {
+/// Runs a thousand jobs for `length`, which must all succeed in silence. They start `together` at a
+/// time. Returns an application's logins while they started, and from then on.
+fn a_thousand_jobs(server: &Server, together: usize, length: Duration) -> (Logins, Logins) {
     let store = TestStore::on(server);
     // Each job reads until the last writer has closed.
     let path = store.file("gate");
     mkfifo(&path, Mode::S_IRWXU).expect("a pipe");
     let gate = File::options().read(true).write(true).open(&path);
     let gate = gate.expect("the pipe opens");
-    let await_renewals = |renewals: u64| {
+    let await_renewals = |leases: usize, renewals: u64| {
         let name = store.database().name();
         let count = format!("SELECT COUNT(*) FROM {name}.dblock_lock WHERE renewals >= {renewals}");
         let limit = 3 * length + Duration::from_secs(60);
         wait::within(limit, "all leases to be renewed so often", || {
             let rows = server.try_query(&count);
             let rows = rows.map_err(|error| error.to_string())?;
-            wait::check(rows == [["1000"]], format!("{rows:?}"))
+            wait::check(rows == [[leases.to_string()]], format!("{rows:?}"))
         });
     };
     let mut jobs = Vec::new();
     let starting = beside_an_application(server, "the jobs started", || {
-        jobs.extend((0..1000).map(|number| {
+        for number in 1..=1000 {
             let run = store.run(&format!("job-{number}"));
-            run.args(["--ttl", "30s", "--", "cat"]).arg(&path).start()
-        }));
-        await_renewals(0);
+            jobs.push(run.args(["--ttl", "30s", "--", "cat"]).arg(&path).start());
+            if number % together == 0 {
+                await_renewals(number, 0);
+            }
+        }
     });
     let running = beside_an_application(server, "the jobs ran and ended", || {
         // After a renewal, each job has had the time to open the pipe.
-        await_renewals((length.as_secs() / 10).max(1));
+        await_renewals(1000, (length.as_secs() / 10).max(1));
         drop(gate);
         for job in jobs {
             job.wait().code(0).quiet();
@@ -115,12 +117,13 @@ fn a_thousand_jobs(server: &Server, length: Duration) -> (Logins, Logins) {
     (starting, running)
 }
 
-/// With the default limit, the start may use up the connections: see docs/mysql.md.
+/// With the default settings, a thousand starts at once queue for the auto-increment lock until the
+/// connections run out, and some give up: see docs/mysql.md. So these come in smaller bursts.
 #[test]
 #[ignore = "takes minutes, and tests/soak runs it"]
 fn a_thousand_jobs_run_on_one_mariadb() {
     let server = Server::start_with(&["--max-connections=151"]);
-    let (_, running) = a_thousand_jobs(&server, length());
+    let (_, running) = a_thousand_jobs(&server, 25, length());
     running.assert_few_refusals();
 }
 
@@ -128,7 +131,7 @@ fn a_thousand_jobs_run_on_one_mariadb() {
 #[ignore = "needs the whole machine, and tests/soak runs it"]
 fn a_thousand_jobs_start_on_one_mariadb_without_its_auto_increment_lock() {
     let server = Server::start_with(&["--max-connections=500", "--innodb-autoinc-lock-mode=2"]);
-    let (starting, _) = a_thousand_jobs(&server, Duration::ZERO);
+    let (starting, _) = a_thousand_jobs(&server, 1000, Duration::ZERO);
     starting.assert_few_refusals();
 }
 
@@ -136,7 +139,7 @@ fn a_thousand_jobs_start_on_one_mariadb_without_its_auto_increment_lock() {
 #[ignore = "needs a MySQL, which tests/matrix fetches"]
 fn a_thousand_jobs_run_on_one_mysql() {
     let server = Server::start_mysql(&["--max-connections=500"]);
-    let (starting, running) = a_thousand_jobs(&server, length());
+    let (starting, running) = a_thousand_jobs(&server, 1000, length());
     starting.assert_few_refusals();
     running.assert_few_refusals();
 }

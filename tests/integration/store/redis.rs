@@ -524,19 +524,14 @@ fn retire_says_if_a_server_of_a_quorum_is_missing() {
 }
 
 #[test]
-fn doctor_warns_that_one_server_without_appendonly_forgets_marks() {
-    let warns = |url: &str| {
-        dblock(url)
-            .arg("doctor")
-            .run()
-            .code(0)
-            .text()
-            .contains("--once")
-    };
-    let servers = [(); 3].map(|()| Redis::start(&[]));
-    assert!(warns(&servers[0].url(0)));
-    assert!(!warns(&quorum(&servers, 0, "0s")));
-    assert!(!warns(&Redis::start(&["--appendonly", "yes"]).url(0)));
+fn doctor_warns_of_servers_without_appendonly() {
+    let findings = |url: &str| dblock(url).arg("doctor").run().code(0).text().to_owned();
+    let forgetful = [(); 3].map(|()| Redis::start(&[]));
+    assert!(findings(&forgetful[0].url(0)).contains("--once"));
+    assert!(findings(&quorum(&forgetful, 0, "0s")).contains("every server"));
+    let durable = [(); 3].map(|()| Redis::start(&["--appendonly", "yes"]));
+    assert!(!findings(&durable[0].url(0)).contains("appendonly"));
+    assert!(!findings(&quorum(&durable, 0, "0s")).contains("appendonly"));
 }
 
 #[test]

@@ -84,7 +84,11 @@ pub(crate) fn compile(source: &str, options: &[&str], output: &Path) {
     let file = output.with_extension("c");
     fs::write(&file, source).expect("the source can be written");
     let mut compiler = Command::new("cc");
-    let compiled = compiler.arg("-o").args([output, &file]).args(options).output();
+    let compiled = compiler
+        .arg("-o")
+        .args([output, &file])
+        .args(options)
+        .output();
     let compiled = compiled.expect("there is a C compiler");
     assert!(compiled.status.success(), "{compiled:?}");
 }

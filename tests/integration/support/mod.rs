@@ -12,6 +12,7 @@ pub(crate) mod faulty;
 pub(crate) mod fleet;
 pub(crate) mod frozen;
 pub(crate) mod jobs;
+pub(crate) mod kernel;
 pub(crate) mod mysql_proxy;
 pub(crate) mod network;
 pub(crate) mod outcome;

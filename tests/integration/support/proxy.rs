@@ -1,10 +1,11 @@
-//! A TCP proxy in front of a server: it counts, holds and cuts.
+//! A TCP proxy in front of a server: it counts, delays, holds and cuts.
 
 use std::io::{self, Read, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
+use std::time::Duration;
 
 /// A proxy on a loopback port of its own. It forwards until it is told
 /// otherwise, and is gone when it is dropped.
@@ -28,6 +29,9 @@ struct State {
     mode: Mode,
     /// Both ends of every connection, to be cut.
     open: Vec<TcpStream>,
+    /// How long each answer of the server is held back, and the first of a connection besides.
+    answer_delay: Duration,
+    login_delay: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,6 +57,8 @@ impl Proxy {
             state: Mutex::new(State {
                 mode: Mode::Pass,
                 open: Vec::new(),
+                answer_delay: Duration::ZERO,
+                login_delay: Duration::ZERO,
             }),
             changed: Condvar::new(),
             connections: AtomicUsize::new(0),
@@ -90,6 +96,16 @@ impl Proxy {
     /// Sends new connections to another port, as a load balancer does.
     pub(crate) fn lead_to(&self, target: u16) {
         self.shared.target.store(target, Ordering::SeqCst);
+    }
+
+    /// Makes each round trip of later connections this much longer.
+    pub(crate) fn delay_answers(&self, delay: Duration) {
+        self.shared.lock().answer_delay = delay;
+    }
+
+    /// Makes the login of each later connection this much longer.
+    pub(crate) fn delay_logins(&self, delay: Duration) {
+        self.shared.lock().login_delay = delay;
     }
 
     /// Lets bytes pass again, starting with those that were held.
@@ -159,6 +175,7 @@ impl Shared {
             stream.set_nodelay(true)?;
             state.open.push(stream.try_clone()?);
         }
+        let (answer_delay, mut login_delay) = (state.answer_delay, state.login_delay);
         drop(state);
         let server_may_speak = Arc::new(AtomicBool::new(true));
         let (from, to) = (client.try_clone()?, server.try_clone()?);
@@ -171,6 +188,7 @@ impl Shared {
             shared.pump(server, client, || {
                 if server_may_speak.swap(false, Ordering::SeqCst) {
                     shared.turns.fetch_add(1, Ordering::SeqCst);
+                    thread::sleep(answer_delay + std::mem::take(&mut login_delay));
                 }
             });
         });
@@ -178,10 +196,10 @@ impl Shared {
     }
 
     /// Forwards one direction until its end.
-    fn pump(&self, mut from: TcpStream, mut to: TcpStream, count: impl Fn()) {
+    fn pump(&self, mut from: TcpStream, mut to: TcpStream, mut before_each: impl FnMut()) {
         let mut buffer = [0; 16 * 1024];
         while let Ok(length @ 1..) = from.read(&mut buffer) {
-            count();
+            before_each();
             if !self.may_pass() || to.write_all(&buffer[..length]).is_err() {
                 break;
             }

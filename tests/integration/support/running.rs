@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 use std::process::Child;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
@@ -139,8 +139,14 @@ impl Running {
 
     /// Waits for the end.
     #[track_caller]
-    pub(crate) fn wait(mut self) -> Output {
-        let status = wait::until("dblock to end", || {
+    pub(crate) fn wait(self) -> Output {
+        self.wait_within(wait::LIMIT)
+    }
+
+    /// Does the same for a call that pauses on purpose.
+    #[track_caller]
+    pub(crate) fn wait_within(mut self, limit: Duration) -> Output {
+        let status = wait::within(limit, "dblock to end", || {
             let status = self.child.try_wait().expect("the child can be waited for");
             status.ok_or_else(|| self.facts())
         });

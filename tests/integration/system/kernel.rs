@@ -14,7 +14,11 @@ fn a_job_runs_without_what_only_newer_kernels_have() {
         (libc::SYS_pidfd_open, 0, 0),
     ] {
         let older = refusing(folder.path(), call, argument, bits);
-        let run = |rest: &str| store.shell(&format!("exec {older} dblock run -k k {rest}")).run();
+        let run = |rest: &str| {
+            store
+                .shell(&format!("exec {older} dblock run -k k {rest}"))
+                .run()
+        };
         run("-- sh -c 'exit 3'").code(3).quiet();
         run("--timeout 1s -- sh -c 'setsid sleep 100 & exec sleep 100'").code(124);
         store.assert_free("k");
@@ -26,7 +30,12 @@ fn a_job_runs_without_what_only_newer_kernels_have() {
 fn run_and_doctor_name_a_call_that_the_kernel_refuses() {
     let (store, folder) = (TestStore::embedded(), cleanup::directory());
     for (name, call, argument, bits) in [
-        ("SUBREAPER", libc::SYS_prctl, 0, libc::PR_SET_CHILD_SUBREAPER),
+        (
+            "SUBREAPER",
+            libc::SYS_prctl,
+            0,
+            libc::PR_SET_CHILD_SUBREAPER,
+        ),
         ("timerfd", libc::SYS_timerfd_create, 0, libc::CLOCK_BOOTTIME),
         ("timerfd", libc::SYS_timerfd_settime, 0, 0),
         ("waitid", libc::SYS_waitid, 3, libc::WNOWAIT),
@@ -57,7 +66,9 @@ fn a_lease_without_a_job_needs_no_subreaper() {
         let older = refusing(folder.path(), call, 0, bits);
         store.shell(&format!("{older} dblock acquire -k k")).run()
     };
-    acquire(libc::SYS_timerfd_create, 0).code(78).says(&["timerfd"]);
+    acquire(libc::SYS_timerfd_create, 0)
+        .code(78)
+        .says(&["timerfd"]);
     acquire(libc::SYS_prctl, libc::PR_SET_CHILD_SUBREAPER).code(0);
 }
 
@@ -66,6 +77,9 @@ fn a_lease_without_a_job_needs_no_subreaper() {
 fn doctor_fails_if_the_guard_cannot_start() {
     let (store, folder) = (TestStore::embedded(), cleanup::directory());
     let older = refusing(folder.path(), libc::SYS_setpgid, 0, 0);
-    let doctor = store.shell(&format!("{older} dblock doctor")).run().code(78);
+    let doctor = store
+        .shell(&format!("{older} dblock doctor"))
+        .run()
+        .code(78);
     assert!(doctor.text().contains("guard process"), "{doctor:?}");
 }

@@ -177,7 +177,10 @@ fn a_success_that_others_would_repeat_is_retried_until_the_lease_ends() {
     for (last, moment) in [(Event::Timer, 12_000), (Event::Signal(Sig::Term), 11_500)] {
         let mut machine = releasing(0);
         assert_eq!(machine.step(released(Err(unavailable())), at(11_000)), []);
-        assert_eq!(machine.step(Event::Timer, at(11_400)), [SUCCEEDED]);
+        assert_eq!(
+            machine.step(Event::Timer, at(11_400)),
+            [Action::ForgetRefusals, SUCCEEDED]
+        );
         let end = machine.step(last, at(moment));
         assert!(matches!(
             end[..],

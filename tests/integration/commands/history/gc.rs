@@ -1,6 +1,7 @@
 //! `dblock gc`.
 
 use super::*;
+use crate::support::server::query_on;
 
 on_every_store!(
     gc_removes_and_records_expired_leases,
@@ -77,7 +78,7 @@ fn gc_forgets_what_is_old(store: &TestStore) {
 
 /// Cleanup never disturbs running jobs.
 #[test]
-fn gc_disturbs_no_renewal() {
+fn timing_gc_disturbs_no_renewal() {
     let store = TestStore::on_server();
     let insert = |first: u32, kind: &str, end: &str| {
         let values: Vec<String> = (first..first + 1000)
@@ -97,30 +98,38 @@ fn gc_disturbs_no_renewal() {
     insert(1, "live", "4070908800000");
     insert(2001, "dead", "1700000000000");
     let gate = store.gate();
-    let holders: Vec<_> = (0..6)
-        .map(|number| {
-            let job = format!("echo $$; {}", gate.wait());
-            let key = format!("held-{number}");
-            let mut run = store.run(&key).args(["--ttl", "1s", "--verbose"]);
-            run = run.args(["--wait"]);
-            let mut run = run.job(&job).start();
-            run.job();
-            run
-        })
-        .collect();
-    let gc = |store: &TestStore<'_>| -> Dblock { store.dblock().arg("gc") };
-    let together = [gc(&store).start(), gc(&store).start(), gc(&store).start()];
-    let mut told = 0;
-    for one in together {
-        let output = one.wait().code(0).quiet();
-        told += output.text().lines().count();
+    let keys = ["held-0", "held-1", "held-2"];
+    let holders = keys.map(|key| {
+        let run = store.run(key).args(["--ttl", "15s", "--verbose"]);
+        run.hold(&gate.wait())
+    });
+
+    // A locked row stops the first gc in the middle of a batch, with all its other locks held.
+    let mut blocker = store.database().connect();
+    let lock = "SELECT slot FROM dblock_lock WHERE lock_key='dead-2100' AND slot=0 FOR UPDATE";
+    for statement in ["START TRANSACTION", lock] {
+        query_on(&mut blocker, statement).expect(statement);
     }
-    assert_eq!(told, 1000, "each is told of once");
-    // They keep renewing for a while.
-    insert(3001, "dead", "1700000000000");
-    for _ in 0..5 {
-        gc(&store).run().code(0).quiet();
+    let gc = || {
+        store
+            .dblock()
+            .args(["gc", "--connect-timeout", "2m"])
+            .start()
+    };
+    let together = [gc(), gc(), gc()];
+    wait::until("gc to wait for that row", || {
+        let statements = store.query("SELECT info FROM information_schema.processlist");
+        let is_deletion = |it: &String| it.starts_with("DELETE") && it.contains("'dead-2100'");
+        let is_waiting = statements.iter().flatten().any(is_deletion);
+        wait::check(is_waiting, format!("{statements:?}"))
+    });
+    for key in keys {
+        store.wait_for_renewal(key);
     }
+    query_on(&mut blocker, "ROLLBACK").expect("the row is unlocked");
+
+    let told = together.map(|one| one.wait().code(0).quiet().text().lines().count());
+    assert_eq!(told.iter().sum::<usize>(), 1000, "each is told of once");
     gate.open();
     for one in holders {
         let output = one.wait().code(0).says(&["renewed in"]);
@@ -131,6 +140,6 @@ fn gc_disturbs_no_renewal() {
     let live = store.query("SELECT lock_key FROM dblock_lock");
     assert_eq!(live.len(), 1000);
     let told = history(&store, &["--since", "1h", "--host", "a-host"]);
-    assert_eq!(told.len(), 2000);
+    assert_eq!(told.len(), 1000);
     assert!(told.iter().all(|entry| entry["outcome"] == "expired"));
 }
