@@ -31,6 +31,7 @@ pub(super) fn by_rereading(
     LoginSource {
         is_command: false,
         read: Arc::new(read),
+        read_ahead: Arc::new(|| None),
     }
 }
 
@@ -74,5 +75,6 @@ pub(super) fn by_command(
     LoginSource {
         is_command: true,
         read: Arc::new(read),
+        read_ahead: Arc::new(|| None),
     }
 }

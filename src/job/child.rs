@@ -153,6 +153,11 @@ impl Job {
         tree
     }
 
+    /// Returns whether the job seems to span pid namespaces, without a survey.
+    pub(crate) fn may_span_namespaces(&self) -> bool {
+        self.spans_namespaces() || processes::glimpse_other_namespace(&[self.leader, getpid()])
+    }
+
     /// Returns whether the last survey has found processes in other pid namespaces.
     pub(crate) fn spans_namespaces(&self) -> bool {
         !self.foreign.is_empty()

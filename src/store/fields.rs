@@ -21,6 +21,8 @@ pub(crate) struct LoginSource {
     pub(crate) is_command: bool,
     /// Takes a time limit if the login is urgent.
     pub(crate) read: Arc<dyn Fn(Option<Duration>) -> Result<Fields> + Send + Sync + RefUnwindSafe>,
+    /// Returns what has been read ahead for this login, if anything.
+    pub(crate) read_ahead: Arc<dyn Fn() -> Option<Result<Fields>> + Send + Sync + RefUnwindSafe>,
 }
 
 #[derive(Clone)]

@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use super::Result;
 use super::fields::{Fields, LoginSource};
@@ -28,12 +27,12 @@ impl PasswordCommand {
         }
     }
 
-    /// Returns the source for logins. It runs the command, unless a result has been fetched.
+    /// Returns the source for logins.
     pub(crate) fn source(&self) -> LoginSource {
         let own = self.clone();
         LoginSource {
-            is_command: true,
-            read: Arc::new(move |limit| own.read(limit)),
+            read_ahead: Arc::new(move || own.fetched()),
+            ..self.command.clone()
         }
     }
 
@@ -52,13 +51,10 @@ impl PasswordCommand {
         std::mem::take(&mut self.state().was_needed)
     }
 
-    fn read(&self, limit: Option<Duration>) -> Result<Fields> {
-        let fetched = {
-            let mut state = self.state();
-            state.was_needed = true;
-            state.fetched.clone()
-        };
-        fetched.unwrap_or_else(|| (self.command.read)(limit))
+    fn fetched(&self) -> Option<Result<Fields>> {
+        let mut state = self.state();
+        state.was_needed = true;
+        state.fetched.clone()
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -10,10 +10,10 @@ const VARIANTS: &str = "b base current data dev development header hex live new 
 const FACTS: &str = "account accounts age alg algo algorithm arn attempts audience backend budget \
     bytes cache chars check cmd column command count days delay dir directory disabled duration \
     enabled encoding endpoint engine env expiration expire expires expiry fd field file filename \
-    files fingerprint folder format helper host hours id ids interval issuer label length len \
+    files fingerprint folder format helper hours id ids interval issuer label length len \
     lifetime limit list location manager max method min minutes mode mount name names namespace \
     output path paths plugin policy port prefix prompt provider ref region required reset retries \
-    rotation scheme scope scopes seconds size source stdin storage store strategy suffix table \
+    rotation scheme scope scopes seconds size stdin storage store strategy suffix table \
     threshold time timeout ttl type types uri url usage username validity var variable version";
 
 /// The first words of options that take no secret, as in `--show-secret-values`.

@@ -48,7 +48,7 @@ fn usual_forms_of_passwords_are_masked() {
 }
 
 /// Commands with a secret `X`, and what is stored of them.
-const NEWER_FORMS: [(&str, &str); 26] = [
+const NEWER_FORMS: [(&str, &str); 27] = [
     (
         "curl|http://h/?a=1&token=X&b=2",
         "curl|http://h/?a=1&token=***&b=2",
@@ -70,6 +70,7 @@ const NEWER_FORMS: [(&str, &str); 26] = [
     ),
     ("env|SSHPASS=X X|CF_Key=X", "env|SSHPASS=***|CF_Key=***"),
     ("env|STORAGE_KEY=/X+X==", "env|STORAGE_KEY=***"),
+    ("env|DB_PASSWORD_SOURCE=X", "env|DB_PASSWORD_SOURCE=***"),
     (
         "a|--access-key|X|-token|XX",
         "a|--access-key|***|-token|***",

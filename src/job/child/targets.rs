@@ -57,6 +57,13 @@ impl Targets {
         self.forward(Sig::Cont);
     }
 
+    /// Continues the group if its first process is stopped, and so unable to react to a signal.
+    pub(crate) fn continue_if_stopped(&self) {
+        if Entry::of(self.leader).is_some_and(|leader| leader.is_stopped()) {
+            self.forward(Sig::Cont);
+        }
+    }
+
     /// Signals the group in one step, so that its members cannot escape by forking.
     pub(crate) fn signal_group(&self, number: i32) {
         match &*self.group() {

@@ -171,8 +171,7 @@ impl Guard {
                 self.order(&Order::Kill(scope));
                 let now = clock::now();
                 if now - *self.unanswered.get_or_insert(now) > timeout {
-                    // Not SIGKILL, so that the listing still finds the tree whole.
-                    self.roster.signal_all(libc::SIGSTOP);
+                    self.roster.stop_or_kill();
                     self.kill_adopted();
                 }
             }
@@ -225,7 +224,7 @@ impl Guard {
                     self.channel = None;
                     if self.duty == Duty::Guard {
                         self.duty = Duty::Own;
-                        self.roster.signal_all(libc::SIGKILL);
+                        self.roster.stop_or_kill();
                         reports.push(Report::Dead);
                     }
                 }
@@ -235,7 +234,7 @@ impl Guard {
         }
         if self.duty == Duty::Own {
             self.check_adopted(&mut reports);
-        } else if !self.is_stopping {
+        } else {
             self.track_strangers();
         }
         reports
@@ -248,16 +247,23 @@ impl Guard {
 
     /// Records new strangers, and reaps those that have ended, because in a container
     /// this may be process 1. While the spare lives, what the job leaves behind
-    /// becomes its child or the guard's, and not ours. This takes a listing.
+    /// becomes its child or the guard's, and not ours.
     fn track_strangers(&mut self) {
         let is_guarded = || processes::is_alive(self.spare);
-        if (self.strangers.is_empty() && getpid().as_raw() != 1) || !is_guarded() {
+        if self.strangers.is_empty() && getpid().as_raw() != 1 {
+            return;
+        }
+        while let Some(dead) = processes::dead_child().filter(|_| is_guarded()) {
+            processes::reap(dead);
+            self.strangers.retain(|stranger| *stranger != dead);
+        }
+        // The listing could hold up an order to kill.
+        if self.is_stopping || !is_guarded() {
             return;
         }
         let mut others = processes::children(getpid());
         others.retain(|child| *child != self.spare);
         if is_guarded() {
-            others.retain(|child| processes::reap(*child).is_none());
             self.strangers = others;
         }
     }

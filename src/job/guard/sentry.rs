@@ -7,12 +7,10 @@
 //! A signal may end a process whose children are in another pid namespace, and these are then lost to
 //! every later listing. So a signal for the whole tree is held back for a survey, within limits:
 //!
-//! | signal | waits for the survey |
-//! |---|---|
-//! | SIGTERM and its kind | up to [`STOP_SIGNAL_DELAY`] |
-//! | SIGKILL, if the last survey has found a single namespace | not at all |
-//! | SIGKILL, if there has been no survey | up to [`KILL_DELAY`], with the job stopped |
-//! | SIGKILL, if there are several namespaces or dblock is gone | up to the deadline, with the job stopped |
+//! | signal | waits for the survey | if the job seems to span namespaces, or dblock is gone |
+//! |---|---|---|
+//! | SIGTERM and its kind | up to [`STOP_SIGNAL_DELAY`] | until SIGKILL is sent |
+//! | SIGKILL, while the job is stopped | up to [`KILL_DELAY`], and for a large tree not at all | up to the deadline |
 
 use std::io::{self, ErrorKind};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -31,8 +29,8 @@ use crate::system::processes::Scope;
 use crate::system::signals::Sig;
 
 const STOP_SIGNAL_DELAY: Duration = Duration::from_millis(250);
-/// Half of the shortest safety margin.
-const KILL_DELAY: Duration = Duration::from_millis(50);
+/// A quarter of the shortest safety margin.
+const KILL_DELAY: Duration = Duration::from_millis(25);
 /// How much earlier to kill for each process, because thousands take longer to die than a few.
 const TIME_TO_DIE: Duration = Duration::from_micros(100);
 /// The limit of that, and how close to the deadline the surveys stop.
@@ -48,13 +46,6 @@ pub(super) struct Work {
     pub(super) name_survivors: bool,
     pub(super) orphan: bool,
     pub(super) leave: bool,
-}
-
-/// The result of a survey.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Census {
-    pub(super) processes: usize,
-    pub(super) spans_namespaces: bool,
 }
 
 #[derive(Debug)]
@@ -73,11 +64,12 @@ struct State {
     /// `None` once it has passed.
     deadline: Option<Tick>,
     survey_at: Option<Tick>,
-    census: Option<Census>,
-    /// The signals that wait for a survey, and any that came after them.
+    /// The number of processes in the last survey.
+    processes: usize,
+    may_span_namespaces: bool,
+    /// The signals that wait for a survey and any that came after them, and since when.
     held_back: Vec<Sig>,
-    /// When those are sent without it.
-    send_by: Option<Tick>,
+    held_back_since: Option<Tick>,
     kill: Kill,
     work: Work,
 }
@@ -87,8 +79,8 @@ struct State {
 enum Kill {
     Nothing,
     Group,
-    /// SIGKILL for the tree follows the signals that are held back.
-    TreeAfterSurvey,
+    /// SIGKILL for the tree has been due since then, and follows the signals that are held back.
+    TreeAfterSurvey(Tick),
     Tree,
 }
 
@@ -104,9 +96,10 @@ impl Sentry {
             is_dblock_gone: false,
             deadline: Some(deadline),
             survey_at: next_survey(deadline),
-            census: None,
+            processes: 0,
+            may_span_namespaces: false,
             held_back: Vec::new(),
-            send_by: None,
+            held_back_since: None,
             kill: Kill::Nothing,
             work: Work::default(),
         };
@@ -149,31 +142,45 @@ impl Sentry {
         Ok(work)
     }
 
-    /// Takes the result of a survey, and sends the signals that have waited for it.
-    pub(super) fn surveyed(&self, census: Census) -> io::Result<()> {
+    /// Notes what is known of the job's pid namespaces, which decides how long signals wait.
+    pub(super) fn set_may_span_namespaces(&self, may_span_namespaces: bool) -> io::Result<()> {
         let mut state = self.state();
-        state.census = Some(census);
+        let is_news = may_span_namespaces && !state.may_span_namespaces;
+        state.may_span_namespaces = may_span_namespaces;
+        if let (true, Kill::TreeAfterSurvey(_)) = (is_news, state.kill) {
+            state.stop_tree();
+        }
+        Ok(self.timer.set(state.wake_at())?)
+    }
+
+    /// Takes the size of a survey, and sends the signals that have waited for it. Returns whether any
+    /// have.
+    pub(super) fn surveyed(&self, processes: usize) -> io::Result<bool> {
+        let mut state = self.state();
+        state.processes = processes;
+        let have_waited = state.held_back_since.is_some();
         // An order that has come since the survey began waits for the next one.
         let is_outdated = state.work.survey;
         match state.kill {
             // The processes that have just become known must not run on during another listing.
             Kill::Tree => state.targets.signal_all(libc::SIGKILL),
-            Kill::TreeAfterSurvey if is_outdated => state.stop_tree(),
+            Kill::TreeAfterSurvey(_) if is_outdated => state.stop_tree(),
             _ if is_outdated => {}
             _ => state.send_held_back(),
         }
-        Ok(self.timer.set(state.wake_at())?)
+        self.timer.set(state.wake_at())?;
+        Ok(have_waited)
     }
 
     /// Returns whether the whole tree is being killed, or is about to be.
     pub(super) fn is_tree_doomed(&self) -> bool {
-        self.state().kill >= Kill::TreeAfterSurvey
+        self.state().is_tree_doomed()
     }
 
     /// Returns which processes have to be killed until none is left.
     pub(super) fn killing(&self) -> Option<Scope> {
         match self.state().kill {
-            Kill::Nothing | Kill::TreeAfterSurvey => None,
+            Kill::Nothing | Kill::TreeAfterSurvey(_) => None,
             Kill::Group => Some(Scope::Group),
             Kill::Tree => Some(Scope::Tree),
         }
@@ -257,8 +264,9 @@ impl Sentry {
             state.kill_tree();
             self.channel.send(&Message::Report(Report::Expired));
         }
-        if has_come(state.send_by) {
+        if has_come(state.send_by()) {
             state.send_held_back();
+            state.targets.continue_if_stopped();
         }
         if has_come(state.survey_at) {
             state.work.survey = true;
@@ -279,20 +287,43 @@ fn next_survey(deadline: Tick) -> Option<Tick> {
 }
 
 impl State {
+    /// Returns how long the tree may take to die, and about as long to be listed.
+    fn time_to_die(&self) -> Duration {
+        TIME_TO_DIE * u32::try_from(self.processes).unwrap_or(u32::MAX)
+    }
+
     /// Returns the deadline, brought forward for a large tree.
     fn kill_at(&self) -> Option<Tick> {
-        let processes = self.census.map_or(0, |census| census.processes);
-        let time_to_die = TIME_TO_DIE * u32::try_from(processes).unwrap_or(u32::MAX);
-        Some(self.deadline? - time_to_die.min(HEAD_START_MAX))
+        Some(self.deadline? - self.time_to_die().min(HEAD_START_MAX))
+    }
+
+    /// Returns whether the survey is worth waiting for, for as long as the lease allows. If dblock is
+    /// gone, nobody waits for the job's end.
+    fn must_see_whole_tree(&self) -> bool {
+        self.may_span_namespaces || self.is_dblock_gone
+    }
+
+    /// Returns when the signals that are held back are sent without a survey.
+    fn send_by(&self) -> Option<Tick> {
+        match (self.kill, self.must_see_whole_tree()) {
+            (Kill::TreeAfterSurvey(since), true) => self.kill_at().max(Some(since + KILL_DELAY)),
+            (Kill::TreeAfterSurvey(since), false) => Some(since + KILL_DELAY),
+            (_, true) => None,
+            (_, false) => Some(self.held_back_since? + STOP_SIGNAL_DELAY),
+        }
     }
 
     fn wake_at(&self) -> Option<Tick> {
-        let moments = [self.kill_at(), self.survey_at, self.send_by];
+        let moments = [self.kill_at(), self.survey_at, self.send_by()];
         moments.into_iter().flatten().min()
     }
 
+    fn is_tree_doomed(&self) -> bool {
+        self.kill > Kill::Group
+    }
+
     fn forward(&mut self, sig: Sig) {
-        if self.kill >= Kill::TreeAfterSurvey {
+        if self.is_tree_doomed() {
             return;
         }
         if sig.asks_to_stop() {
@@ -300,10 +331,11 @@ impl State {
             if !self.work.stop_signals.contains(&sig) {
                 self.work.stop_signals.push(sig);
             }
-            self.hold_back_until(clock::now() + STOP_SIGNAL_DELAY);
+            self.work.survey = true;
+            self.held_back_since.get_or_insert_with(clock::now);
         }
         self.held_back.push(sig);
-        if self.send_by.is_none() {
+        if self.held_back_since.is_none() {
             self.send_held_back();
         }
     }
@@ -314,44 +346,33 @@ impl State {
     }
 
     fn kill_tree(&mut self) {
-        if self.kill >= Kill::TreeAfterSurvey {
+        if self.is_tree_doomed() {
             return;
         }
-        self.kill = Kill::TreeAfterSurvey;
+        self.kill = Kill::TreeAfterSurvey(clock::now());
         self.targets.include_whole_tree();
-        let soon = clock::now() + KILL_DELAY;
-        // If dblock has died out of the blue, any census is old, and the lease has time left.
-        let may_span_namespaces =
-            self.is_dblock_gone || self.census.is_some_and(|census| census.spans_namespaces);
-        if may_span_namespaces {
-            self.hold_back_until(self.kill_at().map_or(soon, |moment| moment.max(soon)));
-        } else if self.census.is_none() {
-            self.hold_back_until(soon);
+        if self.must_see_whole_tree() || self.time_to_die() < KILL_DELAY {
+            self.work.survey = true;
+            self.stop_tree();
         } else {
-            return self.send_held_back();
+            self.send_held_back();
         }
-        self.stop_tree();
     }
 
     fn stop_tree(&self) {
         // A stopped job would not die of the signal that came first, and so have another status.
-        if self.held_back.is_empty() {
+        // That is worth the moment until SIGKILL, but no longer.
+        if self.held_back.is_empty() || self.must_see_whole_tree() {
             self.targets.signal_all(libc::SIGSTOP);
         }
     }
 
-    /// Asks for a survey, and holds signals back until it is done, or at the latest until `limit`.
-    fn hold_back_until(&mut self, limit: Tick) {
-        self.work.survey = true;
-        self.send_by = Some(self.send_by.map_or(limit, |moment| moment.min(limit)));
-    }
-
     fn send_held_back(&mut self) {
-        self.send_by = None;
+        self.held_back_since = None;
         for sig in std::mem::take(&mut self.held_back) {
             self.targets.forward(sig);
         }
-        if self.kill == Kill::TreeAfterSurvey {
+        if let Kill::TreeAfterSurvey(_) = self.kill {
             self.kill = Kill::Tree;
             self.targets.signal_all(libc::SIGKILL);
         }

@@ -4,7 +4,6 @@ use std::io;
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::libc;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
@@ -40,7 +39,7 @@ pub(super) fn run(
             _ => break,
         }
     }
-    roster.signal_all(libc::SIGKILL);
+    roster.stop_or_kill();
     loop {
         processes::kill_round(&[], true);
         if !processes::has_living_child(None) {

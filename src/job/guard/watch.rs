@@ -1,6 +1,7 @@
 //! The guard's main thread: starts the job, reports on it, and does whatever needs a listing of its
 //! processes.
 
+use std::collections::HashSet;
 use std::io::{self, ErrorKind};
 use std::os::fd::AsFd;
 use std::sync::Arc;
@@ -14,10 +15,11 @@ use nix::unistd::{Pid, getpgid, getppid, setpgid, setsid};
 
 use crate::job::child::{Change, Job, JobSpec};
 use crate::job::guard::messages::{Message, Order, Report};
-use crate::job::guard::sentry::{Census, Sentry, Work};
+use crate::job::guard::sentry::{Sentry, Work};
 use crate::system::clock::{self, Tick, Timer};
 use crate::system::fork::{self, Channel};
 use crate::system::processes::{self, Entry, Roster, Scope};
+use crate::system::signals::Sig;
 
 /// Pause between kills: short, because the guard itself may be killed next.
 const KILL_AGAIN: Duration = Duration::from_millis(2);
@@ -128,14 +130,7 @@ impl Watch {
     /// Returns whether the job is gone.
     fn work_and_report(&mut self, work: &Work) -> io::Result<bool> {
         if work.survey {
-            let tree = self.job.survey();
-            self.sentry.surveyed(Census {
-                processes: tree.len(),
-                spans_namespaces: self.job.spans_namespaces(),
-            })?;
-            if !self.sentry.is_tree_doomed() {
-                self.job.ask_the_rest_to_stop(&tree, &work.stop_signals);
-            }
+            self.survey(&work.stop_signals)?;
         }
         if let Some(scope) = self.sentry.killing() {
             self.killing_since.get_or_insert_with(clock::now);
@@ -150,6 +145,30 @@ impl Watch {
             self.sentry.report(Report::Survivors(named));
         }
         Ok(is_gone)
+    }
+
+    /// Lists the tree, and sends these signals to its processes outside the job's group.
+    fn survey(&mut self, stop_signals: &[Sig]) -> io::Result<()> {
+        self.sentry
+            .set_may_span_namespaces(self.job.may_span_namespaces())?;
+        let mut asked = HashSet::new();
+        // A survey can miss a process whose parent ends meanwhile. So if the group has had the
+        // signals before the first one was done, there is a second.
+        for _ in 0..2 {
+            let mut tree = self.job.survey();
+            let have_signals_waited = self.sentry.surveyed(tree.len())?;
+            self.sentry
+                .set_may_span_namespaces(self.job.spans_namespaces())?;
+            if stop_signals.is_empty() || self.sentry.is_tree_doomed() {
+                break;
+            }
+            tree.retain(|entry| asked.insert(entry.pid));
+            self.job.ask_the_rest_to_stop(&tree, stop_signals);
+            if have_signals_waited {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Leaves the session of dblock and its job, to orphan the job's group. A group is orphaned if

@@ -1,19 +1,23 @@
 //! The last try of a holder whose login is refused.
 //!
 //! The store lets a refused password rest, however often it is called. But the server may come to
-//! accept it, so it is sent once more, as late as a call can still succeed.
+//! accept it, so it is sent once more, as late as a call can still succeed. That moment is estimated
+//! from earlier calls. If the try turns out to have left seconds unused, there is another.
 
 use std::time::Duration;
 
 use crate::store::StoreError;
 use crate::system::clock::Tick;
 
+/// The shortest time from one try to another.
+const APART: Duration = Duration::from_secs(2);
+
 /// The state of one series of failed calls.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct LastTry {
-    /// How long the slowest of the calls took that may have been refused, if there is one.
+    /// How long the slowest of the calls since the last try took, if one has failed.
     slowest_refusal: Option<Duration>,
-    is_used: bool,
+    made_at: Option<Tick>,
 }
 
 impl LastTry {
@@ -29,15 +33,21 @@ impl LastTry {
     /// Returns whether a call that is made now is the last try. Calls are `pause` apart, and are of
     /// no use after `limit`.
     pub(super) fn take(&mut self, limit: Tick, pause: Duration, now: Tick) -> bool {
-        let Some(call) = self.slowest_refusal.filter(|_| !self.is_used) else {
+        let Some(call) = self.slowest_refusal else {
             return false;
         };
-        self.is_used = now + (call + pause) * 2 >= limit;
-        self.is_used
+        let is_time = now + (call + pause) * 2 >= limit;
+        let is_allowed = |earlier| now >= earlier + APART && now + call < limit;
+        let is_last_try = is_time && self.made_at.is_none_or(is_allowed);
+        if is_last_try {
+            self.slowest_refusal = None;
+            self.made_at = Some(now);
+        }
+        is_last_try
     }
 
     /// Allows another last try, for the release after renewals that have failed.
     pub(super) fn allow_another(&mut self) {
-        self.is_used = false;
+        self.made_at = None;
     }
 }

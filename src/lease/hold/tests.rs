@@ -249,17 +249,17 @@ fn last_tries(lease: &mut HeldLease, mut now: Tick, took: Duration, end: Tick) -
 
 #[test]
 fn a_refused_renewal_has_one_last_try_that_can_still_succeed() {
-    for took in [Duration::ZERO, Duration::from_secs(2)] {
-        let mut lease = held();
-        let lost_at = lease.lost_at();
-        let tries = last_tries(&mut lease, at(10_000), took, lost_at);
-        assert_eq!(tries.len(), 1, "{took:?}");
-        let left = lost_at - tries[0];
-        assert!(
-            left > took && left <= (took + Duration::from_secs(1)) * 2,
-            "{left:?}"
-        );
-    }
+    let tries = last_tries(&mut held(), at(10_000), Duration::ZERO, at(21_000));
+    assert_eq!(tries, [at(19_000)]);
+}
+
+#[test]
+fn a_last_try_that_has_left_seconds_unused_is_followed_by_another() {
+    let mut lease = held();
+    let slow = Duration::from_secs(4);
+    assert_eq!(last_tries(&mut lease, at(10_000), slow, at(14_000)), []);
+    let tries = last_tries(&mut lease, at(14_000), Duration::ZERO, at(21_000));
+    assert_eq!(tries, [at(14_000), at(19_000)]);
 }
 
 #[test]

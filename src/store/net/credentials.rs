@@ -79,14 +79,35 @@ impl Keyring {
         *accepted.unwrap_or_else(PoisonError::into_inner) = Some(credentials.clone());
     }
 
+    fn is_command(&self) -> bool {
+        self.source.as_ref().is_some_and(|source| source.is_command)
+    }
+
     /// Asks the source, within `limit` if the login is urgent. The last accepted credentials
     /// follow, because a rotation may reach the source before the server.
     pub(super) fn candidates(&self, limit: Option<Duration>) -> Result<Candidates, StoreError> {
+        let is_fresh = self.accepted().is_none() && clock::now() - self.read_at < FRESH;
+        let source = self
+            .source
+            .as_ref()
+            .filter(|_| self.is_command() || !is_fresh);
+        self.candidates_after(source.map(|source| (source.read)(limit)))
+    }
+
+    /// Does the same with what has been read ahead, if anything has.
+    pub(super) fn candidates_read_ahead(&self) -> Option<Result<Candidates, StoreError>> {
+        let read = (self.source.as_ref()?.read_ahead)()?;
+        Some(self.candidates_after(Some(read)))
+    }
+
+    /// `read` is `None` if the source was not asked.
+    fn candidates_after(
+        &self,
+        read: Option<Result<Fields, StoreError>>,
+    ) -> Result<Candidates, StoreError> {
         let accepted = self.accepted();
-        let is_fresh = accepted.is_none() && clock::now() - self.read_at < FRESH;
-        let is_command = self.source.as_ref().is_some_and(|source| source.is_command);
-        let source = self.source.as_ref().filter(|_| is_command || !is_fresh);
-        let (mut all, mut remark) = match source.map(|source| (source.read)(limit)) {
+        let is_command = self.is_command();
+        let (mut all, mut remark) = match read {
             Some(Ok(fields)) => (Credentials::of(&fields), None),
             Some(Err(error)) if is_command && accepted.is_none() => return Err(error),
             Some(Err(error)) => (Vec::new(), Some(error.to_string())),

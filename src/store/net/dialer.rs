@@ -201,9 +201,24 @@ impl Dialer {
         log_in: impl Fn(&Dial<'_>) -> Result<T, Failure>,
     ) -> Result<T> {
         *self.server.last_login() = None;
+        if let Some(candidates) = self.server.keyring.candidates_read_ahead() {
+            match self.connect_with(&candidates?, &log_in) {
+                // The password may have changed since it was read.
+                Err(StoreError::Denied(_)) => {}
+                result => return result,
+            }
+        }
         // Half of a holder's time is left for the login itself.
         let limit = self.is_holding.then(|| (self.deadline - clock::now()) / 2);
         let candidates = self.server.keyring.candidates(limit)?;
+        self.connect_with(&candidates, &log_in)
+    }
+
+    fn connect_with<T>(
+        &mut self,
+        candidates: &Candidates,
+        log_in: impl Fn(&Dial<'_>) -> Result<T, Failure>,
+    ) -> Result<T> {
         let begun = clock::now();
         let end = if self.is_holding {
             self.deadline
@@ -212,7 +227,7 @@ impl Dialer {
         };
         let log_in = |peer: Peer, host, deadline, call| {
             let begun = clock::now();
-            let connection = self.try_candidates(&candidates, &peer, |server| {
+            let connection = self.try_candidates(candidates, &peer, |server| {
                 let peer = peer.clone();
                 log_in(&Dial {
                     server,

@@ -9,11 +9,12 @@ use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 use std::sync::Arc;
 
+use nix::libc;
 use nix::sys::memfd::{MFdFlags, memfd_create};
-use nix::unistd::{Pid, getpgid};
+use nix::unistd::{Pid, getpgid, getpid};
 
 use super::signalling::signal_if;
-use super::tree::Entry;
+use super::tree::{Entry, glimpse_other_namespace};
 use crate::system::signals;
 
 /// The job's first process, and the others as they were last listed. Clones and forked processes
@@ -40,8 +41,18 @@ impl Roster {
         self.write(RECORD, entries);
     }
 
-    /// Signals the job's group and the known processes, for a caller that is not the job's parent.
-    pub(crate) fn signal_all(&self, number: i32) {
+    /// Kills the job's group and the known processes, in place of the guard. If the job seems to span
+    /// pid namespaces it only stops them, so that the caller's listing still finds the tree whole.
+    pub(crate) fn stop_or_kill(&self) {
+        self.signal_all(libc::SIGSTOP);
+        let leader = self.read().first().map(|leader| leader.pid);
+        let tops = Vec::from_iter(leader.into_iter().chain([getpid()]));
+        if !glimpse_other_namespace(&tops) {
+            self.signal_all(libc::SIGKILL);
+        }
+    }
+
+    fn signal_all(&self, number: i32) {
         let leader = self.read().into_iter().next();
         // The id of the group is reserved for as long as its first process has not been reaped.
         let group = leader.filter(Record::is_current).map(|leader| leader.pid);
@@ -104,8 +115,6 @@ impl Record {
 
 #[cfg(test)]
 mod tests {
-    use nix::unistd::getpid;
-
     use super::*;
 
     #[test]

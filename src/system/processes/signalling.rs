@@ -15,7 +15,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, getpid};
 use serde::{Deserialize, Serialize};
 
-use super::tree::{Entry, Listing, descendants, is_alive, is_same};
+use super::tree::{Entry, Listing, children, descendants, is_alive, is_same};
 use super::waiting::reap;
 use crate::system::{clock, signals};
 
@@ -32,21 +32,25 @@ pub enum Scope {
 /// the dead ones except those in `kept`. Call it repeatedly: the children of a dead
 /// process become children of this one, so that a few calls kill thousands.
 pub fn kill_children(kept: &[Pid]) {
-    kill_listed_children(&Listing::default(), kept);
+    kill_and_reap(children(getpid()), kept);
 }
 
 /// Does one round of [`kill_children`], and of [`kill_descendants`] if `goes_deep` or if that takes
 /// no further search.
 pub(crate) fn kill_round(kept: &[Pid], goes_deep: bool) {
     let listing = Listing::default();
-    kill_listed_children(&listing, kept);
+    let children = listing.children(getpid());
+    // Before any parent dies: a process in another pid namespace would drop out of the tree.
+    let mut tree = Vec::new();
     if goes_deep || listing.is_complete() {
-        signal_all(&listing.below(getpid(), &[]), libc::SIGKILL);
+        tree = listing.below(getpid(), &[]);
     }
+    kill_and_reap(children, kept);
+    signal_all(&tree, libc::SIGKILL);
 }
 
-fn kill_listed_children(listing: &Listing, kept: &[Pid]) {
-    for child in listing.children(getpid()) {
+fn kill_and_reap(children: Vec<Pid>, kept: &[Pid]) {
+    for child in children {
         // Also the group of a dead child, whose members need not be below this process.
         // EPERM: it has changed its user. It stays in the tree.
         killpg(child, Signal::SIGKILL).ok();

@@ -1,7 +1,7 @@
 //! Finds processes by reading `/proc`.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::path::Path;
 use std::{fs, io};
 
@@ -295,6 +295,30 @@ pub(crate) fn in_other_namespaces(entries: &[Entry]) -> Vec<Entry> {
     let own = namespace(getpid());
     let others = entries.iter().filter(|entry| namespace(entry.pid) != own);
     others.copied().collect()
+}
+
+/// Returns whether one of these processes or of their first descendants is in another pid namespace,
+/// or starts its children in one. It reads no folder and so is quick, but may overlook one.
+pub(crate) fn glimpse_other_namespace(tops: &[Pid]) -> bool {
+    const LOOKS_MAX: usize = 100;
+    let namespace = |pid: Pid, kind: &str| fs::read_link(format!("/proc/{pid}/ns/{kind}")).ok();
+    let own = namespace(getpid(), "pid");
+    let mut waiting = VecDeque::from_iter(tops.iter().copied());
+    for _ in 0..LOOKS_MAX {
+        let Some(pid) = waiting.pop_front() else {
+            break;
+        };
+        let namespaces = ["pid", "pid_for_children"].map(|kind| namespace(pid, kind));
+        if namespaces
+            .iter()
+            .any(|other| other.is_some() && *other != own)
+        {
+            return true;
+        }
+        let first_thread = format!("/proc/{pid}/task/{pid}");
+        waiting.extend(children_of_thread(Path::new(&first_thread)).unwrap_or_default());
+    }
+    false
 }
 
 /// Returns the `known` processes that are still alive, and their descendants, without duplicates.

@@ -44,8 +44,13 @@ pub fn has_living_child(group: Option<Pid>) -> bool {
 /// Returns whether this process has a dead child that waits to be reaped.
 #[must_use]
 pub fn has_dead_child() -> bool {
-    let options = libc::WEXITED | libc::WNOWAIT;
-    matches!(wait_id(ALL_CHILDREN, options), Ok((pid, ..)) if pid != 0)
+    dead_child().is_some()
+}
+
+/// Returns one of these.
+pub(crate) fn dead_child() -> Option<Pid> {
+    let (pid, ..) = wait_id(ALL_CHILDREN, libc::WEXITED | libc::WNOWAIT).ok()?;
+    (pid != 0).then(|| Pid::from_raw(pid))
 }
 
 /// Returns whether this process has no child, living or dead.

@@ -1,12 +1,15 @@
 //! The kill waits for no listing of processes. Here a listing hangs until the job is dead.
 
 use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP, SIGTERM};
+use nix::unistd::geteuid;
 
 use crate::support::dblock::Dblock;
+use crate::support::jobs::quoted;
 use crate::support::kernel::{ChildrenFiles, Listings};
 use crate::support::process::Process;
-use crate::support::process_marks::MarkedProcesses;
+use crate::support::process_marks::{MarkedProcesses, status_field};
 use crate::support::running::Running;
+use crate::support::skip::skipped;
 use crate::support::store::TestStore;
 use crate::support::wait;
 
@@ -27,6 +30,8 @@ on_both_kernels!(
     a_revoked_job_is_killed,
     a_job_is_killed_at_its_timeout,
     a_signal_reaches_the_group,
+    a_daemon_gets_the_signal_although_its_parent_had_it_first,
+    a_daemon_in_another_pid_namespace_is_listed_before_its_parent_ends,
     a_known_daemon_is_killed_with_the_group,
     an_unknown_daemon_is_killed_before_the_release,
     the_job_of_a_killed_dblock_stops_at_once_and_dies_by_the_deadline,
@@ -108,6 +113,43 @@ fn a_signal_reaches_the_group(host: &Host) {
     running.signal(SIGTERM);
     host.assert_killed_without_a_listing();
     running.wait().signal(SIGTERM);
+}
+
+fn a_daemon_gets_the_signal_although_its_parent_had_it_first(host: &Host) {
+    let job = WITH_DAEMON.replace("trap '' TERM;", "");
+    let mut running = host.start("--ttl 10m --kill-after 1m", &job);
+    let first = running.processes(2)[0];
+    host.listings.stall();
+    running.signal(SIGTERM);
+    wait::until("the first process to end", || {
+        wait::check(!first.is_alive(), String::new())
+    });
+    host.listings.resume();
+    assert_eq!(running.lines(3)[2], "TERM");
+}
+
+/// Without its parent, the daemon would belong to the init of that namespace.
+fn a_daemon_in_another_pid_namespace_is_listed_before_its_parent_ends(host: &Host) {
+    if !geteuid().is_root() {
+        return skipped("only root can make a process namespace");
+    }
+    let init = "read pid rest </proc/self/stat; echo $pid; exec sleep 100";
+    let container = Dblock::program("unshare").args(["--pid", "--fork", "--kill-child"]);
+    let mut container = container.args(["sh", "-c", init]).start();
+    let init = container.job().pid();
+    let daemon = "setsid sh -c 'echo ready; exec sleep 100' & wait";
+    let job = format!(
+        "echo $$; exec nsenter -t {init} -p sh -c {}",
+        quoted(daemon)
+    );
+    let mut running = host.run("--ttl 10m --kill-after 1s").job(&job).start();
+    let first = Process::printed(&running.lines(2)[0]);
+    host.listings.stall();
+    running.signal(SIGTERM);
+    first.wait_until_stopped();
+    host.listings.resume();
+    running.wait().fails();
+    host.processes.assert_gone();
 }
 
 fn a_known_daemon_is_killed_with_the_group(host: &Host) {
@@ -192,7 +234,7 @@ fn dblock_kills_the_group_in_place_of_both_guards(host: &Host) {
 fn guard_of_started_job(host: &Host, running: &Running) -> Process {
     let guard = host.processes.guard(running.pid());
     wait::until("the guard's second thread", || {
-        let threads = crate::support::process_marks::status_field(guard, "Threads");
+        let threads = status_field(guard, "Threads");
         wait::check(threads.as_deref() == Some("2"), format!("{threads:?}"))
     });
     guard

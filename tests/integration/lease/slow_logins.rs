@@ -95,6 +95,20 @@ fn the_password_commands_of_many_starts_run_at_the_same_time() {
     assert_eq!(count(), STARTS, "each login uses what was fetched for it");
 }
 
+#[test]
+fn a_password_that_has_changed_since_it_was_fetched_costs_no_run() {
+    let store = TestStore::on_one_server();
+    let asked = store.file("asked");
+    let asked = asked.display();
+    let command =
+        format!("[ -e {asked} ] && echo {PASSWORD} || {{ touch {asked}; echo revoked; }}");
+    let run = store.run("k").env_remove("DBLOCK_PASSWORD");
+    let run = run
+        .env("DBLOCK_PASSWORD_COMMAND", command)
+        .args(["--every", "1d"]);
+    run.job("echo ran").run().code(0).quiet().stdout("ran\n");
+}
+
 /// Starts a job with a lease of 15 s, changes the password on the server alone, and cuts the
 /// connection. Returns the holder, and a count of the logins that the server has refused since.
 fn refused_holder<'server>(
