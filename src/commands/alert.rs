@@ -25,7 +25,7 @@ use crate::health::{KeyUpdate, Overview, updates_for};
 use crate::lock::{Holder, Key, State};
 use crate::output::{self, Console};
 use crate::records::Ledger;
-use crate::schedule::{self, ScheduleState};
+use crate::schedule;
 use crate::store::StoreError;
 use crate::system::clock::{self, Tick};
 use crate::system::moment::HostTime;
@@ -209,7 +209,9 @@ impl Alert {
             // The ledger does not show suspicions.
             if update.tells_of_suspicion() {
                 let schedules = self.session.ask(|store| store.logbooks(Some(key)))?;
-                let suspicion = schedules.first().and_then(ScheduleState::suspicion);
+                let suspicion = schedules
+                    .first()
+                    .and_then(|state| state.advice().suspicion());
                 if !suspicion.is_some_and(|suspicion| suspicion.is_news_to(&self.receiver.key)) {
                     return Ok(true);
                 }

@@ -13,7 +13,7 @@ use crate::lease::acquire::{Refusal, WaitLimit};
 use crate::lock::{Holder, Key, State, Who, foremost};
 use crate::output::{self, Console, on_key, run_line};
 use crate::records::{Mark, MarkKind};
-use crate::schedule::{Due, Mismatch, SkipReason};
+use crate::schedule::{Due, Remarks, SkipReason};
 use crate::store::StoreError;
 use crate::system::clock;
 
@@ -135,8 +135,7 @@ impl Refused {
     pub(super) fn of_dropped(
         refusal: &Refusal,
         claim: &Claim,
-        due: &Due,
-        mismatch: Option<Mismatch>,
+        (due, remarks): (&Due, &Remarks),
     ) -> Option<Self> {
         let Refusal::Skipped(skip_reason, rows) = refusal else {
             return None;
@@ -149,9 +148,9 @@ impl Refused {
             due,
             skip_reason,
             rows,
-            &mismatch?,
+            remarks,
             clock::host_time(),
-        );
+        )?;
         Some(Self {
             kind: RefusalKind::Dropped,
             exit: Exit::SUCCESS,
@@ -162,7 +161,7 @@ impl Refused {
     pub(super) fn of_scheduled(
         refusal: Refusal,
         claim: &Claim,
-        due: &Due,
+        (due, remarks): (&Due, &Remarks),
         command: &[OsString],
         session: Session,
     ) -> Self {
@@ -179,7 +178,7 @@ impl Refused {
                 }
                 SkipReason::Overrun => (RefusalKind::Excused, busy.exit),
                 SkipReason::OutOfTries(_) => {
-                    let is_reported = due.reports_last_try;
+                    let is_reported = remarks.reports_last_try;
                     (RefusalKind::OutOfTries { is_reported }, busy.exit)
                 }
             };
@@ -187,7 +186,7 @@ impl Refused {
         }
         let mut refused = Self::of(refusal, claim);
         refused.reason = refused.reason.map(|why| output::not_run(key, due, &why));
-        if due.is_block_reported && matches!(refused.kind, RefusalKind::Busy) {
+        if remarks.is_block_reported && matches!(refused.kind, RefusalKind::Busy) {
             refused.kind = RefusalKind::Excused;
             refused.advice = String::new();
             return refused;

@@ -80,11 +80,19 @@ pub(super) fn run(mut session: Session, args: &RunOptions) -> Result<Exit, Error
             setup.guard.dismiss();
             let due = setup.due.as_ref();
             let is_reported = outage.has_reported(&refusal);
+            let remarks = &obtained.remarks;
             let mut refused = match due {
-                Some(due) => Refused::of_dropped(&refusal, claim, due, obtained.mismatch)
-                    .unwrap_or_else(|| {
-                        Refused::of_scheduled(refusal, claim, due, &spec.command, session)
-                    }),
+                Some(due) => {
+                    Refused::of_dropped(&refusal, claim, (due, remarks)).unwrap_or_else(|| {
+                        Refused::of_scheduled(
+                            refusal,
+                            claim,
+                            (due, remarks),
+                            &spec.command,
+                            session,
+                        )
+                    })
+                }
                 None => Refused::of(refusal, claim),
             };
             if is_reported {

@@ -174,9 +174,9 @@ impl Session {
     /// Returns the schedule state of a key, or of all keys. An overdue one includes any run in progress.
     pub(super) fn schedules(&mut self, key: Option<&Key>) -> Result<Vec<ScheduleState>, Error> {
         let mut schedules = self.ask(|store| store.logbooks(key))?;
-        for schedule in schedules.iter_mut().filter(|state| state.is_overdue()) {
-            let rows = self.rows(schedule.key())?;
-            schedule.running = rows.iter().find(|row| row.is_running()).map(|row| row.held);
+        for schedule in schedules.iter_mut().filter(|state| state.job.is_overdue()) {
+            let rows = self.rows(schedule.job.key())?;
+            schedule.job.running = rows.iter().find(|row| row.is_running()).map(|row| row.held);
         }
         Ok(schedules)
     }

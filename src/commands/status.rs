@@ -62,7 +62,7 @@ fn print_json(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
     })?;
     let now = clock::host_time();
     for schedule in schedules(session, filter)? {
-        let diagnosis = diagnoses.get(schedule.key());
+        let diagnosis = diagnoses.get(schedule.job.key());
         let row = Diagnosed::new(ScheduleJson::new(&schedule, now), diagnosis);
         output::print(&array.element(&row)?)?;
     }
@@ -75,7 +75,7 @@ fn print_keys(session: &mut Session, filter: &RowFilter) -> Result<bool, Error> 
     let mut keys = BTreeSet::new();
     let all_held = each_row(session, filter, |row| keys.extend([row.grant.key]))?;
     let schedules = schedules(session, filter)?;
-    keys.extend(schedules.iter().map(|schedule| schedule.key()).cloned());
+    keys.extend(schedules.iter().map(|schedule| schedule.job.key()).cloned());
     let lines = keys.iter().map(|key| format!("{key}\n"));
     output::print(&lines.collect::<String>())?;
     Ok(all_held)

@@ -22,7 +22,6 @@ use super::mismatch;
 use super::overview::Overview;
 use crate::lock::Key;
 use crate::records::{Ledger, LedgerEntry};
-use crate::schedule::ScheduleState;
 use crate::system::moment::StoreTime;
 
 /// Compares the keys with what a receiver knows. Returns the updates without a notice, and then the
@@ -37,7 +36,9 @@ pub(crate) fn updates_for(
     for key in keys_to_compare(overview, known) {
         let before = known.get(key).cloned().unwrap_or_default();
         let mut update = story::continue_story(overview, key, before.clone(), now);
-        let suspicion = overview.schedule_of(key).and_then(ScheduleState::suspicion);
+        let suspicion = overview
+            .schedule_of(key)
+            .and_then(|state| state.advice().suspicion());
         if let Some(suspicion) = suspicion
             && suspicion.is_news_to(receiver)
         {
@@ -60,7 +61,7 @@ fn keys_to_compare<'a>(
     overview: &'a Overview,
     known: &'a BTreeMap<Key, LedgerEntry>,
 ) -> BTreeSet<&'a Key> {
-    let mut keys = BTreeSet::from_iter(overview.schedules.iter().map(ScheduleState::key));
+    let mut keys = BTreeSet::from_iter(overview.schedules.iter().map(|state| state.job.key()));
     keys.extend(overview.diagnoses.keys());
     keys.extend(known.keys());
     // The lease of a host that has died while it told a receiver is no job in trouble.

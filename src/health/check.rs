@@ -93,10 +93,10 @@ impl CheckResult {
     fn add_trouble(&mut self, facts: Facts<'_>, diagnosis: &Diagnosis) {
         let key = facts.key;
         if let Some(schedule) = facts.schedule
-            && schedule.is_overdue()
+            && schedule.job.is_overdue()
         {
             self.overdue += 1;
-            let ago = rough(schedule.age());
+            let ago = rough(schedule.job.age());
             let every = frequency(schedule);
             let text = format!("\"{key}\" has not succeeded for {ago}, due {every}");
             self.add(Level::Critical, text, Some(diagnosis));

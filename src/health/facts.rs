@@ -28,7 +28,7 @@ pub(crate) struct Facts<'a> {
 impl Facts<'_> {
     /// Returns how long the job usually takes.
     pub(crate) fn usual(&self) -> Option<Duration> {
-        self.past.usual.or_else(|| self.schedule?.took())
+        self.past.usual.or_else(|| self.schedule?.job.took())
     }
 
     /// Returns the oldest run in progress, if it has taken much longer than usual.
@@ -51,9 +51,9 @@ impl Facts<'_> {
         let in_history = self.past.success.as_ref();
         let in_schedule = self.schedule.and_then(|schedule| {
             Some(Success {
-                at: schedule.since(),
-                host: schedule.last_host()?.to_owned(),
-                took: in_history.and_then(|run| run.took).or(schedule.took()),
+                at: schedule.job.since(),
+                host: schedule.job.last_host()?.to_owned(),
+                took: in_history.and_then(|run| run.took).or(schedule.job.took()),
             })
         });
         in_schedule.or_else(|| in_history.cloned())
@@ -65,12 +65,14 @@ impl Facts<'_> {
     }
 
     pub(super) fn is_overdue(&self) -> bool {
-        self.schedule.is_some_and(ScheduleState::is_overdue)
+        self.schedule.is_some_and(|state| state.job.is_overdue())
     }
 
     /// Returns whether the key has a mismatch that is current or has recurred.
     pub(super) fn has_confirmed_mismatch(&self) -> bool {
-        self.schedule.and_then(ScheduleState::mismatch).is_some()
+        self.schedule
+            .and_then(|state| state.advice().mismatch())
+            .is_some()
     }
 
     /// Returns a host that has lately run the job with a dblock that would refuse `--grace`.
@@ -103,14 +105,14 @@ impl Facts<'_> {
         }
         let failed_at = self.past.last.as_ref()?.end_time()?;
         let has_recovered = self.schedule.is_some_and(|schedule| {
-            schedule.last_host().is_some() && schedule.since() >= failed_at
+            schedule.job.last_host().is_some() && schedule.job.since() >= failed_at
         });
         if has_recovered { None } else { Some(failed_at) }
     }
 
     /// Returns whether the last run that has ended was a failure.
     pub(super) fn has_failed(&self) -> bool {
-        let in_schedule = self.schedule.and_then(ScheduleState::failed_at);
+        let in_schedule = self.schedule.and_then(|state| state.job.failed_at());
         self.recorded_failure().or(in_schedule).is_some()
     }
 

@@ -7,7 +7,7 @@ use crate::lock::{Holder, Key, millis};
 use crate::output::text::{moment_in_zone, rough};
 use crate::records::JobIdentity;
 use crate::records::variants::Suspicion;
-use crate::schedule::{Due, Mismatch, SkipReason};
+use crate::schedule::{Due, Mismatch, Remarks, SkipReason, Warning};
 use crate::system::moment::HostTime;
 
 /// Returns what is wrong, and the next step. `old_host` would refuse `--grace`.
@@ -67,7 +67,6 @@ fn problem_and_step(mismatch: &Mismatch, now: HostTime) -> (String, String) {
             let problem = format!("two different jobs use this key: {ran} ran, {dropped} did not");
             (problem, step)
         }
-        Mismatch::MaybeTwoJobs(suspected) => suspicion(suspected),
         Mismatch::Clock { host, skew } => {
             let gap = rough(millis(skew.saturating_abs()));
             let side = if *skew > 0 { "ahead of" } else { "behind" };
@@ -117,19 +116,24 @@ fn step_for_starts(delay: Duration, are_late: bool, offset: Option<i32>) -> Stri
     steps.join("; or ")
 }
 
-/// Explains why a start runs nothing, although it is not proven to be served.
+/// Explains why a start runs nothing, if it has a warning.
 pub(crate) fn dropped(
     key: &Key,
     due: &Due,
     skip_reason: &SkipReason,
     rows: &[Holder],
-    mismatch: &Mismatch,
+    remarks: &Remarks,
     now: HostTime,
-) -> String {
-    let (problem, step) = describe(mismatch, due.old_host.as_deref(), now);
-    if let Mismatch::MaybeTwoJobs(_) = mismatch {
-        return format!("\"{key}\" did not run here: {problem}; {step}. This is said only once");
-    }
+) -> Option<String> {
+    let (problem, step) = match remarks.warning.as_ref()? {
+        Warning::Mismatch(mismatch) => describe(mismatch, remarks.old_host.as_deref(), now),
+        Warning::Suspicion(suspected) => {
+            let (problem, step) = suspicion(suspected);
+            return Some(format!(
+                "\"{key}\" did not run here: {problem}; {step}. This is said only once"
+            ));
+        }
+    };
     let mut served = match (skip_reason, rows.first()) {
         (SkipReason::Done { host, ago, .. }, _) => {
             let ended = moment_in_zone(now - *ago, now);
@@ -142,10 +146,10 @@ pub(crate) fn dropped(
         let due_at = moment_in_zone(due.at, now);
         served = format!("it was due at {due_at}, and {served}");
     }
-    format!(
+    Some(format!(
         "\"{key}\" did not run here: {served}; leave out --every to run it now. MISMATCH: \
          {problem}; do now: {step}"
-    )
+    ))
 }
 
 fn describe_jobs(jobs: &[JobIdentity; 2]) -> [String; 2] {

@@ -52,7 +52,7 @@ impl Overview {
     /// Returns every key that has a row, a schedule or a history.
     pub(crate) fn keys(&self) -> BTreeSet<&Key> {
         let held = self.rows.iter().map(|row| &row.grant.key);
-        let scheduled = self.schedules.iter().map(ScheduleState::key);
+        let scheduled = self.schedules.iter().map(|state| state.job.key());
         held.chain(scheduled).chain(self.pasts.keys()).collect()
     }
 
@@ -63,7 +63,7 @@ impl Overview {
 
     pub(crate) fn schedule_of(&self, key: &Key) -> Option<&ScheduleState> {
         let schedules = &self.schedules;
-        let place = schedules.binary_search_by_key(&key, |schedule| schedule.key());
+        let place = schedules.binary_search_by_key(&key, |schedule| schedule.job.key());
         schedules.get(place.ok()?)
     }
 

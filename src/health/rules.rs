@@ -86,7 +86,7 @@ fn stuck(facts: Facts<'_>) -> Option<Diagnosis> {
 fn blocked(facts: Facts<'_>) -> Option<Diagnosis> {
     let is_held_by_hand = |row: &Holder| row.state == State::Held && row.kind == Kind::Acquire;
     let row = facts.oldest_row(|row| row.state == State::Blocked || is_held_by_hand(row))?;
-    let late = rough(facts.schedule?.late()?);
+    let late = rough(facts.schedule?.job.late()?);
     let (how, command) = if row.state == State::Blocked {
         ("blocked", facts.suggester.on_key("unblock", facts.key))
     } else {
@@ -118,15 +118,18 @@ fn expired(facts: Facts<'_>) -> Option<Diagnosis> {
 /// A mismatch is current or has recurred. A failed run takes priority over it.
 fn confirmed_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
     let schedule = facts.schedule?;
-    if schedule.failed_at().is_some() {
+    if schedule.job.failed_at().is_some() {
         return None;
     }
-    Some(describe_mismatch(&schedule.mismatch()?, facts))
+    Some(describe_mismatch(&schedule.advice().mismatch()?, facts))
 }
 
 /// A mismatch has happened only once, or not at the last due times.
 fn occasional_mismatch(facts: Facts<'_>) -> Option<Diagnosis> {
-    Some(describe_mismatch(&facts.schedule?.incident()?, facts))
+    Some(describe_mismatch(
+        &facts.schedule?.advice().incident()?,
+        facts,
+    ))
 }
 
 fn describe_mismatch(mismatch: &Mismatch, facts: Facts<'_>) -> Diagnosis {
@@ -136,25 +139,27 @@ fn describe_mismatch(mismatch: &Mismatch, facts: Facts<'_>) -> Diagnosis {
 
 /// A job is overdue, and no host has asked for its key since it was last due.
 fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
-    let schedule = facts.schedule.filter(|schedule| schedule.is_overdue())?;
+    let schedule = facts
+        .schedule
+        .filter(|schedule| schedule.job.is_overdue())?;
     let is_in_use = facts.obstacle().is_some() || !facts.waiters.is_empty();
     if is_in_use {
         return None;
     }
     let tried_at = last_attempt(facts, schedule);
-    let was_tried_since_due = tried_at.is_some_and(|at| !schedule.was_due_after(at));
+    let was_tried_since_due = tried_at.is_some_and(|at| !schedule.job.was_due_after(at));
     if was_tried_since_due {
         return None;
     }
     // A start that does not reach the store leaves no trace.
-    let since = facts.time(tried_at.unwrap_or(schedule.since()));
+    let since = facts.time(tried_at.unwrap_or(schedule.job.since()));
     let headline = format!("no host has tried since {since}, or none has reached the store");
     let step = match last_host(facts, schedule) {
         Some(host) => format!("check that cron is running on {host}, which ran it last"),
         None => "check that cron is running on its hosts".to_owned(),
     };
     let mut diagnosis = Diagnosis::new(Trouble::NotTried, &headline, &step);
-    if schedule.was_started_late() {
+    if schedule.advice().was_started_late() {
         let advice = "if it always starts late, add --grace".to_owned();
         diagnosis = diagnosis.with_effect(&mismatch::with_upgrade_note(advice, facts.old_host()));
     }
@@ -170,19 +175,22 @@ fn not_tried(facts: Facts<'_>) -> Option<Diagnosis> {
 /// Returns when a host last tried to run the job without success: it started, failed, or found
 /// the key busy.
 fn last_attempt(facts: Facts<'_>, schedule: &ScheduleState) -> Option<StoreTime> {
-    let has_never_succeeded = schedule.last_host().is_none();
-    let started_at = schedule.last_start().map(|(_host, at)| at);
-    let started_at = started_at.filter(|at| *at > schedule.since() || has_never_succeeded);
-    let refused_at = facts.past.refused_at.filter(|at| *at > schedule.since());
-    let failed_at = schedule.failed_at().max(facts.recorded_failure());
+    let has_never_succeeded = schedule.job.last_host().is_none();
+    let started_at = schedule.advice().last_start().map(|(_host, at)| at);
+    let started_at = started_at.filter(|at| *at > schedule.job.since() || has_never_succeeded);
+    let refused_at = facts
+        .past
+        .refused_at
+        .filter(|at| *at > schedule.job.since());
+    let failed_at = schedule.job.failed_at().max(facts.recorded_failure());
     failed_at.max(refused_at).max(started_at)
 }
 
 /// Returns the host that ran the job last, with or without success.
 fn last_host<'a>(facts: Facts<'a>, schedule: &'a ScheduleState) -> Option<&'a str> {
     let in_history = facts.past.last.as_ref().map(|run| &*run.claimant.host);
-    let (of_failure, _status) = schedule.failure();
-    in_history.or(of_failure).or(schedule.last_host())
+    let (of_failure, _status) = schedule.job.failure();
+    in_history.or(of_failure).or(schedule.job.last_host())
 }
 
 /// The last run has failed. The history has the details, but not every host writes one.
@@ -239,9 +247,9 @@ fn failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
         return None;
     }
     let schedule = facts.schedule?;
-    let failed_at = facts.time(schedule.failed_at()?);
+    let failed_at = facts.time(schedule.job.failed_at()?);
     let mut headline = format!("the last run failed at {failed_at}");
-    let (host, status) = schedule.failure();
+    let (host, status) = schedule.job.failure();
     if let Some(host) = host {
         headline += &format!(" on {host}");
     }
@@ -254,13 +262,13 @@ fn failing_by_schedule(facts: Facts<'_>) -> Option<Diagnosis> {
 /// A job is overdue, and none of the earlier rules explains it.
 fn late(facts: Facts<'_>) -> Option<Diagnosis> {
     let schedule = facts.schedule?;
-    let mut headline = format!("overdue for {}", rough(schedule.late()?));
+    let mut headline = format!("overdue for {}", rough(schedule.job.late()?));
     if let Some(row) = facts.obstacle() {
         headline += &format!(", {}", obstacle(row));
     } else if let Some(at) = facts.past.refused_at {
         headline += &format!(", the key was busy at {}", facts.time(at));
-    } else if let Some((host, at)) = schedule.last_start()
-        && at >= schedule.due_at()
+    } else if let Some((host, at)) = schedule.advice().last_start()
+        && at >= schedule.job.due_at()
     {
         headline += &format!(", {host} started it at {} without a result", facts.time(at));
     }
@@ -275,8 +283,8 @@ fn missed(facts: Facts<'_>) -> Option<Diagnosis> {
     if missed.told {
         return None;
     }
-    let age = schedule.now.since(missed.last);
-    let is_recent = age <= REMEMBERED.max(schedule.interval() * 2);
+    let age = schedule.job.now.since(missed.last);
+    let is_recent = age <= REMEMBERED.max(schedule.job.interval() * 2);
     is_recent.then(|| describe_misses(missed, facts.now))
 }
 

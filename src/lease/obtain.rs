@@ -16,7 +16,7 @@ use crate::lease::call::{Call, Reply};
 use crate::lease::events::{Events, Incoming, bell};
 use crate::lease::turns::Turns;
 use crate::lock::Grant;
-use crate::schedule::{Due, Mismatch};
+use crate::schedule::{Due, Remarks};
 use crate::store::{End, StoreError};
 use crate::system::clock::{self, Tick};
 use crate::system::signals::Sig;
@@ -124,8 +124,7 @@ pub(crate) struct Obtained {
     pub answer: Result<Granted, Refusal>,
     /// The start of a scheduled job, with what the store has added to it.
     pub due: Option<Due>,
-    /// What it has to report if another start has served its due time.
-    pub mismatch: Option<Mismatch>,
+    pub remarks: Remarks,
 }
 
 /// Like [`obtain_from_store`], and calls `on_outage` with the error and the length of an outage
@@ -151,7 +150,7 @@ pub(crate) fn obtain_through_outages(
         return Ok(Obtained {
             answer: Err(Refusal::Interrupted(sig)),
             due: wanted.due,
-            mismatch: None,
+            remarks: Remarks::default(),
         });
     }
     let rng = AcquireRng::from_system();
@@ -226,7 +225,7 @@ pub(crate) fn obtain_through_outages(
     Ok(Obtained {
         answer,
         due: machine.due().cloned(),
-        mismatch: machine.mismatch().cloned(),
+        remarks: machine.remarks().clone(),
     })
 }
 

@@ -221,8 +221,8 @@ pub(crate) fn missed_times(missed: Missed, now: HostTime) -> String {
 
 /// Returns how often a job is due: `every 1d`, or `every '0 2 * * *'`.
 pub(crate) fn frequency(schedule: &ScheduleState) -> String {
-    match &schedule.calendar {
+    match &schedule.job.calendar {
         Some(calendar) => format!("every '{}'", calendar.fields()),
-        None => format!("every {}", rough(schedule.interval())),
+        None => format!("every {}", rough(schedule.job.interval())),
     }
 }

@@ -1,12 +1,12 @@
 //! What the end of a run records in the schedule's note and in the journal.
 
-use super::due::Due;
-use super::last_success;
+use super::decision::due::Due;
+use super::decision::last_success;
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
-use crate::lock::{End, Ending, Entry, Grant, Now, Released, to_millis};
+use crate::lock::{End, Entry, Grant, Now, Released};
 use crate::records::journal::Missed;
-use crate::records::{Journal, ScheduleNote, ScheduleRow};
+use crate::records::{Journal, ScheduleRow};
 
 /// Records the end of a scheduled run. A duplicate, or a record that arrives after that of a
 /// later run, undoes nothing.
@@ -14,12 +14,12 @@ pub(crate) fn note_run(rows: &mut Rows, entry: &Entry, due: &Due, now: Now) {
     let stored = ScheduleRow::read(rows);
     let stored = stored.unwrap_or_else(|| last_success::first_row(&entry.grant.key, due, now));
     let state = ScheduleState::from_records(&stored, rows, now);
-    if state.is_stale(entry, due) {
+    if state.job.is_stale(entry, due) {
         return;
     }
     let mut row = ScheduleRow::after_run(rows, entry, now);
     row.set_times(due.period(), due.cron_expression());
-    row.set_note(state.note_after(entry, due));
+    row.set_note(state.job.note_after(entry, due));
     row.write(rows);
     let (coverage, gap) = state.coverage_after(entry, due, stored.token());
     state.journal_after(entry, due, gap).write(rows, now);
@@ -33,7 +33,7 @@ pub(crate) fn note_unscheduled(rows: &mut Rows, entry: &Entry, now: Now) {
     // The missed due times have to be counted from the success that this one replaces.
     if is_unscheduled_success && let Some(before) = ScheduleState::of(rows, now) {
         let journal = before.journal_after_unscheduled_success(entry);
-        if journal != before.journal {
+        if journal != before.job.journal {
             journal.write(rows, now);
         }
     }
@@ -58,45 +58,8 @@ pub(crate) fn release(
 }
 
 impl ScheduleState {
-    /// Returns whether the note already has this run or a later one, and can learn nothing from it.
-    fn is_stale(&self, entry: &Entry, due: &Due) -> bool {
-        let is_overtaken = entry.grant.token.0 <= self.note.token && self.note_covers(due);
-        // A success counts however late it is reported, if its due time is still open.
-        let is_still_open = !self.note.done && self.note.due == Some(due.stamp());
-        let settles_due_time = entry.succeeded() && is_still_open;
-        is_overtaken && !settles_due_time
-    }
-
-    fn note_after(&self, entry: &Entry, due: &Due) -> ScheduleNote {
-        let mut note = self.note.clone();
-        // Each run after a success begins a new interval.
-        let begins_interval = due.is_interval() && note.done;
-        if begins_interval || !self.note_covers(due) {
-            note.due = Some(due.stamp());
-            note.done = false;
-            note.failures = 0;
-        }
-        note.token = entry.grant.token.0;
-        note.attended = due.attended;
-        if entry.succeeded() {
-            note.done = true;
-            note.took = Some(to_millis(entry.held));
-            note.failed_at = None;
-            note.on = None;
-            note.exit = None;
-        } else {
-            if uses_up_a_try(entry, due) {
-                note.failures = note.failures.saturating_add(1);
-            }
-            note.failed_at = Some(self.now);
-            note.on = Some(entry.claimant.host.clone());
-            note.exit = entry.status;
-        }
-        note
-    }
-
     fn journal_after(&self, entry: &Entry, due: &Due, gap: Option<Missed>) -> Journal {
-        let mut journal = self.journal.clone();
+        let mut journal = self.job.journal.clone();
         if let Some(run) = &mut journal.run
             && run.token == entry.grant.token.0
         {
@@ -114,9 +77,9 @@ impl ScheduleState {
     }
 
     fn journal_after_unscheduled_success(&self, entry: &Entry) -> Journal {
-        let began = self.now - entry.held;
-        let due = Due::starting_at(self.every(), began.taken_as_host_time());
-        let mut journal = self.journal.clone();
+        let began = self.job.now - entry.held;
+        let due = Due::starting_at(self.job.every(), began.taken_as_host_time());
+        let mut journal = self.job.journal.clone();
         if let Some(gap) = self.missed_before(&due) {
             journal.add_gap(gap);
         }
@@ -129,26 +92,17 @@ impl ScheduleState {
     }
 }
 
-/// Returns whether a failed run counts against the tries of its due time. A missing command or a
-/// shutdown is the host's fault, and a person may try as often as they like.
-fn uses_up_a_try(entry: &Entry, due: &Due) -> bool {
-    let is_fault_of_job = matches!(
-        entry.ending,
-        Ending::Exited | Ending::Signaled | Ending::Timeout
-    );
-    is_fault_of_job && !due.attended
-}
-
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::lock::Ending;
     use crate::schedule::fixtures::{TestKey, exited, hourly, interval, lease, now};
 
     fn is_open(key: &TestKey, minute: u32) -> bool {
         let state = key.state(minute);
-        let skip_reason = state.skip_reason(&hourly(minute), &[], Duration::ZERO);
+        let skip_reason = state.job.skip_reason(&hourly(minute), &[], Duration::ZERO);
         skip_reason.is_none()
     }
 
@@ -158,7 +112,7 @@ mod tests {
         for _ in 0..2 {
             key.check_out(&lease(1, 1), 3, &hourly(60), 61);
         }
-        assert_eq!(key.state(61).note.failures, 1);
+        assert_eq!(key.state(61).job.note.failures, 1);
         key.check_out(&lease(2, 1), 0, &hourly(120), 121);
         let before = key.rows.clone();
         key.check_out(&lease(1, 1), 3, &hourly(60), 122);
@@ -180,7 +134,7 @@ mod tests {
             run.claimant.host = host;
             let mut key = TestKey::default();
             key.check_out(&run, 3, &hourly(60), 61);
-            assert_eq!(key.state(62).failure(), (noted, Some(3)));
+            assert_eq!(key.state(62).job.failure(), (noted, Some(3)));
         }
     }
 
@@ -189,8 +143,8 @@ mod tests {
         let mut key = TestKey::default();
         let entry = Entry::reported_by_others(&lease(1, 0), Ending::NotStarted, None);
         note_run(&mut key.rows, &entry, &hourly(60), now(60));
-        assert_eq!(key.state(60).note.failures, 0);
-        assert!(key.state(60).failed_at().is_some());
+        assert_eq!(key.state(60).job.note.failures, 0);
+        assert!(key.state(60).job.failed_at().is_some());
     }
 
     #[test]

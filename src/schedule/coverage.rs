@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use super::calendar::Calendar;
-use super::due::{DAY, Due, Every, MINUTE};
+use super::decision::calendar::Calendar;
+use super::decision::due::{DAY, Due, Every, MINUTE};
 use super::missed::MISSED_MAX;
 use super::state::ScheduleState;
 use crate::lock::{Entry, Token};
@@ -37,7 +37,7 @@ impl ScheduleState {
             // Earlier versions and runs without `--every` leave only their last success, so any
             // due time before it may have had one.
             for line in &mut coverage.lines {
-                line.follow_until(self.since().taken_as_host_time(), |_| true);
+                line.follow_until(self.job.since().taken_as_host_time(), |_| true);
             }
         }
         if let Some(replaced) = self.line_replaced_by(due) {
@@ -51,10 +51,11 @@ impl ScheduleState {
             coverage.overrun = self.overrun_after(entry, due);
             coverage.long_run = self.long_run_after(entry);
             token = entry.grant.token;
-        } else if let Some(maintenance) = coverage.maintenance.filter(|it| it.until > self.now) {
-            coverage.maintenance = Some(maintenance.after_failure(self.now));
+        } else if let Some(maintenance) = coverage.maintenance.filter(|it| it.until > self.job.now)
+        {
+            coverage.maintenance = Some(maintenance.after_failure(self.job.now));
         }
-        coverage.lines.retain(|line| line.is_followed(self.now));
+        coverage.lines.retain(|line| line.is_followed(self.job.now));
         coverage.token = if coverage.lines.is_empty() {
             0
         } else {
@@ -65,7 +66,7 @@ impl ScheduleState {
 
     /// Returns the line that the alarm has followed, if a run replaces it and it is not known yet.
     fn line_replaced_by(&self, due: &Due) -> Option<ReplacedLine> {
-        let calendar = self.calendar.as_ref()?;
+        let calendar = self.job.calendar.as_ref()?;
         let stays = due.calendar().map(Calendar::fields) == Some(calendar.fields());
         let mut known = self.coverage.lines.iter();
         if stays || known.any(|line| line.has_fields_of(calendar)) {
@@ -77,10 +78,10 @@ impl ScheduleState {
         Some(ReplacedLine {
             alternates: self.coverage.lines.iter().any(is_back_in_time),
             every: calendar.to_string(),
-            grace: self.journal.grace,
-            offset: self.journal.offset,
-            since: self.now,
-            next: self.due_at().taken_as_host_time(),
+            grace: self.job.journal.grace,
+            offset: self.job.journal.offset,
+            since: self.job.now,
+            next: self.job.due_at().taken_as_host_time(),
             missed: None,
         })
     }
@@ -238,7 +239,7 @@ mod tests {
     fn a_removed_line_raises_no_alarm_and_is_forgotten() {
         let key = with_two_lines([2, 3, 10, 17]);
         assert_eq!(gap(&key), None);
-        assert!(!key.state(minute(20, 0)).is_overdue());
+        assert!(!key.state(minute(20, 0)).job.is_overdue());
         let key = with_two_lines([2].into_iter().chain((3..80).step_by(7)));
         assert_eq!(key.state(minute(80, 0)).coverage, Coverage::default());
     }

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use super::due::{Due, Every};
+use super::decision::due::{Due, Every};
+use super::decision::last_success;
+use super::identity;
 use super::state::ScheduleState;
-use super::{identity, last_success};
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now, to_millis};
 use crate::records::journal::Declaration;
 use crate::records::{Journal, ScheduleRow};
-use crate::system::moment::StoreTime;
 
 /// A crontab on one host.
 pub(crate) struct Declarer {
@@ -55,13 +55,13 @@ pub(crate) fn declare(
     due.grace = grace;
     let stored = ScheduleState::of(rows, now);
     let stored = stored.as_ref();
-    let mut journal = stored.map_or_else(Journal::default, |state| state.journal.clone());
+    let mut journal = stored.map_or_else(Journal::default, |state| state.job.journal.clone());
     let mut declaration = declarer.declaration_after(journal.declared);
 
     let has_same_times = stored.is_some_and(|state| state.has_times_of(&due));
     if !has_same_times {
         // The new times begin now, but a job that is overdue stays so.
-        if !stored.is_some_and(ScheduleState::is_overdue) {
+        if !stored.is_some_and(|state| state.job.is_overdue()) {
             declaration.since = Some(now.store_time());
         }
         let mut row =
@@ -73,7 +73,7 @@ pub(crate) fn declare(
 
     journal.grace = grace.map(to_millis);
     journal.declared = Some(declaration);
-    if stored.is_none_or(|state| state.journal != journal) {
+    if stored.is_none_or(|state| state.job.journal != journal) {
         journal.write(rows, now);
     }
 }
@@ -82,36 +82,34 @@ impl ScheduleState {
     /// Returns whether the job has the times that are being declared. Zones are not compared,
     /// because the one that the starts have shown is better than the one a declaration assumes.
     fn has_times_of(&self, declared: &Due) -> bool {
-        match (&self.calendar, declared.calendar()) {
+        match (&self.job.calendar, declared.calendar()) {
             (Some(stored), Some(declared)) => stored.fields() == declared.fields(),
-            (None, None) => self.interval() == declared.period(),
+            (None, None) => self.job.interval() == declared.period(),
             (Some(_), None) | (None, Some(_)) => false,
         }
     }
 
     /// Returns the checksum of the crontab that declared the job last.
     pub(crate) fn declaring_crontab(&self) -> Option<u32> {
-        Some(self.journal.declared?.crontab)
+        Some(self.job.journal.declared?.crontab)
     }
 
     /// Returns whether a host has declared the job, and no other is known to have declared or
     /// started it.
     pub(crate) fn is_known_only_to(&self, declarer: &Declarer) -> bool {
-        let declared_on = self.journal.declared.and_then(|declared| declared.host);
+        let declared_on = self.job.journal.declared.and_then(|declared| declared.host);
         let short_name = identity::short_host(&declarer.host);
         declared_on == Some(declarer.host_checksum())
-            && self.last_host().is_none_or(|host| host == declarer.host)
-            && self.journal.dues.iter().all(|due| due.host == short_name)
-    }
-
-    /// Returns the first due time of a declared job, until it has had a success since.
-    pub(super) fn first_declared(&self) -> Option<StoreTime> {
-        let declared_at = self.journal.declared?.since?;
-        let has_succeeded_since = self.has_ever_succeeded() && self.since() >= declared_at;
-        if has_succeeded_since {
-            return None;
-        }
-        Some(self.next_due(declared_at))
+            && self
+                .job
+                .last_host()
+                .is_none_or(|host| host == declarer.host)
+            && self
+                .job
+                .journal
+                .dues
+                .iter()
+                .all(|due| due.host == short_name)
     }
 }
 
@@ -138,9 +136,9 @@ mod tests {
     fn a_declared_job_is_overdue_if_its_first_due_time_passes() {
         let mut key = TestKey::default();
         declare_on(&mut key, "web-1", HOURLY, 70);
-        assert_eq!(key.state(70).due_at(), at(120));
-        assert!(!key.state(135).is_overdue());
-        assert!(key.state(136).is_overdue());
+        assert_eq!(key.state(70).job.due_at(), at(120));
+        assert!(!key.state(135).job.is_overdue());
+        assert!(key.state(136).job.is_overdue());
     }
 
     #[test]
@@ -158,8 +156,8 @@ mod tests {
         let (every, grace) = (hourly(60).every, Some(Duration::from_secs(1800)));
         let (name, declarer) = (fixtures::key_name(), crontab_on("web-1"));
         declare(&mut key.rows, &name, &every, grace, &declarer, now(70));
-        assert!(!key.state(150).is_overdue());
-        assert!(key.state(151).is_overdue());
+        assert!(!key.state(150).job.is_overdue());
+        assert!(key.state(151).job.is_overdue());
     }
 
     #[test]
@@ -167,8 +165,8 @@ mod tests {
         let mut key = TestKey::default();
         key.run(&hourly(60), 0);
         declare_on(&mut key, "web-1", AT_HALF_PAST, 110);
-        assert_eq!(key.state(110).due_at(), at(150));
-        assert_eq!(key.state(110).last_host(), Some("web-1"));
+        assert_eq!(key.state(110).job.due_at(), at(150));
+        assert_eq!(key.state(110).job.last_host(), Some("web-1"));
     }
 
     #[test]
@@ -176,7 +174,7 @@ mod tests {
         let mut key = TestKey::default();
         key.run(&hourly(60), 0);
         declare_on(&mut key, "web-1", AT_HALF_PAST, 200);
-        assert!(key.state(200).is_overdue());
+        assert!(key.state(200).job.is_overdue());
     }
 
     #[test]

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use super::due::{HOUR, MINUTE};
-use super::{CheckIn, Decision, Due, Every, ScheduleState, Stage, note_run};
+use super::decision::due::{HOUR, MINUTE};
+use super::{CheckIn, CheckedIn, Due, Every, Mismatch, ScheduleState, Stage, Warning, note_run};
 use crate::lock::rules::Rows;
 use crate::lock::{
     Claimant, Ending, Entry, Grant, Holder, Key, Kind, Now, Owner, Phase, Row, State, Token,
@@ -36,15 +36,15 @@ pub(super) fn key_name() -> Key {
 
 /// Returns a start of a job that is due at each full hour.
 pub(super) fn start(host: &str, command: &str, minute: u32) -> Due {
-    any_start(host, "0 * * * *", command, minute)
+    start_of_any_line(host, "0 * * * *", command, minute)
 }
 
 /// Returns a start of `report` under other fields.
 pub(super) fn start_of_line(host: &str, fields: &str, minute: u32) -> Due {
-    any_start(host, fields, "report", minute)
+    start_of_any_line(host, fields, "report", minute)
 }
 
-fn any_start(host: &str, fields: &str, command: &str, minute: u32) -> Due {
+pub(super) fn start_of_any_line(host: &str, fields: &str, command: &str, minute: u32) -> Due {
     let calendar = format!("CRON_TZ=UTC {fields}").parse().expect("a calendar");
     let who = Claimant {
         host: host.into(),
@@ -99,6 +99,16 @@ pub(super) fn exited(run: &Holder, status: u8) -> Entry {
     }
 }
 
+impl CheckedIn {
+    /// Returns the mismatch that the start has to report. It must have no suspicion.
+    pub(super) fn mismatch(&self) -> Option<Mismatch> {
+        match self.remarks.warning.clone()? {
+            Warning::Mismatch(mismatch) => Some(mismatch),
+            Warning::Suspicion(suspicion) => panic!("{suspicion:?}"),
+        }
+    }
+}
+
 /// The rows of one key, with the calls that a store would apply to them.
 #[derive(Default)]
 pub(super) struct TestKey {
@@ -121,7 +131,7 @@ impl TestKey {
     }
 
     /// Lets a start arrive whose host agrees with the store about the time.
-    pub(super) fn arrive(&mut self, due: &Due) -> Decision {
+    pub(super) fn arrive(&mut self, due: &Due) -> CheckedIn {
         self.apply(
             due,
             Stage::Arriving,
@@ -130,7 +140,7 @@ impl TestKey {
     }
 
     /// Lets a start check in at a minute of the store's clock.
-    pub(super) fn check_in(&mut self, due: &Due, stage: Stage, minute: u32) -> Decision {
+    pub(super) fn check_in(&mut self, due: &Due, stage: Stage, minute: u32) -> CheckedIn {
         self.apply(due, stage, now(minute))
     }
 
@@ -157,7 +167,7 @@ impl TestKey {
         self.rows.insert(row.grant.slot, row);
     }
 
-    fn apply(&mut self, due: &Due, stage: Stage, now: Now) -> Decision {
+    fn apply(&mut self, due: &Due, stage: Stage, now: Now) -> CheckedIn {
         let call = CheckIn {
             key: key_name(),
             due: due.clone(),
@@ -165,6 +175,6 @@ impl TestKey {
             stage,
         };
         let state = call.apply(&mut self.rows, now);
-        *state.decision.expect("a decision")
+        *state.answer.expect("an answer")
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::due::{DAY, Due, MINUTE};
+use super::decision::due::{DAY, Due, MINUTE};
 use super::missed::MISSED_MAX;
 use super::state::ScheduleState;
 use crate::lock::{Entry, to_millis};
@@ -22,12 +22,12 @@ impl ScheduleState {
     /// Returns the length of the longest recent success that the records know of.
     pub(crate) fn longest_success(&self) -> Option<Duration> {
         let long_run = self.long_run().map(|run| Duration::from_millis(run.took));
-        long_run.max(self.took())
+        long_run.max(self.job.took())
     }
 
     fn long_run(&self) -> Option<LongRun> {
-        let remembered = REMEMBERED.max(self.interval().saturating_mul(PERIODS_REMEMBERED));
-        let is_recent = |run: &LongRun| self.now.since(run.ended) <= remembered;
+        let remembered = REMEMBERED.max(self.job.interval().saturating_mul(PERIODS_REMEMBERED));
+        let is_recent = |run: &LongRun| self.job.now.since(run.ended) <= remembered;
         self.coverage.long_run.filter(is_recent)
     }
 
@@ -41,14 +41,14 @@ impl ScheduleState {
         } = known.unwrap_or_default();
         let took = to_millis(success.held);
         let is_longer = took > longest.saturating_add(longest / 4);
-        let confirms = took >= longest / 2 && self.now.since(ended) >= DAY;
+        let confirms = took >= longest / 2 && self.job.now.since(ended) >= DAY;
         // Any run may take a minute longer than usual.
         if success.held <= MINUTE || !(is_longer || confirms) {
             return known;
         }
         Some(LongRun {
             took: took.max(longest),
-            ended: self.now,
+            ended: self.job.now,
         })
     }
 
@@ -61,8 +61,8 @@ impl ScheduleState {
         {
             overrun.count = overrun.count.saturating_sub(1);
         }
-        let passed = due.due_times_until(due.started.max(self.now.taken_as_host_time()));
-        let began = (self.now - entry.held).taken_as_host_time();
+        let passed = due.due_times_until(due.started.max(self.job.now.taken_as_host_time()));
+        let began = (self.job.now - entry.held).taken_as_host_time();
         let during_run = passed.filter(|at| *at > began).take(MISSED_MAX);
         let Some((count, last)) = (1..).zip(during_run).last() else {
             return overrun;
@@ -70,7 +70,7 @@ impl ScheduleState {
         let before = overrun.unwrap_or_default().count;
         Some(Overrun {
             count: before.saturating_add(count),
-            ended: self.now,
+            ended: self.job.now,
             open: Some(last),
         })
     }

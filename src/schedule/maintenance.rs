@@ -4,7 +4,7 @@
 //! The job stays overdue after the block has gone, until it is due again. So the block is copied
 //! into the job's records, by `dblock block`, and for an earlier version by any start or alert.
 
-use super::due::{Due, MINUTE, distance};
+use super::decision::due::{Due, MINUTE, distance};
 use super::state::ScheduleState;
 use crate::lock::rules::{self, Rows};
 use crate::lock::{Holder, Now};
@@ -28,25 +28,27 @@ impl ScheduleState {
         let known = self.coverage.maintenance;
         let Some(block) = holders.iter().find(|row| row.is_maintenance()) else {
             // It may have been removed before its time.
-            let until = known?.until.min(self.now);
+            let until = known?.until.min(self.job.now);
             return Some(Maintenance { until, ..known? });
         };
-        let until = self.now + block.remaining;
-        let is_same =
-            |known: Maintenance| known.until > self.now && distance(known.until, until) < MINUTE;
+        let until = self.job.now + block.remaining;
+        let is_same = |known: Maintenance| {
+            known.until > self.job.now && distance(known.until, until) < MINUTE
+        };
         if known.is_some_and(is_same) {
             return known;
         }
         // Two blocks are one window unless the job was due between them.
-        let began = self.now - block.held;
-        let continued = known.filter(|known| self.next_due(known.until) >= began);
+        let began = self.job.now - block.held;
+        let continued = known.filter(|known| self.job.next_due(known.until) >= began);
         let maintenance = Maintenance {
             from: continued.map_or(began, |known| known.from.min(began)),
             until,
             reporter: None,
         };
         Some(
-            self.failed_at()
+            self.job
+                .failed_at()
                 .map_or(maintenance, |at| maintenance.after_failure(at)),
         )
     }
@@ -71,21 +73,23 @@ impl ScheduleState {
     /// Returns the end of the maintenance that has left the job overdue, as long as the job has had
     /// no chance to succeed since.
     pub(crate) fn excusing_maintenance(&self) -> Option<StoreTime> {
-        let until = self.coverage.maintenance?.until.min(self.now);
-        let due_at = self.due_at();
+        let until = self.coverage.maintenance?.until.min(self.job.now);
+        let due_at = self.job.due_at();
         if due_at > until || !self.is_maintenance(due_at, due_at) {
             return None;
         }
-        let due_again = self.next_due(until);
-        let is_running = self.is_under_way(due_again, self.now.since(due_again));
-        (is_running || !self.was_due_after(until)).then_some(until)
+        let due_again = self.job.next_due(until);
+        let is_running = self
+            .job
+            .is_under_way(due_again, self.job.now.since(due_again));
+        (is_running || !self.job.was_due_after(until)).then_some(until)
     }
 
     /// Returns whether maintenance has covered the due times from `first` to `last`.
     pub(super) fn is_maintenance(&self, first: StoreTime, last: StoreTime) -> bool {
         self.coverage.maintenance.is_some_and(|maintenance| {
             // A start comes a little after its due time.
-            first + MINUTE > maintenance.from && last < self.next_due(maintenance.until)
+            first + MINUTE > maintenance.from && last < self.job.next_due(maintenance.until)
         })
     }
 }
@@ -121,7 +125,7 @@ mod tests {
 
     fn is_silent(key: &mut TestKey, minute: u32) -> bool {
         let decision = key.check_in(&hourly(minute), Stage::Refused, minute);
-        decision.due.is_block_reported
+        decision.remarks.is_block_reported
     }
 
     #[test]
@@ -144,7 +148,7 @@ mod tests {
             let mut due = hourly(120);
             due.id = id;
             key.check_in(&due, Stage::Refused, 120)
-                .due
+                .remarks
                 .is_block_reported
         });
         assert_eq!(silent, [false, true]);
@@ -160,8 +164,8 @@ mod tests {
         assert_eq!(key.state(255).excusing_maintenance(), Some(at(200)));
         let mut later = key.state(256);
         assert_eq!(later.excusing_maintenance(), None);
-        later.running = Some(16 * MINUTE);
-        later.note.took = Some(20 * 60_000);
+        later.job.running = Some(16 * MINUTE);
+        later.job.note.took = Some(20 * 60_000);
         assert_eq!(later.excusing_maintenance(), Some(at(200)));
     }
 

@@ -3,7 +3,7 @@
 
 use std::iter::successors;
 
-use super::due::Due;
+use super::decision::due::Due;
 use super::state::ScheduleState;
 use crate::lock::Now;
 use crate::lock::rules::Rows;
@@ -52,19 +52,28 @@ impl Journal {
 impl ScheduleState {
     /// Returns the due times that were missed before a later success.
     pub(crate) fn missed(&self) -> Option<Missed> {
-        self.journal.missed
+        self.job.journal.missed
     }
 
     /// Returns the first and the last due time of each known gap, including the current one.
     pub(crate) fn gaps(&self) -> impl Iterator<Item = (StoreTime, StoreTime)> {
         let last = self.missed().map(|gap| (gap.first, gap.last));
-        let current = self.is_overdue().then(|| (self.due_at(), self.now));
-        self.journal.gaps.iter().copied().chain(last).chain(current)
+        let current = self
+            .job
+            .is_overdue()
+            .then(|| (self.job.due_at(), self.job.now));
+        self.job
+            .journal
+            .gaps
+            .iter()
+            .copied()
+            .chain(last)
+            .chain(current)
     }
 
     /// Returns the gravest kind among the gaps after the due time `known`.
     pub(crate) fn kind_of_gaps_after(&self, known: StoreTime) -> MissKind {
-        let earlier = &self.journal.gaps;
+        let earlier = &self.job.journal.gaps;
         let is_new = |(_first, last): &(StoreTime, StoreTime)| *last > known;
         let may_have_forgotten_some = earlier.len() == GAPS_MAX && earlier.iter().all(is_new);
         if may_have_forgotten_some {
@@ -77,7 +86,9 @@ impl ScheduleState {
     }
 
     fn kind_of_gap(&self, first: StoreTime, last: StoreTime) -> MissKind {
-        if self.tolerates_failure(first) && !self.is_past_grace(first, self.next_due(last)) {
+        if self.job.tolerates_failure(first)
+            && !self.job.is_past_grace(first, self.job.next_due(last))
+        {
             MissKind::WithinGrace
         } else if self.is_maintenance(first, last) {
             MissKind::Planned
@@ -94,8 +105,8 @@ impl ScheduleState {
         }
         // The line may have been edited. The gap begins once both the old and the new one were due.
         let first = match due.calendar() {
-            Some(calendar) => calendar.next(self.due_at().just_before()),
-            None => self.due_at(),
+            Some(calendar) => calendar.next(self.job.due_at().just_before()),
+            None => self.job.due_at(),
         };
         let gap = Missed::between(first, due)?;
         // A repeated call brings the same gap again.

@@ -106,7 +106,7 @@ fn labelled<'a, T>(entries: Vec<(&'a Key, T)>, named: &[NamedKey<'_>]) -> Vec<(&
 /// Returns the misses of the named keys, and of those that have missed last.
 fn misses(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
     let schedules = overview.schedules.iter();
-    let misses = schedules.filter_map(|schedule| Some((schedule.key(), schedule.missed()?)));
+    let misses = schedules.filter_map(|schedule| Some((schedule.job.key(), schedule.missed()?)));
     let mut misses = Vec::from_iter(misses);
     misses.sort_by_key(|(_, missed)| Reverse(missed.last));
     let mut totals = Vec::new();
@@ -141,7 +141,7 @@ fn totals(overview: &Overview, named: &[NamedKey<'_>]) -> Vec<Metric> {
     let overdue = overview
         .schedules
         .iter()
-        .filter(|schedule| schedule.is_overdue());
+        .filter(|schedule| schedule.job.is_overdue());
     let kinds = Trouble::ALL.map(|kind| sample(&[("diagnosis", &kind)], overview.count(kind)));
     let troubles = labelled(overview.troubles(), named).into_iter();
     let troubles =
@@ -209,7 +209,7 @@ fn by_key(named: &[NamedKey<'_>]) -> Vec<Metric> {
         (
             "dblock_key_overdue",
             "1 if a job with --every has missed its time, else 0.",
-            keys(|key| Some(u8::from(key.facts.schedule?.is_overdue()).to_string())),
+            keys(|key| Some(u8::from(key.facts.schedule?.job.is_overdue()).to_string())),
         ),
         (
             "dblock_lease_held_seconds",

@@ -13,7 +13,7 @@ use crate::schedule::ScheduleState;
 
 /// Returns the state of a scheduled key that nobody holds.
 fn idle_state(schedule: &ScheduleState) -> &'static str {
-    if schedule.is_overdue() {
+    if schedule.job.is_overdue() {
         "overdue"
     } else {
         "idle"

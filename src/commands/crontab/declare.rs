@@ -21,8 +21,9 @@ pub(super) fn stored_jobs(
     declarer: &Declarer,
 ) -> Result<Vec<StoredJob>, Error> {
     let summary = |schedule: &ScheduleState| StoredJob {
-        key: schedule.key().as_str().to_owned(),
+        key: schedule.job.key().as_str().to_owned(),
         fields: schedule
+            .job
             .calendar
             .as_ref()
             .map(|calendar| calendar.fields().to_owned()),

@@ -198,8 +198,8 @@ pub(super) fn jobs(troubles: &[(&Key, &Diagnosis)]) -> Vec<Finding> {
 /// A suspicion is no warning, because the fleet may well be correct.
 pub(super) fn suspicions(schedules: &[ScheduleState]) -> Vec<Finding> {
     let note = |schedule: &ScheduleState| {
-        let (problem, step) = mismatch::suspicion(schedule.suspicion()?);
-        let text = format!("{}: {problem}; {step}", schedule.key());
+        let (problem, step) = mismatch::suspicion(schedule.advice().suspicion()?);
+        let text = format!("{}: {problem}; {step}", schedule.job.key());
         Some(Finding::fine(JOBS, plain(&text)))
     };
     schedules.iter().filter_map(note).collect()

@@ -77,7 +77,9 @@ impl RowFilter {
     }
 
     pub(super) fn shows_schedule(&self, schedule: &ScheduleState) -> bool {
-        self.shows_key(schedule.key()) && self.shows_host(schedule.last_host()) && !self.expired
+        self.shows_key(schedule.job.key())
+            && self.shows_host(schedule.job.last_host())
+            && !self.expired
     }
 
     fn shows_past(&self, past: &Past) -> bool {

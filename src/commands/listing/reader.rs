@@ -75,11 +75,11 @@ fn read_lock_table(
         .rows
         .sort_unstable_by(|a, b| (&a.grant.key, a.grant.slot).cmp(&(&b.grant.key, b.grant.slot)));
     let mut schedules = session.ask(|store| store.logbooks(filter.only_key()))?;
-    schedules.retain(|schedule| filter.shows_key(schedule.key()));
-    schedules.sort_unstable_by(|a, b| a.key().cmp(b.key()));
+    schedules.retain(|schedule| filter.shows_key(schedule.job.key()));
+    schedules.sort_unstable_by(|a, b| a.job.key().cmp(b.job.key()));
     for schedule in &mut schedules {
-        let mut rows = overview.rows_of(schedule.key()).iter();
-        schedule.running = rows.find(|row| row.is_running()).map(|row| row.held);
+        let mut rows = overview.rows_of(schedule.job.key()).iter();
+        schedule.job.running = rows.find(|row| row.is_running()).map(|row| row.held);
     }
     overview.schedules = schedules;
     Ok(())

@@ -10,7 +10,6 @@ use super::former_keys;
 use crate::commands::session::{Session, last_grant, reach_of_skips};
 use crate::health::{Overview, Past, RUNS};
 use crate::lock::{self, Cause, Key, Skips};
-use crate::schedule::ScheduleState;
 
 /// Number of keys whose history is in memory at a time.
 const KEYS: u32 = 500;
@@ -53,7 +52,7 @@ fn is_busy_or_overdue(overview: &Overview, key: &Key) -> bool {
     is_busy
         || overview
             .schedule_of(key)
-            .is_some_and(ScheduleState::is_overdue)
+            .is_some_and(|state| state.job.is_overdue())
 }
 
 /// Adds the last runs and the skips of each key.

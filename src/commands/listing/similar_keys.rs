@@ -9,7 +9,6 @@ use super::rows::each_row;
 use crate::commands::session::Session;
 use crate::crontab;
 use crate::lock::{Ends, Key, Kind, Query};
-use crate::schedule::ScheduleState;
 
 /// The [`likeness`] above which a key is suggested.
 const SIMILAR: f64 = 0.8;
@@ -29,7 +28,7 @@ pub(in crate::commands) fn similar(
         keys.insert(row.grant.key);
     })?;
     let schedules = session.ask(|store| store.logbooks(None))?;
-    keys.extend(schedules.iter().map(ScheduleState::key).cloned());
+    keys.extend(schedules.iter().map(|state| state.job.key()).cloned());
     keys.remove(key);
     let rated = keys
         .iter()

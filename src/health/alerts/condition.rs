@@ -33,7 +33,7 @@ impl Condition {
         };
         let may_recover = facts
             .schedule
-            .is_some_and(ScheduleState::may_recover_within_grace);
+            .is_some_and(|state| state.job.may_recover_within_grace());
         if diagnosis.kind == Trouble::Failing && may_recover {
             return Self::Undecided;
         }
@@ -54,7 +54,7 @@ impl Condition {
         if !facts.is_held() || is_running_service(facts) {
             return Self::Well;
         }
-        let is_due = |schedule: &ScheduleState| schedule.due_at() <= schedule.now;
+        let is_due = |schedule: &ScheduleState| schedule.job.due_at() <= schedule.job.now;
         if facts.has_failed() {
             Self::Undecided
         } else if facts.schedule.is_some_and(is_due) {
@@ -103,7 +103,7 @@ fn describe_maintenance(kind: Trouble, facts: Facts<'_>) -> Option<Diagnosis> {
         "it was due during a block that ended at {}",
         facts.time(end)
     );
-    let due_again = facts.time(schedule.next_due(end));
+    let due_again = facts.time(schedule.job.next_due(end));
     let step = format!("nothing, if its run at {due_again} is soon enough");
     Some(Diagnosis::new(kind, &headline, &step))
 }

@@ -338,7 +338,7 @@ impl Teller<'_> {
         (missed.last != told_last).then(|| UntoldGap {
             missed,
             kind: schedule.kind_of_gaps_after(told_last),
-            ended: schedule.next_due(missed.last).min(schedule.since()),
+            ended: schedule.job.next_due(missed.last).min(schedule.job.since()),
         })
     }
 

@@ -137,7 +137,7 @@ fn add_story(overview: &mut Overview, name: &str, story: &str) {
         }
     }
     if let Some(mut schedule) = ScheduleState::of(&noted, now(NOW)) {
-        schedule.running = overview
+        schedule.job.running = overview
             .rows_of(&key)
             .iter()
             .find(|row| row.is_running())

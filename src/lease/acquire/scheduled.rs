@@ -5,7 +5,7 @@ use super::parts::Pending;
 use super::{Acquisition, NextCall, Refusal, Step, WaitLimit, backoff};
 use crate::lease::call::Call;
 use crate::lock::{Grant, Holder, State};
-use crate::schedule::{CheckIn, Decision, Due, Mismatch, ScheduleState, SkipReason, Stage};
+use crate::schedule::{CheckIn, CheckedIn, Due, Remarks, ScheduleState, SkipReason, Stage};
 use crate::system::clock::Tick;
 
 impl Acquisition {
@@ -14,9 +14,9 @@ impl Acquisition {
         self.wanted.due.as_ref()
     }
 
-    /// Returns what a scheduled job has to report about a refusal that would be silent otherwise.
-    pub(crate) fn mismatch(&self) -> Option<&Mismatch> {
-        self.check_ins.mismatch()
+    /// Returns what a scheduled job has to say if it runs nothing.
+    pub(crate) fn remarks(&self) -> &Remarks {
+        self.check_ins.remarks()
     }
 
     /// Makes the first call, or the first after a pause.
@@ -66,23 +66,23 @@ impl Acquisition {
     }
 
     pub(super) fn checked_in(&mut self, mut schedule: ScheduleState, now: Tick) -> Step {
-        let (Some(decision), None) = (schedule.decision.take(), self.aborted) else {
+        let (Some(answer), None) = (schedule.answer.take(), self.aborted) else {
             return self.give_up(now);
         };
-        let Decision {
+        let CheckedIn {
             due,
             holders,
             skip_reason,
-            mismatch,
             polls,
-        } = *decision;
+            remarks,
+        } = *answer;
         if self.check_ins.before_attempt() == Some(Stage::Arriving) {
             // The schedule state may have changed the due time.
             self.wanted.wait_limit = WaitLimit::For(due.wait_limit());
         }
         self.contact.succeeded();
         self.wanted.due = Some(due.clone());
-        self.check_ins.note_mismatch(mismatch);
+        self.check_ins.note_remarks(remarks);
         match (self.check_ins.take_pending(), skip_reason) {
             (None, Some(skip_reason)) if skip_reason.is_final() => {
                 self.end(Refusal::Skipped(skip_reason, holders), now)
@@ -101,7 +101,9 @@ impl Acquisition {
                 self.use_grant_unless(refusal, grant, sent, now)
             }
             (Some(Pending::Rows(rows)), _) => {
-                let skip_reason = schedule.skip_reason(&due, &rows, self.waited_before_rows());
+                let skip_reason = schedule
+                    .job
+                    .skip_reason(&due, &rows, self.waited_before_rows());
                 self.refuse_or_go_on(skip_reason, rows, now)
             }
         }
@@ -127,7 +129,7 @@ impl Acquisition {
     fn stand_by(&mut self, schedule: &ScheduleState, holders: Vec<Holder>, now: Tick) -> Step {
         let run = holders.iter().find(|row| row.state == State::Held);
         let age = run.map(|run| run.held).unwrap_or_default();
-        let pause = backoff::standing_by(now - self.started, age, schedule.took());
+        let pause = backoff::standing_by(now - self.started, age, schedule.job.took());
         let until = now + self.rng.jitter(pause);
         self.check_ins.poll();
         self.key.set_holders(holders);

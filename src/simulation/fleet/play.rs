@@ -190,10 +190,10 @@ impl Player<'_> {
         overview.schedules = store.logbooks(None).expect("schedules");
         let run = overview.rows.iter().find(|row| row.is_running());
         for schedule in &mut overview.schedules {
-            if schedule.suspicion().is_some() {
-                self.record.suspected.push(schedule.now.unix_millis());
+            if schedule.advice().suspicion().is_some() {
+                self.record.suspected.push(schedule.job.now.unix_millis());
             }
-            schedule.running = run.map(|row| row.held);
+            schedule.job.running = run.map(|row| row.held);
             if let Some(gap) = schedule.missed() {
                 let gap = (gap.first.unix_millis(), gap.last.unix_millis());
                 self.record.gaps.insert(gap);
@@ -216,15 +216,14 @@ fn mail(machine: &Acquisition, refusal: Refusal) -> Option<String> {
         return Some(format!("did not run here: {refusal:?}"));
     };
     let due = machine.due()?;
-    let mismatch = machine.mismatch()?;
-    Some(dropped(
+    dropped(
         &key(),
         due,
         &skip_reason,
         &rows,
-        mismatch,
+        machine.remarks(),
         due.started,
-    ))
+    )
 }
 
 fn claimant(start: &Start) -> Claimant {

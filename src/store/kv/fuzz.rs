@@ -74,7 +74,12 @@ fn check(mut snapshot: Snapshot) -> bool {
     let _holders = rules::holders(&rows, now);
     let ttl = Ttl::new(Duration::from_secs(30)).expect("a TTL");
     let _renewed = rules::renew(&mut rows, &row.grant, ttl, Revive::Allowed, now);
-    let _due =
-        ScheduleState::of(&rows, now).map(|state| (state.due_at(), state.late(), state.mismatch()));
+    let _due = ScheduleState::of(&rows, now).map(|state| {
+        (
+            state.job.due_at(),
+            state.job.late(),
+            state.advice().mismatch(),
+        )
+    });
     !row.claimant.host.is_empty()
 }

@@ -208,8 +208,8 @@ pub(crate) fn current_state(key: &Key, overview: &Overview) -> Option<String> {
         Some(row) => headline(row, overview),
         None => {
             let mut schedules = overview.schedules.iter();
-            let schedule = schedules.find(|schedule| schedule.key() == key);
-            match schedule.filter(|schedule| schedule.is_overdue()) {
+            let schedule = schedules.find(|schedule| schedule.job.key() == key);
+            match schedule.filter(|schedule| schedule.job.is_overdue()) {
                 Some(schedule) => format!("overdue; {}", last_success(schedule, overview.now)),
                 None if skipped == 0 => return None,
                 None => "free".to_owned(),

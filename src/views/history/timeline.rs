@@ -246,9 +246,9 @@ impl<'a> HistoryChart<'a> {
         for schedule in &overview.schedules {
             let next_due = |at| {
                 let at = StoreTime::from_unix_millis(at);
-                schedule.next_due(at).unix_millis()
+                schedule.job.next_due(at).unix_millis()
             };
-            let rows = overview.facts(schedule.key()).rows.iter();
+            let rows = overview.facts(schedule.job.key()).rows.iter();
             let running = rows.filter(|row| row.is_running());
             let running_since = running.filter_map(|row| row.acquired_at).min();
             // A run in progress may yet succeed for its own due time, and for all later ones.
@@ -264,7 +264,7 @@ impl<'a> HistoryChart<'a> {
                 let times = times.take_while(|at| *at <= last.min(self.to) && !is_open(*at));
                 let times = Vec::from_iter(times);
                 if !times.is_empty() {
-                    let lane = self.lanes.entry(schedule.key().as_str()).or_default();
+                    let lane = self.lanes.entry(schedule.job.key().as_str()).or_default();
                     lane.missed.extend(times);
                 }
             }

@@ -282,11 +282,11 @@ impl Card {
     /// Adds the next due time, the last ones that had no run, and a suspicion of two jobs.
     fn due_times(&mut self, schedule: &ScheduleState, now: HostTime) {
         let every = frequency(schedule);
-        let due = match schedule.late() {
+        let due = match schedule.job.late() {
             Some(late) => format!("{every}; overdue for {}", rough(late)),
             None => format!(
                 "{}, {every}",
-                moment_in_zone(schedule.due_at(), schedule.now)
+                moment_in_zone(schedule.job.due_at(), schedule.job.now)
             ),
         };
         self.add("due", &due);
@@ -302,7 +302,7 @@ impl Card {
             let text = format!("{due_times}, by long runs; the last of them ended {ended}");
             self.add("covered", &text);
         }
-        if let Some(suspicion) = schedule.suspicion() {
+        if let Some(suspicion) = schedule.advice().suspicion() {
             let (problem, step) = mismatch::suspicion(suspicion);
             self.add("note", &plain(&format!("{problem}; {step}")));
         }

@@ -71,16 +71,16 @@ struct NoLease {
 impl<'a> ScheduleJson<'a> {
     /// Returns the JSON form of a schedule.
     pub(crate) fn new(schedule: &'a ScheduleState, now: HostTime) -> Self {
-        let host = schedule.last_host();
-        let ended_at = now - schedule.age();
+        let host = schedule.job.last_host();
+        let ended_at = now - schedule.job.age();
         Self {
-            key: schedule.key(),
+            key: schedule.job.key(),
             state: idle_state(schedule),
             host,
-            every_ms: to_millis(schedule.interval()),
+            every_ms: to_millis(schedule.job.interval()),
             last_success_at: host.and(rfc3339(ended_at)),
-            cron: schedule.calendar.as_ref().map(ToString::to_string),
-            due_at: rfc3339(schedule.due_at()),
+            cron: schedule.job.calendar.as_ref().map(ToString::to_string),
+            due_at: rfc3339(schedule.job.due_at()),
             missed: schedule.missed().map_or(0, |missed| missed.total),
             last_missed_at: schedule.missed().and_then(|missed| rfc3339(missed.last)),
             kind: "schedule",

@@ -170,7 +170,10 @@ impl<'a> Sections<'a> {
     /// Returns the verdict on scheduled jobs of which none is in trouble.
     fn good_news(&self) -> String {
         let schedules = &self.overview.schedules;
-        let new = schedules.iter().filter(|it| self.is_new(it.key())).count();
+        let new = schedules
+            .iter()
+            .filter(|it| self.is_new(it.job.key()))
+            .count();
         let on_time = match schedules.len() - new {
             0 => None,
             1 => Some("1 job is on time.".to_owned()),
@@ -296,7 +299,7 @@ fn idle_table(keys: &[&Key], overview: &Overview, screen: Option<Screen>) -> Str
             run.and_then(|run| run.took).map(rough),
             facts
                 .schedule
-                .map(|schedule| moment(schedule.due_at(), overview.now)),
+                .map(|schedule| moment(schedule.job.due_at(), overview.now)),
             last.filter(|last| !last.succeeded()).map(outcome),
         ];
         (cells.map(Option::unwrap_or_default), Tone::Good)

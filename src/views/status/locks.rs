@@ -120,9 +120,9 @@ pub(super) fn table(lines: &[LockLine<'_>], overview: &Overview, screen: Option<
 
 /// Returns when and where a job last succeeded, and how often it is due.
 pub(crate) fn last_success(schedule: &ScheduleState, now: HostTime) -> String {
-    let at = moment_in_zone(schedule.since(), now);
+    let at = moment_in_zone(schedule.job.since(), now);
     let every = frequency(schedule);
-    match schedule.last_host() {
+    match schedule.job.last_host() {
         Some(host) => format!("last ok {at} on {host}, due {every}"),
         None => format!("no success since {at}, due {every}"),
     }
@@ -131,7 +131,7 @@ pub(crate) fn last_success(schedule: &ScheduleState, now: HostTime) -> String {
 /// Returns the cells after the state. Without a holder, the last one takes the rest of the line.
 fn details(line: &LockLine<'_>, overview: &Overview) -> Vec<String> {
     if let Some(schedule) = line.schedule {
-        let age = schedule.late().unwrap_or(schedule.age());
+        let age = schedule.job.late().unwrap_or(schedule.job.age());
         return vec![rough(age), last_success(schedule, overview.now)];
     }
     let [row, others @ ..] = &line.rows[..] else {

@@ -2,7 +2,7 @@
 //! or `--order`. It checks in before it asks for the key, after a grant, and before it gives up.
 
 use crate::lock::{Grant, Holder};
-use crate::schedule::{Mismatch, Stage};
+use crate::schedule::{Remarks, Stage};
 use crate::system::clock::Tick;
 
 #[derive(Clone, Debug, Default, Hash)]
@@ -11,7 +11,7 @@ pub(crate) struct CheckIns {
     /// for the key.
     before_attempt: Option<Stage>,
     pending: Option<Pending>,
-    mismatch: Option<Mismatch>,
+    remarks: Remarks,
 }
 
 /// A result that counts only if the next check-in confirms it.
@@ -59,14 +59,11 @@ impl CheckIns {
         self.pending.take()
     }
 
-    /// Keeps the first mismatch: the store gives each to only one check-in.
-    pub(crate) fn note_mismatch(&mut self, mismatch: Option<Mismatch>) {
-        if self.mismatch.is_none() {
-            self.mismatch = mismatch;
-        }
+    pub(crate) fn note_remarks(&mut self, remarks: Remarks) {
+        self.remarks.update(remarks);
     }
 
-    pub(crate) fn mismatch(&self) -> Option<&Mismatch> {
-        self.mismatch.as_ref()
+    pub(crate) fn remarks(&self) -> &Remarks {
+        &self.remarks
     }
 }

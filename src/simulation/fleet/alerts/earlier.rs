@@ -47,7 +47,7 @@ pub(super) fn alert(
 }
 
 fn trouble(overview: &Overview, facts: Facts<'_>) -> Option<Trouble> {
-    let is_overdue = facts.schedule.is_some_and(ScheduleState::is_overdue);
+    let is_overdue = facts.schedule.is_some_and(|state| state.job.is_overdue());
     // It goes by the usual length of a run, and not by the longest.
     let run = facts.rows.iter().find(|row| row.is_running());
     let is_slow = run.is_some_and(|run| !is_usual(run.held, facts.usual()));
@@ -63,7 +63,7 @@ fn trouble(overview: &Overview, facts: Facts<'_>) -> Option<Trouble> {
 
 fn is_being_retried(facts: Facts<'_>) -> bool {
     let lacks_a_success = |schedule: &ScheduleState| {
-        schedule.failed_at().is_some() || schedule.due_at() <= schedule.now
+        schedule.job.failed_at().is_some() || schedule.job.due_at() <= schedule.job.now
     };
     facts.is_held() && (facts.past.failures > 0 || facts.schedule.is_some_and(lacks_a_success))
 }

@@ -11,7 +11,7 @@ use crate::lease::call::Call;
 use crate::lock::{
     Claimant, End, Ending, Entry, Grant, Kind, Now, Owner, Request, Terms, Ttl, millis,
 };
-use crate::schedule::{self, CheckIn, Due, Every, Stage};
+use crate::schedule::{self, CheckIn, CheckedIn, Due, Every, Stage};
 use crate::simulation::world::key;
 use crate::store::memory::{Memory, MemoryStore};
 use crate::store::{Acquired, Revive, RunContext, Store};
@@ -179,7 +179,7 @@ impl Player<'_> {
             .plan
             .grace
             .map(|minutes| Duration::from_secs(60) * minutes);
-        let due = self.check_in(due, Stage::Arriving);
+        let due = self.check_in(due, Stage::Arriving).due;
         let request = Request {
             key: key(),
             slot: 0,
@@ -199,7 +199,7 @@ impl Player<'_> {
         });
         if is_blocked || self.run.is_some() {
             self.refused_at = Some(StoreTime::from_unix_millis(now));
-            if !self.check_in(due, Stage::Refused).is_block_reported && is_blocked {
+            if !self.check_in(due, Stage::Refused).remarks.is_block_reported && is_blocked {
                 self.outcome.mail.push(minute);
             }
             return false;
@@ -207,7 +207,7 @@ impl Player<'_> {
         let Ok(Acquired::Granted(grant)) = self.store().acquire(&request) else {
             panic!("the key is not free");
         };
-        let due = self.check_in(due, Stage::Granted(grant.token));
+        let due = self.check_in(due, Stage::Granted(grant.token)).due;
         let (ends, status) = self.course_of_run(minute, incident);
         self.run = Some(Run {
             grant,
@@ -237,7 +237,7 @@ impl Player<'_> {
         (end, fails.into())
     }
 
-    fn check_in(&mut self, due: Due, stage: Stage) -> Due {
+    fn check_in(&mut self, due: Due, stage: Stage) -> CheckedIn {
         let call = CheckIn {
             key: key(),
             due,
@@ -245,7 +245,7 @@ impl Player<'_> {
             stage,
         };
         let state = self.store().check_in(&call).expect("a state");
-        state.decision.expect("a decision").due
+        *state.answer.expect("an answer")
     }
 
     fn finish(&mut self, run: Run) {
@@ -303,7 +303,7 @@ impl Player<'_> {
         };
         let run = overview.rows.iter().find(|row| row.is_running());
         for schedule in &mut overview.schedules {
-            schedule.running = run.map(|row| row.held);
+            schedule.job.running = run.map(|row| row.held);
         }
         if self.plan.has_history {
             let past = Past {

@@ -7,18 +7,20 @@
 //! | the start and the run have | verdict |
 //! |---|---|
 //! | one command, apart from the names of their hosts | one job |
-//! | one host and one minute, twice in a row | two jobs: see `clash.rs` |
+//! | one host and one minute, twice in a row | two jobs: see `double_start.rs` |
 //! | one program, on two hosts | at most a suspicion: see `suspicion.rs` |
 //! | anything else | two jobs if their ids differ, and [`are_two_jobs`] |
 
-use super::runner::Pair;
+use super::evidence::Observer;
+use super::pair::Pair;
+use super::recent::LONGEST_DEPLOYMENT;
+use super::remarks::Mismatch;
 use crate::records::JobIdentity;
 use crate::records::journal::{CONFLICT_IDS_MAX, Conflict};
-use crate::schedule::due::{Due, LONGEST_DEPLOYMENT, MINUTE};
-use crate::schedule::mismatch::Mismatch;
-use crate::schedule::state::ScheduleState;
+use crate::records::variants::Suspicion;
+use crate::schedule::decision::due::{Due, MINUTE};
 
-impl ScheduleState {
+impl Observer<'_> {
     /// Looks at a start that another run serves, and records what their commands show.
     ///
     /// Returns the mismatch if this start is the one to report it: the first of its due time for
@@ -41,7 +43,7 @@ impl ScheduleState {
 
     /// Looks at a start that another run serves, and follows their commands if they are variants.
     /// Returns the suspicion if the start `may_print` it, and is the first to do so.
-    pub(super) fn check_for_variants(&mut self, due: &Due, may_print: bool) -> Option<Mismatch> {
+    pub(super) fn check_for_variants(&mut self, due: &Due, may_print: bool) -> Option<Suspicion> {
         let pair = self.pair(due)?;
         if pair.run.manual || !pair.are_variants() {
             return None;
@@ -86,7 +88,7 @@ impl ScheduleState {
         let is_certain = is_proven || was_certain || are_two_jobs(pair, &conflict);
         let is_reported_for_due_time = was_certain && conflict.last == run.due;
         // The conflict has room for only a few ids, so an unknown one does not end it.
-        if !is_certain && self.two_jobs().is_some() {
+        if !is_certain && self.advice().two_jobs().is_some() {
             return None;
         }
 
@@ -99,18 +101,18 @@ impl ScheduleState {
             conflict.jobs = Some(jobs.clone());
             mismatch = Some(Mismatch::Jobs(Box::new(jobs)));
         }
-        self.journal.conflict = Some(conflict);
+        self.job.journal.conflict = Some(conflict);
         mismatch
     }
 
     /// Returns the recorded conflict, if the one within a pair is a part of it.
     fn continued_conflict(&self, pair: &Pair<'_>) -> Option<&Conflict> {
         let (skipped, run) = (&pair.due.job, &pair.run);
-        let conflict = self.journal.conflict.as_ref()?;
+        let conflict = self.job.journal.conflict.as_ref()?;
         let same_due_time = conflict.last == run.due;
         let same_commands = conflict.includes(skipped) && conflict.includes(&run.job);
         // Between hosts, a conflict that has paused is taken for another deployment.
-        let is_recent = self.current_conflict().is_some();
+        let is_recent = self.advice().current_conflict().is_some();
         let comes_again = same_commands && (pair.has_one_host() || is_recent);
         (same_due_time || comes_again).then_some(conflict)
     }
@@ -156,7 +158,7 @@ mod tests {
     /// Runs `report --old` on web-1, and returns whether a start of another command reports it.
     fn is_reported_for_due_time(key: &mut TestKey, host: &str, command: &str, minute: u32) -> bool {
         key.run(&start("web-1", "report --old", minute), 0);
-        let mismatch = key.arrive(&start(host, command, minute)).mismatch;
+        let mismatch = key.arrive(&start(host, command, minute)).mismatch();
         matches!(mismatch, Some(Mismatch::Jobs(_)))
     }
 
@@ -169,7 +171,7 @@ mod tests {
             "report --old",
             60
         ));
-        assert_eq!(key.state(60).journal.conflict, None);
+        assert_eq!(key.state(60).job.journal.conflict, None);
     }
 
     #[test]
@@ -228,7 +230,7 @@ mod tests {
         other.job.id += 1;
         other.job.schema = Some("shop".into());
         other.origin = Some(Origin::new("web-2", "", "report", Some("shop")));
-        let mismatch = key.arrive(&other).mismatch;
+        let mismatch = key.arrive(&other).mismatch();
         assert!(matches!(mismatch, Some(Mismatch::Jobs(_))));
     }
 
@@ -236,7 +238,7 @@ mod tests {
     fn one_start_reports_for_each_due_time() {
         let mut key = TestKey::default();
         assert!(is_reported_for_due_time(&mut key, "web-1", "export", 60));
-        assert_eq!(key.arrive(&start("web-2", "export", 60)).mismatch, None);
+        assert_eq!(key.arrive(&start("web-2", "export", 60)).mismatch(), None);
         assert!(is_reported_for_due_time(&mut key, "web-2", "export", 120));
     }
 
@@ -246,6 +248,6 @@ mod tests {
         let mut by_hand = start("web-1", "repair", 60);
         by_hand.attended = true;
         key.run(&by_hand, 0);
-        assert_eq!(key.arrive(&start("web-1", "report", 60)).mismatch, None);
+        assert_eq!(key.arrive(&start("web-1", "report", 60)).mismatch(), None);
     }
 }

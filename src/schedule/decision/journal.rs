@@ -4,20 +4,12 @@ use super::due::Due;
 use crate::lock::{Token, to_millis};
 use crate::records::Journal;
 use crate::records::journal::{DueRecord, RunRecord};
-use crate::system::moment::{HostTime, StoreTime};
+use crate::system::moment::HostTime;
 
 impl DueRecord {
     /// Returns the first start.
-    pub(super) fn started(&self) -> HostTime {
+    pub(in crate::schedule) fn started(&self) -> HostTime {
         self.stamp.at.plus_millis(self.delay)
-    }
-
-    /// Returns the last recorded start, by the store's clock. One that was a little early counts
-    /// from its due time.
-    pub(super) fn last_start(&self) -> StoreTime {
-        let first = self.started().max(self.stamp.at);
-        let last = self.dropped.last().map_or(first, |at| first.max(*at));
-        last.corrected_for(self.skew)
     }
 
     /// Returns whether this is the record of a start's due time. What a fast clock has done ahead
@@ -30,12 +22,12 @@ impl DueRecord {
 
 impl Journal {
     /// Returns the record of a start's due time.
-    pub(super) fn record(&self, due: &Due) -> Option<&DueRecord> {
+    pub(in crate::schedule) fn record(&self, due: &Due) -> Option<&DueRecord> {
         self.position(due).map(|index| &self.dues[index])
     }
 
     /// Returns the record of a start's due time, and adds it if this start is the first.
-    pub(super) fn record_or_add(&mut self, due: &Due) -> &mut DueRecord {
+    pub(in crate::schedule) fn record_or_add(&mut self, due: &Due) -> &mut DueRecord {
         if let Some(index) = self.position(due) {
             return &mut self.dues[index];
         }
@@ -51,36 +43,18 @@ impl Journal {
         &mut self.dues[index]
     }
 
-    /// Returns the record before that of a start's due time.
-    pub(super) fn record_before(&self, due: &Due) -> Option<&DueRecord> {
-        self.dues[..self.position(due)?].last()
-    }
-
-    /// Returns whether a due time is the one before that of a start: the last that had a start, or
-    /// the last of the start's own line.
-    pub(super) fn precedes(&self, due_time: HostTime, due: &Due) -> bool {
-        let recorded = self.record_before(due).map(|record| record.stamp.at);
-        recorded == Some(due_time) || due.previous == due_time
-    }
-
-    /// Returns whether a due time is among the last three, so that one without a start is forgiven.
-    pub(super) fn is_recent(&self, due_time: HostTime) -> bool {
-        let mut last_three = self.dues.iter().rev().take(3);
-        last_three.any(|record| record.stamp.at == due_time)
-    }
-
-    fn position(&self, due: &Due) -> Option<usize> {
+    pub(in crate::schedule) fn position(&self, due: &Due) -> Option<usize> {
         self.dues.iter().rposition(|record| record.belongs_to(due))
     }
 
     /// Returns the last run, if it was for the due time of a start.
-    pub(super) fn run_for(&self, due: &Due) -> Option<&RunRecord> {
+    pub(in crate::schedule) fn run_for(&self, due: &Due) -> Option<&RunRecord> {
         let due_time = self.record(due)?.stamp.at;
         self.run.as_ref().filter(|run| run.due == due_time)
     }
 
     /// Returns how many runs of other starts have begun for a due time and not ended.
-    pub(super) fn unfinished_runs(&self, due: &Due) -> u16 {
+    pub(in crate::schedule) fn unfinished_runs(&self, due: &Due) -> u16 {
         let earlier = self.record(due).map_or(0, |record| record.deaths);
         let is_own = |run: &RunRecord| run.started == due.started && run.job == due.job;
         match self.run_for(due) {
@@ -89,18 +63,21 @@ impl Journal {
         }
     }
 
+    /// Returns whether the run with this token has been recorded, or a later one. A call may be
+    /// repeated, or arrive late.
+    pub(in crate::schedule) fn has_begun(&self, due: &Due, Token(token): Token) -> bool {
+        self.run_for(due).is_some_and(|run| token <= run.token)
+    }
+
     /// Records that a run begins, so that it is known even if it takes its host down.
-    pub(super) fn begin_run(&mut self, due: &Due, Token(token): Token) {
-        // A call may be repeated, or arrive after that of a later run.
-        if self.run_for(due).is_some_and(|run| token <= run.token) {
+    pub(in crate::schedule) fn begin_run(&mut self, due: &Due, Token(token): Token) {
+        if self.has_begun(due, Token(token)) {
             return;
         }
         // This start has the lock, so a run that has not ended is dead.
         let deaths = self.unfinished_runs(due);
         let record = self.record_or_add(due);
         record.deaths = deaths;
-        // A start that was recorded as running nothing may have taken over since.
-        record.dropped.retain(|started| *started != due.started);
         let due_time = record.stamp.at;
         self.run = Some(RunRecord {
             due: due_time,
@@ -119,7 +96,7 @@ impl Journal {
 
     /// Keeps a start's grace and the offset of its zone. Another host needs them to tell when the
     /// job is overdue.
-    pub(super) fn set_grace_and_offset(&mut self, due: &Due) {
+    pub(in crate::schedule) fn set_grace_and_offset(&mut self, due: &Due) {
         self.grace = due.grace.map(to_millis);
         let calendar = due.calendar();
         self.offset = calendar.and_then(|calendar| calendar.nameless_offset(due.next));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::calendar::Calendar;
 use super::due::{DAY, Due, MINUTE, default_grace};
-use super::state::ScheduleState;
+use super::job::ScheduledJob;
 use crate::system::moment::{Clock, Moment, StoreTime};
 
 /// Returns whether `held` is a normal duration for a job that `usually` takes the given time.
@@ -12,7 +12,7 @@ pub(crate) fn is_usual(held: Duration, usually: Option<Duration>) -> bool {
     held <= usually.map_or(DAY, |usual| usual * 3 + MINUTE)
 }
 
-impl ScheduleState {
+impl ScheduledJob {
     /// Returns whether the job is overdue.
     pub(crate) fn is_overdue(&self) -> bool {
         self.late().is_some()
@@ -51,7 +51,7 @@ impl ScheduleState {
 
     /// Returns whether a run is in progress that began within half a period after `due`, and is
     /// within its normal duration. The due time was `late` ago.
-    pub(super) fn is_under_way(&self, due: StoreTime, late: Duration) -> bool {
+    pub(in crate::schedule) fn is_under_way(&self, due: StoreTime, late: Duration) -> bool {
         let Some(held) = self.running else {
             return false;
         };
@@ -68,6 +68,16 @@ impl ScheduleState {
             Some(calendar) => self.calendar_due_at(calendar),
             None => self.interval_due_at(),
         }
+    }
+
+    /// Returns the first due time of a declared job, until it has had a success since.
+    fn first_declared(&self) -> Option<StoreTime> {
+        let declared_at = self.journal.declared?.since?;
+        let has_succeeded_since = self.has_ever_succeeded() && self.since() >= declared_at;
+        if has_succeeded_since {
+            return None;
+        }
+        Some(self.next_due(declared_at))
     }
 
     fn interval_due_at(&self) -> StoreTime {
@@ -108,7 +118,11 @@ impl ScheduleState {
     }
 
     /// Returns whether `moment` is later than a due time and its grace.
-    pub(super) fn is_past_grace<C: Clock>(&self, due: Moment<C>, moment: Moment<C>) -> bool {
+    pub(in crate::schedule) fn is_past_grace<C: Clock>(
+        &self,
+        due: Moment<C>,
+        moment: Moment<C>,
+    ) -> bool {
         moment > due && moment.since(due) > self.grace(due)
     }
 
@@ -119,7 +133,7 @@ impl ScheduleState {
     }
 
     /// Returns whether `--grace` is so long that the run after that for `due` fits into it.
-    pub(super) fn tolerates_failure(&self, due: StoreTime) -> bool {
+    pub(in crate::schedule) fn tolerates_failure(&self, due: StoreTime) -> bool {
         self.journal.grace.is_some() && self.grace(due) >= self.period(due) * 2
     }
 
@@ -146,18 +160,18 @@ mod tests {
     fn a_job_is_overdue_once_the_grace_of_its_next_due_time_has_passed() {
         let mut key = TestKey::default();
         key.run(&hourly(60), 0);
-        assert_eq!(key.state(135).due_at(), at(120));
-        assert_eq!(key.state(135).late(), None);
-        assert_eq!(key.state(136).late(), Some(16 * MINUTE));
+        assert_eq!(key.state(135).job.due_at(), at(120));
+        assert_eq!(key.state(135).job.late(), None);
+        assert_eq!(key.state(136).job.late(), Some(16 * MINUTE));
     }
 
     #[test]
     fn an_interval_is_due_from_the_start_of_a_run_and_late_from_its_end() {
         let mut key = TestKey::default();
         key.check_out(&lease(1, 10), 0, &interval(60), 70);
-        assert_eq!(key.state(145).due_at(), at(120));
-        assert_eq!(key.state(145).late(), None);
-        assert_eq!(key.state(146).late(), Some(16 * MINUTE));
+        assert_eq!(key.state(145).job.due_at(), at(120));
+        assert_eq!(key.state(145).job.late(), None);
+        assert_eq!(key.state(146).job.late(), Some(16 * MINUTE));
     }
 
     #[test]
@@ -165,14 +179,14 @@ mod tests {
         let mut key = TestKey::default();
         key.arrive(&hourly(100));
         // The grace is a quarter of the 20 minutes until the next due time.
-        assert_eq!(key.state(105).late(), None);
-        assert_eq!(key.state(106).late(), Some(6 * MINUTE));
+        assert_eq!(key.state(105).job.late(), None);
+        assert_eq!(key.state(106).job.late(), Some(6 * MINUTE));
     }
 
     #[test]
     fn a_success_a_little_ahead_of_time_raises_no_alarm() {
         let mut key = TestKey::default();
         key.check_out(&lease(1, 1), 0, &hourly(60), 56);
-        assert!(!key.state(119).is_overdue());
+        assert!(!key.state(119).job.is_overdue());
     }
 }

@@ -1,10 +1,10 @@
 //! Compares a start with the run that serves it.
 
+use super::evidence::Observer;
 use crate::records::journal::RunRecord;
 use crate::records::origins::Runner;
 use crate::records::{JobIdentity, Origin};
-use crate::schedule::due::{Due, HOUR};
-use crate::schedule::state::ScheduleState;
+use crate::schedule::decision::due::{Due, HOUR};
 
 /// A start and the run for its due time.
 ///
@@ -59,12 +59,16 @@ impl Pair<'_> {
     }
 }
 
-impl ScheduleState {
+impl Observer<'_> {
     /// Pairs a start with the last run, if that was for its due time.
     pub(super) fn pair<'a>(&self, due: &'a Due) -> Option<Pair<'a>> {
-        let run = self.journal.run_for(due)?.clone();
+        let run = self.job.journal.run_for(due)?.clone();
         let checksum = run.job.checksum();
-        let runner = self.origins.runner.filter(|runner| runner.job == checksum);
+        let runner = self
+            .evidence
+            .origins
+            .runner
+            .filter(|runner| runner.job == checksum);
         Some(Pair {
             due,
             run,
@@ -75,12 +79,12 @@ impl ScheduleState {
     /// Records the origin of the start whose run begins.
     pub(super) fn note_runner(&mut self, due: &Due) {
         let line = due.stamp().line;
-        if let Some(last) = self.origins.runner
+        if let Some(last) = self.evidence.origins.runner
             && last.line != line
         {
-            self.origins.other_line = Some((last.line, last.origin.machine));
+            self.evidence.origins.other_line = Some((last.line, last.origin.machine));
         }
-        self.origins.runner = due.origin.map(|origin| Runner {
+        self.evidence.origins.runner = due.origin.map(|origin| Runner {
             origin,
             job: due.job.checksum(),
             line,
@@ -90,18 +94,21 @@ impl ScheduleState {
     /// Notices that a host which has just run the job under one line starts it under another.
     /// Somebody wants both runs, so the second is no sign that hosts disagree about the time.
     pub(super) fn note_second_line(&mut self, due: &Due) {
-        let (Some(origin), Some(earlier)) = (due.origin, self.journal.record_before(due)) else {
+        let (Some(origin), Some(earlier)) = (due.origin, self.job.journal.record_before(due))
+        else {
             return;
         };
         let line = earlier.stamp.line;
         let is_soon_after = line != due.stamp().line && due.at.since(earlier.stamp.at) <= HOUR;
         let last_run = self
+            .evidence
             .origins
             .runner
             .map(|run| (run.line, run.origin.machine));
-        let ran_here = [last_run, self.origins.other_line].contains(&Some((line, origin.machine)));
+        let ran_here =
+            [last_run, self.evidence.origins.other_line].contains(&Some((line, origin.machine)));
         if is_soon_after && ran_here {
-            self.journal.record_or_add(due).manual = true;
+            self.job.journal.record_or_add(due).manual = true;
         }
     }
 }
@@ -124,7 +131,7 @@ mod tests {
                 }
             }
         }
-        key.state(3 * 1440 + 180).mismatch()
+        key.state(3 * 1440 + 180).advice().mismatch()
     }
 
     #[test]

@@ -5,23 +5,23 @@ use std::time::Duration;
 
 use jiff::tz::{Offset, TimeZone};
 
+use super::evidence::Advice;
+use super::remarks::Mismatch;
 use crate::records::journal::{DueRecord, keep_last};
-use crate::schedule::calendar::Calendar;
-use crate::schedule::due::{DAY, HOUR, MINUTE};
-use crate::schedule::mismatch::Mismatch;
-use crate::schedule::state::ScheduleState;
-use crate::system::moment::HostTime;
+use crate::schedule::decision::calendar::Calendar;
+use crate::schedule::decision::due::{DAY, HOUR, MINUTE};
+use crate::system::moment::{HostTime, StoreTime};
 
 /// How many due times a description looks at, and how many starts it shows.
 const EXAMPLES: usize = 4;
 
-impl ScheduleState {
+impl<'a> Advice<'a> {
     /// Describes the starts if they keep coming at the wrong times.
     pub(super) fn starts_at_wrong_times(&self) -> Option<Mismatch> {
         if !self.are_starts_wrong() {
             return None;
         }
-        Some(self.describe_starts(self.calendar.as_ref()))
+        Some(self.describe_starts(self.job.calendar.as_ref()))
     }
 
     /// Describes the starts if even one was dropped at the last two due times.
@@ -29,7 +29,7 @@ impl ScheduleState {
         if count_dropped(&self.latest_records(2)) == 0 {
             return None;
         }
-        Some(self.describe_starts(self.calendar.as_ref()))
+        Some(self.describe_starts(self.job.calendar.as_ref()))
     }
 
     /// Dropped starts are a mismatch as soon as they recur. Late or rare starts that ran the job
@@ -37,7 +37,7 @@ impl ScheduleState {
     fn are_starts_wrong(&self) -> bool {
         let last_two = self.latest_records(2);
         let are_dropped = count_dropped(&last_two) >= 2;
-        if !self.is_overdue() {
+        if !self.job.is_overdue() {
             return are_dropped;
         }
         let [previous, last] = last_two[..] else {
@@ -45,17 +45,17 @@ impl ScheduleState {
         };
         // If the starts have stopped altogether, that is why the job is overdue.
         let usual_pause = last.started().since(previous.started()).max(DAY);
-        let have_stopped = self.now > last.last_start() + (usual_pause + HOUR);
+        let have_stopped = self.job.now > last.last_start() + (usual_pause + HOUR);
         let are_late = self.is_late(previous) && self.is_late(last);
         !have_stopped && (are_dropped || are_late || self.are_starts_rare())
     }
 
     /// Returns the records of the last due times under the latest line, the oldest first.
     fn latest_records(&self, count: usize) -> Vec<&DueRecord> {
-        let Some(last) = self.journal.dues.last() else {
+        let Some(last) = self.job.journal.dues.last() else {
             return Vec::new();
         };
-        let mut records = Vec::from_iter(&self.journal.dues);
+        let mut records = Vec::from_iter(&self.job.journal.dues);
         records.retain(|record| record.stamp.line == last.stamp.line);
         keep_last(&mut records, count);
         records
@@ -63,20 +63,21 @@ impl ScheduleState {
 
     /// Returns whether the first start of a due time came from the scheduler, and after the grace.
     fn is_late(&self, record: &DueRecord) -> bool {
-        !record.manual && self.is_past_grace(record.stamp.at, record.started())
+        !record.manual && self.job.is_past_grace(record.stamp.at, record.started())
+    }
+
+    /// Returns the host and the time of the last recorded start that no success has followed.
+    pub(crate) fn last_start(&self) -> Option<(&'a str, StoreTime)> {
+        let records = self.job.journal.dues.iter();
+        let unserved = records.filter(|record| !record.done || !record.dropped.is_empty());
+        let starts = unserved.map(|record| (&*record.host, record.last_start()));
+        starts.max_by_key(|(_, at)| *at)
     }
 
     /// Returns whether the last start was late, which may explain why the next has not come yet.
     pub(crate) fn was_started_late(&self) -> bool {
-        let last = self.journal.dues.last();
+        let last = self.job.journal.dues.last();
         last.is_some_and(|record| self.is_late(record))
-    }
-
-    /// Returns whether the last due time, if there is one, had a start within its grace. A late
-    /// start by a person makes both this and [`Self::was_started_late`] false.
-    pub(in crate::schedule) fn was_started_on_time(&self) -> bool {
-        let last = self.journal.dues.last();
-        last.is_none_or(|record| !self.is_past_grace(record.stamp.at, record.started()))
     }
 
     /// Returns whether each of the last two starts came after a due time without one.
@@ -85,14 +86,15 @@ impl ScheduleState {
             return false;
         };
         let skips_a_due_time = |earlier: &DueRecord, later: &DueRecord| {
-            self.is_past_grace(self.next_due(earlier.stamp.at), later.stamp.at)
+            self.job
+                .is_past_grace(self.job.next_due(earlier.stamp.at), later.stamp.at)
         };
         skips_a_due_time(first, second) && skips_a_due_time(second, third)
     }
 
     /// Describes the scheduler's last starts, and looks for a zone in which `calendar` explains
     /// them.
-    pub(in crate::schedule) fn describe_starts(&self, calendar: Option<&Calendar>) -> Mismatch {
+    pub(super) fn describe_starts(&self, calendar: Option<&Calendar>) -> Mismatch {
         let records = self.latest_records(EXAMPLES);
         let mut starts = Vec::new();
         let mut longest_delay = Duration::ZERO;
@@ -119,6 +121,14 @@ impl ScheduleState {
 }
 
 impl DueRecord {
+    /// Returns the last recorded start, by the store's clock. One that was a little early counts
+    /// from its due time.
+    fn last_start(&self) -> StoreTime {
+        let first = self.started().max(self.stamp.at);
+        let last = self.dropped.last().map_or(first, |at| first.max(*at));
+        last.corrected_for(self.skew)
+    }
+
     /// Returns the first start, unless a person made it, and then the dropped ones.
     fn starts_by_scheduler(&self) -> impl Iterator<Item = HostTime> {
         let first = (!self.manual).then(|| self.started());
@@ -165,8 +175,8 @@ mod tests {
     fn one_dropped_start_is_an_incident_and_two_are_a_mismatch() {
         let mut key = TestKey::with_successes(&[60]);
         key.arrive(&hourly(80));
-        assert_eq!(key.state(80).mismatch(), None);
-        assert!(key.state(80).incident().is_some());
+        assert_eq!(key.state(80).advice().mismatch(), None);
+        assert!(key.state(80).advice().incident().is_some());
         key.arrive(&hourly(100));
         let expected = Mismatch::Starts {
             starts: vec![at(60), at(80), at(100)],
@@ -174,33 +184,37 @@ mod tests {
             are_late: false,
             offset: None,
         };
-        assert_eq!(key.state(100).mismatch(), Some(expected));
+        assert_eq!(key.state(100).advice().mismatch(), Some(expected));
     }
 
     #[test]
     fn late_starts_are_a_mismatch_only_while_the_job_is_overdue() {
         let key = TestKey::with_successes(&[80, 140]);
-        assert_eq!(key.state(150).mismatch(), None);
-        let mismatch = key.state(196).mismatch();
+        assert_eq!(key.state(150).advice().mismatch(), None);
+        let mismatch = key.state(196).advice().mismatch();
         assert!(matches!(mismatch, Some(Mismatch::Starts { are_late, .. }) if are_late));
     }
 
     #[test]
     fn starts_that_have_stopped_for_a_day_and_an_hour_explain_nothing() {
         let key = TestKey::with_successes(&[80, 140]);
-        assert!(key.state(140 + 25 * 60).mismatch().is_some());
-        assert_eq!(key.state(141 + 25 * 60).mismatch(), None);
+        assert!(key.state(140 + 25 * 60).advice().mismatch().is_some());
+        assert_eq!(key.state(141 + 25 * 60).advice().mismatch(), None);
     }
 
     #[test]
     fn starts_are_rare_once_they_have_skipped_a_due_time_twice() {
         assert_eq!(
-            TestKey::with_successes(&[60, 180]).state(260).mismatch(),
+            TestKey::with_successes(&[60, 180])
+                .state(260)
+                .advice()
+                .mismatch(),
             None
         );
         assert!(
             TestKey::with_successes(&[60, 180, 300])
                 .state(380)
+                .advice()
                 .mismatch()
                 .is_some()
         );

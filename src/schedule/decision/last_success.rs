@@ -22,7 +22,7 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    pub(super) fn of(row: &ScheduleRow, now: Now) -> Self {
+    pub(in crate::schedule) fn of(row: &ScheduleRow, now: Now) -> Self {
         let now = now.store_time();
         let since = row.since().unwrap_or(now);
         Self {
@@ -76,7 +76,7 @@ pub fn note_end(rows: &mut Rows, entry: &Entry, now: Now) {
 }
 
 /// Returns the row of a job that has been started or declared for the first time.
-pub(super) fn first_row(key: &Key, due: &Due, now: Now) -> ScheduleRow {
+pub(in crate::schedule) fn first_row(key: &Key, due: &Due, now: Now) -> ScheduleRow {
     let mut row = ScheduleRow::before_any_run(key, now);
     row.set_times(due.period(), due.cron_expression());
     row

@@ -1,14 +1,47 @@
-//! Whether a start has to run its job.
+//! Whether a start has to run its job. It has to, unless one of these is found, in this order: a
+//! success for its due time, no try left, or a run in progress.
 
 use std::time::Duration;
 
-use super::decision::SkipReason;
 use super::due::{Due, Every, TRIAL};
+use super::job::ScheduledJob;
 use super::overdue::is_usual;
-use super::state::ScheduleState;
 use crate::lock::{Holder, Kind, State};
 
-impl ScheduleState {
+/// The reason for skipping a job that is due.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum SkipReason {
+    /// A run for this due time has succeeded.
+    Done {
+        /// The host that ran it.
+        host: String,
+        /// Time since it finished.
+        ago: Duration,
+        /// Time until the job is due again.
+        next_in: Duration,
+    },
+    /// Another host is running it for this due time.
+    Running,
+    /// The run for an earlier due time is still going, and has not taken unusually long.
+    Overrun,
+    /// This many runs have failed, and no more are allowed.
+    OutOfTries(u16),
+}
+
+impl SkipReason {
+    /// Returns whether it holds for the rest of the due time.
+    pub(crate) fn is_final(&self) -> bool {
+        matches!(self, Self::Done { .. } | Self::OutOfTries(_))
+    }
+
+    /// Returns whether another start takes care of the due time.
+    pub(crate) fn is_served(&self) -> bool {
+        matches!(self, Self::Done { .. } | Self::Running)
+    }
+}
+
+impl ScheduledJob {
     /// Decides whether to run the job, after waiting for `waited`: `None` means that it still has
     /// to run. `rows` are the rows that prevent a grant.
     pub(crate) fn skip_reason(
@@ -119,13 +152,13 @@ mod tests {
     use super::*;
     use crate::lock::Token;
     use crate::schedule::Stage;
-    use crate::schedule::due::{HOUR, MINUTE};
+    use crate::schedule::decision::due::{HOUR, MINUTE};
     use crate::schedule::fixtures::{TestKey, hourly, interval, lease, start};
 
-    fn without_records() -> ScheduleState {
+    fn without_records() -> ScheduledJob {
         let mut key = TestKey::default();
         key.arrive(&hourly(0));
-        key.state(0)
+        key.state(0).job
     }
 
     fn with_tries(mut due: Due, tries: u16) -> Due {
@@ -185,11 +218,13 @@ mod tests {
         ] {
             let running = lease(2, minute + 30 - 180);
             let mut state = key.state(minute + 30);
-            assert!(state.is_overdue(), "without the run");
-            state.running = Some(running.held);
-            assert_eq!(state.is_overdue(), skip_reason.is_none());
+            assert!(state.job.is_overdue(), "without the run");
+            state.job.running = Some(running.held);
+            assert_eq!(state.job.is_overdue(), skip_reason.is_none());
             assert_eq!(
-                state.skip_reason(&hourly(minute), &[running], 30 * MINUTE),
+                state
+                    .job
+                    .skip_reason(&hourly(minute), &[running], 30 * MINUTE),
                 skip_reason
             );
         }
@@ -216,6 +251,7 @@ mod tests {
         key.check_out(&lease(2, 1), 0, &hourly(600_000), 119);
         let skip_reason = key
             .state(120)
+            .job
             .skip_reason(&hourly(120), &[], Duration::ZERO);
         assert_eq!(skip_reason, None);
     }

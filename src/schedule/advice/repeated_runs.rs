@@ -1,17 +1,17 @@
 //! Evidence that hosts disagree about the due times, so that each runs the job for its own.
 
+use super::evidence::Advice;
+use super::remarks::Mismatch;
 use crate::records::Stamp;
 use crate::records::journal::DueRecord;
-use crate::schedule::due::{HOUR, default_grace};
-use crate::schedule::mismatch::Mismatch;
-use crate::schedule::state::ScheduleState;
+use crate::schedule::decision::due::{HOUR, default_grace};
 
-impl ScheduleState {
+impl Advice<'_> {
     /// One run that comes too soon after another is an edit or a move to another zone. Two are a
     /// disagreement, as long as one of them is among the last two runs.
     pub(super) fn repeated_runs(&self) -> Option<Mismatch> {
         // An interval has no due times to disagree about.
-        self.calendar.as_ref()?;
+        self.job.calendar.as_ref()?;
         let successes = self.scheduled_successes();
         let pairs = successes.windows(2);
         let is_repeat = |pair: &[&DueRecord]| comes_too_soon(pair[0].stamp, pair[1].stamp);
@@ -33,7 +33,7 @@ impl ScheduleState {
             let has_wrong_clock = store_is_right && record.skew != 0;
             record.done && !record.manual && !has_wrong_clock
         };
-        self.journal.dues.iter().filter(counts).collect()
+        self.job.journal.dues.iter().filter(counts).collect()
     }
 }
 
@@ -71,7 +71,7 @@ mod tests {
         let mut key = TestKey::default();
         run_in(&mut key, "UTC", 24);
         run_in(&mut key, "Etc/GMT+1", 25);
-        assert_eq!(key.state(25 * 60).repeated_runs(), None);
+        assert_eq!(key.state(25 * 60).advice().repeated_runs(), None);
         run_in(&mut key, "UTC", 26);
         let expected = Mismatch::Hosts {
             runs: vec![
@@ -80,10 +80,10 @@ mod tests {
             ],
             have_same_fields: true,
         };
-        assert_eq!(key.state(26 * 60).repeated_runs(), Some(expected));
+        assert_eq!(key.state(26 * 60).advice().repeated_runs(), Some(expected));
 
         run_in(&mut key, "UTC", 48);
         run_in(&mut key, "UTC", 50);
-        assert_eq!(key.state(50 * 60).repeated_runs(), None);
+        assert_eq!(key.state(50 * 60).advice().repeated_runs(), None);
     }
 }

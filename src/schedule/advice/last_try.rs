@@ -1,26 +1,27 @@
 //! Decides which starts say that their due time has no try left.
 
-use crate::schedule::due::{Due, HOUR, are_together};
-use crate::schedule::state::ScheduleState;
+use super::evidence::Observer;
+use super::recent::are_together;
+use crate::schedule::decision::due::{Due, HOUR};
 
-impl ScheduleState {
+impl Observer<'_> {
     /// Returns whether a start that finds no try left has to say so, and records that it does.
     ///
     /// The hosts that started together with the failed run add nothing to its own report. A later
     /// start may be a person's "run now". It may also be a line that asks each minute, so only the
     /// first within the grace reports, and after the grace one in each half hour.
     pub(super) fn reports_last_try(&mut self, due: &Due) -> bool {
-        let Some(record) = self.journal.record(due) else {
+        let Some(record) = self.job.journal.record(due) else {
             return false;
         };
-        let last_run = self.journal.run_for(due).map(|run| run.started);
+        let last_run = self.job.journal.run_for(due).map(|run| run.started);
         if are_together(last_run.unwrap_or(record.started()), due.started) {
             return false;
         }
         let due_time = record.stamp.at;
-        let is_late = |started| self.is_past_grace(due_time, started);
+        let is_late = |started| self.job.is_past_grace(due_time, started);
         // A repeated call finds its own start recorded, and gets the same answer again.
-        let is_reported = self.origins.out_of_tries.is_some_and(|earlier| {
+        let is_reported = self.evidence.origins.out_of_tries.is_some_and(|earlier| {
             let is_enough = if is_late(due.started) {
                 is_late(earlier) && due.started.since(earlier) < HOUR / 2
             } else {
@@ -29,7 +30,7 @@ impl ScheduleState {
             earlier != due.started && is_enough
         });
         if !is_reported {
-            self.origins.out_of_tries = Some(due.started);
+            self.evidence.origins.out_of_tries = Some(due.started);
         }
         !is_reported
     }
@@ -51,7 +52,7 @@ mod tests {
             key.run(&with_one_try(hour), 3);
             let reports = [0, 5, 10, 20, 30, 50].map(|minute| {
                 key.arrive(&with_one_try(hour + minute))
-                    .due
+                    .remarks
                     .reports_last_try
             });
             assert_eq!(reports, [false, true, false, true, false, true]);

@@ -43,7 +43,7 @@ impl Calendar {
         self.in_zone(self.zone.as_ref().unwrap_or(zone).clone())
     }
 
-    pub(super) fn in_zone(&self, zone: TimeZone) -> Self {
+    pub(in crate::schedule) fn in_zone(&self, zone: TimeZone) -> Self {
         Self {
             zone: Some(zone),
             ..self.clone()
@@ -61,13 +61,13 @@ impl Calendar {
     }
 
     /// Returns the zone's offset from UTC at a moment, in seconds.
-    pub(super) fn offset<C: Clock>(&self, moment: Moment<C>) -> i32 {
+    pub(in crate::schedule) fn offset<C: Clock>(&self, moment: Moment<C>) -> i32 {
         let moment = Timestamp::from_millisecond(moment.unix_millis()).unwrap_or(Timestamp::MAX);
         self.zone().to_offset(moment).seconds()
     }
 
     /// Returns that offset if the zone has no name by which another host could find it.
-    pub(super) fn nameless_offset(&self, moment: HostTime) -> Option<i32> {
+    pub(in crate::schedule) fn nameless_offset(&self, moment: HostTime) -> Option<i32> {
         match self.zone().iana_name() {
             Some(_) => None,
             None => Some(self.offset(moment)),
@@ -76,7 +76,7 @@ impl Calendar {
 
     /// Returns it for a reader who knows only the `offset` of its zone at `moment`. The reader's
     /// own zone is better if it agrees, because it also knows when the clocks change.
-    pub(super) fn or_at_offset(self, offset: Option<i32>, moment: HostTime) -> Self {
+    pub(in crate::schedule) fn or_at_offset(self, offset: Option<i32>, moment: HostTime) -> Self {
         if self.zone.is_none()
             && let Some(seconds) = offset
             && seconds != self.offset(moment)

@@ -1,15 +1,11 @@
 //! What the journal shows to be wrong with a job's crontab lines or hosts. Check-ins record the
 //! facts, and whoever reads the state draws these conclusions from them.
 
-mod repeated_runs;
-mod starts;
+use super::evidence::Advice;
+use super::remarks::Mismatch;
+use crate::records::journal::Conflict;
 
-use super::due::DAY;
-use super::mismatch::Mismatch;
-use super::state::ScheduleState;
-use crate::records::journal::{Conflict, WrongClock};
-
-impl ScheduleState {
+impl<'a> Advice<'a> {
     /// Returns the most important mismatch that has recurred or is current.
     pub(crate) fn mismatch(&self) -> Option<Mismatch> {
         self.current_clock_mismatch()
@@ -23,21 +19,14 @@ impl ScheduleState {
         self.clock_mismatch().or_else(|| self.dropped_start())
     }
 
-    /// Returns the last start with another time than the store's, unless that was long ago.
-    pub(super) fn wrong_clock(&self) -> Option<&WrongClock> {
-        let remembered_for = (self.interval() * 2).max(DAY);
-        let clock = self.journal.clock.as_ref();
-        clock.filter(|clock| self.now <= clock.at + remembered_for)
-    }
-
     /// Returns whether any recorded start has agreed with the store about the time.
-    fn is_store_clock_confirmed(&self) -> bool {
-        self.journal.dues.iter().any(|record| record.skew == 0)
+    pub(super) fn is_store_clock_confirmed(&self) -> bool {
+        self.job.journal.dues.iter().any(|record| record.skew == 0)
     }
 
     /// Names the host with the wrong clock, unless the store may be the one that is wrong.
     fn clock_mismatch(&self) -> Option<Mismatch> {
-        let clock = self.wrong_clock()?;
+        let clock = self.job.wrong_clock()?;
         if !self.is_store_clock_confirmed() {
             return None;
         }
@@ -49,8 +38,8 @@ impl ScheduleState {
 
     /// Names that host only if it has started the job within the last two periods.
     fn current_clock_mismatch(&self) -> Option<Mismatch> {
-        let clock = self.wrong_clock()?;
-        if self.now > clock.at + self.interval() * 2 {
+        let clock = self.job.wrong_clock()?;
+        if self.job.now > clock.at + self.job.interval() * 2 {
             return None;
         }
         self.clock_mismatch()
@@ -58,9 +47,9 @@ impl ScheduleState {
 
     /// Returns the conflict of the last two due times. For the latest, the other job may not have
     /// started yet.
-    pub(super) fn current_conflict(&self) -> Option<&Conflict> {
-        let conflict = self.journal.conflict.as_ref()?;
-        let mut last_two = self.journal.dues.iter().rev().take(2);
+    pub(super) fn current_conflict(&self) -> Option<&'a Conflict> {
+        let conflict = self.job.journal.conflict.as_ref()?;
+        let mut last_two = self.job.journal.dues.iter().rev().take(2);
         let is_current = last_two.any(|record| record.stamp.at == conflict.last);
         is_current.then_some(conflict)
     }
@@ -83,17 +72,17 @@ mod tests {
         for minute in [60, 120, 180] {
             key.run(&hourly(minute), 0);
         }
-        assert_eq!(key.state(190).mismatch(), None);
-        assert_eq!(key.state(190).incident(), None);
+        assert_eq!(key.state(190).advice().mismatch(), None);
+        assert_eq!(key.state(190).advice().incident(), None);
     }
 
     #[test]
     fn no_host_is_blamed_until_one_has_agreed_with_the_store() {
         let mut key = TestKey::default();
         key.check_in(&start("fast", "report", 240), Stage::Arriving, 60);
-        assert_eq!(key.state(60).mismatch(), None);
+        assert_eq!(key.state(60).advice().mismatch(), None);
         key.arrive(&hourly(60));
-        let mismatch = key.state(60).mismatch();
+        let mismatch = key.state(60).advice().mismatch();
         assert!(matches!(mismatch, Some(Mismatch::Clock { host, .. }) if host == "fast"));
     }
 
@@ -102,10 +91,10 @@ mod tests {
         let mut key = TestKey::default();
         key.run(&hourly(60), 0);
         key.check_in(&start("fast", "report", 240), Stage::Arriving, 60);
-        assert!(key.state(180).mismatch().is_some());
-        assert_eq!(key.state(181).mismatch(), None);
-        assert!(key.state(25 * 60).incident().is_some());
-        assert_eq!(key.state(25 * 60 + 1).incident(), None);
+        assert!(key.state(180).advice().mismatch().is_some());
+        assert_eq!(key.state(181).advice().mismatch(), None);
+        assert!(key.state(25 * 60).advice().incident().is_some());
+        assert_eq!(key.state(25 * 60 + 1).advice().incident(), None);
     }
 
     #[test]
@@ -114,8 +103,11 @@ mod tests {
         key.run(&hourly(60), 0);
         key.arrive(&start("web-1", "export", 60));
         key.run(&hourly(120), 0);
-        assert!(matches!(key.state(120).mismatch(), Some(Mismatch::Jobs(_))));
+        assert!(matches!(
+            key.state(120).advice().mismatch(),
+            Some(Mismatch::Jobs(_))
+        ));
         key.run(&hourly(180), 0);
-        assert_eq!(key.state(180).mismatch(), None);
+        assert_eq!(key.state(180).advice().mismatch(), None);
     }
 }

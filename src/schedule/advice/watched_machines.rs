@@ -4,7 +4,7 @@
 //! start would cost a write for each host. So a machine is watched only once it has differed from
 //! the run, and until a due time passes at which it does not.
 
-use super::runner::Pair;
+use super::pair::Pair;
 use crate::records::origins::{Start, WATCHED_MAX, Watch, WatchedMachine};
 use crate::system::moment::HostTime;
 

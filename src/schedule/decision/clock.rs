@@ -6,15 +6,14 @@
 
 use std::time::Duration;
 
+use super::due::{DAY, Due, default_grace};
+use super::job::ScheduledJob;
 use crate::lock::millis;
-use crate::records::journal::DueRecord;
-use crate::schedule::due::{Due, default_grace};
-use crate::schedule::mismatch::Mismatch;
-use crate::schedule::state::ScheduleState;
+use crate::records::journal::{DueRecord, WrongClock};
 
 /// The verdict on a host's clock. `skew` is how many milliseconds it is ahead of the store's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum HostClock {
+pub(in crate::schedule) enum HostClock {
     /// It is close enough to the store's, or it does not matter.
     Accepted,
     /// It disagrees with the store's, and nothing shows which of them is wrong.
@@ -28,12 +27,12 @@ pub(super) enum HostClock {
 }
 
 impl HostClock {
-    pub(super) fn is_wrong(self) -> bool {
+    pub(in crate::schedule) fn is_wrong(self) -> bool {
         matches!(self, Self::Wrong { .. })
     }
 
     /// Returns the start as it counts under this verdict.
-    pub(super) fn adjust(self, mut due: Due) -> Due {
+    pub(in crate::schedule) fn adjust(self, mut due: Due) -> Due {
         match self {
             Self::Accepted => due,
             // The start keeps its due time. The skew marks what it records as doubtful.
@@ -48,22 +47,23 @@ impl HostClock {
             }
         }
     }
-
-    /// Returns what the start has to report about its clock.
-    pub(super) fn mismatch(self, due: &Due) -> Option<Mismatch> {
-        match self {
-            Self::Wrong { skew, is_news } if is_news => Some(Mismatch::Clock {
-                host: due.job.host.clone(),
-                skew,
-            }),
-            _ => None,
-        }
-    }
 }
 
-impl ScheduleState {
-    /// Judges the clock of a host that started `waited` ago, and records a disagreement.
-    pub(super) fn check_clock(&mut self, due: &Due, waited: Duration) -> HostClock {
+impl ScheduledJob {
+    /// Returns the last start with another time than the store's, unless that was long ago.
+    pub(in crate::schedule) fn wrong_clock(&self) -> Option<&WrongClock> {
+        let remembered_for = (self.interval() * 2).max(DAY);
+        let clock = self.journal.clock.as_ref();
+        clock.filter(|clock| self.now <= clock.at + remembered_for)
+    }
+
+    /// Judges the clock of a host that started `waited` ago. Also returns the journal's entry about
+    /// wrong clocks, as it is with this start.
+    pub(in crate::schedule) fn judge_clock(
+        &self,
+        due: &Due,
+        waited: Duration,
+    ) -> (HostClock, Option<WrongClock>) {
         let store_time = self.now;
         let skew = (due.started + waited).ahead_of(store_time);
         let tolerance = default_grace(due.spacing());
@@ -72,10 +72,11 @@ impl ScheduleState {
         // An interval counts by the store's clock alone, so the host's clock is not looked at.
         if due.is_interval() || is_tolerable(skew) {
             // This start sides with the store against any host that has disagreed with it.
-            if let Some(wrong_clock) = &mut self.journal.clock {
-                wrong_clock.refuted = true;
-            }
-            return HostClock::Accepted;
+            let refuted = self.journal.clock.clone().map(|wrong_clock| WrongClock {
+                refuted: true,
+                ..wrong_clock
+            });
+            return (HostClock::Accepted, refuted);
         }
 
         // Without an earlier disagreement, the empty entry dates from 1970, so this one is news.
@@ -95,24 +96,23 @@ impl ScheduleState {
             wrong_clock.at = store_time;
         }
         wrong_clock.refuted = is_proven_wrong;
-        self.journal.clock = Some(wrong_clock);
 
-        if is_proven_wrong {
+        let verdict = if is_proven_wrong {
             HostClock::Wrong { skew, is_news }
         } else {
             HostClock::Disputed { skew }
-        }
+        };
+        (verdict, Some(wrong_clock))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use crate::schedule::fixtures::{TestKey, at, interval, skew_of, start};
-    use crate::schedule::{Decision, Stage};
+    use crate::schedule::{CheckedIn, Mismatch, Stage};
 
     /// Lets a host whose clock is three hours ahead start at a minute of the store's.
-    fn arrive_ahead(key: &mut TestKey, host: &str, minute: u32) -> Decision {
+    fn arrive_ahead(key: &mut TestKey, host: &str, minute: u32) -> CheckedIn {
         let due = start(host, "report", minute + 180);
         key.check_in(&due, Stage::Arriving, minute)
     }
@@ -141,14 +141,14 @@ mod tests {
     fn the_clock_of_an_interval_job_does_not_matter() {
         let mut key = TestKey::default();
         key.check_in(&interval(600), Stage::Arriving, 60);
-        assert_eq!(key.state(60).journal.clock, None);
+        assert_eq!(key.state(60).job.journal.clock, None);
     }
 
     #[test]
     fn a_host_goes_by_its_own_clock_while_nobody_agrees_with_the_store() {
         let decision = arrive_ahead(&mut TestKey::default(), "fast", 60);
         assert_eq!(decision.due.at, at(240));
-        assert_eq!(decision.mismatch, None);
+        assert_eq!(decision.mismatch(), None);
     }
 
     #[test]
@@ -158,7 +158,7 @@ mod tests {
         let decision = arrive_ahead(&mut key, "fast", 60);
         assert_eq!(decision.due.at, at(60));
         assert_eq!(decision.due.skew, 0);
-        assert_eq!(decision.mismatch, three_hours_ahead("fast"));
+        assert_eq!(decision.mismatch(), three_hours_ahead("fast"));
     }
 
     #[test]
@@ -168,7 +168,7 @@ mod tests {
         key.arrive(&start("web-1", "report", 61));
         let decision = arrive_ahead(&mut key, "fast", 120);
         assert_eq!(decision.due.at, at(120));
-        assert_eq!(decision.mismatch, three_hours_ahead("fast"));
+        assert_eq!(decision.mismatch(), three_hours_ahead("fast"));
     }
 
     #[test]
@@ -178,7 +178,7 @@ mod tests {
         arrive_ahead(&mut key, "fast", 60);
         let second = arrive_ahead(&mut key, "also-fast", 61);
         assert_eq!(second.due.at, at(60));
-        assert_eq!(second.mismatch, None);
-        assert_eq!(key.state(61).mismatch(), three_hours_ahead("fast"));
+        assert_eq!(second.mismatch(), None);
+        assert_eq!(key.state(61).advice().mismatch(), three_hours_ahead("fast"));
     }
 }

@@ -5,13 +5,13 @@
 
 use std::time::Duration;
 
-use super::due::{DAY, Due, LONGEST_DEPLOYMENT};
-use super::mismatch::Mismatch;
-use super::state::ScheduleState;
+use super::evidence::{Advice, Observer};
+use super::recent::LONGEST_DEPLOYMENT;
 use crate::lock::rules::Rows;
 use crate::lock::{Key, Now};
 use crate::records::variants::{BY_ID_MAX, BY_TEXT_MAX, RECEIVERS_MAX, Suspicion, Variant};
 use crate::records::{JobIdentity, Variants};
+use crate::schedule::decision::due::{DAY, Due};
 use crate::system::moment::HostTime;
 
 /// For this long after a suspicion has arisen, a further command belongs to it: its host may have
@@ -60,14 +60,16 @@ impl Suspicion {
     }
 }
 
-impl ScheduleState {
+impl<'a> Advice<'a> {
     /// Returns the suspicion while both commands are being started, unless two jobs are proven.
-    pub(crate) fn suspicion(&self) -> Option<&Suspicion> {
-        let suspicion = self.variants.suspicion.as_ref()?;
-        let is_current = self.journal.is_recent(suspicion.last);
+    pub(crate) fn suspicion(&self) -> Option<&'a Suspicion> {
+        let suspicion = self.evidence.variants.suspicion.as_ref()?;
+        let is_current = self.job.journal.is_recent(suspicion.last);
         (is_current && self.two_jobs().is_none()).then_some(suspicion)
     }
+}
 
+impl Observer<'_> {
     /// Follows the `jobs` of a run and of a start that it serves. `texts` are their digests.
     ///
     /// An id ignores dates, so it recognizes a command on another day. Where the ids are equal, only
@@ -78,8 +80,8 @@ impl ScheduleState {
         jobs: [JobIdentity; 2],
         texts: Option<[u32; 2]>,
     ) {
-        let variants = &mut self.variants;
-        let journal = &self.journal;
+        let variants = &mut self.evidence.variants;
+        let journal = &self.job.journal;
         let is_recent = |variant: &Variant| journal.is_recent(variant.last);
         variants.by_id.retain(is_recent);
         variants.by_text.retain(is_recent);
@@ -105,16 +107,16 @@ impl ScheduleState {
     }
 
     /// Returns the suspicion if no other start has printed it, and records that this one does.
-    pub(super) fn print_suspicion(&mut self, due: &Due) -> Option<Mismatch> {
+    pub(super) fn print_suspicion(&mut self, due: &Due) -> Option<Suspicion> {
         // Every release has been silent about commands that differ only in long numbers, such as an
         // address for each host. Those lines stay silent under cron.
-        if self.suspicion()?.has_one_id() {
+        if self.advice().suspicion()?.has_one_id() {
             return None;
         }
-        let suspicion = self.variants.suspicion.as_mut()?;
+        let suspicion = self.evidence.variants.suspicion.as_mut()?;
         // A repeated call finds its own start recorded, and gets the same answer again.
         let prints = *suspicion.printed.get_or_insert(due.started) == due.started;
-        prints.then(|| Mismatch::MaybeTwoJobs(Box::new(suspicion.clone())))
+        prints.then(|| suspicion.clone())
     }
 }
 
@@ -175,6 +177,7 @@ fn count_lasting(
 mod tests {
     use super::*;
     use crate::records::Origin;
+    use crate::schedule::Warning;
     use crate::schedule::fixtures::{TestKey, now, start};
 
     /// Plays 50 hours in which the first of two starts runs the job. Returns the hours at which the
@@ -183,8 +186,8 @@ mod tests {
         let prints = |hour: &u32| {
             let [first, second] = starts(hour * 60);
             key.run(&first, 0);
-            let mismatch = key.arrive(&second).mismatch;
-            assert_eq!(key.state(hour * 60).mismatch(), None);
+            let mismatch = key.arrive(&second).remarks.warning;
+            assert_eq!(key.state(hour * 60).advice().mismatch(), None);
             mismatch.is_some()
         };
         (1..=50).filter(prints).collect()
@@ -195,7 +198,7 @@ mod tests {
         let mut key = TestKey::default();
         let starts = |at| [0, 1].map(|host| start(hosts[host], &command(host, at), at));
         let printed = play(&mut key, starts);
-        (printed, key.state(3000).suspicion().is_some())
+        (printed, key.state(3000).advice().suspicion().is_some())
     }
 
     #[test]
@@ -230,10 +233,10 @@ mod tests {
         for minute in (60..3000).step_by(60) {
             key.run(&start("a", "run 10.0.0.11", minute), 0);
             for (host, command) in [("b", "run 10.0.0.12"), ("c", "run billing")] {
-                printed.extend(key.arrive(&start(host, command, minute)).mismatch);
+                printed.extend(key.arrive(&start(host, command, minute)).remarks.warning);
             }
         }
-        let [Mismatch::MaybeTwoJobs(suspicion)] = &printed[..] else {
+        let [Warning::Suspicion(suspicion)] = &printed[..] else {
             panic!("{printed:?}");
         };
         assert_eq!(suspicion.jobs[1].command, "run billing");
@@ -251,7 +254,7 @@ mod tests {
             let prints = |hour: &u32| {
                 key.run(&start("a", "run", hour * 60), 0);
                 let second = start("b", command(*hour), hour * 60);
-                key.arrive(&second).mismatch.is_some()
+                key.arrive(&second).remarks.warning.is_some()
             };
             Vec::from_iter((1..110).filter(prints))
         };
@@ -281,13 +284,13 @@ mod tests {
         let [told, other] = ["told", "other"].map(|name| Key::from_store(name.into()));
         note_suspicion_told(&mut key.rows, &told, now(3000));
         let state = key.state(3000);
-        let suspicion = state.suspicion().expect("a suspicion");
+        let suspicion = state.advice().suspicion().expect("a suspicion");
         assert!(!suspicion.is_news_to(&told));
         assert!(suspicion.is_news_to(&other));
 
         for hour in 51..=53 {
             key.run(&start("a", "run east", hour * 60), 0);
         }
-        assert_eq!(key.state(53 * 60).suspicion(), None);
+        assert_eq!(key.state(53 * 60).advice().suspicion(), None);
     }
 }

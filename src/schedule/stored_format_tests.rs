@@ -1,4 +1,4 @@
-//! Rows as they are stored, each by the first version that had it. The literals must never
+//! Tests of the stored formats: rows as they are stored, each by the first version that had it. The literals must never
 //! change: hosts of different versions read each other's rows.
 //!
 //! A missing field reads as empty, so a renamed one would fail no other test. Each sample is

@@ -5,11 +5,12 @@
 
 use std::time::Duration;
 
-use super::runner::Pair;
+use super::evidence::Observer;
+use super::pair::Pair;
+use super::recent::are_together;
 use crate::records::JobIdentity;
 use crate::records::origins::{Clash, Start};
-use crate::schedule::due::{Due, are_together, distance};
-use crate::schedule::state::ScheduleState;
+use crate::schedule::decision::due::{Due, distance};
 
 /// Cron starts the lines of one minute within this time.
 const AT_ONCE: Duration = Duration::from_secs(5);
@@ -49,7 +50,7 @@ impl TwoCommands {
     }
 }
 
-impl ScheduleState {
+impl Observer<'_> {
     /// Records what a start shows. Returns the job that did not run, if that proves two jobs.
     pub(super) fn prove_two_jobs(&mut self, pair: &Pair<'_>) -> Option<JobIdentity> {
         let Pair { due, run, .. } = pair;
@@ -58,29 +59,29 @@ impl ScheduleState {
                 let start_of_run = Start::of(runner, run.started);
                 let two = TwoCommands::of(due, start_of_run, &due.job)?;
                 // Another machine may run the job next time.
-                self.origins.watch.note(pair, true);
+                self.evidence.origins.watch.note(pair, true);
                 two
             }
             _ => self.watch_machine(pair)?,
         };
-        let clash = match self.origins.clash {
+        let clash = match self.evidence.origins.clash {
             Some(last) if last.due == run.due => last,
             last => Clash {
                 due: run.due,
                 commands: two.digests,
                 repeated: last.is_some_and(|last| {
-                    self.journal.precedes(last.due, due) && !two.may_be_one_job(&run.job, &last)
+                    self.job.journal.precedes(last.due, due) && !two.may_be_one_job(&run.job, &last)
                 }),
             },
         };
-        self.origins.clash = Some(clash);
+        self.evidence.origins.clash = Some(clash);
         clash.repeated.then_some(two.other_job)
     }
 
     /// Compares a start with the first of its machine, which is not the machine of the run.
     fn watch_machine(&mut self, pair: &Pair<'_>) -> Option<TwoCommands> {
         let Pair { due, run, .. } = pair;
-        let watch = &mut self.origins.watch;
+        let watch = &mut self.evidence.origins.watch;
         // The ids of an earlier version's run may be equal although its command is not.
         let may_differ = pair.runner.is_none() && due.job.command != run.job.command;
         let differs = may_differ || !pair.has_one_command();
@@ -113,7 +114,10 @@ mod tests {
             for served in starts {
                 key.arrive(&served);
             }
-            matches!(key.state(hour * 60).mismatch(), Some(Mismatch::Jobs(_)))
+            matches!(
+                key.state(hour * 60).advice().mismatch(),
+                Some(Mismatch::Jobs(_))
+            )
         };
         (1..).zip(hours).map(play_hour).collect()
     }
@@ -145,7 +149,7 @@ mod tests {
                 second.started = second.started + 2 * super::AT_ONCE;
                 key.arrive(&second);
             }
-            key.state(181).mismatch().is_some()
+            key.state(181).advice().mismatch().is_some()
         };
         assert!(are_two_jobs(|_, turn| 5432 + turn));
         assert!(!are_two_jobs(|minute, turn| minute * 60 + turn * 10));
@@ -232,7 +236,10 @@ mod tests {
                 key.arrive(&start(host, command, minute));
             }
         }
-        assert!(matches!(key.state(180).mismatch(), Some(Mismatch::Jobs(_))));
+        assert!(matches!(
+            key.state(180).advice().mismatch(),
+            Some(Mismatch::Jobs(_))
+        ));
     }
 
     #[test]

@@ -12,24 +12,18 @@ use super::calendar::Calendar;
 use crate::records::{JobIdentity, Origin, Stamp};
 use crate::system::moment::{Clock, HostTime, Moment, StoreTime};
 
-pub(super) const MINUTE: Duration = Duration::from_secs(60);
-pub(super) const HOUR: Duration = Duration::from_secs(3600);
-pub(super) const DAY: Duration = Duration::from_secs(86_400);
-
-/// Starts that are closer than this come from the same tick of the hosts' schedulers.
-pub(super) const SAME_TICK: Duration = Duration::from_secs(30);
+pub(in crate::schedule) const MINUTE: Duration = Duration::from_secs(60);
+pub(in crate::schedule) const HOUR: Duration = Duration::from_secs(3600);
+pub(in crate::schedule) const DAY: Duration = Duration::from_secs(86_400);
 
 /// How early a start may be for its due time. One that cron makes in the minute before is earlier.
 const EARLY: Duration = Duration::from_secs(50);
-
-/// A deployment takes less than a day, and a day on which the clocks change may have 23 hours.
-pub(super) const LONGEST_DEPLOYMENT: Duration = Duration::from_secs(23 * 3600);
 
 /// How far apart two lines for one key may be and still share a run, unless `--grace` says.
 const STAGGER: Duration = Duration::from_secs(1800);
 
 /// How long a manual run of an interval job suppresses cron's runs.
-pub(super) const TRIAL: Duration = Duration::from_secs(300);
+pub(in crate::schedule) const TRIAL: Duration = Duration::from_secs(300);
 
 /// A job's schedule.
 #[derive(Clone, Debug, Hash)]
@@ -43,13 +37,13 @@ pub enum Every {
 
 impl Every {
     /// Returns the due time of a start, by the same clock.
-    pub(super) fn due_time_of<C: Clock>(&self, started: Moment<C>) -> Moment<C> {
+    pub(in crate::schedule) fn due_time_of<C: Clock>(&self, started: Moment<C>) -> Moment<C> {
         let [_previous, at, _next] = due_times(self, started);
         at
     }
 
     /// Returns the due time that follows another.
-    pub(super) fn next_after<C: Clock>(&self, due_time: Moment<C>) -> Moment<C> {
+    pub(in crate::schedule) fn next_after<C: Clock>(&self, due_time: Moment<C>) -> Moment<C> {
         match self {
             Self::Interval(length) => due_time + *length,
             Self::Calendar(calendar) => calendar.next(due_time),
@@ -63,15 +57,8 @@ pub(crate) fn default_grace(period: Duration) -> Duration {
 }
 
 /// Returns the time between two moments, whichever comes first.
-pub(super) fn distance<C: Clock>(one: Moment<C>, other: Moment<C>) -> Duration {
+pub(in crate::schedule) fn distance<C: Clock>(one: Moment<C>, other: Moment<C>) -> Duration {
     one.max(other).since(one.min(other))
-}
-
-/// Returns whether two starts belong to the same minute of a crontab. The starts of a line that
-/// asks each minute may be a little less than a minute apart, so the distance cannot decide.
-pub(super) fn are_together(one: HostTime, other: HostTime) -> bool {
-    let minute = |start: HostTime| start.unix_millis().div_euclid(60_000);
-    minute(one) == minute(other) || distance(one, other) < SAME_TICK
 }
 
 /// One invocation of a scheduled job on one host.
@@ -84,7 +71,7 @@ pub struct Due {
     pub(crate) started: HostTime,
     /// The due time of this start, and its neighbours.
     pub(crate) at: HostTime,
-    pub(super) previous: HostTime,
+    pub(in crate::schedule) previous: HostTime,
     pub(crate) next: HostTime,
     /// Whether a person has started it.
     pub(crate) attended: bool,
@@ -102,15 +89,9 @@ pub struct Due {
     zone_candidates: Vec<Calendar>,
     /// How far the host's clock is ahead of the store's, if that could select another due time,
     /// or else 0. Like `last_due`, it is known once the start has checked in.
-    pub(super) skew: i64,
+    pub(in crate::schedule) skew: i64,
     /// The due time of the last success.
     pub(crate) last_due: Option<HostTime>,
-    /// Whether this start has to report that no try is left.
-    pub(crate) reports_last_try: bool,
-    /// Whether another start has reported the block that turns this one away.
-    pub(crate) is_block_reported: bool,
-    /// A host of the key that would refuse `--grace`.
-    pub(crate) old_host: Option<String>,
 }
 
 impl Due {
@@ -140,9 +121,6 @@ impl Due {
             zone_candidates: Vec::new(),
             skew: 0,
             last_due: None,
-            reports_last_try: false,
-            is_block_reported: false,
-            old_host: None,
         }
     }
 
@@ -157,7 +135,7 @@ impl Due {
     /// Chooses the zone in which the start is on time. `proven` is the calendar in the zone that
     /// has explained the starts so far. That zone is given up only for one in which the start is
     /// punctual, because a late start may be within the grace in some other zone by chance.
-    pub(super) fn in_best_zone(self, proven: Option<&Calendar>) -> Self {
+    pub(in crate::schedule) fn in_best_zone(self, proven: Option<&Calendar>) -> Self {
         let read_by =
             |calendar: &Calendar| self.moved(Every::Calendar(calendar.clone()), self.started);
         let proven_due_time = match proven {
@@ -177,7 +155,7 @@ impl Due {
     }
 
     /// Returns the invocation in the zone that `--every` names, if the scheduler may use another.
-    pub(super) fn in_named_zone(&self) -> Option<Self> {
+    pub(in crate::schedule) fn in_named_zone(&self) -> Option<Self> {
         if !self.names_zone {
             return None;
         }
@@ -186,13 +164,13 @@ impl Due {
     }
 
     /// Returns whether the start is punctual in any zone that the scheduler may use.
-    pub(super) fn is_punctual_somewhere(&self) -> bool {
+    pub(in crate::schedule) fn is_punctual_somewhere(&self) -> bool {
         let mut calendars = self.zone_candidates.iter().cloned().map(Every::Calendar);
         calendars.any(|every| self.started.since(every.due_time_of(self.started)) < MINUTE)
     }
 
     /// Returns a punctual start for the next due time.
-    pub(super) fn following(&self) -> Self {
+    pub(in crate::schedule) fn following(&self) -> Self {
         Self {
             started: self.next,
             previous: self.at,
@@ -203,13 +181,16 @@ impl Due {
     }
 
     /// Returns the due times after this one, up to `end`.
-    pub(super) fn due_times_until(&self, end: HostTime) -> impl Iterator<Item = HostTime> {
+    pub(in crate::schedule) fn due_times_until(
+        &self,
+        end: HostTime,
+    ) -> impl Iterator<Item = HostTime> {
         let all = successors(Some(self.next), |at| Some(self.every.next_after(*at)));
         all.take_while(move |at| *at <= end)
     }
 
     /// Returns the same invocation by another reading of its schedule or its clock.
-    pub(super) fn moved(&self, every: Every, started: HostTime) -> Self {
+    pub(in crate::schedule) fn moved(&self, every: Every, started: HostTime) -> Self {
         let [previous, at, next] = due_times(&every, started);
         Self {
             every,
@@ -229,11 +210,11 @@ impl Due {
     }
 
     /// Returns the calendar as it is stored, or `None` for an interval.
-    pub(super) fn cron_expression(&self) -> Option<String> {
+    pub(in crate::schedule) fn cron_expression(&self) -> Option<String> {
         self.calendar().map(Calendar::to_string)
     }
 
-    pub(super) fn is_interval(&self) -> bool {
+    pub(in crate::schedule) fn is_interval(&self) -> bool {
         self.calendar().is_none()
     }
 
@@ -254,17 +235,17 @@ impl Due {
     }
 
     /// Returns the time to the nearer neighbour of this due time.
-    pub(super) fn spacing(&self) -> Duration {
+    pub(in crate::schedule) fn spacing(&self) -> Duration {
         self.period().min(self.at.since(self.previous))
     }
 
     /// Returns how long after its due time the start came.
-    pub(super) fn delay(&self) -> Duration {
+    pub(in crate::schedule) fn delay(&self) -> Duration {
         self.started.since(self.at)
     }
 
     /// Returns how late a start may be.
-    pub(super) fn grace(&self) -> Duration {
+    pub(in crate::schedule) fn grace(&self) -> Duration {
         self.grace.unwrap_or(match self.every {
             Every::Interval(length) => length / 4,
             Every::Calendar(_) => default_grace(self.period()),
@@ -272,7 +253,7 @@ impl Due {
     }
 
     /// Returns whether the start is within the grace of a time in its calendar.
-    pub(super) fn is_on_time(&self) -> bool {
+    pub(in crate::schedule) fn is_on_time(&self) -> bool {
         let Some(calendar) = self.calendar() else {
             return false;
         };
@@ -313,7 +294,7 @@ impl Due {
     }
 
     /// Returns the time after which a run under another line counts for this due time.
-    pub(super) fn earliest(&self) -> HostTime {
+    pub(in crate::schedule) fn earliest(&self) -> HostTime {
         let half_period = self.at.since(self.previous) / 2;
         let lead = match self.every {
             Every::Interval(_) => half_period,
@@ -336,7 +317,7 @@ impl Due {
     }
 
     /// Returns the stored form of the due time.
-    pub(super) fn stamp(&self) -> Stamp {
+    pub(in crate::schedule) fn stamp(&self) -> Stamp {
         let is_trial = self.attended && self.is_interval();
         let until = if is_trial {
             self.latest().min(self.at + TRIAL)
@@ -362,13 +343,13 @@ impl Due {
     }
 
     /// Returns whether a stamp is that of this due time.
-    pub(super) fn matches(&self, stamp: Stamp) -> bool {
+    pub(in crate::schedule) fn matches(&self, stamp: Stamp) -> bool {
         self.is_reached_by(stamp) && stamp.at < self.latest()
     }
 
     /// Returns whether a run for `stamp` counts for this start: it was for the same due time, or
     /// for a later one that has come by the store's time `now`, though not by this host's.
-    pub(super) fn is_covered_by(&self, stamp: Stamp, now: StoreTime) -> bool {
+    pub(in crate::schedule) fn is_covered_by(&self, stamp: Stamp, now: StoreTime) -> bool {
         let has_come = self.is_interval() || stamp.at.taken_as_store_time() <= now + MINUTE;
         self.matches(stamp) || (self.is_reached_by(stamp) && has_come)
     }

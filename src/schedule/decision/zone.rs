@@ -3,14 +3,14 @@
 //! Debian's cron passes `CRON_TZ` on without obeying it. So even a zone that `--every` names may not
 //! be the scheduler's, if it only repeats that variable.
 
-use crate::schedule::calendar::Calendar;
-use crate::schedule::due::Due;
-use crate::schedule::state::ScheduleState;
+use super::calendar::Calendar;
+use super::due::Due;
+use super::job::ScheduledJob;
 
-impl ScheduleState {
+impl ScheduledJob {
     /// The named zone wins if the start fits it, or if the first start of the last due time did. A
     /// line that asks every hour is punctual in any zone once a day.
-    pub(super) fn choose_zone(&self, due: Due) -> Due {
+    pub(in crate::schedule) fn choose_zone(&self, due: Due) -> Due {
         let proven = self.proven_calendar();
         if let Some(named) = due.in_named_zone() {
             // A declaration alone only repeats the name.
@@ -26,12 +26,18 @@ impl ScheduleState {
 
     /// Returns whether a start fits the named zone, while the key has the same fields in another.
     /// That other zone would go on getting the run if its due times come first.
-    pub(super) fn has_to_adopt_named_zone(&self, due: &Due) -> bool {
+    pub(in crate::schedule) fn has_to_adopt_named_zone(&self, due: &Due) -> bool {
         let (Some(named), Some(stored)) = (due.in_named_zone(), &self.calendar) else {
             return false;
         };
         let has_same_fields = named.calendar().map(Calendar::fields) == Some(stored.fields());
         !due.attended && named.is_on_time() && has_same_fields && !is_read_by(&named, stored)
+    }
+
+    /// Returns whether the last due time, if there is one, had a start within its grace.
+    fn was_started_on_time(&self) -> bool {
+        let last = self.journal.dues.last();
+        last.is_none_or(|record| !self.is_past_grace(record.stamp.at, record.started()))
     }
 
     /// Returns the stored calendar if the last start was on time by it, which suggests that its

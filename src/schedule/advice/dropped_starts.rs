@@ -5,15 +5,16 @@
 
 use std::time::Duration;
 
+use super::evidence::Observer;
+use super::recent::{SAME_TICK, are_together};
+use super::remarks::Mismatch;
 use crate::lock::Holder;
 use crate::records::journal::{DROPPED_MAX, keep_last};
-use crate::schedule::due::{Due, SAME_TICK, are_together};
+use crate::schedule::decision::due::Due;
 use crate::schedule::identity::short_host;
-use crate::schedule::mismatch::Mismatch;
-use crate::schedule::state::ScheduleState;
 use crate::system::moment::HostTime;
 
-impl ScheduleState {
+impl Observer<'_> {
     /// Looks at a start that another run serves. It is recorded as dropped if it is within the
     /// grace neither of its due time nor of the start of that run.
     ///
@@ -32,7 +33,7 @@ impl ScheduleState {
             return None;
         }
 
-        let dropped = &mut self.journal.record_or_add(due).dropped;
+        let dropped = &mut self.job.journal.record_or_add(due).dropped;
         // A repeated call finds its own start recorded, and gets the same answer again.
         let is_repeated_call = dropped.last() == Some(&due.started);
         if !is_repeated_call {
@@ -47,7 +48,7 @@ impl ScheduleState {
 
         // One report for each due time is enough. But if all starts would be on time at another
         // offset from UTC, the scheduler meant each of them to run, so each is reported.
-        let mismatch = self.describe_starts(due.calendar());
+        let mismatch = self.advice().describe_starts(due.calendar());
         let is_other_zone = matches!(mismatch, Mismatch::Starts { offset, .. } if offset.is_some());
         (is_first_of_due_time || is_other_zone).then_some(mismatch)
     }
@@ -57,20 +58,22 @@ impl ScheduleState {
     fn is_own_turn(&mut self, due: &Due, holders: &[Holder]) -> bool {
         let Some(pair) = self.pair(due) else {
             let running = holders.iter().find(|holder| holder.is_running());
-            let host = running.map(|run| &*run.claimant.host).or(self.last_host());
+            let host = running
+                .map(|run| &*run.claimant.host)
+                .or(self.job.last_host());
             return host.is_some_and(|host| short_host(host) != due.job.host);
         };
         if pair.has_one_host() || self.runs_too_often(due) {
             return false;
         }
-        let first_start = self.origins.watch.note(&pair, true);
+        let first_start = self.evidence.origins.watch.note(&pair, true);
         first_start.is_none_or(|first| are_together(first.at, due.started))
     }
 
     /// Returns whether the last runs have gained half an interval on it. Hosts that each start once,
     /// less than half of it apart, cannot do that. Pods with a new name for each start can.
     fn runs_too_often(&self, due: &Due) -> bool {
-        let by_scheduler = self.journal.dues.iter().filter(|record| !record.manual);
+        let by_scheduler = self.job.journal.dues.iter().filter(|record| !record.manual);
         let mut newest_first = by_scheduler.rev().map(|record| record.stamp.at);
         let Some(last) = newest_first.next() else {
             return false;
@@ -84,12 +87,12 @@ impl ScheduleState {
     /// Returns how long before this start the run that serves it was started.
     fn time_since_serving_start(&self, due: &Due, holders: &[Holder]) -> Duration {
         if !due.is_interval()
-            && let Some(run) = self.journal.run_for(due)
+            && let Some(run) = self.job.journal.run_for(due)
         {
             return due.started.since(run.started);
         }
         // Intervals count by the store's clock, and earlier versions record no starts.
-        let since_last_success_began = self.age() + self.took().unwrap_or_default();
+        let since_last_success_began = self.job.age() + self.job.took().unwrap_or_default();
         let running = holders.iter().find(|holder| holder.is_running());
         running.map_or(since_last_success_began, |run| run.held)
     }
@@ -104,44 +107,44 @@ fn is_same_tick(due: &Due, earlier_start: HostTime) -> bool {
 mod tests {
     use super::*;
     use crate::schedule::Every;
-    use crate::schedule::due::HOUR;
+    use crate::schedule::decision::due::HOUR;
     use crate::schedule::fixtures::{TestKey, at, hourly, start};
 
     fn dropped(key: &TestKey) -> Vec<HostTime> {
-        key.state(119).journal.dues[0].dropped.clone()
+        key.state(119).job.journal.dues[0].dropped.clone()
     }
 
     #[test]
     fn a_start_within_the_grace_of_its_due_time_is_fine() {
         let mut key = TestKey::with_successes(&[60]);
-        assert_eq!(key.arrive(&hourly(75)).mismatch, None);
+        assert_eq!(key.arrive(&hourly(75)).mismatch(), None);
         assert!(dropped(&key).is_empty());
     }
 
     #[test]
     fn a_start_within_the_grace_of_a_late_run_is_fine() {
         let mut key = TestKey::with_successes(&[80]);
-        assert_eq!(key.arrive(&hourly(95)).mismatch, None);
-        assert!(key.arrive(&hourly(96)).mismatch.is_some());
+        assert_eq!(key.arrive(&hourly(95)).mismatch(), None);
+        assert!(key.arrive(&hourly(96)).mismatch().is_some());
     }
 
     #[test]
     fn only_the_first_dropped_start_of_a_due_time_reports() {
         let mut key = TestKey::with_successes(&[60]);
-        let first = key.arrive(&hourly(80)).mismatch;
+        let first = key.arrive(&hourly(80)).mismatch();
         assert!(matches!(first, Some(Mismatch::Starts { .. })));
-        assert_eq!(key.arrive(&hourly(100)).mismatch, None);
+        assert_eq!(key.arrive(&hourly(100)).mismatch(), None);
         assert_eq!(dropped(&key), [at(80), at(100)]);
     }
 
     #[test]
     fn a_repeated_call_reports_again_and_another_host_does_not() {
         let mut key = TestKey::with_successes(&[60]);
-        let first = key.arrive(&hourly(80)).mismatch;
-        assert_eq!(key.arrive(&hourly(80)).mismatch, first);
+        let first = key.arrive(&hourly(80)).mismatch();
+        assert_eq!(key.arrive(&hourly(80)).mismatch(), first);
         let mut other_host = hourly(80);
         other_host.started = other_host.started + Duration::from_secs(2);
-        assert_eq!(key.arrive(&other_host).mismatch, None);
+        assert_eq!(key.arrive(&other_host).mismatch(), None);
         assert_eq!(dropped(&key), [at(80)]);
     }
 
@@ -165,7 +168,9 @@ mod tests {
                 key.run(&due, 0);
                 return false;
             }
-            key.state(minute).check_start_time(&due, &[]).is_some()
+            let mut state = key.state(minute);
+            let mut observer = Observer::new(&mut state.job, &mut state.evidence);
+            observer.check_start_time(&due, &[]).is_some()
         })
     }
 
@@ -181,10 +186,10 @@ mod tests {
         let mut key = TestKey::with_successes(&[60]);
         let mut by_hand = hourly(80);
         by_hand.attended = true;
-        assert_eq!(key.arrive(&by_hand).mismatch, None);
+        assert_eq!(key.arrive(&by_hand).mismatch(), None);
         let mut catching_up = hourly(100);
         catching_up.catches_up = true;
-        assert_eq!(key.arrive(&catching_up).mismatch, None);
+        assert_eq!(key.arrive(&catching_up).mismatch(), None);
         assert!(dropped(&key).is_empty());
     }
 }

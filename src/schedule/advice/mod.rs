@@ -1,0 +1,38 @@
+//! Guesses about what is wrong with a job's crontab lines or hosts. They only choose what a start or
+//! `dblock status` says: nothing here decides whether the job runs.
+//!
+//! At each check-in, an [`Observer`] collects evidence, and returns the [`Remarks`] of that start.
+//! Whoever reads the job's state later gets the conclusions from [`Advice`]. These come in two grades:
+//! a [`Mismatch`] is certain, and a [`Suspicion`](crate::records::variants::Suspicion) is said once.
+//!
+//! | file | looks for |
+//! |---|---|
+//! | `observe.rs`, `findings.rs` | which of the others apply to a start; which conclusion is the gravest |
+//! | `two_jobs.rs`, `double_start.rs` | two different jobs under one key |
+//! | `suspicion.rs` | commands that may as well be one job |
+//! | `dropped_starts.rs`, `start_times.rs` | a scheduler that starts the job at other times than `--every` says |
+//! | `repeated_runs.rs` | hosts that disagree about the due times |
+//! | `last_try.rs` | the start that says that no try is left |
+//! | `pair.rs`, `watched_machines.rs`, `recent.rs` | what they have in common |
+
+mod double_start;
+mod dropped_starts;
+mod evidence;
+mod findings;
+mod last_try;
+mod observe;
+mod pair;
+mod recent;
+mod remarks;
+mod repeated_runs;
+mod start_times;
+mod suspicion;
+#[cfg(test)]
+mod tests;
+mod two_jobs;
+mod watched_machines;
+
+pub(crate) use evidence::Advice;
+pub(super) use evidence::{Evidence, Observer};
+pub(crate) use remarks::{Mismatch, Remarks, Warning};
+pub(crate) use suspicion::note_suspicion_told;

@@ -1,0 +1,94 @@
+//! What the advice makes of a start, once it has been decided.
+
+use super::evidence::Observer;
+use super::remarks::{Mismatch, Remarks, Warning};
+use crate::lock::{Holder, Token};
+use crate::schedule::decision::clock::HostClock;
+use crate::schedule::decision::decide::{Decision, Stage};
+use crate::schedule::decision::due::Due;
+use crate::schedule::decision::skip_reason::SkipReason;
+
+impl Observer<'_> {
+    /// Records what a start shows, and returns what it has to say if it runs nothing.
+    pub(in crate::schedule) fn observe(
+        &mut self,
+        stage: Stage,
+        decision: &Decision,
+        holders: &[Holder],
+    ) -> Remarks {
+        let due = &decision.due;
+        // Any start can show a wrong clock.
+        let mut remarks = Remarks {
+            warning: clock_mismatch(decision).map(Warning::Mismatch),
+            ..Remarks::default()
+        };
+        // A person may start any command at any time.
+        if !due.attended {
+            if stage == Stage::Arriving {
+                self.note_second_line(due);
+                let is_out_of_tries =
+                    matches!(decision.skip_reason, Some(SkipReason::OutOfTries(_)));
+                remarks.reports_last_try = is_out_of_tries && self.reports_last_try(due);
+            }
+            if let Some(skip_reason) = decision.skip_reason.as_ref().filter(|it| it.is_served()) {
+                // A start that stands by may yet take over, and would then print nothing.
+                let ends_here = skip_reason.is_final() || stage == Stage::Refused;
+                let warning = self.observe_served(stage, decision, holders, ends_here);
+                remarks.warning = warning.or(remarks.warning);
+            }
+        }
+        if let Some(token) = decision.begins_run(stage) {
+            self.observe_run(due, token);
+        }
+        remarks
+    }
+
+    /// If another run serves a start, that may hide a job which should have run.
+    fn observe_served(
+        &mut self,
+        stage: Stage,
+        decision: &Decision,
+        holders: &[Holder],
+        ends_here: bool,
+    ) -> Option<Warning> {
+        let due = &decision.due;
+        let should_be_on_time = !decision.clock.is_wrong() && !due.catches_up;
+        let wrong_time = if stage == Stage::Arriving && should_be_on_time {
+            self.check_start_time(due, holders)
+        } else {
+            None
+        };
+        let two_jobs = self.check_for_two_jobs(due);
+        let suspicion = self.check_for_variants(due, ends_here);
+        // Only one is reported, and two jobs are the gravest.
+        two_jobs
+            .map(Warning::Mismatch)
+            .or(suspicion.map(|suspicion| Warning::Suspicion(Box::new(suspicion))))
+            .or(wrong_time.map(Warning::Mismatch))
+    }
+
+    fn observe_run(&mut self, due: &Due, token: Token) {
+        // A second job that takes over would hide the failure of the first.
+        if !due.attended {
+            self.check_for_two_jobs_at_takeover(due);
+        }
+        // A start that was recorded as running nothing may have taken over since.
+        if !self.job.journal.has_begun(due, token)
+            && let Some(index) = self.job.journal.position(due)
+        {
+            let dropped = &mut self.job.journal.dues[index].dropped;
+            dropped.retain(|started| *started != due.started);
+        }
+        self.note_runner(due);
+    }
+}
+
+fn clock_mismatch(decision: &Decision) -> Option<Mismatch> {
+    match decision.clock {
+        HostClock::Wrong { skew, is_news } if is_news => Some(Mismatch::Clock {
+            host: decision.due.job.host.clone(),
+            skew,
+        }),
+        _ => None,
+    }
+}

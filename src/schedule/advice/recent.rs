@@ -1,0 +1,41 @@
+//! Which starts and due times belong together, and which are recent.
+
+use std::time::Duration;
+
+use crate::records::Journal;
+use crate::records::journal::DueRecord;
+use crate::schedule::decision::due::{Due, distance};
+use crate::system::moment::HostTime;
+
+/// Starts that are closer than this come from the same tick of the hosts' schedulers.
+pub(super) const SAME_TICK: Duration = Duration::from_secs(30);
+
+/// A deployment takes less than a day, and a day on which the clocks change may have 23 hours.
+pub(super) const LONGEST_DEPLOYMENT: Duration = Duration::from_secs(23 * 3600);
+
+/// Returns whether two starts belong to the same minute of a crontab. The starts of a line that
+/// asks each minute may be a little less than a minute apart, so the distance cannot decide.
+pub(super) fn are_together(one: HostTime, other: HostTime) -> bool {
+    let minute = |start: HostTime| start.unix_millis().div_euclid(60_000);
+    minute(one) == minute(other) || distance(one, other) < SAME_TICK
+}
+
+impl Journal {
+    /// Returns the record before that of a start's due time.
+    pub(super) fn record_before(&self, due: &Due) -> Option<&DueRecord> {
+        self.dues[..self.position(due)?].last()
+    }
+
+    /// Returns whether a due time is the one before that of a start: the last that had a start, or
+    /// the last of the start's own line.
+    pub(super) fn precedes(&self, due_time: HostTime, due: &Due) -> bool {
+        let recorded = self.record_before(due).map(|record| record.stamp.at);
+        recorded == Some(due_time) || due.previous == due_time
+    }
+
+    /// Returns whether a due time is among the last three, so that one without a start is forgiven.
+    pub(super) fn is_recent(&self, due_time: HostTime) -> bool {
+        let mut last_three = self.dues.iter().rev().take(3);
+        last_three.any(|record| record.stamp.at == due_time)
+    }
+}

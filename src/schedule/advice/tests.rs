@@ -1,0 +1,210 @@
+//! The advice never affects the decision.
+
+use proptest::collection::vec;
+use proptest::option;
+use proptest::prelude::*;
+
+use crate::lock::Token;
+use crate::lock::rules::Rows;
+use crate::records::journal::Conflict;
+use crate::records::origins::{Clash, Runner, Start, Watch, WatchedMachine};
+use crate::records::variants::{Suspicion, Variant};
+use crate::records::{JobIdentity, Journal, Origin, Origins, Variants};
+use crate::schedule::fixtures::{TestKey, at, lease, now, start_of_any_line};
+use crate::schedule::{Due, Every, SkipReason, Stage};
+use crate::system::moment::HostTime;
+
+const HOSTS: [&str; 3] = ["web-1", "web-2", "db-1"];
+const COMMANDS: [&str; 3] = ["report", "report --all", "export"];
+const LINES: [Option<&str>; 4] = [
+    Some("0 * * * *"),
+    Some("0 * * * *"),
+    Some("20 * * * *"),
+    None,
+];
+
+/// A start, and how its run would end: with a status, or with the death of its host.
+#[derive(Clone, Debug)]
+struct Step {
+    pause: u32,
+    host: usize,
+    command: usize,
+    line: usize,
+    clock_ahead: u32,
+    tries: Option<u16>,
+    attended: bool,
+    status: Option<u8>,
+    /// What the advice's records hold when it comes.
+    forgery: Forgery,
+}
+
+#[derive(Clone, Debug)]
+struct Forgery {
+    origins: Origins,
+    variants: Variants,
+    conflict: Option<Conflict>,
+    dropped: Vec<HostTime>,
+    manual: bool,
+}
+
+impl Forgery {
+    fn write(&self, rows: &mut Rows, minute: u32) {
+        self.origins.clone().write(rows, now(minute));
+        self.variants.clone().write(rows, now(minute));
+        let mut journal = Journal::read(rows);
+        journal.conflict.clone_from(&self.conflict);
+        if let Some(record) = journal.dues.last_mut() {
+            record.dropped.clone_from(&self.dropped);
+            record.manual = self.manual;
+        }
+        journal.write(rows, now(minute));
+    }
+}
+
+/// Times and digests are drawn from those that the starts have, so that the advice acts on them.
+fn time() -> impl Strategy<Value = HostTime> {
+    (0..60_u32).prop_map(|third| at(third * 20))
+}
+
+fn some_start() -> impl Strategy<Value = Due> {
+    (0..HOSTS.len(), 0..COMMANDS.len()).prop_map(|(host, command)| {
+        start_of_any_line(HOSTS[host], "0 * * * *", COMMANDS[command], 0)
+    })
+}
+
+fn job() -> impl Strategy<Value = JobIdentity> {
+    some_start().prop_map(|due| due.job)
+}
+
+fn origin() -> impl Strategy<Value = Origin> {
+    some_start().prop_map(|due| due.origin.expect("an origin"))
+}
+
+prop_compose! {
+    fn origins()(
+        runner in option::of(some_start()),
+        machines in vec((origin(), time(), any::<bool>()), 0..3),
+        due in time(),
+        other in option::of(job()),
+        clash in option::of((time(), origin(), origin(), any::<bool>())),
+        out_of_tries in option::of(time()),
+    ) -> Origins {
+        let watched = |(origin, at, differs): (Origin, HostTime, bool)| WatchedMachine {
+            machine: origin.machine,
+            start: Some(Start::of(origin, at)),
+            differs,
+        };
+        Origins {
+            runner: runner.map(|due| Runner {
+                origin: due.origin.expect("an origin"),
+                job: due.job.checksum(),
+                line: due.stamp().line,
+            }),
+            other_line: None,
+            watch: Watch { due, machines: machines.into_iter().map(watched).collect(), other },
+            clash: clash.map(|(due, one, other, repeated)| Clash {
+                due,
+                commands: [one.command, other.command],
+                repeated,
+            }),
+            out_of_tries,
+        }
+    }
+}
+
+prop_compose! {
+    fn variants()(
+        seen in vec((job(), time(), time()), 0..4),
+        suspicion in option::of(([job(), job()], time(), time())),
+    ) -> Variants {
+        let variant = |(job, first, last): (JobIdentity, _, _)| Variant { command: job.id, first, last };
+        Variants {
+            by_id: seen.into_iter().map(variant).collect(),
+            by_text: Vec::new(),
+            suspicion: suspicion.map(|(jobs, first, last)| Suspicion {
+                jobs,
+                first,
+                last,
+                ..Suspicion::default()
+            }),
+        }
+    }
+}
+
+prop_compose! {
+    fn forgery()(
+        origins in origins(),
+        variants in variants(),
+        conflict in option::of(([job(), job()], time(), time(), any::<bool>())),
+        dropped in vec(time(), 0..3),
+        manual in any::<bool>(),
+    ) -> Forgery {
+        let conflict = conflict.map(|(jobs, first, last, is_certain)| Conflict {
+            ids: jobs.iter().map(|job| job.id).collect(),
+            first,
+            last,
+            jobs: is_certain.then_some(jobs),
+        });
+        Forgery { origins, variants, conflict, dropped, manual }
+    }
+}
+
+prop_compose! {
+    fn step()(
+        pause in prop_oneof![3 => Just(0), 1 => Just(20), 2 => Just(60)],
+        (host, command, line) in (0..HOSTS.len(), 0..COMMANDS.len(), 0..LINES.len()),
+        clock_ahead in prop_oneof![9 => Just(0), 1 => Just(180)],
+        tries in option::of(1..3_u16),
+        attended in prop::bool::weighted(0.1),
+        status in option::weighted(0.8, 0..2_u8),
+        forgery in forgery(),
+    ) -> Step {
+        Step { pause, host, command, line, clock_ahead, tries, attended, status, forgery }
+    }
+}
+
+/// What the decision has said about a start: its due time, the reason to skip it on arrival and
+/// after a grant, and whether the job is overdue afterwards.
+type Verdict = (HostTime, Option<SkipReason>, Option<SkipReason>, bool);
+
+fn play(steps: &[Step], is_forged: bool) -> Vec<Verdict> {
+    let mut key = TestKey::default();
+    let mut minute = 60;
+    let mut verdicts = Vec::new();
+    for (token, step) in (1..).zip(steps) {
+        minute += step.pause;
+        if is_forged {
+            step.forgery.write(&mut key.rows, minute);
+        }
+        let fields = LINES[step.line].unwrap_or("0 * * * *");
+        let started = minute + step.clock_ahead;
+        let mut due = start_of_any_line(HOSTS[step.host], fields, COMMANDS[step.command], started);
+        if LINES[step.line].is_none() {
+            due = due.moved(Every::Interval(due.period()), due.started);
+        }
+        (due.tries, due.attended) = (step.tries, step.attended);
+
+        let arrived = key.check_in(&due, Stage::Arriving, minute);
+        let granted = key.check_in(&arrived.due, Stage::Granted(Token(token)), minute);
+        if let (None, Some(status)) = (&granted.skip_reason, step.status) {
+            key.check_out(&lease(token, 0), status, &granted.due, minute);
+        }
+        let is_overdue = key.state(minute + 30).job.is_overdue();
+        verdicts.push((
+            granted.due.at,
+            arrived.skip_reason,
+            granted.skip_reason,
+            is_overdue,
+        ));
+    }
+    verdicts
+}
+
+proptest! {
+    #[test]
+    fn whatever_the_records_of_the_advice_hold_the_same_starts_run_the_job(
+        steps in vec(step(), 1..25),
+    ) {
+        prop_assert_eq!(play(&steps, true), play(&steps, false));
+    }
+}

@@ -1,0 +1,115 @@
+//! The question of a start, and the answer.
+
+use std::time::Duration;
+
+use super::clock::HostClock;
+use super::due::Due;
+use super::job::ScheduledJob;
+use super::skip_reason::SkipReason;
+use crate::lock::{Holder, Key, Terms, Token};
+use crate::records::journal::WrongClock;
+
+/// How many starts of one due time may ask for the key and wait in its queue. The others poll, so
+/// that a large fleet does not use up the store's connections.
+const QUEUE_PLACES: u8 = 4;
+
+/// A start's call to the store.
+#[derive(Clone, Debug, Hash)]
+pub struct CheckIn {
+    pub(crate) key: Key,
+    pub(crate) due: Due,
+    /// The time since the start.
+    pub(crate) waited: Duration,
+    pub(crate) stage: Stage,
+}
+
+/// How far a start has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Stage {
+    /// This is its first call, before it asks for the key.
+    Arriving,
+    /// It stands by outside the key's queue, which only the first few starts join.
+    Polling,
+    /// It has asked for the key, and has been refused.
+    Refused,
+    /// It has the lease, and is about to run the job.
+    Granted(Token),
+}
+
+/// What a start has to do.
+#[derive(Debug)]
+pub(in crate::schedule) struct Decision {
+    /// The start, with all that is known about it now.
+    pub due: Due,
+    /// Why the start need not run the job, if it need not.
+    pub skip_reason: Option<SkipReason>,
+    /// Whether it should leave the key to others for now, and check in again later.
+    pub polls: bool,
+    /// Whether it uses up one of the places in the key's queue.
+    pub takes_queue_place: bool,
+    pub clock: HostClock,
+    /// The journal's entry about wrong clocks, as it is with this start.
+    pub wrong_clock: Option<WrongClock>,
+}
+
+impl Decision {
+    /// Returns the token of the run that begins with this check-in, if one does.
+    pub(in crate::schedule) fn begins_run(&self, stage: Stage) -> Option<Token> {
+        match (stage, &self.skip_reason) {
+            (Stage::Granted(token), None) => Some(token),
+            _ => None,
+        }
+    }
+}
+
+/// Answers a start. `holders` are the key's leases and blocks.
+pub(in crate::schedule) fn decide(
+    job: &ScheduledJob,
+    call: &CheckIn,
+    holders: &[Holder],
+) -> Decision {
+    let mut job = job.clone();
+
+    // Which due time is this start for? That is settled on arrival, and later calls bring the
+    // answer along.
+    let mut due = call.due.clone();
+    let mut clock = HostClock::Accepted;
+    if call.stage == Stage::Arriving {
+        due = job.choose_zone(due);
+        (clock, job.journal.clock) = job.judge_clock(&due, call.waited);
+        due = clock.adjust(due);
+    }
+    due.last_due = job.last_success_before(&due);
+
+    // Does the job still have to run? After its grant, no holder is in a start's way.
+    let in_the_way: &[Holder] = match call.stage {
+        Stage::Granted(_) => &[],
+        Stage::Arriving | Stage::Polling | Stage::Refused => holders,
+    };
+    let skip_reason = job.skip_reason(&due, in_the_way, call.waited);
+    // Even a start that skips for now may have to take over from a run that fails.
+    let may_be_needed = !skip_reason.as_ref().is_some_and(SkipReason::is_final);
+
+    // Should it poll instead of asking for the key? A start by a person may always ask.
+    let places_taken = job.journal.record(&due).map_or(0, |record| record.starts);
+    let has_queue_place = places_taken < QUEUE_PLACES;
+    let polls = match call.stage {
+        Stage::Arriving => may_be_needed && !has_queue_place && !due.attended,
+        Stage::Polling => may_be_needed && is_taken(holders),
+        Stage::Refused | Stage::Granted(_) => false,
+    };
+    Decision {
+        due,
+        skip_reason,
+        polls,
+        takes_queue_place: call.stage == Stage::Arriving && may_be_needed && has_queue_place,
+        clock,
+        wrong_clock: job.journal.clock,
+    }
+}
+
+/// Returns whether a request for the key would be refused.
+fn is_taken(holders: &[Holder]) -> bool {
+    let terms = Terms::default();
+    holders.iter().any(|holder| holder.excludes(&terms))
+}

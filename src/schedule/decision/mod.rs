@@ -1,0 +1,31 @@
+//! Whether a start runs the job, and whether the job is overdue. This part carries the promise that a
+//! job runs once for each due time, so it imports nothing else of `schedule/`.
+//!
+//! Every host's scheduler starts the job. Each start *checks in* with the store on arrival, while it
+//! waits, and once more after it has been granted the lock. It runs the job if that last check-in
+//! finds no [`SkipReason`](skip_reason::SkipReason). A run records its end before it releases the lock, so the lock protects
+//! this decision like any other data.
+//!
+//! Read the files in this order:
+//!
+//! | file | says |
+//! |---|---|
+//! | `decide.rs` | how a check-in is answered |
+//! | `due.rs`, `calendar.rs` | which due time a start belongs to, and how long it waits |
+//! | `zone.rs`, `clock.rs` | how earlier starts choose its time zone, and correct a wrong clock |
+//! | `skip_reason.rs` | what makes a run needless: a success, no try left, or another run |
+//! | `note.rs`, `journal.rs`, `last_success.rs` | what runs record for that: ends, beginnings, and any success |
+//! | `overdue.rs` | when the job is due next, and when it is overdue |
+//! | `job.rs` | the stored facts that all of them read |
+
+pub(super) mod calendar;
+pub(super) mod clock;
+pub(super) mod decide;
+pub(super) mod due;
+pub(super) mod job;
+mod journal;
+pub(crate) mod last_success;
+mod note;
+pub(super) mod overdue;
+pub(super) mod skip_reason;
+mod zone;
