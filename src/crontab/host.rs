@@ -1,8 +1,8 @@
 //! What the conversion and the check need to know about the machine.
 
-use super::job_line::{DEFAULT_SHELL, JobLine};
-use super::launch::Launch;
-use super::table::NameLookup;
+use super::read::job_line::{DEFAULT_SHELL, JobLine};
+use super::read::launch::Launch;
+use super::read::table::NameLookup;
 
 pub(crate) trait CronHost: NameLookup {
     fn name(&self) -> &str;

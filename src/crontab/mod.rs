@@ -1,68 +1,43 @@
 //! Crontabs as text: puts their jobs under dblock, takes them out again, and checks them. It does
 //! no I/O, and never changes a byte that it need not change.
 //!
-//! | to | files |
+//! Each folder is a step, and imports only from the steps before it.
+//!
+//! | folder | step |
 //! |---|---|
-//! | read a crontab, as Debian's cron, cronie and BusyBox do | `table.rs`, `job_line.rs`, `variables.rs`, `comments.rs` |
-//! | read a command | `shell.rs` for words and operators, `steps.rs` for the programs, `command.rs` for the part that runs under the lock |
-//! | read a line that starts `dblock run` | `locked.rs`; `arguments.rs` and `directives.rs` for the options in the line and in its comment; `launch.rs` for its user and settings; `scheduled.rs` for all lines of a job |
-//! | write such a line | `wrapper.rs`; `times.rs` for `--every` and `--grace`; `naming.rs`, `passwords.rs` and `keys.rs` for its key |
-//! | judge whether a job may run on one host | `chores.rs` for the certain cases; `doubts.rs`, `upkeep.rs`, `script.rs`, `remedies.rs` |
-//! | convert, and undo that | `convert.rs` |
-//! | let the user decide | `proposals.rs`, `answers.rs`, `changes.rs`; `twins.rs` for the keys of other hosts |
-//! | check | `check.rs` for mistakes, `review.rs` for what is only mentioned |
-//! | say something about a line | `note.rs` |
-//! | ask about the machine | `host.rs` |
+//! | `read/` | what a line says: its times, its command, and its `dblock run` if it has one |
+//! | `judge/` | whether a job may run on one host of several |
+//! | `write/` | converting lines, and undoing that |
+//! | `check/` | what is wrong with a crontab |
+//! | `ask/` | letting the user decide, in `--install` |
+//!
+//! The steps say something about a line with `note.rs`, and ask about the machine through `host.rs`.
 
-mod answers;
-mod arguments;
-mod changes;
+mod ask;
 mod check;
-mod chores;
-mod command;
-mod comments;
-mod convert;
-mod directives;
-mod doubts;
 #[cfg(test)]
 mod fuzz;
 mod host;
-mod job_line;
-mod keys;
-mod launch;
-mod locked;
-mod naming;
+mod judge;
 mod note;
-mod passwords;
-mod proposals;
-mod remedies;
-mod review;
-mod scheduled;
-mod script;
-mod shell;
-mod steps;
-mod table;
+mod read;
 #[cfg(test)]
 mod tests;
-mod times;
-mod twins;
-mod upkeep;
-mod variables;
-mod wrapper;
+mod write;
 
-pub(crate) use answers::{Answers, Draft};
-pub(crate) use changes::{ChangedLine, changed_lines};
-pub(crate) use check::check;
-pub(crate) use convert::{convert, undo};
+pub(crate) use ask::answers::{Answers, Draft};
+pub(crate) use ask::changes::{ChangedLine, changed_lines};
+pub(crate) use ask::proposals::{Proposal, propose};
+pub(crate) use ask::twins::{KeyConflict, StoredJob, StoredJobs};
+pub(crate) use check::mistakes::check;
+pub(crate) use check::review::{missing_settings, review};
 pub(crate) use host::{CronHost, StoreSetting};
-pub(crate) use job_line::{DEFAULT_PATH, DEFAULT_SHELL};
-pub(crate) use launch::Launch;
-pub(crate) use naming::without_checksum;
 pub(crate) use note::LineNote;
-pub(crate) use proposals::{Proposal, propose};
-pub(crate) use remedies::Placement;
-pub(crate) use review::{missing_settings, review};
-pub(crate) use scheduled::{ExpectedJob, expected};
-pub(crate) use table::{NameLookup, Table};
-pub(crate) use twins::{KeyConflict, StoredJob, StoredJobs};
-pub(crate) use wrapper::{ConvertOptions, Mode};
+pub(crate) use read::job_line::{DEFAULT_PATH, DEFAULT_SHELL};
+pub(crate) use read::launch::Launch;
+pub(crate) use read::naming::without_checksum;
+pub(crate) use read::scheduled::{ExpectedJob, expected};
+pub(crate) use read::table::{NameLookup, Table};
+pub(crate) use write::convert::{convert, undo};
+pub(crate) use write::remedies::Placement;
+pub(crate) use write::wrapper::{ConvertOptions, Mode};

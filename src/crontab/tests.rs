@@ -3,7 +3,7 @@ mod install;
 mod proportion;
 mod review;
 
-use super::convert::Edit;
+use super::write::convert::Edit;
 use super::*;
 use crate::cli::CrontabFormat as Format;
 
@@ -128,7 +128,7 @@ fn round_trip(text: &str, format: Option<Format>) -> String {
         "{once}{after:?}"
     );
     let words = once.split(' ').map(|word| {
-        if naming::looks_generated(word) {
+        if read::naming::looks_generated(word) {
             format!("{}X", &word[..word.len() - 4])
         } else {
             word.to_owned()

@@ -1,0 +1,140 @@
+//! Writes the user's answers into a crontab, as comments that version 0.2.1 understands too.
+
+use std::collections::BTreeMap;
+
+use super::proposals::{OneHost, Proposal};
+use crate::crontab::host::CronHost;
+use crate::crontab::note::LineNote;
+use crate::crontab::read::command::in_background;
+use crate::crontab::read::comments::{DIRECTIVE, SKIP};
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::table::Table;
+use crate::crontab::write::convert::convert;
+use crate::crontab::write::remedies::Placement;
+use crate::crontab::write::wrapper::ConvertOptions;
+use crate::system::shell::quote;
+
+/// The answers about some jobs, by line.
+#[derive(Default)]
+pub(crate) struct Answers(BTreeMap<usize, JobAnswer>);
+
+enum JobAnswer {
+    Skip,
+    Lock(OneHost),
+}
+
+/// The crontab that some answers lead to.
+pub(crate) struct Draft {
+    pub text: String,
+    /// The numbers of the comments that it has gained, in order.
+    new_lines: Vec<usize>,
+}
+
+impl Draft {
+    /// Returns the number that one of its lines has in the original.
+    pub(crate) fn original_line(&self, line: usize) -> usize {
+        line - self.new_lines.partition_point(|new| *new < line)
+    }
+}
+
+impl Answers {
+    /// Returns the answers that take these proposals.
+    pub(crate) fn from_proposals(proposals: &[Proposal]) -> Self {
+        let mut answers = BTreeMap::new();
+        for proposal in proposals {
+            if let Some(answer) = JobAnswer::from_proposal(proposal) {
+                answers.insert(proposal.line, answer);
+            }
+        }
+        Self(answers)
+    }
+
+    /// Gives another key to the job on a line, whose comment must not name one.
+    pub(crate) fn set_key(&mut self, line: usize, key: &str) {
+        if let Some(JobAnswer::Lock(lock)) = self.0.get_mut(&line) {
+            key.clone_into(&mut lock.key);
+        } else {
+            self.0.insert(line, JobAnswer::Lock(OneHost::with_key(key)));
+        }
+    }
+
+    /// Returns the converted crontab. An error has the number of a line in `table`.
+    pub(crate) fn apply(
+        &self,
+        table: &Table<'_>,
+        options: &ConvertOptions<'_>,
+        host: &dyn CronHost,
+    ) -> Result<Draft, LineNote> {
+        let mut draft = self.write_into(table);
+        let edit = Table::read(&draft.text, Some(table.format), host)
+            .and_then(|commented| convert(&commented, options, host));
+        match edit {
+            Ok(edit) => draft.text = edit.text,
+            Err(note) => return Err(LineNote::new(draft.original_line(note.line), note.text)),
+        }
+        Ok(draft)
+    }
+
+    fn write_into(&self, table: &Table<'_>) -> Draft {
+        let mut lines = Vec::from_iter(table.lines.iter().map(|line| (*line).to_owned()));
+        let mut new_lines = Vec::new();
+        for job in &table.jobs {
+            let Some(answer) = self.0.get(&job.line) else {
+                continue;
+            };
+            if answer.needs_background() {
+                lines[job.line - 1] = [job.head, &in_background(job), job.tail].concat();
+            }
+            let directive = format!("{DIRECTIVE} {}", answer.text());
+            if let Some(line) = job.directive_line {
+                lines[line - 1] = lines[line - 1].replacen(DIRECTIVE, &directive, 1);
+            } else {
+                let line = line_for_comment(job);
+                lines[line - 1].insert_str(0, &format!("# {directive}\n"));
+                new_lines.push(line + new_lines.len());
+            }
+        }
+        // Debian's cron refuses a crontab without a last line end.
+        if let Some(last) = lines.last_mut()
+            && !last.ends_with('\n')
+        {
+            last.push('\n');
+        }
+        Draft {
+            text: lines.concat(),
+            new_lines,
+        }
+    }
+}
+
+/// Returns the line above which a comment for a job goes. A program finds its job directly below
+/// its marker, so nothing may come between them.
+fn line_for_comment(job: &JobLine<'_>) -> usize {
+    let marker = job.marker.filter(|marker| marker.is_of_one_job());
+    marker.map_or(job.line, |marker| marker.line)
+}
+
+impl JobAnswer {
+    /// Returns `None` if there is nothing to record.
+    fn from_proposal(proposal: &Proposal) -> Option<Self> {
+        match proposal.placement {
+            // Until a person has looked at it, --check has to go on mentioning its doubt.
+            Placement::OneHost if !proposal.is_new && !proposal.is_answered => None,
+            Placement::OneHost => proposal.for_one_host.clone().map(Self::Lock),
+            Placement::EveryHost | Placement::Unchanged => {
+                proposal.can_be_marked.then_some(Self::Skip)
+            }
+        }
+    }
+
+    fn text(&self) -> String {
+        match self {
+            Self::Skip => SKIP.to_owned(),
+            Self::Lock(lock) => format!("--key {}{}", quote(&lock.key), lock.options),
+        }
+    }
+
+    fn needs_background(&self) -> bool {
+        matches!(self, Self::Lock(lock) if lock.in_background)
+    }
+}

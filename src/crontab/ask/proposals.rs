@@ -1,0 +1,184 @@
+//! What `--install` proposes for each job, and why.
+
+use super::changes::shown_line;
+use crate::crontab::check::review::{Review, doubtful_conversions};
+use crate::crontab::host::CronHost;
+use crate::crontab::judge::doubts::{Doubt, doubts};
+use crate::crontab::note::LineNote;
+use crate::crontab::read::comments::Marker;
+use crate::crontab::read::directives::named_key;
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::locked::{Locked, mentions_dblock};
+use crate::crontab::read::naming::looks_generated;
+use crate::crontab::read::scheduled::times_of;
+use crate::crontab::read::table::Table;
+use crate::crontab::write::keys::{JobKey, Keys};
+use crate::crontab::write::remedies::{self, Placement};
+use crate::crontab::write::wrapper::{ConvertOptions, Wrapper};
+
+#[derive(Clone, Debug)]
+pub(crate) struct Proposal {
+    pub line: usize,
+    /// The job's line.
+    pub text: String,
+    pub placement: Placement,
+    /// Why, and what the user can do about it. Each is a clause.
+    pub reasons: Vec<String>,
+    /// The line to write in its place.
+    pub line_instead: Option<String>,
+    /// Whether the user has yet to decide.
+    pub is_open: bool,
+    /// Whether it can be put under the lock, and is not there yet.
+    pub is_new: bool,
+    pub has_named_key: bool,
+    /// Whether a person has been asked.
+    pub is_answered: bool,
+    /// What the answer "one host" has to record, if anything.
+    pub(super) for_one_host: Option<OneHost>,
+    /// Whether any other answer becomes a comment.
+    pub can_be_marked: bool,
+}
+
+/// How a doubtful job runs on one host.
+#[derive(Clone, Debug)]
+pub(super) struct OneHost {
+    pub key: String,
+    /// Each after a space.
+    pub options: String,
+    pub in_background: bool,
+}
+
+impl OneHost {
+    pub(super) fn with_key(key: &str) -> Self {
+        Self {
+            key: key.to_owned(),
+            options: String::new(),
+            in_background: false,
+        }
+    }
+}
+
+/// Returns a proposal for each job.
+pub(crate) fn propose(
+    table: &Table<'_>,
+    options: &ConvertOptions<'_>,
+    host: &dyn CronHost,
+) -> Result<Vec<Proposal>, LineNote> {
+    let mut keys = Keys::of(table);
+    let mut reviews = doubtful_conversions(table, host);
+    let mut proposals = Vec::new();
+    for job in &table.jobs {
+        let review = reviews.remove(&job.line);
+        let locked = Locked::of(job);
+        let skip_applies = match &locked {
+            Some(locked) => locked.yields_to_skip_in_install(job),
+            None => job.is_skipped(),
+        };
+        let proposal = if skip_applies {
+            settled(job, Placement::EveryHost, "its comment says so")
+        } else if let Some((locked, review)) = locked.zip(review) {
+            for_converted_job(job, &locked, review)
+        } else if mentions_dblock(job) {
+            settled(job, Placement::Unchanged, "it already has dblock in it")
+        } else if let Some(times) = times_of(job)? {
+            for_new_job(&Wrapper::new(job, &times, options, host), &mut keys)?
+        } else {
+            settled(job, Placement::EveryHost, "it has no due times")
+        };
+        proposals.push(proposal);
+    }
+    Ok(proposals)
+}
+
+/// Returns a proposal that leaves nothing to ask.
+fn settled(job: &JobLine<'_>, placement: Placement, reason: &str) -> Proposal {
+    Proposal {
+        line: job.line,
+        text: shown_line(job),
+        placement,
+        reasons: vec![reason.to_owned()],
+        line_instead: None,
+        is_open: false,
+        is_new: false,
+        is_answered: false,
+        has_named_key: named_key(job).is_some(),
+        for_one_host: None,
+        can_be_marked: false,
+    }
+}
+
+/// A job that is under the lock stays there unless the user says otherwise, because without the
+/// lock it would run on every host.
+fn for_converted_job(job: &JobLine<'_>, locked: &Locked<'_>, review: Review) -> Proposal {
+    let mut proposal = settled(job, Placement::OneHost, "it is already converted");
+    if let Some(doubt @ (Doubt::Upkeep(_) | Doubt::NamesHost | Doubt::OwnTest)) = review.doubt
+        && let Some(key) = locked.value("key")
+        && looks_generated(key)
+        && job.marker.is_none()
+    {
+        proposal.reasons.push(format!("but {doubt}"));
+        proposal.is_open = true;
+        proposal.can_be_marked = true;
+        proposal.for_one_host = Some(OneHost::with_key(key));
+    } else {
+        proposal.reasons.extend(review.texts);
+    }
+    proposal
+}
+
+fn for_new_job(wrapper: &Wrapper<'_>, keys: &mut Keys) -> Result<Proposal, LineNote> {
+    let job = wrapper.job;
+    let JobKey { key, former } = wrapper.key(keys)?;
+    if job.directive.is_some() {
+        return Ok(Proposal {
+            is_new: true,
+            ..settled(job, Placement::OneHost, "its comment says so")
+        });
+    }
+    let doubts = doubts(job, wrapper.host);
+    let mut proposal = Proposal {
+        is_new: true,
+        // The program that writes a line has the last word, so there is nothing to ask.
+        is_open: job.marker.is_none(),
+        // A comment within a block would not outlast the next deployment.
+        can_be_marked: job.marker.is_none_or(Marker::is_of_one_job),
+        line_instead: remedies::line_instead(&doubts, wrapper),
+        ..settled(
+            job,
+            Placement::OneHost,
+            "nothing in the line ties it to its host",
+        )
+    };
+    if let Some(&gravest) = doubts.first() {
+        proposal.placement = remedies::placement(gravest);
+        proposal.reasons = reasons(gravest, &doubts);
+        // A comment would silence --check, which has to go on warning of such a script.
+        let is_only_a_warning = matches!(gravest, Doubt::LooksForItself(_));
+        if !is_only_a_warning {
+            // Some hosts may get the line that is shown, and others this answer.
+            let shows_line = proposal.line_instead.is_some();
+            proposal.for_one_host = Some(OneHost {
+                key: if shows_line { wrapper.fixed_key() } else { key },
+                options: remedies::options(&doubts),
+                in_background: doubts.contains(&Doubt::Dispatcher),
+            });
+        }
+    }
+    if let Some(former) = former {
+        proposal.reasons.insert(0, remedies::of_new_key(&former));
+    }
+    Ok(proposal)
+}
+
+/// Returns the doubts as clauses, with the remedies that suit the proposal.
+fn reasons(gravest: Doubt, doubts: &[Doubt]) -> Vec<String> {
+    let descriptions = doubts.iter().map(Doubt::to_string);
+    match remedies::placement(gravest) {
+        Placement::EveryHost => descriptions.collect(),
+        Placement::Unchanged => descriptions.chain([remedies::remedy(gravest)]).collect(),
+        Placement::OneHost => {
+            let with_remedy = |doubt: &Doubt| [doubt.to_string(), remedies::remedy(*doubt)];
+            doubts.iter().flat_map(with_remedy).collect()
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! Compares the jobs of a crontab with those that the store knows from other hosts and crontabs.
+
+use std::collections::{HashMap, HashSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::crontab::read::naming::{looks_generated, without_checksum};
+use crate::crontab::read::scheduled::ExpectedJob;
+use crate::schedule::{Calendar, Every};
+
+/// A scheduled job in the store.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct StoredJob {
+    pub key: String,
+    /// Its time fields, if it has no interval.
+    pub fields: Option<String>,
+    /// The checksum of the crontab that declared it last.
+    pub crontab: Option<u32>,
+    /// Whether this host has declared it, and no other has declared or started it.
+    pub is_only_here: bool,
+}
+
+/// A doubt about the key of a job that only the user can settle.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum KeyConflict {
+    /// This other key has the job's name and times. If it is the same job, that runs twice.
+    Twin(String),
+    /// Another crontab has the job's key. If it is for another job, only one of the two runs.
+    Clash,
+}
+
+/// The jobs in a store, as seen from one crontab.
+pub(crate) struct StoredJobs<'a> {
+    crontab: u32,
+    /// The jobs that have a key of this crontab.
+    own: HashMap<&'a str, &'a StoredJob>,
+    /// The others, by their keys without checksums.
+    by_name: HashMap<&'a str, Vec<&'a StoredJob>>,
+}
+
+impl<'a> StoredJobs<'a> {
+    pub(crate) fn new(stored: &'a [StoredJob], jobs: &[ExpectedJob<'_>], crontab: u32) -> Self {
+        let own_keys: HashSet<_> = jobs.iter().map(|job| job.key.as_str()).collect();
+        let mut own = HashMap::new();
+        let mut by_name: HashMap<_, Vec<_>> = HashMap::new();
+        for job in stored {
+            if own_keys.contains(&*job.key) {
+                own.insert(&*job.key, job);
+            } else {
+                by_name
+                    .entry(without_checksum(&job.key))
+                    .or_default()
+                    .push(job);
+            }
+        }
+        Self {
+            crontab,
+            own,
+            by_name,
+        }
+    }
+
+    pub(crate) fn conflict(&self, job: &ExpectedJob<'_>) -> Option<KeyConflict> {
+        let key = job.key.as_str();
+        let declarer = self.own.get(key).and_then(|stored| stored.crontab);
+        if declarer.is_some_and(|crontab| crontab != self.crontab) {
+            return Some(KeyConflict::Clash);
+        }
+        if !looks_generated(key) {
+            return None;
+        }
+        let mut namesakes = self.by_name.get(without_checksum(key))?.iter();
+        let twin = namesakes.find(|stored| !stored.is_only_here && has_times_of(stored, job))?;
+        Some(KeyConflict::Twin(twin.key.clone()))
+    }
+
+    /// Returns the jobs that this crontab has declared and no longer has, in the order of their keys.
+    pub(crate) fn gone(&self) -> Vec<&'a StoredJob> {
+        let others = self.by_name.values().flatten().copied();
+        let mut gone = Vec::from_iter(others.filter(|stored| stored.crontab == Some(self.crontab)));
+        gone.sort_by_key(|job| &job.key);
+        gone
+    }
+}
+
+fn has_times_of(stored: &StoredJob, job: &ExpectedJob<'_>) -> bool {
+    let (Some(fields), Every::Calendar(own)) = (&stored.fields, &job.every) else {
+        return false;
+    };
+    let calendar = fields.parse::<Calendar>();
+    calendar.is_ok_and(|theirs| theirs.includes(own) && own.includes(&theirs))
+}

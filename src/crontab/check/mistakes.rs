@@ -1,0 +1,125 @@
+//! Finds the mistakes in a crontab's lines with dblock.
+
+use std::collections::{HashMap, HashSet};
+
+use crate::crontab::host::{CronHost, StoreSetting};
+use crate::crontab::note::LineNote;
+use crate::crontab::read::arguments::{are_for_dblock, position_of_dblock, refusal};
+use crate::crontab::read::directives::{NamedKeys, named_keys};
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::launch::Launch;
+use crate::crontab::read::locked::Locked;
+use crate::crontab::read::scheduled::{ScheduledLine, scheduled};
+use crate::crontab::read::steps::steps;
+use crate::crontab::read::table::Table;
+
+/// Returns the problems, in the order of their lines.
+pub(crate) fn check(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
+    let mut problems = table.flaws.clone();
+    let mut refused_lines = HashSet::new();
+    let named = named_keys(table);
+    for job in &table.jobs {
+        if let Some(why) = usage_error(job, &named, host) {
+            problems.push(job.note(format!("dblock would exit with 64: {why}")));
+            refused_lines.insert(job.line);
+        }
+        problems.extend(job.warning_of_cut());
+        problems.extend(Locked::of(job).and_then(|locked| locked.warning_of_gap(job)));
+        problems.extend(cannot_start(job, host));
+    }
+    match scheduled(table) {
+        Ok(jobs) => {
+            let mismatches = every_mismatches(&jobs).into_iter();
+            problems.extend(mismatches.filter(|note| !refused_lines.contains(&note.line)));
+            problems.extend(shared_keys(&jobs));
+        }
+        Err(problem) => problems.push(problem),
+    }
+    problems.sort_by_key(|note| note.line);
+    problems
+}
+
+/// Returns why dblock would refuse the arguments that a line gives it.
+fn usage_error(job: &JobLine<'_>, named: &NamedKeys, host: &dyn CronHost) -> Option<String> {
+    // With bash's `<(…)`, the words of a command go on after a bracket.
+    if job.command.contains("<(") || job.command.contains(">(") {
+        return None;
+    }
+    let locked = Locked::of(job);
+    let dblock = match &locked {
+        // A conversion may have named dblock by a path with another name.
+        Some(locked) if locked.is_converted(job, named) => locked.program.file_name(),
+        _ => "dblock",
+    };
+    let mut all_steps = steps(&job.tokens);
+    if let Some(locked) = &locked {
+        // The job may be a second dblock.
+        all_steps.extend(steps(locked.command));
+    }
+    let mut calls = all_steps
+        .iter()
+        .filter(|step| step.program() == dblock && are_for_dblock(&step.words[1..]));
+    if let Some(why) = calls.find_map(|call| refusal(&call.words[1..])) {
+        return Some(why);
+    }
+    let launch = Launch::of(job, &locked?)?;
+    match host.store(&launch) {
+        StoreSetting::Refused(why) => Some(why),
+        _ => None,
+    }
+}
+
+/// Returns why a line's dblock would not start, or could not log in.
+fn cannot_start(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
+    let program = &job.tokens[position_of_dblock(&job.tokens)?].text;
+    if !program.contains(['$', '~']) && !host.finds(program, job.path()) {
+        let path = job.path();
+        return Some(job.note(format!(
+            "cron does not find {program} with PATH={path}; write its full path"
+        )));
+    }
+    let locked = Locked::of(job);
+    let config = locked.as_ref().and_then(|locked| locked.value("config"));
+    let config = config.or(job.variable("DBLOCK_CONFIG"));
+    let password_file = job.variable("DBLOCK_PASSWORD_FILE");
+    let why = host.password_fault(job.user, password_file, config)?;
+    Some(job.note(why))
+}
+
+/// Returns a note on each line whose `--every` does not fit the time fields of its job.
+fn every_mismatches(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
+    let mut problems = Vec::new();
+    for lines in jobs {
+        for line in lines {
+            if let Some(right) = line.corrected_every(lines)
+                && let Some(given) = line.locked.value("every")
+            {
+                let text =
+                    format!("--every '{given}' differs from the time fields; write '{right}'");
+                problems.push(line.job.note(text));
+            }
+        }
+    }
+    problems
+}
+
+/// Returns a note on each job that has the key of an earlier one in the same store.
+fn shared_keys(jobs: &[Vec<ScheduledLine<'_>>]) -> Vec<LineNote> {
+    let mut first_lines = HashMap::new();
+    let mut problems = Vec::new();
+    for ScheduledLine { job, locked, .. } in jobs.iter().filter_map(|lines| lines.first()) {
+        // A key with a variable is known only when cron runs the line.
+        let Some(key) = locked.value("key").filter(|key| !key.contains('$')) else {
+            continue;
+        };
+        let store = locked.value("url").or(job.variable("DBLOCK_URL"));
+        let first = *first_lines.entry((store, key)).or_insert(job.line);
+        if first != job.line {
+            problems.push(job.note(format!(
+                "line {first} has the key {key} for another job, so only one of them runs; give \
+                 each its own"
+            )));
+        }
+    }
+    problems
+}

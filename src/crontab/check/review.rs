@@ -1,0 +1,179 @@
+//! Finds what may be wrong with a crontab, although each of its lines can run.
+
+use std::collections::{HashMap, HashSet};
+
+use crate::crontab::host::{CronHost, NeedOfShell, StoreSetting, need_of_shell, withheld_password};
+use crate::crontab::judge::chores::is_chore;
+use crate::crontab::judge::doubts::{Doubt, doubts};
+use crate::crontab::note::LineNote;
+use crate::crontab::read::command::is_plain;
+use crate::crontab::read::directives::{named_keys, options_in_comment};
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::launch::Launch;
+use crate::crontab::read::locked::{Locked, mentions_dblock};
+use crate::crontab::read::naming;
+use crate::crontab::read::scheduled::times_of;
+use crate::crontab::read::table::Table;
+use crate::crontab::write::convert::undo;
+use crate::crontab::write::remedies;
+
+/// Returns the mentions, in the order of their lines.
+pub(crate) fn review(table: &Table<'_>, host: &dyn CronHost) -> Vec<LineNote> {
+    let mut mentions = table.slips.clone();
+    mentions.extend(missing_settings(table, host));
+    for job in &table.jobs {
+        match options_in_comment(job) {
+            Ok(_) => mentions.extend(without_user(job, host).or_else(|| without_lock(job))),
+            Err(mistake) => mentions.push(mistake),
+        }
+    }
+    for (line, review) in doubtful_conversions(table, host) {
+        mentions.extend(
+            review
+                .texts
+                .into_iter()
+                .map(|text| LineNote::new(line, text)),
+        );
+    }
+    mentions.sort_by_key(|note| note.line);
+    mentions
+}
+
+/// Returns a note on the first line that would find no store, or would miss a setting. All others
+/// are likely to have the same cause.
+pub(crate) fn missing_settings(table: &Table<'_>, host: &dyn CronHost) -> Option<LineNote> {
+    let mut tried = HashSet::new();
+    for job in &table.jobs {
+        let Some(launch) = Locked::of(job).and_then(|locked| Launch::of(job, &locked)) else {
+            continue;
+        };
+        if let Some(name) = launch.lost_setting() {
+            return Some(job.note(format!(
+                "BusyBox's crond does not pass {name} on; put the setting into \
+                 /etc/dblock/config.toml"
+            )));
+        }
+        let is_new = tried.insert(launch.identity(false));
+        if is_new && host.store(&launch) == StoreSetting::Missing {
+            let text =
+                "this host has no store for cron's jobs; name one in /etc/dblock/config.toml";
+            return Some(job.note(text));
+        }
+    }
+    None
+}
+
+/// Returns a note on a line of dblock that was copied from a user's crontab into /etc/cron.d.
+fn without_user(job: &JobLine<'_>, host: &dyn CronHost) -> Option<LineNote> {
+    let user = job.user?;
+    let is_dblock = user.rsplit('/').next() == Some("dblock");
+    (is_dblock && !mentions_dblock(job) && !host.has_user(user)).then(|| {
+        job.note("cron cannot run this line; in this file, the name of a user comes before dblock")
+    })
+}
+
+fn without_lock(job: &JobLine<'_>) -> Option<LineNote> {
+    let is_decided = job.is_skipped() || mentions_dblock(job);
+    let has_due_times = matches!(times_of(job), Ok(Some(_)));
+    if is_decided || !has_due_times {
+        return None;
+    }
+    if job.directive.is_none() && is_chore(job) {
+        return None;
+    }
+    let remedy = match job.marker {
+        Some(marker) => format!("let {} write it with dblock in it", marker.program),
+        None => "convert it with --install".to_owned(),
+    };
+    Some(job.note(format!(
+        "this job has no lock, so each host runs it; {remedy}, or put '# dblock: skip' above it"
+    )))
+}
+
+/// What is to be said about a converted job.
+#[derive(Default)]
+pub(in crate::crontab) struct Review {
+    pub texts: Vec<String>,
+    /// The gravest doubt that neither a comment nor an option answers.
+    pub doubt: Option<Doubt>,
+}
+
+/// Judges each converted job by its original line. Returns the reviews by line.
+pub(in crate::crontab) fn doubtful_conversions(
+    table: &Table<'_>,
+    host: &dyn CronHost,
+) -> HashMap<usize, Review> {
+    let named = named_keys(table);
+    let original_text = undo(table).unwrap_or_default().text;
+    let mut reviews = HashMap::new();
+    let Ok(originals) = Table::read(&original_text, Some(table.format), host) else {
+        return reviews;
+    };
+    for (job, original) in table.jobs.iter().zip(&originals.jobs) {
+        if let Some(locked) = Locked::of(job)
+            && locked.is_converted(job, &named)
+        {
+            reviews.insert(job.line, review_conversion(job, &locked, original, host));
+        }
+    }
+    reviews
+}
+
+fn review_conversion(
+    job: &JobLine<'_>,
+    locked: &Locked<'_>,
+    original: &JobLine<'_>,
+    host: &dyn CronHost,
+) -> Review {
+    let mut texts = differences(job, locked, host);
+    if let Some(name) = naming::name_with_password(&original.tokens)
+        && locked.value("key").is_some_and(|key| key.contains(&name))
+    {
+        texts.push("its key shows the password that it pipes in; give it another key".into());
+    }
+    if job.is_skipped() {
+        texts.push("its comment says skip, but it is under the lock; remove one of them".into());
+    }
+    // Any comment shows that a person has looked at the job.
+    if job.directive.is_some() {
+        return Review { texts, doubt: None };
+    }
+    let doubt = doubts(original, host)
+        .into_iter()
+        .find(|doubt| !is_remedied(*doubt, locked));
+    if let Some(doubt) = doubt {
+        texts.push(format!("{doubt}; {}", remedies::of_converted(doubt)));
+    }
+    Review { texts, doubt }
+}
+
+/// Returns in which ways a converted job is started differently than cron started it.
+fn differences(job: &JobLine<'_>, locked: &Locked<'_>, host: &dyn CronHost) -> Vec<String> {
+    let mut differences = Vec::new();
+    if locked.option("pass-credentials").is_none()
+        && let Some(launch) = Launch::of(job, locked)
+        && let Some(name) = withheld_password(&launch, host)
+    {
+        differences.push(format!(
+            "dblock may take {name} for its own, and keep it from the job; add --pass-credentials"
+        ));
+    }
+    let program = &locked.command[0].text;
+    if is_plain(job, locked.command)
+        && let Some(NeedOfShell { what, .. }) = need_of_shell(job, program, host)
+    {
+        let shell = job.shell();
+        differences.push(format!(
+            "{program} is {what}, and may need its shell; put the command into {shell} -c '…'"
+        ));
+    }
+    differences
+}
+
+fn is_remedied(doubt: Doubt, locked: &Locked<'_>) -> bool {
+    match doubt {
+        Doubt::EndsIn(_) => locked.option("success-exit").is_some(),
+        Doubt::Dispatcher => locked.value("leftovers") == Some("leave"),
+        _ => false,
+    }
+}

@@ -1,0 +1,123 @@
+//! The commands that serve nothing but their host. Every conversion leaves them alone.
+//!
+//! The list is closed, because deployments rely on the filter's output. A line that might do
+//! anything else beside such a command is no chore: left alone, that part would run on every host.
+
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::steps::{ShellStep, is_among, steps};
+
+/// These are chores wherever they are installed.
+const ANYWHERE: &str = "certbot certbot-auto logrotate";
+
+/// The cron jobs that distributions install.
+const OF_DISTRIBUTIONS: &str = "anacron checkarray cron-apt debian-sa1 e2scrub_all e2scrub_all_cron \
+    popularity-contest raid-check run-crons sa1 sa2 sessionclean";
+
+/// What `docker … prune` can be about.
+const DOCKER_OBJECTS: &str = "builder buildx container image network system volume";
+
+/// What `find` may do with its files.
+const DISPOSERS: &str = "bzip2 chmod chown gzip rm rmdir truncate xz zstd";
+
+/// Programs that do no work: they prepare a job, or decide whether it runs.
+const IDLE: &str = ": [ [[ cd date echo exit export false set sleep test true umask";
+
+/// Programs that pass on the output of another.
+const FORWARDERS: &str = "grep logger mail tee ts";
+
+pub(in crate::crontab) fn is_chore(job: &JobLine<'_>) -> bool {
+    let steps = steps(&job.tokens);
+    if !steps.iter().any(is_chore_step) || substitutes_a_job(job.command) {
+        return false;
+    }
+    // A server has to be told of new certificates and new logs.
+    let needs_reload = steps.iter().any(|step| step.is_one_of(ANYWHERE));
+    steps.iter().enumerate().all(|(index, step)| {
+        let previous = steps[..index].last();
+        is_chore_step(step)
+            || is_idle(step)
+            || previous.is_some_and(|previous| handles_output_of(step, previous))
+            || (needs_reload && is_reload(step))
+    })
+}
+
+/// Returns whether a step only passes on what the previous one prints, or disposes of those files.
+fn handles_output_of(step: &ShellStep, previous: &ShellStep) -> bool {
+    let reads_its_output = previous.operator_after == "|" && !is_idle(previous);
+    reads_its_output && (is_forwarder(step) || disposes_of_files(step))
+}
+
+pub(super) fn is_chore_step(step: &ShellStep) -> bool {
+    if step.is_one_of(ANYWHERE) {
+        return true;
+    }
+    if !step.is_of_system() {
+        return false;
+    }
+    let arguments = Vec::from_iter(step.arguments());
+    match (step.program(), &arguments[..]) {
+        ("docker", [object, "prune", ..]) => is_among(DOCKER_OBJECTS, object),
+        ("invoke-rc.d", ["anacron", ..]) => true,
+        ("run-parts", [.., directory]) => {
+            directory.starts_with("/etc/cron.") || directory.starts_with("/etc/periodic/")
+        }
+        ("find", arguments) => tidies_local_files(arguments),
+        _ => step.is_one_of(OF_DISTRIBUTIONS) || is_within(step.script(), "/usr/lib/zfs-linux"),
+    }
+}
+
+/// Returns whether `find` with these arguments only tidies the host's logs and temporary files.
+fn tidies_local_files(arguments: &[&str]) -> bool {
+    let is_directory = |word: &&str| !word.starts_with(['-', '(', '!']);
+    let directories = Vec::from_iter(arguments.iter().copied().take_while(is_directory));
+    let is_local = |path: &&str| is_within(path, "/tmp") || is_within(path, "/var/log");
+    let stays_local = !directories.is_empty() && directories.iter().all(is_local);
+    let starts_a_job = |pair: &[&str]| pair[0].starts_with("-exec") && !is_disposer(pair[1]);
+    stays_local && !arguments.windows(2).any(starts_a_job)
+}
+
+fn is_disposer(program: &str) -> bool {
+    let name = program.strip_prefix("/usr").unwrap_or(program);
+    is_among(DISPOSERS, name.strip_prefix("/bin/").unwrap_or(name))
+}
+
+fn disposes_of_files(step: &ShellStep) -> bool {
+    step.program() == "xargs" && step.operands().next().is_some_and(is_disposer)
+}
+
+pub(super) fn is_within(path: &str, directory: &str) -> bool {
+    let rest = path.strip_prefix(directory);
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) && !path.contains("..")
+}
+
+pub(super) fn is_idle(step: &ShellStep) -> bool {
+    let arguments = Vec::from_iter(step.arguments());
+    match (step.program(), &arguments[..]) {
+        ("command", ["-v", _]) => true,
+        // Debian and certbot's own instructions let Perl or Python sleep for a random time.
+        (_, ["-c" | "-e", code]) if code.contains("sleep") => {
+            let mut words = code.split(|letter: char| !letter.is_alphabetic());
+            words.all(|word| word.is_empty() || is_among("import int rand random sleep time", word))
+        }
+        _ => step.is_of_system() && step.is_one_of(IDLE),
+    }
+}
+
+pub(super) fn is_forwarder(step: &ShellStep) -> bool {
+    step.is_of_system() && step.is_one_of(FORWARDERS)
+}
+
+pub(super) fn is_reload(step: &ShellStep) -> bool {
+    step.is_one_of("apache2ctl apachectl nginx service systemctl")
+        && step
+            .operands()
+            .any(|word| is_among("graceful reload restart", word))
+}
+
+/// Returns whether a command has `$(…)` or backticks around anything that could be a job.
+fn substitutes_a_job(command: &str) -> bool {
+    const HARMLESS: [&str; 4] = ["(", "date", "hostname", "shuf"];
+    let in_backticks = command.split('`').skip(1).step_by(2);
+    let mut inner = command.split("$(").skip(1).chain(in_backticks);
+    inner.any(|text| !HARMLESS.iter().any(|start| text.starts_with(start)))
+}

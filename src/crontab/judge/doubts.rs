@@ -1,0 +1,173 @@
+//! The reasons why a job may not do on one host of several what it did on a single host.
+
+use std::fmt;
+
+use super::script::{ScriptFile, scripts};
+use super::upkeep;
+use crate::crontab::host::CronHost;
+use crate::crontab::read::command::date_test;
+use crate::crontab::read::comments::Marker;
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::naming::has_date;
+use crate::crontab::read::steps::{ShellStep, is_among, steps};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::crontab) enum Doubt {
+    /// It looks after this part of its host.
+    Upkeep(&'static str),
+    /// Its command has the name of its host in it.
+    NamesHost,
+    /// It runs only after a test, which some hosts may fail.
+    OwnTest,
+    /// It starts the tasks that are due in this very minute, and never catches up.
+    Dispatcher,
+    /// A program writes its line.
+    WrittenBy(Marker),
+    /// Its path changes with each deployment.
+    DatedRelease,
+    /// Its status is that of this filter.
+    EndsIn(&'static str),
+    /// Its script looks for a copy of itself with this program.
+    LooksForItself(&'static str),
+}
+
+impl fmt::Display for Doubt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Upkeep(subject) => write!(
+                f,
+                "it seems to look after its host's {subject}, which the other hosts need too"
+            ),
+            Self::NamesHost => f.write_str("it names its host, so it may differ from host to host"),
+            Self::OwnTest => f.write_str(
+                "it has a test of its own, and a host that fails the test would use up the run",
+            ),
+            Self::Dispatcher => f.write_str(
+                "it is a dispatcher, which would lose the tasks of each minute that a long task \
+                 overlaps",
+            ),
+            Self::WrittenBy(Marker { program, .. }) => {
+                write!(f, "{program} writes this line, and would undo a conversion")
+            }
+            Self::DatedRelease => f.write_str(
+                "its path has a dated release, so each deployment would give it another key",
+            ),
+            Self::EndsIn(filter) => write!(
+                f,
+                "it ends in {filter}, which can exit with 1 although the job has succeeded"
+            ),
+            Self::LooksForItself(program) => write!(
+                f,
+                "it looks for a copy of itself with {program}, and may find dblock and do nothing"
+            ),
+        }
+    }
+}
+
+/// Returns the doubts about a job that is not under the lock, the gravest first.
+pub(in crate::crontab) fn doubts(job: &JobLine<'_>, host: &dyn CronHost) -> Vec<Doubt> {
+    let steps = steps(&job.tokens);
+    let scripts = scripts(job, &steps, host);
+    let subject = upkeep::subject(&steps).or_else(|| scripts.iter().find_map(ScriptFile::upkeep));
+    let doubts = [
+        subject.map(Doubt::Upkeep),
+        names_host(job, host).then_some(Doubt::NamesHost),
+        has_own_test(job, &steps).then_some(Doubt::OwnTest),
+        is_dispatcher(job, &steps).then_some(Doubt::Dispatcher),
+        job.marker.map(Doubt::WrittenBy),
+        has_dated_release(job).then_some(Doubt::DatedRelease),
+        final_filter(&steps).map(Doubt::EndsIn),
+        scripts
+            .iter()
+            .find_map(ScriptFile::search_for_itself)
+            .map(Doubt::LooksForItself),
+    ];
+    doubts.into_iter().flatten().collect()
+}
+
+fn names_host(job: &JobLine<'_>, host: &dyn CronHost) -> bool {
+    const FORMS: [&str; 8] = [
+        "$(hostname",
+        "`hostname",
+        "/hostname",
+        "uname -n",
+        "$HOSTNAME",
+        "${HOSTNAME",
+        "${HOST}",
+        "/etc/machine-id",
+    ];
+    let is_separator = |letter: char| !letter.is_ascii_alphanumeric() && letter != '-';
+    let own_name = host.name().split('.').next().unwrap_or_default();
+    // Each host is its own localhost.
+    let is_own_name = |word: &str| word == own_name && !["", "localhost"].contains(&word);
+    FORMS.iter().any(|form| job.command.contains(form))
+        || job.command.split(is_separator).any(is_own_name)
+}
+
+/// Returns whether a job runs only after a test whose result may differ from host to host.
+fn has_own_test(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
+    let Some((_, before_last)) = steps.split_last() else {
+        return false;
+    };
+    let mut tests = before_last
+        .iter()
+        .filter(|step| step.decides() && is_test(step));
+    let has_usual_form = date_test(&job.tokens).is_some();
+    tests.any(|test| {
+        !is_harmless_date_test(test, has_usual_form) && !precedes_only_true(test, steps)
+    })
+}
+
+fn is_test(step: &ShellStep) -> bool {
+    const TESTS: &str = "test [ [[ expr egrep fgrep grep mountpoint nc pgrep pidof ping which";
+    const ROLES: &str = "is leader master primary";
+    let mut words = step.program().split(['-', '_', '.']);
+    let asks_for_role = words.any(|word| is_among(ROLES, word));
+    step.is_condition || step.is_one_of(TESTS) || asks_for_role
+}
+
+/// A test of the date is the same on each host. But on the other days it must not count as a
+/// failure, and the conversion sees to that only for its usual form.
+fn is_harmless_date_test(test: &ShellStep, has_usual_form: bool) -> bool {
+    let asks_date = test.arguments().any(|word| word.contains("date "));
+    let cannot_fail_the_job = has_usual_form || test.is_condition || test.operator_after == "||";
+    asks_date && cannot_fail_the_job
+}
+
+/// Returns whether a test only has its status hidden, as in `job | grep x || true`.
+fn precedes_only_true(test: &ShellStep, steps: &[ShellStep]) -> bool {
+    matches!(steps, [.., before, last] if std::ptr::eq(before, test) && last.is_one_of("true :"))
+}
+
+fn is_dispatcher(job: &JobLine<'_>, steps: &[ShellStep]) -> bool {
+    // Laravel and Crunz, Magento, Yii, Symfony, TYPO3 and CodeIgniter.
+    const TASKS: &str =
+        "schedule:run cron:run schedule/run scheduler:execute scheduler:run tasks:run";
+    // Scripts of these names are dispatchers if they run each minute.
+    const SCRIPTS: &str = "cron.php cron.sh scheduler.php";
+    let is_minutely = ["* ", "*/1 "]
+        .iter()
+        .any(|minutes| job.fields.starts_with(minutes));
+    let mut words = steps.iter().flat_map(|step| &step.words);
+    words.any(|word| {
+        is_among(TASKS, &word.text) || (is_minutely && is_among(SCRIPTS, word.file_name()))
+    })
+}
+
+fn has_dated_release(job: &JobLine<'_>) -> bool {
+    job.command.split([' ', '\t']).any(|word| {
+        let mut parts = word.split('/');
+        // The last part of a path is taken for a file, whose date does not matter. But a job may
+        // change into the directory of a release.
+        if !word.contains("releases/") {
+            parts.next_back();
+        }
+        parts.any(has_date)
+    })
+}
+
+fn final_filter(steps: &[ShellStep]) -> Option<&'static str> {
+    let last = steps.last().filter(|last| last.operator_after != "&")?;
+    let filters = ["grep", "egrep", "fgrep", "zgrep", "diff", "cmp"];
+    filters.into_iter().find(|name| *name == last.program())
+}

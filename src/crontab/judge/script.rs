@@ -1,0 +1,96 @@
+//! The scripts that a job starts, as far as this machine has them.
+
+use std::collections::HashSet;
+
+use super::upkeep;
+use crate::crontab::host::CronHost;
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::shell;
+use crate::crontab::read::steps::{ShellStep, steps};
+
+/// How scripts in the usual languages refer to their own name.
+const OWN_NAME: [&str; 6] = [
+    "$0",
+    "${0",
+    "BASH_SOURCE",
+    "__FILE__",
+    "__file__",
+    "argv[0]",
+];
+
+/// The longest path that Linux opens, in bytes.
+const PATH_MAX: usize = 4096;
+
+pub(super) struct ScriptFile {
+    /// Its file's name without the ending.
+    stem: String,
+    text: String,
+}
+
+pub(super) fn scripts(
+    job: &JobLine<'_>,
+    steps: &[ShellStep],
+    host: &dyn CronHost,
+) -> Vec<ScriptFile> {
+    let mut scripts = Vec::new();
+    let mut directory = "";
+    let mut seen = HashSet::new();
+    for step in steps {
+        if step.program() == "cd" {
+            directory = step.operands().next().unwrap_or_default();
+        }
+        let path = match step.script() {
+            file if file.starts_with(['/', '~', '$']) || directory.is_empty() => file.to_owned(),
+            _ if directory.len() > PATH_MAX => continue,
+            file => format!("{directory}/{file}"),
+        };
+        if !seen.insert(path.clone()) {
+            continue;
+        }
+        let name = path.rsplit('/').next().unwrap_or_default();
+        let stem = name.split('.').next().unwrap_or_default().to_owned();
+        if let Some(text) = host.read_script(&path, job.user, job.path()) {
+            scripts.push(ScriptFile { stem, text });
+        }
+    }
+    scripts
+}
+
+impl ScriptFile {
+    fn code(&self) -> impl Iterator<Item = &str> {
+        let lines = self.text.lines();
+        lines.filter(|line| !line.trim_start().starts_with('#'))
+    }
+
+    /// Returns the part of its host that it looks after.
+    pub(super) fn upkeep(&self) -> Option<&'static str> {
+        let mut commands = self.code().filter_map(shell::tokens);
+        commands.find_map(|tokens| upkeep::subject_in_script(&steps(&tokens)))
+    }
+
+    /// Returns the program with which it searches the processes for its own name.
+    pub(super) fn search_for_itself(&self) -> Option<&'static str> {
+        let has_own_name = |line: &str| OWN_NAME.iter().any(|form| line.contains(form));
+        // The name may be in a variable, so it need not be on the line of the search.
+        let uses_own_name = self.code().any(has_own_name);
+        self.code().find_map(|line| {
+            let program = process_search(line)?;
+            // `grep '[n]ightly'` is the usual way to keep grep from finding itself.
+            let names_script = line.replace(['[', ']'], "").contains(&self.stem);
+            let may_name_script = uses_own_name && line.contains('$');
+            (names_script || may_name_script).then_some(program)
+        })
+    }
+}
+
+/// Returns the program with which a line of a script searches the processes.
+fn process_search(line: &str) -> Option<&'static str> {
+    let words = Vec::from_iter(line.split(|letter: char| !letter.is_alphanumeric()));
+    if words.contains(&"pgrep") {
+        Some("pgrep")
+    } else if words.contains(&"ps") && line.contains('|') {
+        Some("ps")
+    } else {
+        None
+    }
+}

@@ -1,0 +1,182 @@
+//! Commands that seem to look after their own host, so that every host would have to run them.
+//!
+//! This goes by names, which can mislead. So it leads only to a question or a warning.
+
+use super::chores::{is_chore_step, is_forwarder, is_idle, is_reload, is_within};
+use crate::crontab::read::steps::{ShellStep, is_among};
+
+/// Words that show a job to be the application's, whatever else its name has.
+const BUSINESS: &str = "billing charge export import invoice invoices notify send sendmail";
+
+/// Programs that only handle files. Whether the hosts share those is not written in a line.
+const FILE_TOOLS: &str = "chgrp chmod chown find mkdir mv rm rmdir touch truncate xargs";
+
+/// Where a system and the usual control panels keep the programs that look after it.
+const SYSTEM_DIRECTORIES: &str = "/sbin /usr/sbin /usr/libexec /usr/local/cpanel /usr/local/directadmin \
+    /usr/local/hestia /usr/local/ispconfig /usr/local/psa /usr/local/vesta";
+
+/// What a host has to look after, and how to recognise the commands for it.
+struct UpkeepSubject {
+    name: &'static str,
+    programs: &'static str,
+    /// Words in the name of a script or a task.
+    words: &'static str,
+}
+
+const SUBJECTS: [UpkeepSubject; 11] = [
+    UpkeepSubject {
+        name: "logs",
+        programs: "awstats.pl goaccess journalctl logcheck logwatch newsyslog pflogsumm savelog \
+                   webalizer",
+        words: "log logs logrotate logfile logfiles syslog",
+    },
+    UpkeepSubject {
+        name: "temporary files",
+        programs: "sessionclean systemd-tmpfiles tmpreaper tmpwatch",
+        words: "cache sessions temp tmp tmpfiles",
+    },
+    UpkeepSubject {
+        name: "certificates",
+        programs: "openssl",
+        words: "acme cert certbot certs dehydrated getssl lego letsencrypt ssl tls",
+    },
+    UpkeepSubject {
+        name: "packages",
+        programs: "apk apt apt-get aptitude dnf emerge freshclam geoipupdate pacman sa-update snap \
+                   unattended-upgrade unattended-upgrades yum zypper",
+        words: "apt clamav updates upgrade yum",
+    },
+    UpkeepSubject {
+        name: "clock",
+        programs: "adjkerntz chronyc hwclock ntpd ntpdate ntpdate-debian rdate sntp timedatectl",
+        words: "ntp",
+    },
+    UpkeepSubject {
+        name: "disks",
+        programs: "btrfs df du fstrim mdadm mount smartctl snapraid swapoff sync updatedb zfs \
+                   zfs-auto-snapshot zpool",
+        words: "df disk disks diskspace raid storage swap",
+    },
+    UpkeepSubject {
+        name: "services",
+        programs: "apache2ctl apachectl invoke-rc.d kill killall monit nginx pihole pkill pm2 poweroff \
+                   rc-service service shutdown supervisorctl systemctl",
+        words: "alive daemon keepalive reboot reload restart running service services supervisord \
+                watchdog",
+    },
+    UpkeepSubject {
+        name: "health",
+        programs: "free iostat top uptime vmstat",
+        words: "cpu health healthcheck heartbeat mem memory monitor monitoring zombies",
+    },
+    UpkeepSubject {
+        name: "containers and images",
+        programs: "crictl docker-gc",
+        words: "",
+    },
+    UpkeepSubject {
+        name: "configuration",
+        programs: "aide ansible-pull cf-agent chef-client chef-solo chkrootkit clamscan etckeeper \
+                   ipset iptables lynis puppet rkhunter salt-call ufw",
+        words: "bruteforce config configs fail2ban firewall git motd permissions perms",
+    },
+    UpkeepSubject {
+        name: "own cron jobs",
+        programs: "anacron atrun periodic run-parts",
+        words: "",
+    },
+];
+
+/// Returns the part of its host that a command seems to look after.
+pub(super) fn subject(steps: &[ShellStep]) -> Option<&'static str> {
+    let is_work =
+        |step: &&ShellStep| !is_idle(step) && !is_forwarder(step) && !step.is_one_of(". source");
+    let work = Vec::from_iter(steps.iter().filter(is_work));
+    // `: >file` empties a file.
+    let empties_a_file = matches!(steps, [only] if only.program() == ":");
+    let only_has_file_tools =
+        !work.is_empty() && work.iter().all(|step| step.is_one_of(FILE_TOOLS));
+    let only_handles_files = empties_a_file || only_has_file_tools;
+    let subject = work.into_iter().find_map(subject_of);
+    subject.or(only_handles_files.then_some("files"))
+}
+
+fn subject_of(step: &ShellStep) -> Option<&'static str> {
+    let has_verb = |verbs| step.operands().take(2).any(|word| is_among(verbs, word));
+    if step.script().starts_with("/etc/init.d/") {
+        return Some("services");
+    }
+    if step.is_one_of("docker docker-compose podman")
+        && has_verb("prune pull restart rm rmi stop up")
+    {
+        return Some("containers and images");
+    }
+    if step.is_one_of("git") && step.operands().any(|word| is_among("fetch pull", word)) {
+        return Some("copy of a repository");
+    }
+    let script = step.script().rsplit('/').next().unwrap_or_default();
+    let words = descriptive_words(step, script);
+    let has_word_of = |list: &str| words.iter().any(|word| is_among(list, word));
+    if has_word_of(BUSINESS) && !step.is_one_of("service systemctl") {
+        return None;
+    }
+    let fits = |subject: &&UpkeepSubject| {
+        let is_its_program = step.is_of_system() && is_among(subject.programs, script);
+        is_its_program || has_word_of(subject.words)
+    };
+    let mut directories = SYSTEM_DIRECTORIES.split_whitespace();
+    let is_system_tool = directories.any(|directory| is_within(step.script(), directory));
+    match SUBJECTS.iter().find(fits) {
+        Some(subject) => Some(subject.name),
+        None if is_chore_step(step) && step.program() == "find" => Some("files"),
+        None if is_chore_step(step) || is_system_tool => Some("system"),
+        None => None,
+    }
+}
+
+/// Returns the words that say what a step does: those in the names of its script and its tasks,
+/// and in its URLs on this host.
+fn descriptive_words(step: &ShellStep, script: &str) -> Vec<String> {
+    // A path or a URL among the arguments is what the job works on, and not what it is called. And
+    // options such as `--log debug` say how it works.
+    let is_task = |word: &&str| !word.contains(['/', '.', ' ', '=']);
+    let before_options = step.arguments().take_while(|word| !word.starts_with('-'));
+    let tasks = before_options.filter(is_task);
+    let own_urls = step.operands().filter_map(path_on_own_host);
+    let names = tasks.chain(own_urls).chain([script]);
+    names.flat_map(words).collect()
+}
+
+/// Returns the part of its host that a line of a script looks after. Scripts do all kinds of things
+/// on the side, so only the plainest cases count.
+pub(super) fn subject_in_script(steps: &[ShellStep]) -> Option<&'static str> {
+    let is_plain_case = |step: &&ShellStep| match step.program() {
+        "find" => false,
+        "apt" | "apt-get" | "dnf" | "fstrim" | "journalctl" | "ntpdate" | "yum" => true,
+        _ => is_chore_step(step) || is_reload(step),
+    };
+    steps.iter().filter(is_plain_case).find_map(subject_of)
+}
+
+fn path_on_own_host(url: &str) -> Option<&str> {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let (host, path) = rest.split_once('/')?;
+    let name = host.split(':').next()?;
+    ["localhost", "127.0.0.1"].contains(&name).then_some(path)
+}
+
+/// Splits a name such as `check_disk.sh` or `cpuTemp` into words in lower case.
+fn words(name: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    for letter in name.chars() {
+        if letter.is_uppercase() && spaced.ends_with(char::is_lowercase) {
+            spaced.push(' ');
+        }
+        spaced.push(if letter.is_alphanumeric() {
+            letter
+        } else {
+            ' '
+        });
+    }
+    spaced.split_whitespace().map(str::to_lowercase).collect()
+}

@@ -1,0 +1,174 @@
+//! The parts of a job's command, and the form in which it runs under the lock.
+
+use std::time::Duration;
+
+use super::job_line::JobLine;
+use super::shell::{self, ShellToken, TokenKind, quoted, unquoted};
+use super::steps::is_among;
+
+/// Commands that only a shell has, or that it has in a version of its own.
+const BUILT_IN: &str = "! . : alias builtin case cd command declare echo eval exec exit export for \
+     function if kill let local printf pwd read set source test time trap type ulimit umask unset \
+     until wait while";
+
+/// The greatest value of `$RANDOM`.
+const RANDOM_MAX: u64 = 32_767;
+
+/// A `sleep` for a random time before the rest of a command.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::crontab) struct Delay {
+    /// The number of its tokens, with the operator after it.
+    pub token_count: usize,
+    pub longest: Duration,
+}
+
+/// Returns the random delay at the beginning of a command, if it has one.
+pub(in crate::crontab) fn random_delay(tokens: &[ShellToken]) -> Option<Delay> {
+    let [sleep, time, operator, _, ..] = tokens else {
+        return None;
+    };
+    let is_random = ["RANDOM", "shuf", "jot"]
+        .iter()
+        .any(|source| time.text.contains(source));
+    if sleep.file_name() != "sleep" || !is_random || !operator.is(&[";", "&&"]) {
+        return None;
+    }
+    Some(Delay {
+        token_count: 3,
+        longest: longest_sleep(&time.text),
+    })
+}
+
+/// Returns an upper bound for the argument of `sleep`: the sum of the products of its numbers.
+fn longest_sleep(time: &str) -> Duration {
+    let terms = time.split('+').map(greatest_value);
+    let sum = terms.fold(0, u64::saturating_add);
+    let seconds_per_unit = match time.chars().last() {
+        Some('m') => 60,
+        Some('h') => 3600,
+        _ => 1,
+    };
+    Duration::from_secs(sum.saturating_mul(seconds_per_unit))
+}
+
+/// Returns an upper bound for one term of a sum.
+fn greatest_value(term: &str) -> u64 {
+    let numbers = term.split(|c: char| !c.is_ascii_digit());
+    let numbers = numbers.filter_map(|digits| digits.parse::<u64>().ok());
+    let product = numbers
+        .filter(|number| *number > 0)
+        .fold(1, u64::saturating_mul);
+    // In `RANDOM % 60`, the modulus is the bound.
+    if term.contains("RANDOM") && !term.contains('%') {
+        product.saturating_mul(RANDOM_MAX)
+    } else {
+        product
+    }
+}
+
+/// Returns whether dblock can start a command without a shell, to judge by its text.
+pub(in crate::crontab) fn is_plain(job: &JobLine<'_>, tokens: &[ShellToken]) -> bool {
+    tokens.iter().all(|token| token.kind == TokenKind::Literal)
+        && !tokens[0].is_assignment()
+        && !is_built_in(&tokens[0].text)
+        && job.cut.is_none()
+        // Otherwise, undoing the conversion would remove a shell that has always been there.
+        && script(job, tokens).is_none()
+}
+
+/// Returns `SHELL -c '…'` for the command that `tokens` end.
+pub(in crate::crontab) fn through_shell(job: &JobLine<'_>, tokens: &[ShellToken]) -> String {
+    let text = &job.command[tokens[0].span.start..];
+    let script = match date_test(tokens) {
+        // On the other days the test fails, which must not count as a failure of the job.
+        Some(and) => {
+            let test = &job.command[tokens[0].span.start..tokens[and].span.start];
+            format!("! {test}|| {{{}; }}", &job.command[tokens[and].span.end..])
+        }
+        None => text.to_owned(),
+    };
+    format!("{} -c {}", shell_word(job), quoted(&script))
+}
+
+/// Returns a job's command in the form that starts it in the background.
+pub(in crate::crontab) fn in_background(job: &JobLine<'_>) -> String {
+    let is_list = job.tokens.iter().any(|token| token.is(&[";", "&"]));
+    match job.tokens.last() {
+        Some(last) if last.is(&["&"]) => job.command.to_owned(),
+        _ if is_list => format!("( {} ) &", job.command),
+        _ => format!("{} &", job.command),
+    }
+}
+
+pub(in crate::crontab) fn is_built_in(name: &str) -> bool {
+    is_among(BUILT_IN, name)
+}
+
+/// Returns the command that a conversion has put under the lock as these words.
+pub(in crate::crontab) fn original(job: &JobLine<'_>, tokens: &[ShellToken]) -> String {
+    let Some(script) = script(job, tokens) else {
+        return job.command[tokens[0].span.start..].to_owned();
+    };
+    restore_date_test(&script).unwrap_or(script)
+}
+
+/// Turns the `! TEST || { JOB; }` of [`through_shell`] back into `TEST && JOB`.
+fn restore_date_test(script: &str) -> Option<String> {
+    let (test, rest) = script.strip_prefix("! ")?.split_once("|| {")?;
+    let restored = format!("{test}&&{}", rest.strip_suffix("; }")?);
+    let has_date_test = date_test(&shell::tokens(&restored)?).is_some();
+    has_date_test.then_some(restored)
+}
+
+fn shell_word(job: &JobLine<'_>) -> String {
+    crate::system::shell::quote(job.shell())
+}
+
+/// Returns the script of `SHELL -c '…'`.
+fn script(job: &JobLine<'_>, tokens: &[ShellToken]) -> Option<String> {
+    let [shell, option, script] = tokens else {
+        return None;
+    };
+    if job.written(shell) != shell_word(job) || job.written(option) != "-c" {
+        return None;
+    }
+    unquoted(job.written(script))
+}
+
+/// Returns the position of the operator in `[ $(date …) = … ] && JOB`.
+pub(in crate::crontab) fn date_test(tokens: &[ShellToken]) -> Option<usize> {
+    let position = tokens.iter().position(ShellToken::is_control)?;
+    let (test, rest) = tokens.split_at(position);
+    let [operator, first_word, ..] = rest else {
+        return None;
+    };
+    let is_test = ["[", "[[", "test"].contains(&&*test.first()?.text);
+    let asks_date =
+        |word: &ShellToken| word.kind == TokenKind::Expanded && word.text.contains("date ");
+    let tests_date = is_test && test.iter().any(asks_date);
+    let is_spaced_and = operator.is(&["&&"]) && first_word.span.start > operator.span.end;
+    let is_one_job = rest
+        .iter()
+        .all(|token| !token.is_control() || token.is(&["&&", "|"]));
+    (tests_date && is_spaced_and && is_one_job).then_some(position)
+}
+
+/// Returns whether a simple command only prepares for the next one, or decides whether it runs.
+pub(super) fn is_preparation(command: &[ShellToken]) -> bool {
+    const NAMES: &str = "cd test [ [[ sleep . source export set umask ulimit mkdir true : if then ! \
+         command pgrep mountpoint";
+    let mut words = command.iter().skip_while(|word| word.is_assignment());
+    let name = words.next().map(ShellToken::file_name);
+    name.is_none_or(|name| is_among(NAMES, name))
+}
+
+/// Splits a command at its control operators.
+pub(super) fn simple_commands(tokens: &[ShellToken]) -> impl Iterator<Item = &[ShellToken]> {
+    let commands = tokens.split(ShellToken::is_control);
+    commands.filter(|command| !command.is_empty())
+}
+
+/// Returns the simple commands that do more than prepare for others.
+pub(super) fn main_commands(tokens: &[ShellToken]) -> impl Iterator<Item = &[ShellToken]> {
+    simple_commands(tokens).filter(|command| !is_preparation(command))
+}

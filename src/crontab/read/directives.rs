@@ -1,0 +1,53 @@
+//! The options of `dblock run` in the `# dblock:` comment above a job.
+
+use std::collections::HashSet;
+
+use super::arguments::run_options;
+use super::comments::SKIP;
+use super::job_line::JobLine;
+use super::shell;
+use super::table::Table;
+use crate::crontab::note::LineNote;
+
+/// Returns the key that the comment above a job names.
+pub(in crate::crontab) fn named_key(job: &JobLine<'_>) -> Option<String> {
+    let tokens = shell::tokens(job.directive?)?;
+    let (options, _) = run_options(&tokens).ok()?;
+    options
+        .into_iter()
+        .find(|option| option.name == "key")?
+        .value
+}
+
+/// The keys that the comments of a crontab name.
+pub(in crate::crontab) type NamedKeys = HashSet<String>;
+
+pub(in crate::crontab) fn named_keys(table: &Table<'_>) -> NamedKeys {
+    table.jobs.iter().filter_map(named_key).collect()
+}
+
+/// Returns the options in the comment above a job, each as it is to be written.
+pub(in crate::crontab) fn options_in_comment(
+    job: &JobLine<'_>,
+) -> Result<Vec<(&'static str, String)>, LineNote> {
+    if job.is_skipped() {
+        return Ok(Vec::new());
+    }
+    let text = job.directive.unwrap_or_default();
+    let fail = |what: &str| {
+        job.note(format!(
+            "its comment has {what}; write '# dblock: {SKIP}', or options of 'dblock run'"
+        ))
+    };
+    let tokens = shell::tokens(text).ok_or_else(|| fail("an open quotation"))?;
+    let (options, rest) = run_options(&tokens).map_err(|word| fail(&word.text))?;
+    if let Some(word) = rest.first() {
+        return Err(fail(&word.text));
+    }
+    let written = options.into_iter().map(|option| {
+        // A comment may have a `%` with or without its backslash.
+        let unescaped = text[option.span].replace("\\%", "%");
+        (option.name, job.escaped(&unescaped))
+    });
+    Ok(written.collect())
+}

@@ -1,0 +1,186 @@
+//! The line of one job: its time fields, its user, and the command that cron gives to the shell.
+
+use super::comments::{Marker, SKIP};
+use super::shell::{self, ShellToken};
+use super::variables::Variables;
+use crate::cli::CrontabFormat as Format;
+use crate::crontab::note::LineNote;
+
+/// What cron gives to a job unless the crontab sets them.
+pub(crate) const DEFAULT_SHELL: &str = "/bin/sh";
+pub(crate) const DEFAULT_PATH: &str = "/usr/bin:/bin";
+
+pub(super) const BLANKS: [char; 2] = [' ', '\t'];
+
+/// A line with a job. It consists of `head`, `command` and `tail`.
+#[derive(Debug)]
+pub(in crate::crontab) struct JobLine<'a> {
+    pub line: usize,
+    pub format: Format,
+    /// Five fields, or a name such as `@daily`, with single spaces.
+    pub fields: String,
+    pub user: Option<&'a str>,
+    /// All that comes before the command.
+    pub head: &'a str,
+    /// What the shell runs, as it is written.
+    pub command: &'a str,
+    pub tokens: Vec<ShellToken>,
+    /// Blanks, a comment, standard input and the line end.
+    pub tail: &'a str,
+    /// What a `%` cuts in two, if it does.
+    pub cut: Option<&'static str>,
+    pub variables: Variables<'a>,
+    /// What follows `# dblock:` above it, and the line of that comment.
+    pub directive: Option<&'a str>,
+    pub directive_line: Option<usize>,
+    /// The marker of the program that has written it.
+    pub marker: Option<Marker>,
+}
+
+impl JobLine<'_> {
+    pub(in crate::crontab) fn note(&self, text: impl Into<String>) -> LineNote {
+        LineNote::new(self.line, text)
+    }
+
+    pub(in crate::crontab) fn variable(&self, name: &str) -> Option<&str> {
+        self.variables.get(name).filter(|value| !value.is_empty())
+    }
+
+    pub(in crate::crontab) fn is_skipped(&self) -> bool {
+        self.directive == Some(SKIP)
+    }
+
+    /// Protects the `%` in a new part of its command from cron.
+    pub(in crate::crontab) fn escaped(&self, text: &str) -> String {
+        match self.format {
+            Format::Busybox => text.to_owned(),
+            Format::User | Format::System => text.replace('%', "\\%"),
+        }
+    }
+
+    pub(in crate::crontab) fn shell(&self) -> &str {
+        self.variable("SHELL").unwrap_or(DEFAULT_SHELL)
+    }
+
+    pub(in crate::crontab) fn path(&self) -> &str {
+        self.variable("PATH").unwrap_or(DEFAULT_PATH)
+    }
+
+    /// Returns the text after a `%`, which cron gives to the job as its input.
+    pub(in crate::crontab) fn input(&self) -> &str {
+        let input = self.tail.split_once('%').map_or("", |(_, input)| input);
+        input.trim_end_matches(['\r', '\n'])
+    }
+
+    /// Returns a token as the line has it, with its quotes.
+    pub(in crate::crontab) fn written(&self, token: &ShellToken) -> &str {
+        &self.command[token.span.clone()]
+    }
+
+    pub(in crate::crontab) fn warning_of_cut(&self) -> Option<LineNote> {
+        let what = self.cut?;
+        Some(self.note(format!(
+            "cron ends the command at a % within {what}; write \\%"
+        )))
+    }
+}
+
+impl<'a> JobLine<'a> {
+    /// Reads a line. The caller adds what the comments above it say.
+    pub(super) fn parse(
+        line: usize,
+        whole: &'a str,
+        format: Format,
+        variables: Variables<'a>,
+    ) -> Result<Self, &'static str> {
+        let content = whole.trim_end_matches(['\r', '\n']);
+        // With a dash, cronie does not log the job.
+        let mut rest = content.trim_start_matches([' ', '\t', '\u{feff}', '-']);
+        if !rest.starts_with(|c: char| c.is_ascii_digit() || "*@~".contains(c)) {
+            return Err("this is neither a job, a variable nor a comment");
+        }
+        let field_count = if rest.starts_with('@') { 1 } else { 5 };
+        let fields = Vec::from_iter((0..field_count).map(|_| next_word(&mut rest))).join(" ");
+        let user = (format == Format::System).then(|| next_word(&mut rest));
+        // With this option, cronie sends mail only after a failure.
+        if let Some(after) = rest.strip_prefix("-n")
+            && after.starts_with(BLANKS)
+        {
+            rest = after.trim_start_matches(BLANKS);
+        }
+        let (tokens, cut) = read_command(rest, format)?;
+        let end = tokens.last().ok_or("the job has no command")?.span.end;
+        if rest.starts_with('*') {
+            return Err("a job has five time fields, and this one has more");
+        }
+        let (head, after) = whole.split_at(content.len() - rest.len());
+        let (command, tail) = after.split_at(end);
+        Ok(Self {
+            line,
+            format,
+            fields,
+            user,
+            head,
+            command,
+            tokens,
+            tail,
+            cut,
+            variables,
+            directive: None,
+            directive_line: None,
+            marker: None,
+        })
+    }
+}
+
+/// Takes the next word, and the blanks around it, off a text.
+fn next_word<'a>(rest: &mut &'a str) -> &'a str {
+    let text = rest.trim_start_matches(BLANKS);
+    let (word, after) = text.split_at(text.find(BLANKS).unwrap_or(text.len()));
+    *rest = after.trim_start_matches(BLANKS);
+    word
+}
+
+/// Returns the tokens that cron gives to the shell, and what a `%` cuts in two.
+fn read_command(
+    text: &str,
+    format: Format,
+) -> Result<(Vec<ShellToken>, Option<&'static str>), &'static str> {
+    let unclosed = "a quotation or a substitution is not closed";
+    if format == Format::Busybox {
+        // BusyBox knows no `%`, and ends the line at any `#`.
+        let command = text.split('#').next().unwrap_or_default();
+        return Ok((shell::tokens(command).ok_or(unclosed)?, None));
+    }
+    let (command, input) = text.split_at(first_percent(text).unwrap_or(text.len()));
+    let Some(tokens) = shell::tokens(command) else {
+        // Such a line works only under BusyBox. Taken whole, it goes on working there.
+        return Ok((shell::tokens(text).ok_or(unclosed)?, Some("a quotation")));
+    };
+    let cut = cuts_a_word(command, &tokens, input).then_some("a word");
+    Ok((tokens, cut))
+}
+
+/// Returns the position of the first `%` that no backslash protects.
+fn first_percent(text: &str) -> Option<usize> {
+    let mut is_escaped = false;
+    for (at, letter) in text.char_indices() {
+        if letter == '%' && !is_escaped {
+            return Some(at);
+        }
+        is_escaped = letter == '\\' && !is_escaped;
+    }
+    None
+}
+
+/// Returns whether the `%` at the beginning of `input` stands within a word, as in `date +%F`.
+fn cuts_a_word(command: &str, tokens: &[ShellToken], input: &str) -> bool {
+    let touches_word = tokens
+        .last()
+        .is_some_and(|last| last.is_word() && last.span.end == command.len());
+    // A closing quote ends a word, unless it is one that a conversion has put after `date +`.
+    let is_closed = command.ends_with(['\'', '"']) && !command.ends_with("+'");
+    let after_percent = input.chars().nth(1);
+    let goes_on = after_percent.is_some_and(|next| !BLANKS.contains(&next));
+    touches_word && !is_closed && goes_on
+}

@@ -1,0 +1,174 @@
+//! How cron starts the `dblock run` of a line: as whom, and with which variables and options.
+
+use clap::FromArgMatches as _;
+
+use super::command::simple_commands;
+use super::job_line::JobLine;
+use super::locked::Locked;
+use super::shell::ShellToken;
+use super::steps::is_among;
+use super::variables::Variables;
+use crate::cli::{self, CrontabFormat as Format, RunOptions, StoreArgs};
+use crate::lock::Ttl;
+
+/// The beginnings of the variables from which dblock takes settings.
+const SETTINGS: [&str; 7] = [
+    "DBLOCK_", "HOME", "MARIADB_", "MYSQL_", "PATH", "PG", "XDG_",
+];
+
+/// The only variables of a crontab that BusyBox's crond passes on to a job.
+const OF_BUSYBOX: [&str; 2] = ["PATH", "SHELL"];
+
+/// The passwords of a database's own clients, which dblock may take for its own.
+const PASSWORDS: [&str; 2] = ["PGPASSWORD", "MYSQL_PWD"];
+
+#[derive(Clone, Debug)]
+pub(crate) struct Launch<'a> {
+    /// `None` is the user whose crontab it is.
+    pub user: Option<&'a str>,
+    /// The word that names dblock.
+    pub program: String,
+    pub store: StoreArgs,
+    /// `None` is the default, which every store supports.
+    pub ttl: Option<Ttl>,
+    variables: Variables<'a>,
+    format: Format,
+}
+
+impl<'a> Launch<'a> {
+    /// Returns `None` if that is known only when cron runs the line.
+    pub(in crate::crontab) fn of(job: &JobLine<'a>, locked: &Locked<'_>) -> Option<Self> {
+        let may_change_settings = !simple_commands(locked.before).all(keeps_settings);
+        if may_change_settings || locked.program.has_substitution() {
+            return None;
+        }
+        // After a `cd`, a relative path does not begin in the user's home.
+        let has_moved = locked.before.iter().any(|word| word.text == "cd");
+        let is_unknown_path = |path: &str| has_moved && !path.starts_with('/');
+        if locked.program.text.contains('/') && is_unknown_path(&locked.program.text) {
+            return None;
+        }
+        let mut words = Vec::new();
+        for option in locked.options.iter().filter(|option| option.is_connection) {
+            let value = option.value.as_deref();
+            let path = match option.name {
+                "url" => value.and_then(|url| url.strip_prefix("sqlite:")),
+                _ => value,
+            };
+            if value.is_some_and(needs_shell) || path.is_some_and(is_unknown_path) {
+                return None;
+            }
+            words.push(format!("--{}", option.name));
+            words.extend(option.value.clone());
+        }
+        let ttl = locked.value("ttl").filter(|ttl| !needs_shell(ttl));
+        words.extend(ttl.map(|ttl| format!("--ttl={ttl}")));
+        Self::with_options(job, &locked.program.text, words)
+    }
+
+    /// Returns the launch that a job would have with these options for the store.
+    pub(in crate::crontab) fn planned(
+        job: &JobLine<'a>,
+        store_options: &[ShellToken],
+    ) -> Option<Self> {
+        let words = store_options.iter().map(|word| word.text.clone());
+        Self::with_options(job, "dblock", words.collect())
+    }
+
+    fn with_options(job: &JobLine<'a>, program: &str, options: Vec<String>) -> Option<Self> {
+        let mut store = StoreArgs::default();
+        let mut ttl = None;
+        // Most lines have none, and clap takes longer than all the rest.
+        if !options.is_empty() {
+            let start = ["dblock", "run", "--key=any"].map(str::to_owned);
+            let words = start.into_iter().chain(options).chain(["job".to_owned()]);
+            let matches = cli::command_for("run").try_get_matches_from(words).ok()?;
+            let args = RunOptions::from_arg_matches(matches.subcommand_matches("run")?).ok()?;
+            store = args.store;
+            ttl = Some(args.lock.ttl);
+        }
+        Some(Self {
+            user: job.user,
+            program: program.to_owned(),
+            store,
+            ttl,
+            variables: job.variables.clone(),
+            format: job.format,
+        })
+    }
+
+    /// Returns the crontab's variables that reach dblock.
+    pub(crate) fn variables(&self) -> Vec<(&'a str, &'a str)> {
+        self.passed_on(&[""])
+    }
+
+    /// Returns those of them from which dblock takes settings.
+    pub(crate) fn settings(&self) -> Vec<(&'a str, &'a str)> {
+        self.passed_on(&SETTINGS)
+    }
+
+    fn passed_on(&self, prefixes: &[&'static str]) -> Vec<(&'a str, &'a str)> {
+        let variables = prefixes.iter();
+        variables
+            .flat_map(|prefix| self.variables.starting_with(prefix))
+            .filter(|(name, _)| self.format != Format::Busybox || OF_BUSYBOX.contains(name))
+            .collect()
+    }
+
+    /// Returns a text that is equal for lines which reach the same store in the same way. A
+    /// `password-command` may read any variable, so with one they all count.
+    pub(crate) fn identity(&self, has_password_command: bool) -> String {
+        let others = has_password_command.then(|| self.variables.digest());
+        format!(
+            "{:?}",
+            (
+                self.user,
+                &self.program,
+                &self.store,
+                self.settings(),
+                others
+            )
+        )
+    }
+
+    /// Returns the passwords for a database's own clients that reach dblock.
+    /// If dblock has a password of its own there, it takes none of them.
+    pub(in crate::crontab) fn passwords(&self) -> Vec<&'a str> {
+        if !self.passed_on(&["DBLOCK_PASSWORD"]).is_empty() {
+            return Vec::new();
+        }
+        let names = self.passed_on(&PASSWORDS).into_iter().map(|(name, _)| name);
+        names.filter(|name| PASSWORDS.contains(name)).collect()
+    }
+
+    /// Returns a setting of dblock that the crontab has, and that its cron does not pass on.
+    pub(in crate::crontab) fn lost_setting(&self) -> Option<&'a str> {
+        if self.format != Format::Busybox {
+            return None;
+        }
+        let is_replaced = |name: &str| match name {
+            "DBLOCK_URL" => self.store.url.is_some() || self.store.local,
+            "DBLOCK_CONFIG" => self.store.config.is_some(),
+            _ => false,
+        };
+        let settings = self.variables.starting_with("DBLOCK_").into_iter();
+        let mut names = settings
+            .filter(|(_, value)| !value.is_empty())
+            .map(|(name, _)| name);
+        names.find(|name| !is_replaced(name))
+    }
+}
+
+/// Returns whether only the shell can tell what a value is.
+fn needs_shell(value: &str) -> bool {
+    value.contains(['$', '`'])
+}
+
+/// Returns whether a command before dblock leaves its user and its variables as they are.
+fn keeps_settings(command: &[ShellToken]) -> bool {
+    const PROGRAMS: &str = "cd chronic flock ionice nice nohup sleep timeout";
+    let changes = |word: &ShellToken| {
+        word.is_assignment() || is_among("doas env runuser su sudo", word.file_name())
+    };
+    is_among(PROGRAMS, command[0].file_name()) && !command.iter().any(changes)
+}

@@ -1,0 +1,157 @@
+//! A line that starts `dblock run`.
+
+use super::arguments::{RunOption, position_of_dblock, run_options};
+use super::command::{is_preparation, random_delay, simple_commands};
+use super::directives::NamedKeys;
+use super::job_line::JobLine;
+use super::naming::looks_generated;
+use super::shell::ShellToken;
+use crate::crontab::note::LineNote;
+
+/// Returns whether a command starts dblock, if only within a script.
+pub(in crate::crontab) fn mentions_dblock(job: &JobLine<'_>) -> bool {
+    position_of_dblock(&job.tokens).is_some() || job.command.contains("dblock run ")
+}
+
+/// The parts of a command that starts `dblock run`.
+#[derive(Debug)]
+pub(in crate::crontab) struct Locked<'a> {
+    /// Commands and launchers before dblock.
+    pub before: &'a [ShellToken],
+    /// The word that names dblock.
+    pub program: &'a ShellToken,
+    pub options: Vec<RunOption>,
+    /// The words that dblock runs.
+    pub command: &'a [ShellToken],
+    /// Redirections and further commands.
+    pub after: &'a [ShellToken],
+}
+
+impl<'a> Locked<'a> {
+    pub(in crate::crontab) fn of(job: &'a JobLine<'_>) -> Option<Self> {
+        let (before, rest) = job.tokens.split_at(position_of_dblock(&job.tokens)?);
+        let [program, run, rest @ ..] = rest else {
+            return None;
+        };
+        if run.text != "run" {
+            return None;
+        }
+        let (options, mut rest) = run_options(rest).ok()?;
+        if rest.first().is_some_and(|token| token.text == "--") {
+            rest = &rest[1..];
+        }
+        let word_count = rest.iter().take_while(|token| token.is_word()).count();
+        let (command, after) = rest.split_at(word_count);
+        if command.is_empty() {
+            return None;
+        }
+        Some(Self {
+            before,
+            program,
+            options,
+            command,
+            after,
+        })
+    }
+
+    pub(in crate::crontab) fn option(&self, name: &str) -> Option<&RunOption> {
+        self.options.iter().find(|option| option.name == name)
+    }
+
+    pub(in crate::crontab) fn value(&self, name: &str) -> Option<&str> {
+        self.option(name)?.value.as_deref()
+    }
+
+    /// Returns the words of its job, for comparison.
+    pub(in crate::crontab) fn identity(&self) -> Vec<&'a str> {
+        self.command.iter().map(|word| &*word.text).collect()
+    }
+
+    /// Returns whether each start of the line reaches dblock.
+    pub(super) fn is_unconditional(&self) -> bool {
+        let is_test = |command: &[ShellToken]| {
+            ["test", "[", "[[", "if", "!"].contains(&command[0].file_name())
+        };
+        !simple_commands(self.before).any(is_test)
+    }
+
+    /// Returns whether a conversion has written the line.
+    pub(in crate::crontab) fn is_converted(
+        &self,
+        job: &JobLine<'_>,
+        named_keys: &NamedKeys,
+    ) -> bool {
+        let is_ours = |key| looks_generated(key) || named_keys.contains(key);
+        let has_our_key = job.directive.is_some() || self.value("key").is_some_and(is_ours);
+        // A conversion leaves nothing outside the lock, except for a random delay.
+        let delay_tokens = random_delay(&job.tokens).map_or(0, |delay| delay.token_count);
+        let begins_with_dblock = self.before.is_empty() || self.before.len() == delay_tokens;
+        let locks_everything = begins_with_dblock && self.after.is_empty();
+        has_our_key && self.option("every").is_some() && locks_everything
+    }
+
+    /// Returns whether a `# dblock: skip` makes the filter take the job out of the lock.
+    pub(in crate::crontab) fn yields_to_skip(&self, job: &JobLine<'_>) -> bool {
+        job.is_skipped() && self.is_converted(job, &NamedKeys::new())
+    }
+
+    /// Returns the same for `--install`. There a person has decided about each line, so a lock that
+    /// dblock may not have written stays.
+    pub(in crate::crontab) fn yields_to_skip_in_install(&self, job: &JobLine<'_>) -> bool {
+        let has_generated_key = self.value("key").is_some_and(looks_generated);
+        self.yields_to_skip(job) && has_generated_key && job.marker.is_none()
+    }
+
+    /// Returns a warning if a part of the command has an effect on hosts that do not run the job.
+    pub(in crate::crontab) fn warning_of_gap(&self, job: &JobLine<'_>) -> Option<LineNote> {
+        let operator = self
+            .unprotected_before()
+            .or_else(|| self.unprotected_after())?;
+        let operator = job.written(operator);
+        Some(job.note(format!(
+            "the {operator} is outside the lock, so it acts on every host; put the whole command \
+             into sh -c '…' after --"
+        )))
+    }
+
+    /// Returns the first operator before dblock that is a pipe, or follows more than a preparation.
+    fn unprotected_before(&self) -> Option<&'a ShellToken> {
+        let mut start = 0;
+        for (at, token) in self.before.iter().enumerate() {
+            if token.is_control() {
+                if token.is(&["|", "|&"]) || !is_preparation(&self.before[start..at]) {
+                    return Some(token);
+                }
+                start = at + 1;
+            }
+        }
+        None
+    }
+
+    /// Returns the first operator after the job that is not harmless.
+    fn unprotected_after(&self) -> Option<&'a ShellToken> {
+        for (at, token) in self.after.iter().enumerate() {
+            if !token.is_word() && !is_harmless(token, self.after.get(at + 1)) {
+                return Some(token);
+            }
+        }
+        None
+    }
+}
+
+/// Returns whether an operator may act on every host, to judge by the token after it.
+fn is_harmless(operator: &ShellToken, next: Option<&ShellToken>) -> bool {
+    let target = next.map_or("", |token| &*token.text);
+    let program = next.map_or("", ShellToken::file_name);
+    match &*operator.text {
+        ">" | ">|" | "&>" | ">&" => {
+            target.starts_with("/dev/")
+                || target.starts_with("/proc/")
+                || target == "-"
+                || target.parse::<u8>().is_ok()
+        }
+        "|" | "|&" => ["logger", "systemd-cat", "ts"].contains(&program),
+        "&&" | "||" | ";" | "&" => ["", "true", ":", "fi", "}"].contains(&program),
+        _ => true,
+    }
+}

@@ -1,0 +1,28 @@
+//! Reads a crontab, as Debian's cron, cronie and BusyBox do.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `table.rs`, `job_line.rs` | the lines of a crontab; the line of one job |
+//! | `variables.rs`, `comments.rs` | the variables in force at a line; the comments that mean something |
+//! | `shell.rs`, `steps.rs` | the words and operators of a command; the programs that it starts |
+//! | `command.rs`, `passwords.rs` | the part that runs under the lock; a password that it pipes in |
+//! | `naming.rs`, `times.rs` | the key that follows from a command; the `--every` and `--grace` that follow from time fields |
+//! | `locked.rs`, `launch.rs` | a line that starts `dblock run`; its user and settings |
+//! | `arguments.rs`, `directives.rs` | the options in such a line, and those in its comment |
+//! | `scheduled.rs` | all lines of a job that has `--every` |
+
+pub(super) mod arguments;
+pub(super) mod command;
+pub(super) mod comments;
+pub(super) mod directives;
+pub(super) mod job_line;
+pub(super) mod launch;
+pub(super) mod locked;
+pub(super) mod naming;
+pub(super) mod passwords;
+pub(super) mod scheduled;
+pub(super) mod shell;
+pub(super) mod steps;
+pub(super) mod table;
+pub(super) mod times;
+mod variables;

@@ -1,0 +1,130 @@
+//! The jobs of a crontab that run with `--every`, each with all of its lines.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use super::command::random_delay;
+use super::directives::{NamedKeys, named_key, named_keys};
+use super::job_line::JobLine;
+use super::launch::Launch;
+use super::locked::Locked;
+use super::table::Table;
+use super::times::{self, Times};
+use crate::cli;
+use crate::crontab::note::LineNote;
+use crate::durations;
+use crate::lock::Key;
+use crate::schedule::Every;
+
+pub(in crate::crontab) fn times_of(job: &JobLine<'_>) -> Result<Option<Times>, LineNote> {
+    Times::of(job).map_err(|why| job.note(format!("in '{}': {why}", job.fields)))
+}
+
+/// A line with `--every`, and its own times.
+pub(in crate::crontab) struct ScheduledLine<'a> {
+    pub job: &'a JobLine<'a>,
+    pub locked: Locked<'a>,
+    pub times: Times,
+}
+
+/// Returns the lines of each job that has `--every`.
+pub(in crate::crontab) fn scheduled<'a>(
+    table: &'a Table<'a>,
+) -> Result<Vec<Vec<ScheduledLine<'a>>>, LineNote> {
+    let mut jobs: Vec<Vec<ScheduledLine<'a>>> = Vec::new();
+    let mut index_by_identity = HashMap::new();
+    for job in &table.jobs {
+        let locked = Locked::of(job).filter(|locked| locked.option("every").is_some());
+        let Some(locked) = locked else { continue };
+        let Some(mut times) = times_of(job)? else {
+            continue;
+        };
+        if let Some(delay) = random_delay(&job.tokens) {
+            times = times.delayed(delay.longest.min(durations::FOREVER));
+        }
+        let key = named_key(job).or(locked.value("key").map(str::to_owned));
+        let identity = (key, locked.identity());
+        let index = *index_by_identity.entry(identity).or_insert(jobs.len());
+        if index == jobs.len() {
+            jobs.push(Vec::new());
+        }
+        jobs[index].push(ScheduledLine { job, locked, times });
+    }
+    Ok(jobs)
+}
+
+impl ScheduledLine<'_> {
+    /// Returns the `--every` that the lines of its job call for, if it has another.
+    pub(in crate::crontab) fn corrected_every(&self, lines: &[Self]) -> Option<String> {
+        let given = self.locked.value("every")?;
+        let is_set_by_comment = self
+            .job
+            .directive
+            .is_some_and(|text| text.contains("--every"));
+        // A variable has a value only when cron runs the line.
+        let is_known = !given.contains('$') && self.locked.is_unconditional();
+        if is_set_by_comment || !is_known {
+            return None;
+        }
+        let right = times::every(self.job, lines.iter().map(|line| &line.times));
+        if given == right || times::fits(&right, given, self.locked.value("grace")) {
+            return None;
+        }
+        Some(right)
+    }
+}
+
+/// A job that the store is to expect.
+pub(crate) struct ExpectedJob<'a> {
+    pub key: Key,
+    pub every: Every,
+    pub grace: Option<Duration>,
+    /// Its lines. There is at least one.
+    pub lines: Vec<usize>,
+    /// Whether a conversion has written it, so that a comment can give it another key.
+    pub is_converted: bool,
+    /// Whether a comment names its key.
+    pub is_named: bool,
+    pub launch: Option<Launch<'a>>,
+}
+
+/// Returns the scheduled jobs of a crontab.
+pub(crate) fn expected<'a>(table: &'a Table<'a>) -> Result<Vec<ExpectedJob<'a>>, LineNote> {
+    let named = named_keys(table);
+    let jobs = scheduled(table)?;
+    Ok(jobs
+        .iter()
+        .filter_map(|lines| expected_job(lines, &named))
+        .collect())
+}
+
+/// Returns `None` if the job's key or schedule is invalid, or known only when cron runs the line.
+fn expected_job<'a>(lines: &[ScheduledLine<'a>], named: &NamedKeys) -> Option<ExpectedJob<'a>> {
+    let ScheduledLine { job, locked, .. } = lines.first()?;
+    let key = locked.value("key")?;
+    if key.contains(['$', '`']) {
+        return None;
+    }
+    let every = with_cron_zone(locked.value("every")?, job);
+    Some(ExpectedJob {
+        key: Key::new(key).ok()?,
+        every: cli::every(&every).ok()?,
+        grace: locked
+            .value("grace")
+            .and_then(|grace| durations::duration(grace).ok()),
+        lines: lines.iter().map(|line| line.job.line).collect(),
+        is_converted: locked.is_converted(job, named),
+        is_named: lines.iter().any(|line| named_key(line.job).is_some()),
+        launch: Launch::of(job, locked),
+    })
+}
+
+/// Puts the crontab's `CRON_TZ` before the value of `--every`, if that has time fields and no zone.
+fn with_cron_zone(every: &str, job: &JobLine<'_>) -> String {
+    let has_fields = every.contains(['*', '@']);
+    let has_zone = every.contains('=');
+    match job.variable("CRON_TZ") {
+        Some(zone) if has_fields && !has_zone => format!("CRON_TZ={zone} {every}"),
+        _ => every.to_owned(),
+    }
+}

@@ -1,0 +1,146 @@
+//! Splits a command into words and operators, as a POSIX shell does. It expands nothing.
+
+use std::ops::Range;
+
+use crate::system::shell::skip_substitution;
+
+/// Redirections and control operators, each before those that it begins with.
+const OPERATORS: [&str; 20] = [
+    "&>>", "<<<", "&&", "||", "|&", "&>", ">>", ">&", ">|", "<<", "<&", "<>", ";;", ";", "|", "&",
+    ">", "<", "(", ")",
+];
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::crontab) struct ShellToken {
+    pub span: Range<usize>,
+    /// A word without its quotes, or an operator without the number of its descriptor.
+    pub text: String,
+    pub kind: TokenKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::crontab) enum TokenKind {
+    /// A word that the shell passes on as it is.
+    Literal,
+    /// A word with a variable, a substitution, a pattern or a backslash.
+    Expanded,
+    Redirection,
+    Control,
+}
+
+impl ShellToken {
+    pub(super) fn is_word(&self) -> bool {
+        matches!(self.kind, TokenKind::Literal | TokenKind::Expanded)
+    }
+
+    pub(super) fn is_control(&self) -> bool {
+        self.kind == TokenKind::Control
+    }
+
+    /// Returns whether it is one of these control operators.
+    pub(super) fn is(&self, operators: &[&str]) -> bool {
+        self.is_control() && operators.contains(&&*self.text)
+    }
+
+    /// Returns the text after the last slash.
+    pub(in crate::crontab) fn file_name(&self) -> &str {
+        self.text.rsplit('/').next().unwrap_or_default()
+    }
+
+    /// Returns whether it may have a variable, a command or a list in braces, which the shell replaces.
+    pub(super) fn has_substitution(&self) -> bool {
+        self.kind == TokenKind::Expanded && self.text.contains(['$', '`', '{'])
+    }
+
+    pub(super) fn is_assignment(&self) -> bool {
+        let is_name = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+        self.text
+            .split_once('=')
+            .is_some_and(|(name, _)| is_name(name))
+    }
+}
+
+/// Returns the tokens before any comment, or `None` if a quotation or a substitution is not closed.
+pub(in crate::crontab) fn tokens(command: &str) -> Option<Vec<ShellToken>> {
+    let mut tokens = Vec::new();
+    let mut at = 0;
+    loop {
+        let rest = command[at..].trim_start_matches([' ', '\t']);
+        at = command.len() - rest.len();
+        if rest.is_empty() || rest.starts_with('#') {
+            return Some(tokens);
+        }
+        let (length, text, kind) = operator(rest).or_else(|| word(rest))?;
+        let span = at..at + length;
+        at = span.end;
+        tokens.push(ShellToken { span, text, kind });
+    }
+}
+
+/// Reads the operator at the beginning of a text. Returns its length, its text and its kind.
+fn operator(text: &str) -> Option<(usize, String, TokenKind)> {
+    // A redirection may begin with the number of a descriptor.
+    let after_digits = text.trim_start_matches(|c: char| c.is_ascii_digit());
+    let rest = if after_digits.starts_with(['<', '>']) {
+        after_digits
+    } else {
+        text
+    };
+    let operator = OPERATORS
+        .into_iter()
+        .find(|operator| rest.starts_with(operator))?;
+    let kind = if operator.contains(['<', '>']) {
+        TokenKind::Redirection
+    } else {
+        TokenKind::Control
+    };
+    let length = text.len() - rest.len() + operator.len();
+    Some((length, operator.to_owned(), kind))
+}
+
+/// Reads the word at the beginning of a text. Returns its length, its value and its kind.
+fn word(text: &str) -> Option<(usize, String, TokenKind)> {
+    let mut letters = text.char_indices().peekable();
+    let mut value = String::new();
+    let mut kind = TokenKind::Literal;
+    let mut quote = None;
+    while let Some((at, letter)) = letters.next() {
+        match (quote, letter) {
+            (None, ' ' | '\t' | ';' | '&' | '|' | '<' | '>' | '(' | ')') => {
+                return Some((at, value, kind));
+            }
+            (None, '\'' | '"') => quote = Some(letter),
+            (Some(open), _) if open == letter => quote = None,
+            (None | Some('"'), '\\') => {
+                kind = TokenKind::Expanded;
+                value.extend(letters.next().map(|(_, escaped)| escaped));
+            }
+            (None | Some('"'), '$' | '`') => {
+                kind = TokenKind::Expanded;
+                skip_substitution(letter, &mut letters, 0)?;
+                let end = letters.peek().map_or(text.len(), |(end, _)| *end);
+                value += &text[at..end];
+            }
+            (None, '*' | '?' | '[' | '~' | '{') | (_, '\\') => {
+                kind = TokenKind::Expanded;
+                value.push(letter);
+            }
+            _ => value.push(letter),
+        }
+    }
+    quote.is_none().then_some((text.len(), value, kind))
+}
+
+/// Quotes a text as one word. It adds no backslash, because crons differ in what they make of one.
+pub(in crate::crontab) fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "'\"'\"'"))
+}
+
+/// Returns the text that [`quoted`] turns into `word`, if there is one.
+pub(super) fn unquoted(word: &str) -> Option<String> {
+    let text = word
+        .strip_prefix('\'')?
+        .strip_suffix('\'')?
+        .replace("'\"'\"'", "'");
+    (quoted(&text) == word).then_some(text)
+}

@@ -1,0 +1,292 @@
+//! The programs that a command starts, as far as its text shows them.
+
+use super::shell::{self, ShellToken, TokenKind};
+
+/// How deeply scripts within scripts are followed.
+const DEPTH_MAX: usize = 4;
+
+/// A program that starts the command which follows its own arguments.
+struct Launcher {
+    names: &'static str,
+    options_with_values: &'static str,
+    /// The number of its other arguments.
+    operands: usize,
+}
+
+impl Launcher {
+    fn takes_value(&self, option: &str) -> bool {
+        let is_known = |option: &str| is_among(self.options_with_values, option);
+        let has_several_letters = !option.starts_with("--") && option.len() > 2;
+        match option.chars().last() {
+            // Of several letters after one dash, the last may have a value, unless the first has.
+            Some(last) if has_several_letters => {
+                let first_has_value = option.get(..2).is_some_and(is_known);
+                !first_has_value && is_known(&format!("-{last}"))
+            }
+            _ => is_known(option),
+        }
+    }
+
+    /// Returns the command that follows the launcher's own options and operands.
+    fn command<'a>(&self, mut arguments: &'a [ShellToken]) -> &'a [ShellToken] {
+        while let Some(option) = arguments.first()
+            && option.text.starts_with('-')
+        {
+            let length = if self.takes_value(&option.text) { 2 } else { 1 };
+            arguments = arguments.get(length..).unwrap_or_default();
+        }
+        arguments.get(self.operands..).unwrap_or_default()
+    }
+}
+
+const LAUNCHERS: [Launcher; 9] = [
+    Launcher {
+        names: "chronic cronic exec nohup run-one setsid stdbuf",
+        options_with_values: "-i -o -e",
+        operands: 0,
+    },
+    Launcher {
+        names: "chrt taskset",
+        options_with_values: "",
+        operands: 1,
+    },
+    Launcher {
+        names: "time",
+        options_with_values: "-f -o",
+        operands: 0,
+    },
+    Launcher {
+        names: "doas runuser sudo",
+        options_with_values: "-u -g --user --group",
+        operands: 0,
+    },
+    Launcher {
+        names: "ionice nice",
+        options_with_values: "-c -n",
+        operands: 0,
+    },
+    Launcher {
+        names: "env",
+        options_with_values: "-u -C --unset --chdir",
+        operands: 0,
+    },
+    Launcher {
+        names: "systemd-cat",
+        options_with_values: "-t -p",
+        operands: 0,
+    },
+    Launcher {
+        names: "flock",
+        options_with_values: "-w -E --timeout --wait",
+        operands: 1,
+    },
+    Launcher {
+        names: "timeout",
+        options_with_values: "-s -k --signal --kill-after",
+        operands: 1,
+    },
+];
+
+/// Programs that take a script after `-c`, and those of them that first take a file or a user.
+const SHELLS: &str = "ash bash dash flock ksh runuser sh su zsh";
+const WITH_OPERAND: &str = "flock runuser su";
+
+/// Where a system installs programs. Elsewhere, a name such as `export` may be anybody's script.
+const SYSTEM_PATHS: [&str; 7] = [
+    "/bin/",
+    "/etc/",
+    "/lib/",
+    "/sbin/",
+    "/snap/",
+    "/usr/",
+    "/opt/puppetlabs/",
+];
+
+/// Programs whose first argument is the real job.
+const INTERPRETERS: &str = "ash bash dash ksh node perl php python ruby sh zsh";
+
+/// Words of the shell that stand before a command: those that make it a condition, and the rest.
+const CONDITIONAL: &str = "case elif if until while";
+const RESERVED: &str = "! { } do done else esac fi then";
+
+/// Returns whether a list of words, with spaces between them, has this one.
+pub(in crate::crontab) fn is_among(list: &str, word: &str) -> bool {
+    list.split_whitespace().any(|known| known == word)
+}
+
+/// One program with its arguments.
+#[derive(Clone, Debug)]
+pub(in crate::crontab) struct ShellStep {
+    /// The program and its arguments, without launchers, variables and redirections. Not empty.
+    pub words: Vec<ShellToken>,
+    /// Whether it follows `if`, `while` or the like.
+    pub is_condition: bool,
+    /// The control operator after it, or an empty text at the end of the command.
+    pub operator_after: String,
+}
+
+impl ShellStep {
+    /// Returns the name of the program, without its directory.
+    pub(in crate::crontab) fn program(&self) -> &str {
+        self.words[0].file_name()
+    }
+
+    pub(in crate::crontab) fn is_one_of(&self, programs: &str) -> bool {
+        is_among(programs, self.program())
+    }
+
+    /// Returns whether the program is found in `PATH`, or lies where a system installs programs.
+    pub(in crate::crontab) fn is_of_system(&self) -> bool {
+        let path = &self.words[0].text;
+        !path.contains('/') || SYSTEM_PATHS.iter().any(|start| path.starts_with(start))
+    }
+
+    pub(in crate::crontab) fn arguments(&self) -> impl Iterator<Item = &str> {
+        self.words[1..].iter().map(|word| &*word.text)
+    }
+
+    /// Returns the arguments that are no options.
+    pub(in crate::crontab) fn operands(&self) -> impl Iterator<Item = &str> {
+        self.arguments().filter(|word| !word.starts_with('-'))
+    }
+
+    /// Returns the path of the script that an interpreter is given, or else that of the program.
+    pub(in crate::crontab) fn script(&self) -> &str {
+        let is_version = |letter: char| letter.is_ascii_digit() || letter == '.';
+        let name = self.program().trim_end_matches(is_version);
+        match self.operands().next() {
+            Some(script) if is_among(INTERPRETERS, name) => script,
+            _ => &self.words[0].text,
+        }
+    }
+
+    /// Returns whether its status decides which command runs next.
+    pub(in crate::crontab) fn decides(&self) -> bool {
+        self.is_condition || ["&&", "||"].contains(&&*self.operator_after)
+    }
+}
+
+/// Returns the steps of a command in their order, including those of `sh -c '…'`.
+pub(in crate::crontab) fn steps(tokens: &[ShellToken]) -> Vec<ShellStep> {
+    let mut steps = Vec::new();
+    collect(tokens, 0, &mut steps);
+    steps
+}
+
+fn collect(tokens: &[ShellToken], depth: usize, steps: &mut Vec<ShellStep>) {
+    for piece in tokens.split_inclusive(ShellToken::is_control) {
+        let words = without_redirections(piece);
+        let is_reserved = |word: &&ShellToken| {
+            is_among(CONDITIONAL, &word.text) || is_among(RESERVED, &word.text)
+        };
+        let (reserved, words) = words.split_at(words.iter().take_while(is_reserved).count());
+        let words = without_launchers(words);
+        match script_of(words) {
+            Some(script) if depth < DEPTH_MAX => collect(&script, depth + 1, steps),
+            _ if words.is_empty() => {}
+            _ => steps.push(ShellStep {
+                words: words.to_vec(),
+                is_condition: reserved
+                    .iter()
+                    .any(|word| is_among(CONDITIONAL, &word.text)),
+                operator_after: String::new(),
+            }),
+        }
+        // What follows a bracket follows the last step within it.
+        if let Some(operator) = piece.last()
+            && operator.is_control()
+            && !operator.is(&["(", ")"])
+            && let Some(step) = steps.last_mut()
+        {
+            step.operator_after.clone_from(&operator.text);
+        }
+    }
+}
+
+fn without_redirections(command: &[ShellToken]) -> Vec<ShellToken> {
+    let mut words = Vec::new();
+    let mut tokens = command.iter();
+    while let Some(token) = tokens.next() {
+        match token.kind {
+            TokenKind::Literal | TokenKind::Expanded => words.push(token.clone()),
+            TokenKind::Redirection => drop(tokens.next()),
+            TokenKind::Control => {}
+        }
+    }
+    words
+}
+
+fn without_launchers(mut words: &[ShellToken]) -> &[ShellToken] {
+    while let Some((first, rest)) = words.split_first() {
+        let launcher = LAUNCHERS
+            .iter()
+            .find(|launcher| is_among(launcher.names, first.file_name()));
+        words = match launcher {
+            // In `flock FILE -c SCRIPT`, the launcher acts as a shell.
+            Some(_) if script_of(words).is_some() => break,
+            Some(launcher) => launcher.command(rest),
+            None if first.is_assignment() => rest,
+            None => break,
+        };
+    }
+    words
+}
+
+/// Returns the tokens of the script in `sh -c SCRIPT`.
+fn script_of(words: &[ShellToken]) -> Option<Vec<ShellToken>> {
+    let [program, between @ .., option, script] = words else {
+        return None;
+    };
+    let is_short_option = option.text.starts_with('-') && !option.text.starts_with("--");
+    let announces_script = is_short_option && option.text.ends_with('c');
+    if !is_among(SHELLS, program.file_name()) || !announces_script {
+        return None;
+    }
+    // A further word begins another command, to which the `-c` belongs. Numbers are options' values.
+    let is_operand = |word: &&ShellToken| {
+        !word
+            .text
+            .starts_with(|c: char| c == '-' || c.is_ascii_digit())
+    };
+    let own_operands = usize::from(is_among(WITH_OPERAND, program.file_name()));
+    let mut operands = between.iter().filter(is_operand);
+    if operands.nth(own_operands).is_some() {
+        return None;
+    }
+    let mut tokens = shell::tokens(&script.text)?;
+    if script.has_substitution() {
+        // The outer shell has replaced these, even between the inner one's quotes.
+        let is_replaced =
+            |token: &&mut ShellToken| token.is_word() && token.text.contains(['$', '`']);
+        for token in tokens.iter_mut().filter(is_replaced) {
+            token.kind = TokenKind::Expanded;
+        }
+    }
+    Some(tokens)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn steps_are_found_behind_launchers_and_within_shells() {
+        for (command, expected) in [
+            ("cd /srv && A=1 nice -n 5 ./job >log 2>&1", "cd&& job"),
+            ("sudo -u www flock -w 5 /run/l timeout 1h job x", "job"),
+            ("bash -l -c 'a | b' || c", "a| b|| c"),
+            ("flock -n /run/l -c 'a; b'", "a; b"),
+            ("test -x a || (cd / && b) && { c; }", "test|| cd&& b&& c;"),
+            ("if a; then b; fi", "a; b;"),
+            ("flock -xw 5 /run/l job -- sh -c 'a'", "job"),
+            ("stdbuf -oL timeout --signal KILL 5 job", "job"),
+            (">log", ""),
+        ] {
+            let steps = steps(&shell::tokens(command).expect(command));
+            let programs = steps
+                .iter()
+                .map(|step| step.program().to_owned() + &step.operator_after);
+            assert_eq!(Vec::from_iter(programs).join(" "), expected);
+        }
+    }
+}

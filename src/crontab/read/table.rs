@@ -1,0 +1,202 @@
+//! The lines of a crontab: crontab(5) of Debian's cron and of cronie, and BusyBox's crond.
+
+use std::rc::Rc;
+
+use super::comments::{self, Markers};
+use super::job_line::{BLANKS, JobLine};
+use super::shell::TokenKind;
+use super::variables::{Assignments, Variables};
+use crate::cli::CrontabFormat as Format;
+use crate::crontab::note::LineNote;
+
+/// What it takes to tell a user from a program.
+pub(crate) trait NameLookup {
+    fn has_user(&self, name: &str) -> bool;
+
+    /// Returns whether a shell with this `PATH` can start a program.
+    fn finds(&self, program: &str, path: &str) -> bool;
+}
+
+#[derive(Debug)]
+pub(crate) struct Table<'a> {
+    /// With their line ends.
+    pub(in crate::crontab) lines: Vec<&'a str>,
+    pub(in crate::crontab) jobs: Vec<JobLine<'a>>,
+    pub(crate) format: Format,
+    /// What cron does not read as it was meant.
+    pub(crate) flaws: Vec<LineNote>,
+    /// What was probably meant otherwise, such as a comment for dblock that has no effect.
+    pub(crate) slips: Vec<LineNote>,
+}
+
+impl<'a> Table<'a> {
+    /// Without a format, it finds out whether the lines have a user field.
+    pub(crate) fn read(
+        text: &'a str,
+        format: Option<Format>,
+        host: &dyn NameLookup,
+    ) -> Result<Self, LineNote> {
+        let table = Self::parse(text, format.unwrap_or(Format::User))?;
+        if format.is_none() && table.has_user_field(host) {
+            return Self::parse(text, Format::System);
+        }
+        Ok(table)
+    }
+
+    fn has_user_field(&self, host: &dyn NameLookup) -> bool {
+        // Debian has users named mail, sync and backup, which may be programs as well.
+        let is_user = |job: &JobLine<'_>| match &job.tokens[..] {
+            [first, second, ..] => {
+                host.has_user(&first.text)
+                    && !host.finds(&first.text, job.path())
+                    && second.kind != TokenKind::Redirection
+                    && !second.text.starts_with('-')
+            }
+            _ => false,
+        };
+        let is_root =
+            |job: &JobLine<'_>| job.tokens.first().is_some_and(|word| word.text == "root");
+        if self.jobs.iter().any(is_root) {
+            return true;
+        }
+        !self.jobs.is_empty() && self.jobs.iter().all(is_user)
+    }
+
+    fn parse(text: &'a str, format: Format) -> Result<Self, LineNote> {
+        let lines = Vec::from_iter(text.split_inclusive('\n'));
+        let assignments = Rc::new(assignments(&lines));
+        let mut reader = TableReader::default();
+        for (line, whole) in (1..).zip(&lines) {
+            if whole.contains('\0') {
+                return Err(LineNote::new(
+                    line,
+                    "this is not text; save the file as UTF-8",
+                ));
+            }
+            let content = content(whole);
+            if let Some(comment) = content.strip_prefix('#') {
+                reader.add_comment(line, comment)?;
+            } else if !content.is_empty() && variable(content).is_none() {
+                let variables = Variables::at(line, &assignments);
+                let job = JobLine::parse(line, whole, format, variables)
+                    .map_err(|why| LineNote::new(line, why))?;
+                reader.add_job(job);
+            }
+        }
+        if let Some((line, _)) = reader.directive {
+            reader.add_slip(line, "this comment has no effect; put it above its job");
+        }
+        Ok(Self {
+            flaws: flaws(&lines),
+            lines,
+            jobs: reader.jobs,
+            format,
+            slips: reader.slips,
+        })
+    }
+}
+
+/// Collects the jobs of a crontab, and gives each the comments that are about it.
+#[derive(Default)]
+struct TableReader<'a> {
+    jobs: Vec<JobLine<'a>>,
+    slips: Vec<LineNote>,
+    /// The line and the text of a `# dblock:` comment that waits for its job.
+    directive: Option<(usize, &'a str)>,
+    markers: Markers,
+}
+
+impl<'a> TableReader<'a> {
+    /// The comment is given without its `#`.
+    fn add_comment(&mut self, line: usize, comment: &'a str) -> Result<(), LineNote> {
+        if let Some(text) = comments::directive(comment) {
+            if self.directive.is_some() {
+                return Err(LineNote::new(
+                    line,
+                    "a job can have only one '# dblock:' comment",
+                ));
+            }
+            self.directive = Some((line, text.trim()));
+        } else if comments::resembles_directive(comment) {
+            self.add_slip(
+                line,
+                "this comment has no effect; begin it with '# dblock:'",
+            );
+        } else {
+            self.markers.read(line, comment);
+        }
+        Ok(())
+    }
+
+    fn add_job(&mut self, mut job: JobLine<'a>) {
+        if let Some((line, text)) = self.directive.take() {
+            job.directive_line = Some(line);
+            job.directive = Some(text);
+        }
+        job.marker = self.markers.take();
+        let trailing_comment = job.tail.trim_start().strip_prefix('#');
+        if trailing_comment.is_some_and(comments::resembles_directive) {
+            let text = "the comment at its end has no effect; put it on a line above the job";
+            self.add_slip(job.line, text);
+        }
+        // Debian's crontab(1) lists a carriage return in this way.
+        if job.command.ends_with("\\r") {
+            let text = "it seems to have a Windows line end; save the crontab with LF";
+            self.add_slip(job.line, text);
+        }
+        self.jobs.push(job);
+    }
+
+    fn add_slip(&mut self, line: usize, text: &str) {
+        self.slips.push(LineNote::new(line, text));
+    }
+}
+
+fn content(line: &str) -> &str {
+    line.trim_matches([' ', '\t', '\r', '\n', '\u{feff}'])
+}
+
+fn assignments<'a>(lines: &[&'a str]) -> Assignments<'a> {
+    let mut assignments = Assignments::default();
+    for (line, whole) in (1..).zip(lines) {
+        let content = content(whole);
+        if !content.starts_with('#')
+            && let Some((name, value)) = variable(content)
+        {
+            assignments.add(line, name, value);
+        }
+    }
+    assignments
+}
+
+fn flaws(lines: &[&str]) -> Vec<LineNote> {
+    let mut flaws = Vec::new();
+    if lines
+        .first()
+        .is_some_and(|first| first.starts_with('\u{feff}'))
+    {
+        let text = "cron cannot read the byte-order mark; save the file without it";
+        flaws.push(LineNote::new(1, text));
+    }
+    if let Some(index) = lines.iter().position(|line| line.ends_with("\r\n")) {
+        let text = "cron takes a Windows line end for text; save the file with LF";
+        flaws.push(LineNote::new(index + 1, text));
+    }
+    if lines.last().is_some_and(|last| !last.ends_with('\n')) {
+        let text = "Debian's cron refuses a file without a last line end";
+        flaws.push(LineNote::new(lines.len(), text));
+    }
+    flaws
+}
+
+/// Reads `NAME = value`, either of which may be in quotes.
+fn variable(line: &str) -> Option<(&str, &str)> {
+    fn bare(text: &str) -> &str {
+        let text = text.trim_matches(BLANKS);
+        let inside = |quote| text.strip_prefix(quote)?.strip_suffix(quote);
+        inside('"').or_else(|| inside('\'')).unwrap_or(text)
+    }
+    let (name, value) = line.split_once('=')?;
+    let is_one_word = !name.trim_matches(BLANKS).contains(BLANKS) || name.starts_with(['"', '\'']);
+    is_one_word.then(|| (bare(name), bare(value)))
+}

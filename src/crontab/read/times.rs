@@ -1,0 +1,127 @@
+//! `--every` and `--grace` for the time fields of some lines.
+
+use std::time::Duration;
+
+use super::job_line::JobLine;
+use crate::cli::{self, CrontabFormat as Format};
+use crate::durations;
+use crate::schedule::{Calendar, Every, default_grace};
+
+/// The schedule of one line.
+#[derive(Clone, Debug)]
+pub(in crate::crontab) struct Times {
+    /// The earliest times at which cron starts it, as `--every` reads them.
+    fields: String,
+    /// How much later cron may start it.
+    spread: Duration,
+    /// The shortest time between two starts.
+    pub period: Duration,
+}
+
+impl Times {
+    /// Returns `None` for a line that has no due times.
+    pub(in crate::crontab) fn of(job: &JobLine<'_>) -> Result<Option<Self>, String> {
+        let (mut fields, mut spread) = match &*job.fields {
+            "@reboot" => return Ok(None),
+            fields => cli::earliest_times(fields)?,
+        };
+        if job.format == Format::Busybox {
+            fields = as_busybox_reads(&fields);
+        }
+        if let Some(delay) = job.variable("RANDOM_DELAY")
+            && let Ok(minutes) = delay.parse::<u16>()
+        {
+            spread += Duration::from_secs(60) * minutes.into();
+        }
+        let calendar = match fields.parse::<Calendar>() {
+            Err(why) if why == Calendar::NEVER => return Ok(None),
+            calendar => calendar?,
+        };
+        Ok(Some(Self {
+            period: calendar.gaps().0,
+            fields,
+            spread,
+        }))
+    }
+
+    pub(super) fn delayed(mut self, delay: Duration) -> Self {
+        self.spread += delay;
+        self
+    }
+}
+
+/// BusyBox counts a step in the days of the month from 0.
+fn as_busybox_reads(fields: &str) -> String {
+    let mut fields = Vec::from_iter(fields.split(' ').map(str::to_owned));
+    if let Some(days) = fields.get_mut(2)
+        && let Some(step) = days.strip_prefix("*/")
+    {
+        *days = format!("{step}-31/{step}");
+    }
+    fields.join(" ")
+}
+
+/// Returns the value of `--every` for all lines of one job.
+pub(in crate::crontab) fn every<'a>(
+    job: &JobLine<'_>,
+    lines: impl IntoIterator<Item = &'a Times>,
+) -> String {
+    let mut all = Vec::new();
+    for times in lines {
+        if !all.contains(&&*times.fields) {
+            all.push(&times.fields);
+        }
+    }
+    let zone = job
+        .variable("CRON_TZ")
+        .map(|name| format!("CRON_TZ={name} "));
+    zone.unwrap_or_default() + &all.join("; ")
+}
+
+/// Returns the value of `--grace`, if any line may start late.
+pub(in crate::crontab) fn grace<'a>(lines: impl IntoIterator<Item = &'a Times>) -> Option<String> {
+    let late = lines.into_iter().filter(|times| !times.spread.is_zero());
+    let longest = late
+        .map(|times| times.spread + default_grace(times.period))
+        .max()?;
+    Some(format!("{}m", longest.as_secs().div_ceil(60)))
+}
+
+/// Returns whether the starts of some lines fit a given `--every` and `--grace`.
+pub(super) fn fits(lines: &str, every: &str, grace: Option<&str>) -> bool {
+    let Ok(starts) = lines.parse::<Calendar>() else {
+        return true;
+    };
+    let grace = grace
+        .and_then(|text| durations::duration(text).ok())
+        .unwrap_or_default();
+    match cli::every(every) {
+        Ok(Every::Calendar(due)) => {
+            let both_name_a_zone = lines.starts_with("CRON_TZ=") && every.starts_with("CRON_TZ=");
+            let zones_differ = both_name_a_zone && starts.zone() != due.zone();
+            !zones_differ && fits_calendar(&starts, &due, grace)
+        }
+        Ok(Every::Interval(length)) => fits_interval(&starts, length, grace),
+        Err(_) => false,
+    }
+}
+
+fn fits_calendar(starts: &Calendar, due: &Calendar, grace: Duration) -> bool {
+    if !starts.includes(due) {
+        return false;
+    }
+    if due.includes(starts) {
+        return true;
+    }
+    // With a long grace, a line asks more often on purpose.
+    let (shortest_gap, _) = due.gaps();
+    grace >= shortest_gap / 2
+}
+
+fn fits_interval(starts: &Calendar, length: Duration, grace: Duration) -> bool {
+    let (shortest_gap, longest_gap) = starts.gaps();
+    let has_long_grace = grace >= length / 2;
+    let starts_too_often = shortest_gap <= length / 2 && !has_long_grace;
+    let starts_too_rarely = longest_gap > length + grace.max(length / 4);
+    !starts_too_often && !starts_too_rarely
+}

@@ -1,0 +1,299 @@
+//! Puts the jobs of a crontab under dblock, and takes them out again.
+
+use std::collections::BTreeMap;
+
+use super::keys::{JobKey, Keys};
+use super::remedies;
+use super::wrapper::{ConvertOptions, Mode, Wrapper};
+use crate::crontab::host::CronHost;
+use crate::crontab::judge::chores::is_chore;
+use crate::crontab::judge::doubts::doubts;
+use crate::crontab::note::LineNote;
+use crate::crontab::read::arguments::{position_of_dblock, refusal};
+use crate::crontab::read::command;
+use crate::crontab::read::directives::{NamedKeys, named_keys, options_in_comment};
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::locked::{Locked, mentions_dblock};
+use crate::crontab::read::scheduled::{ScheduledLine, scheduled, times_of};
+use crate::crontab::read::shell::{self, ShellToken, quoted};
+use crate::crontab::read::table::Table;
+use crate::crontab::read::times;
+
+/// The longest command that Debian's cron accepts, in bytes.
+const COMMAND_MAX: usize = 998;
+
+/// A changed crontab.
+#[derive(Debug, Default)]
+pub(crate) struct Edit {
+    pub text: String,
+    /// What was done, and what deserves a look.
+    pub notes: Vec<LineNote>,
+    /// The warnings about keys that differ from those of version 0.2.1.
+    pub new_keys: Vec<LineNote>,
+}
+
+/// The new command of each line that changes.
+#[derive(Default)]
+struct Changes {
+    commands: BTreeMap<usize, String>,
+    notes: Vec<LineNote>,
+    new_keys: Vec<LineNote>,
+}
+
+impl Changes {
+    fn note(&mut self, job: &JobLine<'_>, text: impl Into<String>) {
+        self.notes.push(job.note(text));
+    }
+
+    /// Gives a job another command. If that is a change, `summary` becomes a note about it.
+    fn set(&mut self, job: &JobLine<'_>, command: String, summary: &str) -> Result<(), LineNote> {
+        let length = |command: &str| command.len() + job.tail.trim_end().len();
+        if length(&command) > COMMAND_MAX && length(job.command) <= COMMAND_MAX {
+            let why = "Debian's cron would refuse so long a command; move it into a script";
+            return Err(job.note(why));
+        }
+        if command != job.command {
+            self.commands.insert(job.line, command);
+            self.note(job, summary);
+        }
+        Ok(())
+    }
+
+    fn apply(mut self, table: &Table<'_>) -> Edit {
+        let mut lines = Vec::from_iter(table.lines.iter().map(|line| (*line).to_owned()));
+        for job in &table.jobs {
+            if let Some(command) = self.commands.get(&job.line) {
+                lines[job.line - 1] = [job.head, command, job.tail].concat();
+            }
+        }
+        self.notes.sort_by_key(|note| note.line);
+        Edit {
+            text: lines.concat(),
+            notes: self.notes,
+            new_keys: self.new_keys,
+        }
+    }
+}
+
+/// Returns the crontab with each job under the lock.
+pub(crate) fn convert(
+    table: &Table<'_>,
+    options: &ConvertOptions<'_>,
+    host: &dyn CronHost,
+) -> Result<Edit, LineNote> {
+    let wrapped = wrap(table, options, host)?;
+    // A second pass, because a new line may be one more time of a job that is already converted.
+    let wrapped_table = Table::read(&wrapped.text, Some(table.format), host)?;
+    let aligned = align(&wrapped_table)?;
+
+    // A line that the first pass has changed already has its note.
+    let mut notes = aligned.notes;
+    notes.retain(|note| table.lines[note.line - 1] == wrapped_table.lines[note.line - 1]);
+    notes.extend(wrapped.notes);
+    notes.extend(table.flaws.iter().chain(&table.slips).cloned());
+    notes.sort_by_key(|note| note.line);
+    Ok(Edit {
+        text: aligned.text,
+        notes,
+        new_keys: wrapped.new_keys,
+    })
+}
+
+/// Puts each job under the lock that belongs there, and takes out those whose comment says so.
+fn wrap(
+    table: &Table<'_>,
+    options: &ConvertOptions<'_>,
+    host: &dyn CronHost,
+) -> Result<Edit, LineNote> {
+    let mut changes = Changes::default();
+    let mut keys = Keys::of(table);
+    for job in &table.jobs {
+        changes.notes.extend(job.warning_of_cut());
+        // That program would write the line again, and no comment can be put between its lines.
+        let is_left_to_its_writer =
+            job.marker.is_some() && job.directive.is_none() && options.mode != Mode::Filter;
+        if job.is_skipped() {
+            skip_job(job, options.mode, &mut changes)?;
+        } else if mentions_dblock(job) {
+            let warning = Locked::of(job).and_then(|locked| locked.warning_of_gap(job));
+            changes.notes.extend(warning);
+        } else if is_left_to_its_writer {
+            changes.note(job, "left to each host");
+        } else if let Some(times) = times_of(job)? {
+            let wrapper = Wrapper::new(job, &times, options, host);
+            wrap_job(&wrapper, &mut keys, &mut changes)?;
+        } else {
+            changes.note(job, "left to each host, because it has no due times");
+        }
+    }
+    Ok(changes.apply(table))
+}
+
+/// Leaves a job with `# dblock: skip` to each host.
+fn skip_job(job: &JobLine<'_>, mode: Mode, changes: &mut Changes) -> Result<(), LineNote> {
+    let loses_lock = |locked: &Locked<'_>| match mode {
+        Mode::Filter => locked.yields_to_skip(job),
+        Mode::Install { .. } => locked.yields_to_skip_in_install(job),
+    };
+    match Locked::of(job).filter(loses_lock) {
+        Some(locked) => changes.set(job, unwrapped(job, &locked), "left to each host again")?,
+        None => changes.note(job, "left to each host"),
+    }
+    Ok(())
+}
+
+fn wrap_job(wrapper: &Wrapper<'_>, keys: &mut Keys, changes: &mut Changes) -> Result<(), LineNote> {
+    let Wrapper { job, host, .. } = *wrapper;
+    // A chore takes its key too, so that the other lines get the keys that they always got.
+    let JobKey { key, former } = wrapper.key(keys)?;
+    let is_undecided = wrapper.options.mode == Mode::Filter && job.directive.is_none();
+    if is_undecided && !keys.is_chosen(&key) && is_chore(job) {
+        let text = format!(
+            "left to each host, because it serves only its own; to run it on one, put \
+             '# dblock: --key {key}' above it"
+        );
+        changes.note(job, text);
+        return Ok(());
+    }
+    changes.set(job, wrapper.command(&key), &format!("key {key}"))?;
+    changes
+        .notes
+        .extend(note_on_first_word(job, &wrapper.tokens[0], host));
+    if let Some(former) = former {
+        let warning = remedies::of_new_key(&former);
+        changes
+            .new_keys
+            .push(job.note(format!("warning: {warning}")));
+    }
+    if is_undecided && let Some(warning) = remedies::warning(&doubts(job, host), wrapper) {
+        changes.note(job, format!("warning: {warning}"));
+    }
+    Ok(())
+}
+
+/// Returns what deserves a look about the first word of a converted job.
+fn note_on_first_word(
+    job: &JobLine<'_>,
+    first: &ShellToken,
+    host: &dyn CronHost,
+) -> Option<LineNote> {
+    if first.file_name() == "flock" {
+        return Some(job.note("its flock stays, but keeps other jobs out on the same host only"));
+    }
+    // The crontab may be meant for another machine, which has other users.
+    let name = &first.text;
+    let second = job.tokens.get(1)?;
+    let may_be_user = job.user.is_none()
+        && !name.contains(['/', '=', '$'])
+        && !command::is_built_in(name)
+        && second.text.starts_with(['/', '$']);
+    if !may_be_user || host.finds(name, job.path()) {
+        return None;
+    }
+    Some(job.note(format!(
+        "cron does not find {name} here; if that is a user, add --format system"
+    )))
+}
+
+/// Makes the options of each line agree with its fields and its comment.
+fn align(table: &Table<'_>) -> Result<Edit, LineNote> {
+    let mut changes = Changes::default();
+    let named = named_keys(table);
+    for lines in scheduled(table)? {
+        for line in &lines {
+            align_line(line, &lines, &named, &mut changes)?;
+        }
+    }
+    Ok(changes.apply(table))
+}
+
+fn align_line(
+    line: &ScheduledLine<'_>,
+    lines_of_job: &[ScheduledLine<'_>],
+    named: &NamedKeys,
+    changes: &mut Changes,
+) -> Result<(), LineNote> {
+    let ScheduledLine { job, locked, .. } = line;
+    let is_converted = locked.is_converted(job, named);
+    let mut wanted = BTreeMap::new();
+    let mut summary = "took its options from its comment".to_owned();
+    if let Some(every) = line.corrected_every(lines_of_job) {
+        summary = format!("--every is now '{every}'");
+        wanted.insert("every", format!("--every {}", quoted(&every)));
+    }
+    if let Some(grace) = times::grace(lines_of_job.iter().map(|line| &line.times))
+        && locked.option("grace").is_none()
+        && is_converted
+    {
+        summary = format!("--grace is now {grace}");
+        wanted.insert("grace", format!("--grace {grace}"));
+    }
+    wanted.extend(options_in_comment(job)?);
+    let command = with_options(job, locked, wanted);
+    if is_converted || command != job.command {
+        verify(job, &command)?;
+    }
+    changes.set(job, command, &summary)
+}
+
+/// Returns a job's command with some options replaced or added.
+fn with_options(
+    job: &JobLine<'_>,
+    locked: &Locked<'_>,
+    mut wanted: BTreeMap<&str, String>,
+) -> String {
+    let mut command = String::new();
+    let mut copied_up_to = 0;
+    for option in &locked.options {
+        command += &job.command[copied_up_to..option.span.start];
+        match wanted.remove(option.name) {
+            Some(replacement) => command += &replacement,
+            None => command += &job.command[option.span.clone()],
+        }
+        copied_up_to = option.span.end;
+    }
+    command.extend(wanted.into_values().map(|option| format!(" {option}")));
+    command + &job.command[copied_up_to..]
+}
+
+/// Fails if `dblock run` would refuse the options of a command.
+fn verify(job: &JobLine<'_>, command: &str) -> Result<(), LineNote> {
+    let tokens = shell::tokens(command).unwrap_or_default();
+    // The arguments of dblock, up to and including the first word of the job.
+    let start = position_of_dblock(&tokens).map_or(tokens.len(), |at| at + 1);
+    let separator = tokens.iter().position(|token| token.text == "--");
+    let end = separator.map_or(tokens.len(), |at| at + 2);
+    let arguments = tokens.get(start..end).unwrap_or_default();
+
+    // A variable has a value only when cron runs the line.
+    let before_job = &arguments[..arguments.len().saturating_sub(1)];
+    if before_job.iter().any(|word| word.text.contains('$')) {
+        return Ok(());
+    }
+    match refusal(arguments) {
+        Some(why) => Err(job.note(why)),
+        None => Ok(()),
+    }
+}
+
+fn unwrapped(job: &JobLine<'_>, locked: &Locked<'_>) -> String {
+    job.command[..locked.program.span.start].to_owned() + &command::original(job, locked.command)
+}
+
+/// Returns the crontab without what [`convert`] has added.
+pub(crate) fn undo(table: &Table<'_>) -> Result<Edit, LineNote> {
+    let mut changes = Changes::default();
+    let named = named_keys(table);
+    for job in &table.jobs {
+        match Locked::of(job) {
+            Some(locked) if locked.is_converted(job, &named) => {
+                let key = locked.value("key").unwrap_or_default();
+                let summary = format!("runs on each host again; its key was {key}");
+                changes.set(job, unwrapped(job, &locked), &summary)?;
+            }
+            Some(_) => changes.note(job, "left as it is, because it was written by hand"),
+            None => {}
+        }
+    }
+    Ok(changes.apply(table))
+}

@@ -1,0 +1,127 @@
+//! Gives the lines of one job the same key, and different jobs different ones.
+
+use std::collections::{HashMap, HashSet};
+
+use crc32fast::Hasher;
+
+use crate::crontab::note::LineNote;
+use crate::crontab::read::directives::{named_key, named_keys};
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::locked::Locked;
+use crate::crontab::read::naming;
+use crate::crontab::read::shell::ShellToken;
+use crate::crontab::read::table::Table;
+
+/// How many keys are tried for one job: many times the number of checksums.
+const TRIES: usize = 1 << 20;
+
+/// The keys of a crontab's jobs.
+#[derive(Default)]
+pub(in crate::crontab) struct Keys {
+    /// The key for each [`fingerprint`].
+    by_job: HashMap<String, String>,
+    taken: HashSet<String>,
+    /// The keys of the jobs that are converted or have a comment.
+    chosen: HashSet<String>,
+    /// For each identity, the checksum at which the last search for a free key has ended.
+    searches: HashMap<String, Hasher>,
+}
+
+/// The key of a job.
+pub(in crate::crontab) struct JobKey {
+    pub key: String,
+    /// The key that version 0.2.1 gave, if that had a password in it.
+    pub former: Option<String>,
+}
+
+impl Keys {
+    pub(in crate::crontab) fn of(table: &Table<'_>) -> Self {
+        let mut keys = Self::default();
+        let named = named_keys(table);
+        for job in &table.jobs {
+            if let Some(locked) = Locked::of(job)
+                && locked.is_converted(job, &named)
+                && let Some(key) = locked.value("key")
+            {
+                let command = &job.command[locked.command[0].span.start..];
+                keys.by_job
+                    .insert(fingerprint(job, command), key.to_owned());
+                keys.taken.insert(key.to_owned());
+                keys.chosen.insert(key.to_owned());
+            }
+        }
+        keys
+    }
+
+    /// Returns the key of a job. `tokens` are what runs under the lock, and `command` is how the
+    /// converted line has them.
+    pub(super) fn key_for(
+        &mut self,
+        job: &JobLine<'_>,
+        tokens: &[ShellToken],
+        command: &str,
+        prefix: &str,
+        has_password: fn(&str) -> bool,
+    ) -> Result<JobKey, LineNote> {
+        let fingerprint = fingerprint(job, command);
+        if let Some(key) = self.by_job.get(&fingerprint) {
+            let key = key.clone();
+            return Ok(JobKey { key, former: None });
+        }
+        // The checksum of this text is part of the key, so no version may change it.
+        let words = Vec::from_iter(tokens.iter().map(|token| job.written(token)));
+        let identity = [job.user.unwrap_or_default(), &words.join(" "), job.input()].join("\n");
+        let (name, former) = naming::names_of(tokens, has_password);
+        let name = prefix.to_owned() + &name;
+        let checksum = self.free_checksum(&name, identity).ok_or_else(|| {
+            job.note(format!(
+                "too many jobs are called {name}; name a key in a comment"
+            ))
+        })?;
+        // Further lines of the job get the key that a comment names, too.
+        let job_key = match named_key(job) {
+            Some(key) => JobKey { key, former: None },
+            None => JobKey {
+                key: naming::key(&name, checksum),
+                former: former.map(|name| naming::key(&format!("{prefix}{name}"), checksum)),
+            },
+        };
+        self.by_job.insert(fingerprint, job_key.key.clone());
+        self.taken.insert(job_key.key.clone());
+        if job.directive.is_some() {
+            self.chosen.insert(job_key.key.clone());
+        }
+        Ok(job_key)
+    }
+
+    /// Returns whether the user has put another line with this key under the lock.
+    pub(super) fn is_chosen(&self, key: &str) -> bool {
+        self.chosen.contains(key)
+    }
+
+    fn free_checksum(&mut self, name: &str, identity: String) -> Option<u32> {
+        let hasher = self
+            .searches
+            .entry(identity)
+            .or_insert_with_key(|identity| {
+                let mut hasher = Hasher::new();
+                hasher.update(identity.as_bytes());
+                hasher
+            });
+        for _ in 0..TRIES {
+            let checksum = hasher.clone().finalize();
+            if !self.taken.contains(&naming::key(name, checksum)) {
+                return Some(checksum);
+            }
+            // The same command with other variables, or a collision.
+            hasher.update(b"\n");
+        }
+        None
+    }
+}
+
+/// Returns all that decides what a line does. Lines that agree in it are one job.
+fn fingerprint(job: &JobLine<'_>, command: &str) -> String {
+    let variables = job.variables.digest();
+    format!("{:?}", (job.user, command, job.input(), variables))
+}

@@ -1,0 +1,99 @@
+//! What to do about each doubt.
+
+use super::wrapper::Wrapper;
+use crate::crontab::judge::doubts::Doubt;
+
+const ACCEPT_FILTER: &str = "--success-exit 1";
+const ALLOW_OVERLAP: &str = "--leftovers leave";
+
+/// Where a job should run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Placement {
+    OneHost,
+    EveryHost,
+    /// It stays as it is, until a person has rewritten it.
+    Unchanged,
+}
+
+pub(in crate::crontab) fn placement(doubt: Doubt) -> Placement {
+    match doubt {
+        Doubt::Upkeep(_) => Placement::EveryHost,
+        Doubt::NamesHost
+        | Doubt::OwnTest
+        | Doubt::Dispatcher
+        | Doubt::WrittenBy(_)
+        | Doubt::DatedRelease => Placement::Unchanged,
+        Doubt::EndsIn(_) | Doubt::LooksForItself(_) => Placement::OneHost,
+    }
+}
+
+/// Returns the options that a job with these doubts needs under the lock, each after a space.
+pub(in crate::crontab) fn options(doubts: &[Doubt]) -> String {
+    let needed = doubts.iter().filter_map(|doubt| match doubt {
+        Doubt::Dispatcher => Some(ALLOW_OVERLAP),
+        Doubt::EndsIn(_) => Some(ACCEPT_FILTER),
+        _ => None,
+    });
+    needed.map(|option| format!(" {option}")).collect()
+}
+
+/// Returns what the user can do about a doubt. If [`line_instead`] has a line, this introduces it.
+pub(in crate::crontab) fn remedy(doubt: Doubt) -> String {
+    match doubt {
+        Doubt::Upkeep(_) => "'# dblock: skip' above it leaves it to each host".to_owned(),
+        Doubt::NamesHost => "to run it on one host, take the name out; other hosts may not see it as theirs, so give them the same answer".to_owned(),
+        Doubt::OwnTest => "to let dblock choose the host, take the test out".to_owned(),
+        Doubt::Dispatcher => "the line below starts it once a minute on one host, and lets it overlap".to_owned(),
+        Doubt::WrittenBy(marker) => format!("let {} write the line below", marker.program),
+        Doubt::DatedRelease => "let the deployment write the line below".to_owned(),
+        Doubt::EndsIn(_) => format!("{ACCEPT_FILTER} counts that as a success, but dblock cannot see a failure before the pipe"),
+        Doubt::LooksForItself(_) => {
+            "take that search out of the script, since the lock replaces it".to_owned()
+        }
+    }
+}
+
+/// Returns the line to write in place of a job's, if its gravest doubt calls for one.
+pub(in crate::crontab) fn line_instead(doubts: &[Doubt], wrapper: &Wrapper<'_>) -> Option<String> {
+    let needs_line = matches!(
+        doubts.first()?,
+        Doubt::Dispatcher | Doubt::WrittenBy(_) | Doubt::DatedRelease
+    );
+    needs_line.then(|| wrapper.line_by_hand(&options(doubts), doubts.contains(&Doubt::Dispatcher)))
+}
+
+/// Returns the filter's warning about a job that it has converted in spite of these doubts.
+pub(super) fn warning(doubts: &[Doubt], wrapper: &Wrapper<'_>) -> Option<String> {
+    let gravest = *doubts.first()?;
+    Some(match line_instead(doubts, wrapper) {
+        Some(line) => format!("{gravest}; write instead: {line}"),
+        None => format!("{gravest}; {}", of_converted(gravest)),
+    })
+}
+
+/// Returns what to do about a doubt once the job is under the lock.
+pub(in crate::crontab) fn of_converted(doubt: Doubt) -> String {
+    match doubt {
+        Doubt::EndsIn(_) => {
+            format!("put '# dblock: {ACCEPT_FILTER}' above it, and convert again")
+        }
+        Doubt::LooksForItself(_) => remedy(doubt),
+        Doubt::Dispatcher => {
+            format!("add {ALLOW_OVERLAP}, and start the job in the background: sh -c '… &'")
+        }
+        Doubt::WrittenBy(_) | Doubt::DatedRelease => {
+            "let the line be written with dblock in it, and with a key of your own".to_owned()
+        }
+        Doubt::Upkeep(_) | Doubt::NamesHost | Doubt::OwnTest => {
+            "if each host has to run it, put '# dblock: skip' above it, and convert again"
+                .to_owned()
+        }
+    }
+}
+
+pub(in crate::crontab) fn of_new_key(former: &str) -> String {
+    format!(
+        "version 0.2.1 gave this job the key {former}, which shows its password; the job also runs \
+         on each host that still has that key"
+    )
+}

@@ -1,0 +1,175 @@
+//! Writes the `dblock run … --` that goes before a job's command.
+
+use super::keys::{JobKey, Keys};
+use crate::cli::CrontabFormat as Format;
+use crate::crontab::host::{CronHost, StoreSetting, need_of_shell, withheld_password};
+use crate::crontab::note::LineNote;
+use crate::crontab::read::command::{self, random_delay};
+use crate::crontab::read::job_line::JobLine;
+use crate::crontab::read::launch::Launch;
+use crate::crontab::read::naming;
+use crate::crontab::read::passwords::without_piped_password;
+use crate::crontab::read::shell::{self, ShellToken, quoted};
+use crate::crontab::read::times::{self, Times};
+use crate::system::shell::quote;
+
+#[derive(Clone, Copy)]
+pub(crate) struct ConvertOptions<'a> {
+    /// The beginning of all generated keys.
+    pub prefix: &'a str,
+    /// The path of dblock, for a crontab in whose `PATH` it is not.
+    pub program: &'a str,
+    /// The options that select the store, each after a space.
+    pub store: &'a str,
+    /// Returns whether a URL has a password, which must not stand in a command line. Keys depend
+    /// on the answer, so it has to be the same in all versions.
+    pub has_password: fn(&str) -> bool,
+    pub mode: Mode,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    /// Nobody has been asked about the lines.
+    Filter,
+    /// The user has decided about each line, and whether the next host reruns a job that fails.
+    Install { reruns: bool },
+}
+
+/// A job that is about to be put under the lock.
+pub(in crate::crontab) struct Wrapper<'a> {
+    pub job: &'a JobLine<'a>,
+    pub options: &'a ConvertOptions<'a>,
+    pub host: &'a dyn CronHost,
+    /// What runs under the lock: the command without a random delay at its beginning.
+    pub tokens: &'a [ShellToken],
+    times: &'a Times,
+}
+
+impl<'a> Wrapper<'a> {
+    pub(in crate::crontab) fn new(
+        job: &'a JobLine<'a>,
+        times: &'a Times,
+        options: &'a ConvertOptions<'a>,
+        host: &'a dyn CronHost,
+    ) -> Self {
+        let delay = random_delay(&job.tokens).filter(|delay| delay.longest <= times.period / 2);
+        Self {
+            job,
+            options,
+            host,
+            tokens: &job.tokens[delay.map_or(0, |delay| delay.token_count)..],
+            times,
+        }
+    }
+
+    pub(in crate::crontab) fn key(&self, keys: &mut Keys) -> Result<JobKey, LineNote> {
+        keys.key_for(
+            self.job,
+            self.tokens,
+            &self.locked_part(),
+            self.options.prefix,
+            self.options.has_password,
+        )
+    }
+
+    /// Returns the job's new command.
+    pub(in crate::crontab) fn command(&self, key: &str) -> String {
+        let delay = &self.job.command[..self.tokens[0].span.start];
+        format!("{delay}{} -- {}", self.start(key), self.locked_part())
+    }
+
+    /// Returns the key of [`Self::line_by_hand`].
+    pub(in crate::crontab) fn fixed_key(&self) -> String {
+        let name = self.options.prefix.to_owned() + &naming::name_of(self.tokens);
+        naming::fixed_key(&name, self.job.command)
+    }
+
+    /// Returns the line that a person would write for the job: with a fixed key and more options,
+    /// and perhaps with the job in the background.
+    pub(super) fn line_by_hand(&self, more_options: &str, in_background: bool) -> String {
+        let job = self.job;
+        let start = self.start(&self.fixed_key());
+        // A random delay goes under the lock here, so that the line needs no --grace.
+        let command = if in_background {
+            format!(
+                "{} -c {}",
+                quote(job.shell()),
+                quoted(&command::in_background(job))
+            )
+        } else if self.tokens.len() < job.tokens.len() {
+            command::through_shell(job, &job.tokens)
+        } else {
+            self.locked_part()
+        };
+        let head = job.head.trim_start();
+        let tail = job.tail.trim_end();
+        let line = format!("{head}{start}{more_options} -- {command}{tail}");
+        without_piped_password(&line, job.command, &job.tokens)
+    }
+
+    /// Returns what follows the `--`.
+    fn locked_part(&self) -> String {
+        let Self { job, tokens, .. } = *self;
+        if command::is_plain(job, tokens) && !self.needs_shell() {
+            job.command[tokens[0].span.start..].to_owned()
+        } else {
+            command::through_shell(job, tokens)
+        }
+    }
+
+    fn needs_shell(&self) -> bool {
+        let need = need_of_shell(self.job, &self.tokens[0].text, self.host);
+        // Hosts with different commands for one key report a mismatch, so the filter changes its
+        // output only for a job that is known to go wrong.
+        need.is_some_and(|need| need.is_certain || self.options.mode != Mode::Filter)
+    }
+
+    /// Returns dblock and its options.
+    fn start(&self, key: &str) -> String {
+        let job = self.job;
+        let is_in_path = self.host.finds("dblock", job.path());
+        let program = quote(if is_in_path {
+            "dblock"
+        } else {
+            self.options.program
+        });
+        let every = quoted(&times::every(job, [self.times]));
+        let store = self.store_options();
+        let mut start = format!("{program} run --every {every} --key {}{store}", quote(key));
+        if self.options.mode == (Mode::Install { reruns: false }) {
+            start += " --tries 1";
+        }
+        if let Some(launch) = self.launch(&store)
+            && withheld_password(&launch, self.host).is_some()
+        {
+            start += " --pass-credentials";
+        }
+        job.escaped(&start)
+    }
+
+    /// Returns the options that select the store. BusyBox's crond passes no variable of dblock's
+    /// on, so if the line would find no store without them, options stand in for them.
+    fn store_options(&self) -> String {
+        let given = self.options.store.to_owned();
+        let setting = |options: &str| self.launch(options).map(|launch| self.host.store(&launch));
+        if self.job.format != Format::Busybox || setting(&given) != Some(StoreSetting::Missing) {
+            return given;
+        }
+        // BusyBox ends a line at any `#`.
+        let is_safe = |value: &&str| !value.contains('#') && !(self.options.has_password)(value);
+        let mut options = given.clone();
+        for (name, option) in [("DBLOCK_URL", "url"), ("DBLOCK_CONFIG", "config")] {
+            if let Some(value) = self.job.variable(name).filter(is_safe) {
+                options += &format!(" --{option}={}", quote(value));
+            }
+        }
+        match setting(&options) {
+            None | Some(StoreSetting::Refused(_)) => given,
+            Some(_) => options,
+        }
+    }
+
+    fn launch(&self, store_options: &str) -> Option<Launch<'a>> {
+        Launch::planned(self.job, &shell::tokens(store_options)?)
+    }
+}
