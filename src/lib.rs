@@ -41,6 +41,7 @@ mod health;
 pub mod job;
 mod lease;
 pub mod lock;
+mod masking;
 mod output;
 mod records;
 mod schedule;
@@ -49,6 +50,7 @@ mod simulation;
 pub mod store;
 #[cfg_attr(not(whole_api), doc(hidden))]
 pub mod system;
+mod url;
 mod views;
 
 pub use commands::program::run;

@@ -27,6 +27,7 @@ use crate::exit::Exit;
 use crate::job::child;
 use crate::job::lease_file::{LeaseFacts, LeaseFileLocation};
 use crate::job::outcome::Outcome;
+use crate::masking;
 use crate::output::Console;
 use crate::system::clock;
 use crate::system::signals::Inherited;
@@ -124,6 +125,6 @@ fn run_under(
     let mask = SigSet::thread_get_mask().context("cannot read the signal mask")?;
     let job = spec.job(Inherited::now(mask));
     let fault = child::replace(&job, &job_variables(record, place));
-    console.warn(&config::without_passwords(&fault.text));
+    console.warn(&masking::without_passwords(&fault.text));
     Ok(Exit::after(&Outcome::NotStarted(fault)))
 }

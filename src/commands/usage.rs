@@ -5,10 +5,11 @@ use std::ffi::OsString;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use super::crontab::pass_through;
+use crate::cli;
 use crate::exit::{Exit, Status};
+use crate::masking;
 use crate::output::{self, Console};
-use crate::store::url;
-use crate::{cli, config};
+use crate::url;
 
 /// Prints the requested help, or one line about what is wrong with the command line.
 pub(super) fn explain(error: clap::Error, args: &[OsString]) -> Exit {
@@ -30,7 +31,7 @@ pub(super) fn explain(error: clap::Error, args: &[OsString]) -> Exit {
         pass_through(args);
     }
     let line = in_one_line(&error, args, command);
-    Console::default().warn(&redacted(&config::without_passwords(&line)));
+    Console::default().warn(&redacted(&masking::without_passwords(&line)));
     Status::Usage.into()
 }
 
@@ -51,7 +52,7 @@ fn subcommand(args: &[OsString]) -> Option<&str> {
 /// Returns the first paragraph of clap's message, with a tip and a pointer to the help.
 fn in_one_line(error: &clap::Error, args: &[OsString], command: Option<&str>) -> String {
     // clap puts quotes around an argument, which would be confused with the argument's own.
-    let mask = |text: String, word: &str| match config::without_passwords(word) {
+    let mask = |text: String, word: &str| match masking::without_passwords(word) {
         masked if masked == word => text,
         masked => text.replace(word, &masked),
     };

@@ -4,12 +4,12 @@ use std::ffi::OsString;
 use std::fmt::Display;
 
 use super::environment::variable;
-use super::masking::{mask, mask_for_job_id};
 use super::sourced::{ConfigError, not_utf8};
 use crate::job::nesting::{self, Outer};
 use crate::lock::{Claimant, Key, Owner, fit};
-use crate::store::url::{UrlParts, longest_login, split_scheme};
+use crate::masking::{mask, mask_for_job_id};
 use crate::system::shell;
+use crate::url::{UrlParts, longest_login, split_scheme};
 
 /// Describes this process for people who read the lock table. `command` is the job's,
 /// or empty without a job. In CI, the note defaults to the build's URL.

@@ -247,7 +247,7 @@ struct TomlSource<'a> {
     line_ends: Vec<usize>,
 }
 
-type Pair<'a> = (&'a Spanned<DeString<'a>>, &'a Spanned<DeValue<'a>>);
+type NameAndValue<'a> = (&'a Spanned<DeString<'a>>, &'a Spanned<DeValue<'a>>);
 
 impl TomlSource<'_> {
     fn lines_before(&self, offset: usize) -> usize {
@@ -271,7 +271,7 @@ impl TomlSource<'_> {
         invalid(&self.origin(offset), why)
     }
 
-    fn entry(&self, (name, value): Pair<'_>) -> Result<FileEntry, ConfigError> {
+    fn entry(&self, (name, value): NameAndValue<'_>) -> Result<FileEntry, ConfigError> {
         let origin = self.origin(name.span().start);
         let name = name.get_ref().to_string();
         let (kind, text) = match value.get_ref() {

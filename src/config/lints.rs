@@ -8,8 +8,8 @@ use super::file::{ConfigFile, FileEntry};
 use super::key_lints::pattern;
 use super::settings::is_ambiguous;
 use crate::durations::{has_months, lacks_unit};
-use crate::store::url::{self, UrlParts};
 use crate::store::{Address, Field, Login, Secret};
+use crate::url::{self, UrlParts};
 
 /// Returns advice about the whole configuration file, whichever keys it concerns.
 pub(crate) fn file_lints(file: &ConfigFile) -> Vec<String> {

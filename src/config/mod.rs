@@ -13,7 +13,7 @@
 //! | `caller.rs` | this process, and its enclosing jobs |
 //! | `lints.rs`, `command_lints.rs`, `key_lints.rs` | advice about likely mistakes in settings, command lines and keys |
 //! | `rotation.rs` | passwords that change between logins |
-//! | `secret.rs`, `masking.rs`, `access.rs` | hiding passwords, and file permissions |
+//! | `secret.rs`, `access.rs` | protecting the password of the store; file permissions |
 
 mod access;
 mod caller;
@@ -27,7 +27,6 @@ mod in_force;
 mod key_lints;
 mod layer;
 mod lints;
-mod masking;
 mod mysql_options;
 pub mod option_file;
 mod postgres_options;
@@ -49,7 +48,6 @@ pub(crate) use environment::{
 };
 pub(crate) use in_force::{InForce, in_force};
 pub(crate) use lints::file_lints;
-pub(crate) use masking::{has_password, shown_command, without_passwords};
 pub(crate) use secret::protect;
 pub(crate) use settings::{HistoryKeep, Settings, credential_variables};
 pub use sourced::ConfigError;

@@ -8,9 +8,9 @@ use super::access::why_unreadable;
 use super::environment::Environment;
 use super::layer::Layer;
 use super::sourced::{ConfigError, Sourced, invalid};
-use crate::store::url::{self, normalise};
 use crate::store::{AnyField, Extra, Field, Fields, Passwords};
 use crate::system::files::{expand_home, read_text};
+use crate::url::{self, normalise};
 
 const VARIABLES: [(&str, AnyField); 18] = [
     ("PGHOST", AnyField::Public(Field::Host)),

@@ -11,12 +11,12 @@ use nix::sys::statfs::{TMPFS_MAGIC, statfs};
 use nix::sys::statvfs::FsFlags;
 
 use super::access::why_unreadable;
-use super::masking::{is_url, password_after, secrets_in_word};
 use super::sourced::{ConfigError, invalid};
-use crate::store::url::{self, AFTER_SCHEME};
+use crate::masking::{is_url, password_after, secrets_in_word};
 use crate::store::{Address, Secret};
 use crate::system::files::{expand_home, read_string};
 use crate::system::origin;
+use crate::url::{self, AFTER_SCHEME};
 
 /// Hides the password of a URL on the command line from ps(1), as MySQL's clients do,
 /// and keeps all passwords out of core files.
@@ -40,7 +40,7 @@ fn mask(line: &mut [u8]) {
 fn password(argument: &[u8]) -> Option<Range<usize>> {
     let text = str::from_utf8(argument).unwrap_or_default();
     if Address::has_keywords(text.trim_start_matches("--url=")) {
-        return Some(Secret::in_parameter(argument)?..argument.len());
+        return Some(url::password_in_parameter(argument)?..argument.len());
     }
     // Only the part before the password has to be UTF-8.
     let (front, _) = url::split_scheme(argument.utf8_chunks().next()?.valid())?;

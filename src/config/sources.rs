@@ -11,12 +11,12 @@ use clap::ValueEnum as _;
 use super::environment::Environment;
 use super::file::ConfigFile;
 use super::layer::Layer;
-use super::masking::without_passwords;
 use super::mysql_options::MysqlOptions;
 use super::settings::{HistoryKeep, Settings};
 use super::sourced::{ConfigError, Sourced, invalid, not_utf8};
 use super::{lints, postgres_options, rotation, secret};
 use crate::cli::StoreArgs;
+use crate::masking::without_passwords;
 use crate::store::{self, Address, Field, Login, LoginSource, PasswordCommand};
 use crate::system::files::{expand_home, is_stream};
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::config::shown_command;
 use crate::lock::{Holder, Key, millis};
+use crate::masking::shown_command;
 use crate::output::text::{moment_in_zone, rough};
 use crate::records::JobIdentity;
 use crate::records::variants::Suspicion;

@@ -4,8 +4,8 @@ use super::diagnosis::Diagnosis;
 use super::facts::Facts;
 use super::recorded_command;
 use super::trouble::Trouble;
-use crate::config::shown_command;
 use crate::lock::{Claimant, Holder, Kind, State};
+use crate::masking::shown_command;
 use crate::output::sentences::{at_host, successor};
 use crate::output::text::rough;
 

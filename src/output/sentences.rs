@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::text::{after, moment_in_zone, plain, rough};
-use crate::config::{shown_command, without_passwords};
 use crate::job::outcome::Outcome;
 use crate::lease::Loss;
 use crate::lock::{Claimant, Holder, Key, Kind, State, Waiter, Who, foremost};
+use crate::masking::{shown_command, without_passwords};
 use crate::records::journal::Missed;
 use crate::records::{Mark, MarkKind};
 use crate::schedule::{Due, Every, ScheduleState, SkipReason};

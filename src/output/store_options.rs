@@ -9,7 +9,7 @@ use clap::ValueEnum as _;
 
 use super::text::shell_word;
 use crate::cli::StoreArgs;
-use crate::config::has_password;
+use crate::masking::has_password;
 
 /// Set at startup.
 static STORE_OPTIONS: OnceLock<String> = OnceLock::new();

@@ -4,14 +4,14 @@ use std::path::Path;
 
 use percent_encoding::percent_decode_str;
 
-use super::backends::{BACKENDS, Login, StoreKind, own_scheme};
+use super::backends::{BACKENDS, Login, StoreKind};
 use super::endpoint::Endpoint;
 use super::field::{Extra, Field};
 use super::fields::Fields;
 use super::keywords;
 use super::secret::Secret;
-use super::url::split_query;
 use super::url_error::UrlError;
+use crate::url::{is_padding, own_scheme, split_query, takes_password_alone};
 
 /// A parsed URL: the kind of store, and its fields.
 #[derive(Clone, Debug)]
@@ -32,7 +32,7 @@ impl Address {
         // `echo` adds a newline to a secret or variable.
         let url = url.strip_suffix('\n').unwrap_or(url);
         let url = url.strip_suffix('\r').unwrap_or(url);
-        let url = url.trim_start_matches(Self::is_padding);
+        let url = url.trim_start_matches(is_padding);
         let url = url.strip_prefix("jdbc:").unwrap_or(url);
         if url.starts_with(['"', '\'']) {
             return Err(UrlError::new(
@@ -90,25 +90,15 @@ impl Address {
         Ok(format!("{place}?{}", others.join("&")))
     }
 
-    /// Returns whether a character is ignored in front of a URL.
-    pub(crate) fn is_padding(c: char) -> bool {
-        c.is_whitespace() || c == '\u{feff}'
-    }
-
     /// Returns whether a text is a connection string of libpq, such as `host=db dbname=ops`.
     pub(crate) fn has_keywords(text: &str) -> bool {
         keywords::to_url(text).is_some()
     }
 
-    /// Returns whether a login without a colon may be a password, as for redis-cli(1).
-    pub(crate) fn takes_password_alone(scheme: &str) -> bool {
-        own_scheme(scheme).starts_with("redis")
-    }
-
     /// Returns the field that must not be shown.
     pub(crate) fn secret_field(&self) -> Field {
         match self.fields.get(Field::Password) {
-            None if Self::takes_password_alone(self.scheme()) => Field::User,
+            None if takes_password_alone(self.scheme()) => Field::User,
             _ => Field::Password,
         }
     }

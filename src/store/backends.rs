@@ -86,26 +86,6 @@ pub(super) const BACKENDS: &[StoreKind] = &[
     },
 ];
 
-/// Returns dblock's name for another client's scheme. Only drivers may follow a `+`:
-/// `+srv`, `+sentinel` or `+ssl` would change the meaning.
-pub(super) fn own_scheme(scheme: &str) -> String {
-    const DRIVERS: &str = "pymysql mysqldb mysqlconnector mariadbconnector aiomysql asyncmy \
-                           psycopg psycopg2 asyncpg pg8000";
-    let scheme = scheme.to_ascii_lowercase();
-    let parts = scheme.split_once('+');
-    let parts = parts.filter(|(_, driver)| DRIVERS.split(' ').any(|known| known == *driver));
-    let own = match parts.map_or(&*scheme, |(name, _)| name) {
-        "mariadb" | "mysql2" | "trilogy" => "mysql",
-        "postgresql" | "pgsql" | "postgis" => "postgres",
-        "sqlite3" => "sqlite",
-        "valkey" => "redis",
-        "valkeys" => "rediss",
-        "zk" => "zookeeper",
-        other => other,
-    };
-    own.to_owned()
-}
-
 impl StoreKind {
     const DEFAULT: Self = Self {
         scheme: "",

@@ -1,6 +1,6 @@
 //! The names of a store's connection settings.
 
-use super::url::normalise;
+use crate::url::normalise;
 
 /// The name of any setting. [`Field`] is public and cannot grow, so later settings are an
 /// [`Extra`]. [`Fields`](super::Fields) takes either, and treats both alike.

@@ -11,7 +11,7 @@
 //! | `answers.rs`, `error.rs` | the results of calls |
 //! | `endpoint.rs`, `capabilities.rs` | what is known about a store before a connection |
 //! | `backends.rs` | the table of stores |
-//! | `url.rs`, `keywords.rs` | splitting a URL; libpq's connection strings |
+//! | `keywords.rs` | libpq's connection strings |
 //! | `field.rs`, `fields.rs` | the names of the connection settings; their values and sources |
 //! | `secret.rs`, `passwords.rs` | a password; the passwords for several hosts |
 //! | `address.rs`, `url_error.rs` | from a URL and other sources to an endpoint |
@@ -75,7 +75,6 @@ mod sql;
 mod sqlite;
 #[cfg(feature = "net")]
 mod tls;
-pub(crate) mod url;
 mod url_error;
 #[cfg(feature = "zookeeper")]
 mod zookeeper;

@@ -1,6 +1,8 @@
-//! A password, and how to notice one in a text.
+//! A password.
 
 use std::fmt;
+
+use crate::url::password_in_parameter;
 
 /// A password: never shown, not even by `{:?}`.
 #[derive(Clone, PartialEq, Eq)]
@@ -36,18 +38,10 @@ impl Secret {
 
     /// Refuses a part of a URL that has swallowed a password, because messages may show it.
     pub(super) fn reject_in(text: &str) -> Result<(), &'static str> {
-        if Self::in_parameter(text.as_bytes()).is_some() {
+        if password_in_parameter(text.as_bytes()).is_some() {
             return Err("write '?' before the first parameter, and '&' before the others");
         }
         Ok(())
-    }
-
-    /// Returns the offset of a password that follows its name, as in `?password=`.
-    pub(crate) fn in_parameter(text: &[u8]) -> Option<usize> {
-        let text = text.to_ascii_lowercase();
-        let names = ["password=", "passwd=", "pass=", "pwd=", "auth="];
-        let names = names.map(str::as_bytes);
-        (0..=text.len()).find(|&at| names.iter().any(|name| text[..at].ends_with(name)))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The words for how and why a lease ended, which the tables, cards and charts share.
 
-use crate::config::without_passwords;
 use crate::lock::{Ending, Entry};
+use crate::masking::without_passwords;
 use crate::system::signals;
 
 /// Returns how a lease ended, in a word or two.

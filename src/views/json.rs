@@ -5,11 +5,11 @@ use std::collections::HashMap;
 use serde::Serialize;
 
 use super::endings::whole_reason;
-use crate::config::shown_command;
 use crate::lock::{
     Cause, Claimant, Ending, Entry, Grant, Holder, Key, Kind, Owner, SLOTS_MAX, Skips, State,
     Token, Waiter, to_millis,
 };
+use crate::masking::shown_command;
 use crate::output::text::rfc3339;
 use crate::schedule::Due;
 use crate::store::RunContext;

@@ -12,6 +12,8 @@ const LAYERS: &[&str] = &[
     "fuzz",
     "exit",
     "durations",
+    "url",
+    "masking",
     "lock",
     "records",
     "schedule",

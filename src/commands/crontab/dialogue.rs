@@ -4,8 +4,9 @@ use std::io::{self, IsTerminal as _};
 
 use anyhow::Error;
 
-use crate::config::{self, ConfigError};
+use crate::config::ConfigError;
 use crate::crontab::{ChangedLine, Placement, Proposal};
+use crate::masking;
 use crate::output::{self, Console};
 
 /// How far the text about a job is indented.
@@ -51,7 +52,7 @@ impl Dialogue {
 
     /// Shows a line, and some clauses about it.
     pub(super) fn about(self, line: usize, text: &str, clauses: &[String]) {
-        let heading = format!("line {line}: {}", config::without_passwords(text));
+        let heading = format!("line {line}: {}", masking::without_passwords(text));
         self.show(&heading, clauses);
     }
 
@@ -83,7 +84,7 @@ impl Dialogue {
         clauses.insert(0, verdict.to_owned());
         self.about(proposal.line, &proposal.text, &clauses);
         if let Some(line) = &proposal.line_instead {
-            self.show_line(proposal, &config::without_passwords(line));
+            self.show_line(proposal, &masking::without_passwords(line));
         }
         if proposal.is_open {
             proposal.placement = self.ask_placement(proposal)?;
@@ -133,7 +134,7 @@ impl Dialogue {
 
     /// Shows a line as it will be installed.
     pub(super) fn show_change(self, change: &ChangedLine) {
-        let text = config::without_passwords(&change.text);
+        let text = masking::without_passwords(&change.text);
         let heading = format!("line {} becomes: {text}", change.line);
         let remark = "the comment above it overrides the line; to change an option that the \
                       comment has, edit the comment";

@@ -9,6 +9,7 @@ use super::machine::{self, Machine};
 use crate::cli::{CrontabArgs, CrontabFormat as Format};
 use crate::config::{self, ConfigError};
 use crate::crontab::{LineNote, NameLookup as _, Table};
+use crate::masking;
 
 /// The largest crontab, in bytes.
 const SIZE_MAX: u64 = 4 << 20;
@@ -97,7 +98,7 @@ impl<'a> Input<'a> {
 
     /// Returns a note with its place. Notes quote commands, so it hides their passwords.
     pub(super) fn describe(&self, LineNote { line, text }: &LineNote) -> String {
-        let text = config::without_passwords(text);
+        let text = masking::without_passwords(text);
         match self.file {
             Some(path) => format!("{}:{line}: {text}", path.display()),
             None => format!("line {line}: {text}"),

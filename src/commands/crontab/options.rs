@@ -5,8 +5,9 @@ use std::env;
 use anyhow::{Context as _, Error};
 
 use crate::cli::CrontabArgs;
-use crate::config::{self, ConfigError};
+use crate::config::ConfigError;
 use crate::crontab::{ConvertOptions, Mode};
+use crate::masking;
 use crate::output;
 
 /// Returns the path of this program.
@@ -21,7 +22,7 @@ pub(super) fn options<'a>(
     mode: Mode,
 ) -> Result<ConvertOptions<'a>, ConfigError> {
     let url = args.store.url.as_ref();
-    if url.is_some_and(|url| config::has_password(&url.to_string_lossy())) {
+    if url.is_some_and(|url| masking::has_password(&url.to_string_lossy())) {
         let why = "every user can see a password in a line's --url; use password-file";
         return Err(ConfigError::Usage(why.to_owned()));
     }
@@ -29,7 +30,7 @@ pub(super) fn options<'a>(
         prefix: args.prefix.as_deref().unwrap_or_default(),
         program,
         store: output::store_options(),
-        has_password: config::has_password,
+        has_password: masking::has_password,
         mode,
     })
 }

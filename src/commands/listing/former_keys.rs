@@ -24,7 +24,7 @@ pub(in crate::commands) enum FormerKeys {
     All,
 }
 
-pub(super) struct Found {
+pub(super) struct FoundKeys {
     pub keys: BTreeSet<Key>,
     /// Whether no key that was wanted has been left out to save time.
     pub is_complete: bool,
@@ -33,10 +33,10 @@ pub(super) struct Found {
 /// One store has few keys and a long history. Another has a key for each build that ever ran, and
 /// few runs a week. So the list of all keys and the recent failures are read in turns, until one of
 /// them ends.
-pub(super) fn find(session: &mut Session, wanted: FormerKeys) -> Result<Found, Error> {
+pub(super) fn find(session: &mut Session, wanted: FormerKeys) -> Result<FoundKeys, Error> {
     let mut keys = BTreeSet::new();
     if wanted == FormerKeys::None {
-        return Ok(Found {
+        return Ok(FoundKeys {
             keys,
             is_complete: true,
         });
@@ -56,7 +56,7 @@ pub(super) fn find(session: &mut Session, wanted: FormerKeys) -> Result<Found, E
         after = page.get(PAGE as usize - 1).cloned();
         keys.extend(page);
         if after.is_none() {
-            return Ok(Found {
+            return Ok(FoundKeys {
                 keys,
                 is_complete: true,
             });
@@ -65,7 +65,7 @@ pub(super) fn find(session: &mut Session, wanted: FormerKeys) -> Result<Found, E
             let page = session.ask(|store| store.history_page(&failures, unread))?;
             keys.extend(page.entries.into_iter().map(|entry| entry.grant.key));
             let Some(rest) = page.rest else {
-                return Ok(Found {
+                return Ok(FoundKeys {
                     keys,
                     is_complete: false,
                 });

@@ -11,11 +11,11 @@ use std::time::Duration;
 use nix::libc::O_NONBLOCK;
 
 use crate::commands::refusal::{RefusalKind, Refused};
-use crate::config::shown_command;
 use crate::exit::Exit;
 use crate::job::hook::{HookError, RunningHook};
 use crate::lease::events::{Events, Incoming};
 use crate::lock::{Key, to_millis};
+use crate::masking::shown_command;
 use crate::output::{self, Console};
 use crate::schedule::Due;
 use crate::system::clock;

@@ -9,8 +9,8 @@ use std::net::Ipv6Addr;
 use percent_encoding::percent_decode_str;
 
 use crate::store::tls::TlsMode;
-use crate::store::url::{UrlParts, normalise};
 use crate::store::{Field, Secret, UrlError, UrlFields};
+use crate::url::{UrlParts, normalise, password_in_parameter};
 
 pub(crate) const TLS_PARAMETERS: &[Field] =
     &[Field::SslMode, Field::SslCa, Field::SslCert, Field::SslKey];
@@ -184,7 +184,8 @@ pub(crate) fn unknown_parameter(query: &str, place: usize) -> String {
     let is_word = name
         .chars()
         .all(|c| c.is_ascii_alphabetic() || "-_".contains(c));
-    let may_have_password = query.contains('@') || Secret::in_parameter(query.as_bytes()).is_some();
+    let may_have_password =
+        query.contains('@') || password_in_parameter(query.as_bytes()).is_some();
     if is_word && !may_have_password {
         return format!("unknown parameter '{name}'");
     }

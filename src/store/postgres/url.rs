@@ -4,8 +4,8 @@ use crate::store::Field::{self, Database, Host, Lock, Port, SslCa, SslCert, SslK
 use crate::store::net::{
     UrlSyntax, decode, numbered_pairs, parse_pair, parse_port, split_checked, unknown_parameter,
 };
-use crate::store::url::{UrlParts, normalise};
 use crate::store::{Secret, UrlError, UrlFields};
+use crate::url::{UrlParts, normalise};
 
 pub(super) const URL: UrlSyntax = UrlSyntax {
     form: "postgres://USER@HOST[:PORT]/DATABASE",

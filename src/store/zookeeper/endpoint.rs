@@ -4,8 +4,8 @@ use super::server::ZooKeeperBackend;
 use crate::store::endpoint::Driver;
 use crate::store::kv::KvStore;
 use crate::store::net::{Server, ServerEndpoint, TLS_PARAMETERS, UrlSyntax};
-use crate::store::url::UrlParts;
 use crate::store::{Capabilities, Endpoint, Feature, Field, Fields, UrlError, UrlFields};
+use crate::url::UrlParts;
 
 pub(in crate::store) const DRIVER: Driver = Driver {
     // Only the server knows its longest lease.

@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 
 use super::timeline::Glyph;
-use crate::config::shown_command;
 use crate::health::Overview;
 use crate::lock::{Cause, Claimant, Entry, Grant, Key, Kind, Skips, State};
+use crate::masking::shown_command;
 use crate::output::screen::{Screen, Tone, quoted, width};
 use crate::output::sentences::{at_host, note};
 use crate::output::table::{column, table};

@@ -2,10 +2,10 @@
 
 use std::fmt::Display;
 
-use crate::config::shown_command;
 use crate::health::suggestions::way_to_free;
 use crate::health::{Diagnosis, Facts, NextStep, Overview, mismatch};
 use crate::lock::{Entry, Holder, Key, Kind, SHARED, State};
+use crate::masking::shown_command;
 use crate::output::screen::{Screen, Tone, max_width, quoted, shortened, wrapped};
 use crate::output::sentences::{at_host, end_of, frequency, missed_times};
 use crate::output::text::{moment_in_zone, plain, rough};

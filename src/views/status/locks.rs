@@ -4,9 +4,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::idle_state;
-use crate::config::shown_command;
 use crate::health::Overview;
 use crate::lock::{Holder, Key, Kind, SHARED, State};
+use crate::masking::shown_command;
 use crate::output::screen::{Screen, Tone};
 use crate::output::sentences::{at_host, end_of, frequency};
 use crate::output::table::{self, WHOLE, column};

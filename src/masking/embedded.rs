@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::names::{Value, is_name_char, is_secret_in_query};
 use super::rules::Rules;
 use super::spans::Secrets;
-use crate::store::url::AFTER_SCHEME;
+use crate::url::AFTER_SCHEME;
 
 /// What precedes the secret part of the path in well-known URLs.
 const WEBHOOKS: [&str; 9] = [

@@ -5,6 +5,16 @@
 //! written. So quotes hide no secret however deeply they are nested, and all else stays as it is.
 //!
 //! Its time is in proportion to the text: nothing may read the rest of a word for each of its parts.
+//!
+//! | file | contents |
+//! |---|---|
+//! | this one | the search of a command, and of the scripts in it |
+//! | `script.rs`, `ends.rs` | the words of a script; where its quotes and substitutions end |
+//! | `arguments.rs`, `position.rs` | what earlier words mean for the next; which word is the program |
+//! | `embedded.rs`, `logins.rs` | secrets inside a word: in a query, a form or JSON; in a URL's login |
+//! | `names.rs`, `inner_words.rs`, `rules.rs` | which names and options stand for a secret |
+//! | `spans.rs` | the places of secrets, and the text without them |
+//! | `job_ids.rs` | the masking by which jobs are identified |
 
 mod arguments;
 mod embedded;
@@ -26,12 +36,12 @@ use self::arguments::Arguments;
 use self::names::is_name_char;
 use self::position::Position;
 use self::rules::Rules;
-use self::script::Script;
+use self::script::ParsedScript;
 use self::spans::{Secrets, replace, shifted};
 use crate::system::shell;
 
-pub(super) use job_ids::mask_for_job_id;
-pub(super) use logins::{is_url, password_after};
+pub(crate) use job_ids::mask_for_job_id;
+pub(crate) use logins::{is_url, password_after};
 
 /// How deeply scripts within scripts are searched.
 const DEPTH_MAX: u8 = 8;
@@ -74,7 +84,7 @@ impl Search {
 }
 
 /// Returns the words of a command with `***` in place of each secret.
-pub(super) fn mask(words: &[String]) -> Vec<String> {
+pub(crate) fn mask(words: &[String]) -> Vec<String> {
     mask_words(words, Search::by(Rules::Current))
 }
 
@@ -110,7 +120,7 @@ fn mask_line(text: &str, rules: Rules) -> String {
 }
 
 /// Returns the secrets inside one argument: in a URL, a form, or JSON.
-pub(super) fn secrets_in_word(word: &str) -> Secrets {
+pub(crate) fn secrets_in_word(word: &str) -> Secrets {
     embedded::secrets_in_word(word, Rules::Current)
 }
 
@@ -183,7 +193,7 @@ fn after_name(word: &str) -> &str {
 
 /// Returns the secrets in a script, whose first word is at `position`.
 fn in_script(text: &str, certainty: Certainty, mut position: Position, search: Search) -> Secrets {
-    let script = Script::read(text);
+    let script = ParsedScript::read(text);
     let is_certain = certainty == Certainty::Certain;
     // A variable that the shell has yet to expand is no secret.
     let is_variable = |at| script.expands_at(at) && (is_certain || is_usual_variable(&text[at..]));

@@ -4,8 +4,7 @@ use std::ops::Range;
 
 use super::names::is_name_char;
 use super::spans::Secrets;
-use crate::store::Address;
-use crate::store::url::{self, UrlParts};
+use crate::url::{self, UrlParts};
 
 /// Returns the passwords in URLs. The ids of jobs depend on the result, so it must not change.
 pub(super) fn passwords(argument: &str) -> Secrets {
@@ -65,15 +64,15 @@ fn before_closing_quote(rest: &str) -> &str {
 }
 
 /// Returns whether an argument is a URL and nothing else, judging by what precedes its `://`.
-pub(in crate::config) fn is_url(front: &str) -> bool {
+pub(crate) fn is_url(front: &str) -> bool {
     let before_scheme = front.trim_end_matches(|c| is_scheme_char(c) || c == ':');
-    ["", "--url=", "DBLOCK_URL="].contains(&before_scheme.trim_end_matches(Address::is_padding))
+    ["", "--url=", "DBLOCK_URL="].contains(&before_scheme.trim_end_matches(url::is_padding))
 }
 
 /// Returns where a password may be in the `rest` of a URL. `front` is what precedes its `://`.
-pub(in crate::config) fn password_after(front: &str, rest: &[u8]) -> Option<Range<usize>> {
+pub(crate) fn password_after(front: &str, rest: &[u8]) -> Option<Range<usize>> {
     let scheme = front.rsplit(|c| !is_scheme_char(c)).next()?;
-    url::password_span(rest, Address::takes_password_alone(scheme))
+    url::password_span(rest, url::takes_password_alone(scheme))
 }
 
 /// Returns whether a URL's scheme may contain the character (RFC 3986, 3.1).

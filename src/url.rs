@@ -1,4 +1,4 @@
-//! Splitting a URL. Pure. Nothing here fails or decodes: `net/url.rs` does both for a server.
+//! Splitting a URL. Pure. Nothing here fails or decodes: `store/net/url.rs` does both.
 //!
 //! There are two readings, which differ on purpose if a password has an unencoded `/` or `?`.
 //! [`UrlParts`] ends the login before either, as RFC 3986 does, and is for using a URL.
@@ -6,8 +6,6 @@
 //! secret, even in a URL that dblock would refuse.
 
 use std::ops::Range;
-
-use super::secret::Secret;
 
 /// What separates the scheme from the rest.
 pub(crate) const AFTER_SCHEME: &str = "://";
@@ -60,6 +58,36 @@ pub(crate) fn split_scheme(text: &str) -> Option<(&str, &str)> {
     text.split_once(AFTER_SCHEME)
 }
 
+/// Returns whether a character is ignored in front of a URL.
+pub(crate) fn is_padding(c: char) -> bool {
+    c.is_whitespace() || c == '\u{feff}'
+}
+
+/// Returns dblock's name for another client's scheme. Only drivers may follow a `+`:
+/// `+srv`, `+sentinel` or `+ssl` would change the meaning.
+pub(crate) fn own_scheme(scheme: &str) -> String {
+    const DRIVERS: &str = "pymysql mysqldb mysqlconnector mariadbconnector aiomysql asyncmy \
+                           psycopg psycopg2 asyncpg pg8000";
+    let scheme = scheme.to_ascii_lowercase();
+    let parts = scheme.split_once('+');
+    let parts = parts.filter(|(_, driver)| DRIVERS.split(' ').any(|known| known == *driver));
+    let own = match parts.map_or(&*scheme, |(name, _)| name) {
+        "mariadb" | "mysql2" | "trilogy" => "mysql",
+        "postgresql" | "pgsql" | "postgis" => "postgres",
+        "sqlite3" => "sqlite",
+        "valkey" => "redis",
+        "valkeys" => "rediss",
+        "zk" => "zookeeper",
+        other => other,
+    };
+    own.to_owned()
+}
+
+/// Returns whether a login without a colon may be a password, as for redis-cli(1).
+pub(crate) fn takes_password_alone(scheme: &str) -> bool {
+    own_scheme(scheme).starts_with("redis")
+}
+
 /// Splits a URL around the `?` that begins its query, if it has one.
 pub(crate) fn split_query(url: &str) -> Option<(&str, &str)> {
     url.split_once('?')
@@ -92,12 +120,20 @@ pub(crate) fn password_span(rest: &[u8], may_stand_alone: bool) -> Option<Range<
             None => None,
         });
     // There is no telling where an unencoded password ends.
-    let in_parameter = Secret::in_parameter(rest).map(|start| start..rest.len());
+    let in_parameter = password_in_parameter(rest).map(|start| start..rest.len());
     [in_login, in_parameter]
         .into_iter()
         .flatten()
         .filter(|span| !span.is_empty())
         .reduce(|login, parameter| login.start.min(parameter.start)..parameter.end)
+}
+
+/// Returns the offset of a password that follows its name, as in `?password=`.
+pub(crate) fn password_in_parameter(text: &[u8]) -> Option<usize> {
+    let text = text.to_ascii_lowercase();
+    let names = ["password=", "passwd=", "pass=", "pwd=", "auth="];
+    let names = names.map(str::as_bytes);
+    (0..=text.len()).find(|&at| names.iter().any(|name| text[..at].ends_with(name)))
 }
 
 #[cfg(test)]

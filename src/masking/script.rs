@@ -11,7 +11,7 @@ use super::ends::Ends;
 
 /// A script and its parts. All offsets count bytes in its text, and all lists are in order.
 #[derive(Default)]
-pub(super) struct Script {
+pub(super) struct ParsedScript {
     pub commands: Vec<Vec<Word>>,
     /// The scripts within `$(…)` and backticks.
     pub substitutions: Vec<Range<usize>>,
@@ -28,12 +28,12 @@ pub(super) struct Word {
     /// The word without its quotes. A single `$` stands for a whole substitution.
     pub value: String,
     /// Where each byte of the value comes from.
-    origins: Vec<Origin>,
+    origins: Vec<WrittenLetter>,
     pub span: Range<usize>,
 }
 
 #[derive(Clone)]
-struct Origin {
+struct WrittenLetter {
     /// The letter, with the backslash that escapes it.
     span: Range<usize>,
     /// Where the quotation begins that encloses it.
@@ -49,7 +49,7 @@ enum Quoting {
     DollarSingle,
 }
 
-impl Script {
+impl ParsedScript {
     pub(super) fn read(text: &str) -> Self {
         let mut script = Self::default();
         let mut command = Vec::new();
@@ -183,7 +183,7 @@ impl Word {
         let end = span.end;
         self.value.push(letter);
         self.origins
-            .resize(self.value.len(), Origin { span, quotation });
+            .resize(self.value.len(), WrittenLetter { span, quotation });
         end
     }
 

@@ -3,7 +3,7 @@
 //! The keys of `dblock crontab` depend on every list here: a new rule must not apply to
 //! `Rules::OfKeys`.
 
-use crate::store::url::AFTER_SCHEME;
+use crate::url::AFTER_SCHEME;
 
 /// The endings of secret names that version 0.2.1 knows: without separators, and as written. The
 /// ids of jobs depend on these two lists, so they must not change.

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 /// The parts of a text that are secret. They are not empty, but may overlap and be in any order.
-pub(in crate::config) type Secrets = Vec<Range<usize>>;
+pub(crate) type Secrets = Vec<Range<usize>>;
 
 /// Returns a text with one `***` in place of each run of secrets.
 pub(super) fn replace(text: &str, mut secrets: Secrets) -> String {

@@ -22,7 +22,7 @@ const SHORT_OPTIONS: [(&str, &str); 7] = [
 const DEPTH_MAX: u8 = 4;
 
 /// Returns the words of a command in the form that identifies its job.
-pub(in crate::config) fn mask_for_job_id(words: &[String]) -> Vec<String> {
+pub(crate) fn mask_for_job_id(words: &[String]) -> Vec<String> {
     let mut masker = Masker::new(0);
     words.iter().map(|word| masker.mask(word)).collect()
 }
