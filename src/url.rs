@@ -4,6 +4,9 @@
 //! [`UrlParts`] ends the login before either, as RFC 3986 does, and is for using a URL.
 //! [`longest_login`] and [`password_span`] go on to the last `@`, and are for hiding what may be
 //! secret, even in a URL that dblock would refuse.
+//!
+//! The keys of `dblock crontab` depend on the second reading, through `masking::has_password`. So it
+//! must go on finding the same passwords for that caller.
 
 use std::ops::Range;
 

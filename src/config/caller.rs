@@ -7,7 +7,7 @@ use super::environment::variable;
 use super::sourced::{ConfigError, not_utf8};
 use crate::job::nesting::{self, Outer};
 use crate::lock::{Claimant, Key, Owner, fit};
-use crate::masking::{mask, mask_for_job_id};
+use crate::masking::{line_for_job_id, mask};
 use crate::system::shell;
 use crate::url::{UrlParts, longest_login, split_scheme};
 
@@ -21,7 +21,7 @@ pub(crate) fn claimant(command: &[OsString], note: Option<String>) -> Claimant {
         host: host.to_string_lossy().into_owned(),
         pid: std::process::id(),
         user: user.map_or_else(|| uid.to_string(), |user| user.name),
-        command: quote(command, mask),
+        command: quote(command),
         note: note.or_else(|| build_url(|name| variable(name)?.into_string().ok())),
     }
     .fitted()
@@ -67,7 +67,7 @@ fn without_credentials(url: &str) -> Option<String> {
 /// Returns a command in the form from which all versions compute the checksums that identify a job.
 /// It may contain secrets that [`claimant`] masks.
 pub(crate) fn command_for_job_id(command: &[OsString]) -> String {
-    quote(command, mask_for_job_id)
+    line_for_job_id(&as_text(command))
 }
 
 /// Returns a text that tells this machine from its clones, until it is restarted. A clone often
@@ -91,13 +91,17 @@ pub(crate) fn directory() -> Option<String> {
 pub(crate) fn is_recorded_exactly(command: &[OsString]) -> bool {
     let words = command.iter().map(|word| word.to_str().map(shell::quote));
     let words = words.collect::<Option<Vec<_>>>();
-    words.is_some_and(|words| words.join(" ") == fit(&quote(command, mask)))
+    words.is_some_and(|words| words.join(" ") == fit(&quote(command)))
 }
 
 /// Returns a command line that a shell splits into these words, without their passwords.
-fn quote(words: &[OsString], mask: fn(&[String]) -> Vec<String>) -> String {
-    let words = Vec::from_iter(words.iter().map(|word| word.to_string_lossy().into_owned()));
-    Vec::from_iter(mask(&words).iter().map(|word| shell::quote(word))).join(" ")
+fn quote(words: &[OsString]) -> String {
+    let masked = mask(&as_text(words));
+    Vec::from_iter(masked.iter().map(|word| shell::quote(word))).join(" ")
+}
+
+fn as_text(words: &[OsString]) -> Vec<String> {
+    Vec::from_iter(words.iter().map(|word| word.to_string_lossy().into_owned()))
 }
 
 /// Returns the key and owner of the job that this process runs in.
@@ -197,6 +201,6 @@ mod tests {
     #[test]
     fn commands_are_quoted_as_one_would_type_them() {
         let words = ["sh", "-c", "echo it's", ""].map(OsString::from);
-        assert_eq!(quote(&words, mask), r"sh -c 'echo it'\''s' ''");
+        assert_eq!(quote(&words), r"sh -c 'echo it'\''s' ''");
     }
 }

@@ -6,7 +6,7 @@ use super::names::is_name_char;
 use super::spans::Secrets;
 use crate::url::{self, UrlParts};
 
-/// Returns the passwords in URLs. The ids of jobs depend on the result, so it must not change.
+/// Returns the passwords in URLs.
 pub(super) fn passwords(argument: &str) -> Secrets {
     let mut passwords = Vec::new();
     let mut rest = argument;

@@ -14,13 +14,16 @@
 //! | `embedded.rs`, `logins.rs` | secrets inside a word: in a query, a form or JSON; in a URL's login |
 //! | `names.rs`, `inner_words.rs`, `rules.rs` | which names and options stand for a secret |
 //! | `spans.rs` | the places of secrets, and the text without them |
-//! | `job_ids.rs` | the masking by which jobs are identified |
+//! | `frozen/` | the masking by which jobs are identified, which never changes |
+//! | `key_tests.rs` | the samples that pin [`has_password`] |
 
 mod arguments;
 mod embedded;
 mod ends;
+mod frozen;
 mod inner_words;
-mod job_ids;
+#[cfg(test)]
+mod key_tests;
 mod logins;
 mod names;
 mod position;
@@ -40,7 +43,7 @@ use self::script::ParsedScript;
 use self::spans::{Secrets, replace, shifted};
 use crate::system::shell;
 
-pub(crate) use job_ids::mask_for_job_id;
+pub(crate) use frozen::line_for_job_id;
 pub(crate) use logins::{is_url, password_after};
 
 /// How deeply scripts within scripts are searched.
@@ -104,7 +107,11 @@ pub(crate) fn without_passwords(text: &str) -> String {
 }
 
 /// Returns whether version 0.2.2 finds a secret in a line of text. This is for decisions in which
-/// all versions have to agree.
+/// all versions have to agree, above all the keys of `dblock crontab`.
+///
+/// The answer must never change, but a frozen copy would repeat most of this layer. So it shares the
+/// search, with the newer rules switched off, and `key_tests.rs` pins it. If a test there fails,
+/// restrict the change to [`Rules::Current`].
 pub(crate) fn has_password(text: &str) -> bool {
     mask_line(text, Rules::OfKeys) != text
 }

@@ -5,8 +5,7 @@
 
 use crate::url::AFTER_SCHEME;
 
-/// The endings of secret names that version 0.2.1 knows: without separators, and as written. The
-/// ids of jobs depend on these two lists, so they must not change.
+/// The endings that make a name secret whatever its value is: without separators, and as written.
 pub(super) const JOINED_ENDINGS: [&str; 9] = [
     "password",
     "passwd",
@@ -128,7 +127,7 @@ pub(super) fn has_stem(name: &str) -> bool {
 
 /// Returns whether the end of a name makes its value a secret.
 pub(super) fn has_secret_ending(name: &str, value: Value<'_>) -> bool {
-    if is_secret_for_job_ids(name) {
+    if has_certain_ending(name) {
         return true;
     }
     // Java's `-Dapi.key=` sets a variable.
@@ -147,8 +146,8 @@ pub(super) fn has_secret_ending(name: &str, value: Value<'_>) -> bool {
     name.chars().all(is_name_char) && is_suspect && !is_harmless()
 }
 
-/// Returns whether version 0.2.1 takes a name for that of a secret. This must not change.
-pub(super) fn is_secret_for_job_ids(name: &str) -> bool {
+/// Returns whether a name is that of a secret, whatever its value is.
+fn has_certain_ending(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let joined = name.replace(['-', '_'], "");
     let is_name = name

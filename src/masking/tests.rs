@@ -1,3 +1,4 @@
+use super::frozen::mask_for_job_id;
 use super::*;
 
 fn masked_by(mask: fn(&[String]) -> Vec<String>, words: &[&str]) -> String {

@@ -183,6 +183,21 @@ fn nothing_imports_the_frozen_shapes() {
     }
 }
 
+/// Stored checksums depend on this code, so no change elsewhere may reach it.
+#[test]
+fn the_frozen_masking_imports_only_its_own_files() {
+    let is_frozen = |module: &str| module.starts_with("crate::masking::frozen");
+    let modules = Modules::of_dblock();
+    let frozen = Vec::from_iter(modules.0.iter().filter(|(module, _)| is_frozen(module)));
+    assert!(!frozen.is_empty(), "the frozen masking has moved");
+    for (module, code) in frozen {
+        for path in paths(code) {
+            let source = modules.resolve(module, &path);
+            assert!(is_frozen(&source), "{module} imports {path}");
+        }
+    }
+}
+
 /// Looks at the paths as they are written, so that even a re-export of `cli` counts.
 #[test]
 fn the_library_and_the_stores_do_not_import_the_command_line() {

@@ -1,11 +1,7 @@
-//! Masks a command as version 0.2.1 does. Pure.
-//!
-//! Hosts of all versions identify a job by checksums of the result, so it must not change. It
-//! misses many secrets, and must never be stored or shown.
+//! Masks the words of a command, and the scripts among them. Frozen.
 
-use super::logins;
-use super::names::is_secret_for_job_ids;
-use super::spans::replace;
+use super::logins::without_logins;
+use super::names::is_secret_name;
 
 /// The beginnings of programs' names, and their short options that take a password.
 const SHORT_OPTIONS: [(&str, &str); 7] = [
@@ -21,7 +17,22 @@ const SHORT_OPTIONS: [(&str, &str); 7] = [
 /// How deeply scripts within scripts are searched.
 const DEPTH_MAX: u8 = 4;
 
-/// Returns the words of a command in the form that identifies its job.
+/// Returns a command as the one line that identifies its job.
+pub(crate) fn line_for_job_id(words: &[String]) -> String {
+    Vec::from_iter(mask_for_job_id(words).iter().map(|word| quote(word))).join(" ")
+}
+
+fn quote(word: &str) -> String {
+    let is_plain = |c: char| c.is_alphanumeric() || "_-./:=@%+,".contains(c);
+    let is_expanded_by_zsh = word.starts_with('=') && word.len() > 1;
+    if !word.is_empty() && word.chars().all(is_plain) && !is_expanded_by_zsh {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}
+
+/// Returns the words of that line, before they are quoted.
 pub(crate) fn mask_for_job_id(words: &[String]) -> Vec<String> {
     let mut masker = Masker::new(0);
     words.iter().map(|word| masker.mask(word)).collect()
@@ -79,8 +90,8 @@ impl Masker {
     fn secret_start(&self, word: &str) -> Option<usize> {
         let previous = &*self.previous;
         let short = short_option(&self.program);
-        let follows_option = (previous.starts_with("--") && is_secret_for_job_ids(previous))
-            || short == Some(previous);
+        let follows_option =
+            (previous.starts_with("--") && is_secret_name(previous)) || short == Some(previous);
         let is_mysql = self.program.starts_with("mysql") || self.program.starts_with("maria");
         if follows_option && !is_mysql && !word.starts_with('-') {
             return Some(0);
@@ -94,12 +105,8 @@ impl Masker {
             return word.find(':').map(|at| at + 1);
         }
         let mut separators = word.match_indices(['=', ':']).take(2);
-        let (at, separator) = separators.find(|&(at, _)| {
-            word[..at]
-                .rsplit('=')
-                .next()
-                .is_some_and(is_secret_for_job_ids)
-        })?;
+        let (at, separator) = separators
+            .find(|&(at, _)| word[..at].rsplit('=').next().is_some_and(is_secret_name))?;
         let value = &word[at + 1..];
         let is_header = value.starts_with(' ') || word[..at].ends_with("ion") || previous == "-H";
         (separator == "=" || is_header).then(|| word.len() - value.trim_start().len())
@@ -110,10 +117,6 @@ fn short_option(program: &str) -> Option<&'static str> {
     let mut options = SHORT_OPTIONS.into_iter();
     let (_, option) = options.find(|(beginning, _)| program.starts_with(beginning))?;
     Some(option)
-}
-
-fn without_logins(text: &str) -> String {
-    replace(text, logins::passwords(text))
 }
 
 /// Masks each word of a shell script, and keeps all else as it is.
